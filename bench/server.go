@@ -128,7 +128,7 @@ func (s *server) empty(ctx context.Context) (*database, error) { return s.create
 func (s *server) create(ctx context.Context, options string) (*database, error) {
 	name := fmt.Sprintf("bench_%d", s.made.Add(1))
 	if err := s.admin(ctx, "CREATE DATABASE "+name+" "+options,
-		"REVOKE TEMPORARY ON DATABASE "+name+" FROM PUBLIC", "CHECKPOINT"); err != nil {
+		"CHECKPOINT"); err != nil {
 		return nil, err
 	}
 	super, err := pgxpool.New(ctx, s.cluster.DSN(name, localpg.Superuser))

@@ -38,38 +38,36 @@ UNION
 SELECT a.privilege_type || ' on ' || p.oid::regprocedure || ' for ' || CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
 FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace CROSS JOIN aclexplode(p.proacl) a WHERE n.nspname = 'leasehold'
 UNION
-SELECT 'TEMPORARY on the database for PUBLIC' WHERE has_database_privilege('public', current_database(), 'TEMPORARY')
-UNION
 SELECT 'new functions of leasehold_owner for PUBLIC' WHERE NOT EXISTS (
   SELECT FROM pg_default_acl d JOIN pg_roles r ON r.oid = d.defaclrole
   WHERE r.rolname = 'leasehold_owner' AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
 // What the script will need and the connected role does not have. Before PostgreSQL
 // 16, CREATEROLE is the right to grant any role but a superuser's; since, one needs
-// ADMIN on each.
+// ADMIN on each. Each row says what is missing and gives the SQL that grants it.
+// roles.sql reports the predefined roles itself.
 //
 // -- name: MissingPrivileges
 const missingPrivilegesSQL = `
-SELECT x.what FROM (
+SELECT format('%s (%s;)', x.what, x.fix) FROM (
   SELECT r.*, current_setting('server_version_num')::integer >= 160000 AS admins, d.datdba, d.datname
   FROM pg_roles r CROSS JOIN pg_database d WHERE r.rolname = current_user AND d.datname = current_database()) me
 CROSS JOIN LATERAL (
-  SELECT 'CREATEROLE' AS what WHERE NOT me.rolcreaterole AND EXISTS (
+  SELECT 'CREATEROLE' AS what, format('ALTER ROLE %I CREATEROLE', me.rolname) AS fix WHERE NOT me.rolcreaterole AND EXISTS (
     SELECT FROM unnest($1::text[] || $2::text[]) AS w(name) WHERE NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = w.name))
   UNION ALL
-  SELECT 'ADMIN OPTION on ' || g.rolname FROM pg_roles g
+  SELECT 'ADMIN OPTION on ' || g.rolname, format('GRANT %I TO %I WITH ADMIN OPTION', g.rolname, me.rolname) FROM pg_roles g
   WHERE NOT pg_has_role(me.oid, g.oid, 'MEMBER WITH ADMIN OPTION') AND (me.admins OR NOT me.rolcreaterole)
-    AND ((g.rolname IN ('pg_signal_backend','pg_read_all_stats') AND NOT EXISTS (
-            SELECT FROM pg_auth_members m JOIN pg_roles o ON o.oid = m.member WHERE m.roleid = g.oid AND o.rolname = 'leasehold_owner'))
-      OR (g.rolname = ANY ($1) AND EXISTS (SELECT FROM unnest($1::text[], $2::text[]) AS w(groupname, login) WHERE w.groupname = g.rolname
+    AND ((g.rolname = ANY ($1) AND EXISTS (SELECT FROM unnest($1::text[], $2::text[]) AS w(groupname, login) WHERE w.groupname = g.rolname
             AND NOT EXISTS (SELECT FROM pg_auth_members m JOIN pg_roles l ON l.oid = m.member WHERE m.roleid = g.oid AND l.rolname = w.login)))
       OR g.rolname = ANY ($2))
   UNION ALL
-  SELECT 'membership in leasehold_owner' FROM pg_roles g
+  SELECT 'membership in leasehold_owner', format('GRANT leasehold_owner TO %I', me.rolname) FROM pg_roles g
   WHERE g.rolname = 'leasehold_owner' AND NOT pg_has_role(me.oid, g.oid, 'USAGE')
     AND NOT pg_has_role(me.oid, g.oid, 'MEMBER WITH ADMIN OPTION') AND (me.admins OR NOT me.rolcreaterole)
   UNION ALL
-  SELECT 'ownership of database ' || me.datname WHERE NOT pg_has_role(me.oid, me.datdba, 'USAGE')
+  SELECT 'ownership of database ' || me.datname, format('ALTER DATABASE %I OWNER TO %I', me.datname, me.rolname)
+  WHERE NOT pg_has_role(me.oid, me.datdba, 'USAGE')
 ) x WHERE NOT me.rolsuper ORDER BY 1`
 
 func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (_ []RoleChange, err error) {
@@ -95,7 +93,7 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 		return nil, fmt.Errorf("look at one's own privileges: %w", err)
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("role %s lacks %s: grant that, or connect as a superuser", conn.Config().User, strings.Join(missing, ", "))
+		return nil, fmt.Errorf("role %s lacks %s: run these statements as an administrator", conn.Config().User, strings.Join(missing, ", "))
 	}
 	before, err := lines(ctx, tx, roleFactsSQL, names)
 	if err != nil {

@@ -115,7 +115,7 @@ func TestMigratorsThatWaitDoNotBlockAConcurrentIndex(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	fsys := files(map[string]string{
-		"schema/0002_index.sql": "-- +goose NO TRANSACTION\n-- +goose Up\nCREATE INDEX CONCURRENTLY log_idx ON leasehold.log (what);",
+		"schema/0002_index.sql": "-- +goose NO TRANSACTION\n-- +goose Up\nSET lock_timeout = '1min';\nCREATE INDEX CONCURRENTLY log_idx ON leasehold.log (what);",
 	})
 	var group errgroup.Group
 	for range 4 {
@@ -187,7 +187,7 @@ func TestAStatementWaitsForATableOnlyForAWhile(t *testing.T) {
 	mustExec(t, conn, "BEGIN")
 	mustExec(t, conn, "LOCK leasehold.log IN ACCESS SHARE MODE")
 	more := files(map[string]string{"schema/0002_more.sql": "-- +goose Up\nSET LOCAL lock_timeout = '100ms';\nALTER TABLE leasehold.log ADD more int;"})
-	if _, err := migrations.UpFiles(t.Context(), more, dsn, migrations.Options{}); err == nil || !strings.Contains(err.Error(), "lock timeout") {
+	if _, err := migrations.UpFiles(t.Context(), more, dsn, migrations.Options{Wait: time.Second}); err == nil || !strings.Contains(err.Error(), "lock timeout") {
 		t.Errorf("got %v", err)
 	}
 	mustExec(t, conn, "COMMIT")

@@ -10,6 +10,7 @@
 //     Up at start.
 //   - A database that is newer than this program is left alone: the functions of an older release never
 //     replace those of a newer one.
+//   - Up may run under load. It waits at most 100 ms for a table lock, then rolls back and retries.
 //   - Nobody waits for ever: who holds the lock is named when the wait ends.
 //
 // What it does not promise: a way down, or a function's removal when its file goes; both are new

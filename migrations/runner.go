@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3"
-	"github.com/sethvargo/go-retry"
 )
 
 // owner owns every object and cannot log in; the migrator becomes it.
@@ -20,7 +17,8 @@ const owner = "leasehold_owner"
 
 // Options of [Up]. The zero value is for a pod's start.
 type Options struct {
-	// Wait bounds the time spent waiting for another migration. Zero: five minutes.
+	// Wait bounds the wait for another migration, and the retries of each step whose tables are
+	// in use. Zero: five minutes.
 	Wait time.Duration
 	// Log receives what happens. Nil: nothing.
 	Log *slog.Logger
@@ -43,8 +41,8 @@ type Applied struct {
 }
 
 // Up brings the database to this program's schema, functions and roles. dsn connects as the
-// migrator: a superuser, or a role with CREATEROLE that owns the database. It fails with
-// [ErrProgramOld] if the database is so much newer that this program cannot work on it.
+// migrator: a superuser, or the database's owner with the privileges in docs/deploy.md. It fails
+// with [ErrProgramOld] if the database is so much newer that this program cannot work on it.
 func Up(ctx context.Context, dsn string, opts Options) (Report, error) {
 	return up(ctx, thisRelease(), dsn, opts)
 }
@@ -140,45 +138,14 @@ CREATE TABLE IF NOT EXISTS leasehold.schema_digest (
 );
 GRANT SELECT ON leasehold.schema_digest TO PUBLIC`
 
-// roles runs roles.sql. Roles belong to the whole server, and advisory locks to one database:
-// migrations of two databases meet here in spite of the lock, and PostgreSQL then refuses one of
-// them. The second look finds the roles made.
+// roles runs roles.sql.
 func (r run) roles(ctx context.Context) error {
-	backoff := retry.WithMaxRetries(20, retry.WithJitter(50*time.Millisecond, retry.NewConstant(100*time.Millisecond)))
-	var last error // retry.Do forgets it when the context ends
-	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
-		err := r.transaction(ctx, func(conn *pgx.Conn) error {
-			if err := runScript(ctx, conn, r.want.roles); err != nil {
-				return err
-			}
-			return asOwner(ctx, conn, script{name: "table of the digest", text: createDigestSQL})
-		})
-		last = err
-		if isConcurrentChange(err) {
-			return retry.RetryableError(err)
+	return r.transaction(ctx, func(conn *pgx.Conn) error {
+		if err := runScript(ctx, conn, r.want.roles); err != nil {
+			return err
 		}
-		return err
+		return asOwner(ctx, conn, script{name: "table of the digest", text: createDigestSQL})
 	})
-	if err != nil {
-		return fmt.Errorf("make roles: %w", errors.Join(ctx.Err(), last))
-	}
-	return nil
-}
-
-// isConcurrentChange recognises the ways in which two transactions that change the same role
-// collide.
-func isConcurrentChange(err error) bool {
-	var refused *pgconn.PgError
-	if !errors.As(err, &refused) {
-		return false
-	}
-	switch refused.Code {
-	case "23505", "42710", "40001", "40P01": // role inserted twice, exists after all, serialisation, deadlock
-		return true
-	case "XX000": // "tuple concurrently updated" and "… deleted" have no code of their own
-		return strings.Contains(refused.Message, "tuple concurrently")
-	}
-	return false
 }
 
 // schema applies the versioned migrations, each in a transaction of its own with its row in the
@@ -193,8 +160,12 @@ func (r run) schema(ctx context.Context) (_ []Applied, err error) {
 	if err != nil {
 		return nil, err
 	}
-	provider, err := goose.NewProvider(goose.DialectPostgres, db, r.want.schema,
-		goose.WithTableName("leasehold.schema_version"),
+	versions, err := newVersionStore()
+	if err != nil {
+		return nil, err
+	}
+	provider, err := goose.NewProvider(goose.DialectCustom, db, r.want.schema,
+		goose.WithStore(versions),
 		goose.WithSessionLocker(locker),
 		goose.WithDisableGlobalRegistry(true),
 		goose.WithSlog(r.opts.Log),
@@ -202,12 +173,16 @@ func (r run) schema(ctx context.Context) (_ []Applied, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read schema migrations: %w", err)
 	}
-	results, err := provider.Up(ctx)
-	var partial *goose.PartialError
-	if errors.As(err, &partial) {
-		// Its own text says the number of the migration that failed and not the file.
-		results, err = partial.Applied, fmt.Errorf("run schema/%s: %w", partial.Failed.Source.Path, partial.Err)
-	}
+	var results []*goose.MigrationResult
+	err = r.retryOnContention(ctx, func() error {
+		done, err := provider.Up(ctx)
+		if partial, ok := errors.AsType[*goose.PartialError](err); ok {
+			// Its own text says the number of the migration that failed and not the file.
+			done, err = partial.Applied, fmt.Errorf("run schema/%s: %w", partial.Failed.Source.Path, partial.Err)
+		}
+		results = append(results, done...)
+		return err
+	})
 	applied := make([]Applied, 0, len(results))
 	for _, result := range results {
 		did := Applied{Version: result.Source.Version, Name: result.Source.Path, Took: result.Duration}
@@ -244,7 +219,8 @@ func (r run) functions(ctx context.Context, schemaVersion int64) error {
 		if _, err := conn.Exec(ctx, saveDigestSQL, r.want.digest, schemaVersion, r.want.protocol, r.want.minimum); err != nil {
 			return fmt.Errorf("save digest of functions: %w", err)
 		}
-		return nil
+		// Last, because their table locks are held until the commit.
+		return applyTriggers(ctx, conn, r.want.triggers)
 	})
 }
 
@@ -261,9 +237,11 @@ func asOwner(ctx context.Context, conn *pgx.Conn, scripts ...script) error {
 	return nil
 }
 
-// transaction runs do in one transaction of the locked session.
+// transaction runs do in one transaction of the locked session. It may call do more than once.
 func (r run) transaction(ctx context.Context, do func(*pgx.Conn) error) error {
-	return onSession(ctx, r.conn, func(ctx context.Context, conn *pgx.Conn) error {
-		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return do(tx.Conn()) })
+	return r.retryOnContention(ctx, func() error {
+		return onSession(ctx, r.conn, func(ctx context.Context, conn *pgx.Conn) error {
+			return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return do(tx.Conn()) })
+		})
 	})
 }

@@ -38,7 +38,12 @@ func openSessions(dsn, role string) (*sql.DB, error) {
 		return nil, err
 	}
 	return stdlib.OpenDB(*config, stdlib.OptionAfterConnect(func(ctx context.Context, conn *pgx.Conn) error {
-		return prepareSession(ctx, conn, role)
+		if err := prepareSession(ctx, conn, role); err != nil {
+			return err
+		}
+		// The search path decides how pg_get_triggerdef prints names.
+		_, err := conn.Exec(ctx, shortLockTimeoutSQL+"; SET search_path = ''")
+		return err
 	})), nil
 }
 
@@ -80,7 +85,7 @@ SELECT set_config('lock_timeout', '10s', false),
 // prepareSession sets what makes a migration safe to leave.
 //
 // lock_timeout: a DDL statement that waits for a table behind one long transaction makes everybody
-// else wait behind itself; it had better give up and come back.
+// else wait behind itself; [Up] retries, and shortens the limit further.
 // idle_in_transaction_session_timeout: the same, for a migrator that was frozen in the middle.
 // idle_session_timeout: the session with the lock is idle while another one works.
 func prepareSession(ctx context.Context, conn *pgx.Conn, role string) error {

@@ -19,6 +19,8 @@ type source struct {
 	roles    script
 	// functions are in file-name order: a file may use what an earlier one creates.
 	functions []script
+	// triggers are the trigger statements of the function files, applied after all functions.
+	triggers []script
 	// digest covers roles, functions and their protocol, which have no version of their own.
 	digest string
 	// protocol and minimum are those of the release.
@@ -72,7 +74,8 @@ func readSource(r release) (source, error) {
 		if err != nil {
 			return s, err
 		}
-		s.functions = append(s.functions, file)
+		functions, triggers := splitTriggers(file)
+		s.functions, s.triggers = append(s.functions, functions), append(s.triggers, triggers...)
 		fmt.Fprintf(hash, "%s %d\n%s", path.Base(name), len(file.text), file.text)
 	}
 	s.digest = hex.EncodeToString(hash.Sum(nil))

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strconv"
 	"time"
 
@@ -38,7 +39,8 @@ func (e *env) migrateUp() *cobra.Command {
 from many places at once, and to kill: one migrates, the others wait for it.
 What a later release has migrated is left as it is; exit code 4 if that no longer
 serves this release.
-The role must be a superuser, or have CREATEROLE and own the database.`,
+It may run under load: a step whose tables are in use is retried for five minutes.
+If the login lacks a privilege, the error gives the SQL that grants it.`,
 		Example: `  leasehold migrate up`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,7 +48,8 @@ The role must be a superuser, or have CREATEROLE and own the database.`,
 			if err != nil {
 				return err
 			}
-			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{})
+			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{Log: log})
 			if err != nil {
 				return err
 			}

@@ -63,10 +63,7 @@ func NewPrivate(t testing.TB, settings map[string]string, env ...string) *DB {
 func (s site) clone(t testing.TB) *DB {
 	t.Helper()
 	name := "test_" + strings.ToLower(rand.Text()[:16])
-	err := s.asAdmin(t.Context(),
-		"CREATE DATABASE "+quote(name)+" TEMPLATE "+quote(s.template),
-		// A clone has the objects of its template but not the privileges on the database itself.
-		"REVOKE TEMPORARY ON DATABASE "+quote(name)+" FROM PUBLIC")
+	err := s.asAdmin(t.Context(), "CREATE DATABASE "+quote(name)+" TEMPLATE "+quote(s.template))
 	if err != nil {
 		t.Fatalf("make test database: %v", err)
 	}

@@ -97,57 +97,6 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.why_kept TO leasehold_operator, leasehold_auditor;
 
--- archive_digest is that of all rows of an archived task. Each row counts by its
--- own digest, so that no task is too large to be looked at; how a row is written
--- as text depends on no session.
-CREATE OR REPLACE FUNCTION leasehold.archive_digest(p_task text) RETURNS text
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET timezone = 'UTC' SET datestyle = 'ISO, YMD' SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-  WITH run AS (
-    SELECT r.run_id, r::text AS line FROM archived_runs r WHERE r.task_id = p_task
-  ), operation AS (
-    SELECT o.operation_id, o::text AS line FROM run JOIN archived_operations o ON o.run_id = run.run_id
-  ), line AS (
-    SELECT 'run ' || run.line AS text FROM run
-    UNION ALL SELECT 'step ' || j::text FROM run JOIN archived_run_journal j ON j.run_id = run.run_id
-    UNION ALL SELECT 'term ' || l::text FROM run JOIN archived_lease_journal l ON l.run_id = run.run_id
-    UNION ALL SELECT 'operation ' || operation.line FROM operation
-    UNION ALL SELECT 'event ' || e::text
-      FROM operation JOIN archived_operation_journal e ON e.operation_id = operation.operation_id
-    UNION ALL SELECT 'desk ' || d::text
-      FROM operation JOIN archived_operation_desk d ON d.operation_id = operation.operation_id
-  )
-  SELECT count(*) || ':' || encode(sha256(coalesce(string_agg(x.digest, '' ORDER BY x.digest), '')), 'hex')
-  FROM (SELECT sha256(convert_to(line.text, 'UTF8')) AS digest FROM line) x
-$$;
-GRANT EXECUTE ON FUNCTION leasehold.archive_digest TO leasehold_operator, leasehold_auditor;
-
--- archive_rows are the rows of an archived task, each with the digest by which it
--- counts in archive_digest: for a copy outside the database, which can then be
--- compared without it.
-CREATE OR REPLACE FUNCTION leasehold.archive_rows(p_task text) RETURNS TABLE (kind text, sha256 text, content json)
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET timezone = 'UTC' SET datestyle = 'ISO, YMD' SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-  WITH run AS (
-    SELECT r.run_id, r::text AS line, row_to_json(r) AS content FROM archived_runs r WHERE r.task_id = p_task
-  ), operation AS (
-    SELECT o.operation_id, o::text AS line, row_to_json(o) AS content FROM run JOIN archived_operations o ON o.run_id = run.run_id
-  ), line AS (
-    SELECT 'run' AS kind, run.line, run.content FROM run
-    UNION ALL SELECT 'step', j::text, row_to_json(j) FROM run JOIN archived_run_journal j ON j.run_id = run.run_id
-    UNION ALL SELECT 'term', l::text, row_to_json(l) FROM run JOIN archived_lease_journal l ON l.run_id = run.run_id
-    UNION ALL SELECT 'operation', operation.line, operation.content FROM operation
-    UNION ALL SELECT 'event', e::text, row_to_json(e)
-      FROM operation JOIN archived_operation_journal e ON e.operation_id = operation.operation_id
-    UNION ALL SELECT 'desk', d::text, row_to_json(d)
-      FROM operation JOIN archived_operation_desk d ON d.operation_id = operation.operation_id
-  )
-  SELECT line.kind, encode(sha256(convert_to(line.kind || ' ' || line.line, 'UTF8')), 'hex'), line.content FROM line
-$$;
-GRANT EXECUTE ON FUNCTION leasehold.archive_rows TO leasehold_operator, leasehold_auditor;
-
 -- archive_tasks makes one step of a pass: it looks at the runs that follow p_after
 -- in the order of their ids, which is that of their creation, and moves the tasks
 -- of those that may go. It waits for no lock: what somebody holds is left for the
@@ -256,20 +205,21 @@ BEGIN
   DELETE FROM run_journal j WHERE j.run_id = ANY (v_runs);
   DELETE FROM agent_runs r WHERE r.run_id = ANY (v_runs);
 
-  INSERT INTO archived_tasks (task_id, archived_at, digest)
-  SELECT t.id, v_at, archive_digest(t.id) FROM unnest(v_tasks) AS t(id) ORDER BY t.id;
+  INSERT INTO archived_tasks (task_id, archived_at, digest, digest_version)
+  SELECT t.id, v_at, archive_digest(t.id), archive_digest_version() FROM unnest(v_tasks) AS t(id) ORDER BY t.id;
   PERFORM write_audit(p_actor, 'archive', NULL, NULL, NULL, 'their retention is over',
                       jsonb_build_object('tasks', to_jsonb(v_tasks)));
   RETURN QUERY SELECT v_next, cardinality(v_tasks), cardinality(v_runs), v_moved;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.archive_tasks TO leasehold_reconciler, leasehold_operator;
 
--- find_operation is an operation wherever it is.
+-- find_operation is an operation wherever it is. Archived columns are matched by name;
+-- a JSON null in them reads as NULL.
 CREATE OR REPLACE FUNCTION leasehold.find_operation(p_id text) RETURNS SETOF leasehold.tool_operations
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT o.* FROM tool_operations o WHERE o.operation_id = p_id
   UNION ALL
-  SELECT a.* FROM archived_operations a WHERE a.operation_id = p_id
+  SELECT o.* FROM archived_operations a, jsonb_populate_record(NULL::tool_operations, to_jsonb(a)) o WHERE a.operation_id = p_id
 $$;
 
 -- operation_events are its transitions and all evidence about it, wherever they are.
@@ -277,5 +227,5 @@ CREATE OR REPLACE FUNCTION leasehold.operation_events(p_id text) RETURNS SETOF l
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT e.* FROM operation_journal e WHERE e.operation_id = p_id
   UNION ALL
-  SELECT a.* FROM archived_operation_journal a WHERE a.operation_id = p_id
+  SELECT e.* FROM archived_operation_journal a, jsonb_populate_record(NULL::operation_journal, to_jsonb(a)) e WHERE a.operation_id = p_id
 $$;

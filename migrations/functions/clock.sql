@@ -29,5 +29,5 @@ LANGUAGE sql VOLATILE AS $$
               PLACING substring(int8send((extract(epoch FROM clock_timestamp()) * 1000)::bigint) FROM 3)
               FROM 1 FOR 6),
       6, (get_byte(uuid_send(gen_random_uuid()), 6) & 15) | 112),
-    'hex')::uuid
+    'hex')::pg_catalog.uuid
 $$;

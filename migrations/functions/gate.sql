@@ -12,9 +12,9 @@
 CREATE OR REPLACE FUNCTION leasehold.enter_gate(p_dispatch boolean) RETURNS void
 LANGUAGE plpgsql VOLATILE AS $$
 DECLARE
-  v_state      text;
-  v_reason     text;
-  v_durability text;
+  v_state      pg_catalog.text;
+  v_reason     pg_catalog.text;
+  v_durability pg_catalog.text;
   v_same       boolean;
 BEGIN
   -- Under REPEATABLE READ a statement after a lock wait would still see the

@@ -8,7 +8,10 @@
 -- session. "UPDATE OF column" costs nothing where the column is not written. What needs
 -- a look at other rows asks once a statement, with all that it wrote (added, gone).
 -- For the same reason these functions have no settings of their own; they name
--- everything with its schema.
+-- every table and type with its schema, so that a temporary object cannot shadow it.
+--
+-- Write each trigger as pg_get_triggerdef prints it, apart from white space. The
+-- migrator compares the two, and locks a table only for a trigger that differs.
 
 -- The two transition tables; a test holds them against those of the Go code.
 CREATE OR REPLACE FUNCTION leasehold.run_may_become(p_from text, p_to text) RETURNS boolean
@@ -47,10 +50,9 @@ END $$;
 -- Tasks --------------------------------------------------------------------
 
 CREATE OR REPLACE TRIGGER agent_tasks_identity BEFORE UPDATE ON leasehold.agent_tasks
-  FOR EACH ROW WHEN (
-    OLD.task_id <> NEW.task_id OR OLD.tenant_id <> NEW.tenant_id OR OLD.workflow <> NEW.workflow
-    OR OLD.definition_digest <> NEW.definition_digest OR OLD.compensates IS DISTINCT FROM NEW.compensates
-    OR OLD.created_at <> NEW.created_at OR OLD.traceparent IS DISTINCT FROM NEW.traceparent)
+  FOR EACH ROW WHEN (old.task_id <> new.task_id OR old.tenant_id <> new.tenant_id OR old.workflow <> new.workflow
+    OR old.definition_digest <> new.definition_digest OR old.compensates IS DISTINCT FROM new.compensates
+    OR old.created_at <> new.created_at OR old.traceparent IS DISTINCT FROM new.traceparent)
   EXECUTE FUNCTION leasehold.refuse_illegal('a task''s identity never changes');
 
 -- Runs ---------------------------------------------------------------------
@@ -65,7 +67,7 @@ BEGIN
      OR (NEW.revision = OLD.revision AND (OLD.status <> NEW.status OR OLD.checkpoint <> NEW.checkpoint
          OR OLD.result IS DISTINCT FROM NEW.result OR OLD.failure IS DISTINCT FROM NEW.failure))
      OR (NEW.revision <> OLD.revision AND NOT leasehold.run_may_become(OLD.status, NEW.status))
-     OR NEW.attempts < 0 THEN
+     OR NEW.attempts < 0 OR NEW.journal_format < OLD.journal_format THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a final run is final, a state write moves the revision by one, along the transition table');
   END IF;
   RETURN NEW;
@@ -112,15 +114,10 @@ BEGIN
   END IF;
   RETURN NULL;
 END $$;
-DO $guard$
-DECLARE
-  v_table text;
-BEGIN
-  FOREACH v_table IN ARRAY ARRAY['run_queue','run_waits'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I AFTER INSERT ON leasehold.%I REFERENCING NEW TABLE AS added '
-      'FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_orphans()', v_table || '_run', v_table);
-  END LOOP;
-END $guard$;
+CREATE OR REPLACE TRIGGER run_queue_run AFTER INSERT ON leasehold.run_queue REFERENCING NEW TABLE AS added
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_orphans();
+CREATE OR REPLACE TRIGGER run_waits_run AFTER INSERT ON leasehold.run_waits REFERENCING NEW TABLE AS added
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_orphans();
 
 -- Every accepted write is one entry. Only the control plane writes without a lease,
 -- and only a cancel.
@@ -263,35 +260,3 @@ BEGIN
 END $$;
 CREATE OR REPLACE TRIGGER tool_operations_failover BEFORE INSERT ON leasehold.tool_operations
   FOR EACH ROW EXECUTE FUNCTION leasehold.tool_operations_failover();
-
--- Nothing of this is ever deleted but what has been archived, and the journals
--- never change ---------------------------------------------------------------
-
-DO $guard$
-DECLARE
-  v_table text;
-BEGIN
-  CREATE OR REPLACE TRIGGER agent_tasks_kept BEFORE DELETE ON leasehold.agent_tasks
-    FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
-  FOREACH v_table IN ARRAY ARRAY['agent_runs','tool_operations'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE DELETE ON leasehold.%I FOR EACH ROW '
-      'EXECUTE FUNCTION leasehold.refuse_unarchived(''the ledger keeps its rows'')', v_table || '_kept', v_table);
-  END LOOP;
-  FOREACH v_table IN ARRAY ARRAY['run_journal','lease_journal','operation_journal'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE UPDATE OR DELETE ON leasehold.%I FOR EACH ROW '
-      'EXECUTE FUNCTION leasehold.refuse_unarchived(''append-only'')', v_table || '_append_only', v_table);
-  END LOOP;
-  FOREACH v_table IN ARRAY ARRAY['audit_log','archived_tasks','archived_runs','archived_run_journal',
-                                 'archived_lease_journal','archived_operations','archived_operation_journal',
-                                 'archived_operation_desk'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE UPDATE OR DELETE ON leasehold.%I FOR EACH ROW '
-      'EXECUTE FUNCTION leasehold.refuse_illegal(''append-only'')', v_table || '_append_only', v_table);
-  END LOOP;
-  FOREACH v_table IN ARRAY ARRAY['agent_tasks','agent_runs','worker_leases','tool_operations',
-                                 'run_journal','lease_journal','operation_journal','audit_log',
-                                 'archived_tasks','archived_runs','archived_run_journal','archived_lease_journal',
-                                 'archived_operations','archived_operation_journal','archived_operation_desk'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE TRUNCATE ON leasehold.%I FOR EACH STATEMENT '
-      'EXECUTE FUNCTION leasehold.refuse_illegal(''the ledger keeps its rows'')', v_table || '_untruncated', v_table);
-  END LOOP;
-END $guard$;

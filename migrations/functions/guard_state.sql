@@ -80,20 +80,3 @@ BEGIN
 END $$;
 CREATE OR REPLACE TRIGGER failover_tasks_forward BEFORE UPDATE ON leasehold.failover_tasks
   FOR EACH ROW EXECUTE FUNCTION leasehold.failover_tasks_forward();
-
-DO $guard$
-DECLARE
-  v_table text;
-BEGIN
-  -- Their one row is changed and never removed.
-  FOREACH v_table IN ARRAY ARRAY['database_gate','contract_beat'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE DELETE ON leasehold.%I FOR EACH ROW '
-      'EXECUTE FUNCTION leasehold.refuse_illegal(''its one row stays'')', v_table || '_kept', v_table);
-  END LOOP;
-  -- Whoever empties the queue or the waits puts every live run to sleep.
-  FOREACH v_table IN ARRAY ARRAY['operation_desk','database_gate','contract_beat','failover_tasks',
-                                 'run_queue','run_waits','tool_state','queue_canaries','queue_pauses'] LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER %I BEFORE TRUNCATE ON leasehold.%I FOR EACH STATEMENT '
-      'EXECUTE FUNCTION leasehold.refuse_illegal(''nobody empties a table of the ledger'')', v_table || '_untruncated', v_table);
-  END LOOP;
-END $guard$;

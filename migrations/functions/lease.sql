@@ -57,7 +57,7 @@ BEGIN
   WITH taken AS (
     UPDATE worker_leases l
     SET owner = o.new_owner, epoch = l.epoch + 1, expires_at = p_at + p_ttl, updated_at = p_at
-    FROM unnest(p_lease, p_owner) AS o(run_id, owner, epoch, expires_at, updated_at, new_owner)
+    FROM unnest(p_owner, p_lease) AS o(new_owner)
     WHERE l.run_id = ANY (ARRAY[o.run_id])
     RETURNING l.run_id, l.owner, l.epoch, o.owner AS old_owner,
               CASE WHEN o.owner IS NOT NULL THEN o.expires_at END AS old_expires_at
@@ -135,7 +135,8 @@ $$;
 -- waits: rows that somebody else holds are skipped. Any idle worker also makes
 -- due timers ready here. A queue that a person has paused is left out, once for the
 -- whole call: its runs stay where they are. p_repeat asks again after a lost reply:
--- leases that these owners already hold are returned as they are.
+-- leases that these owners already hold are returned as they are. A run whose journal
+-- format is newer than the caller's stays in the queue.
 -- outcome: ok | busy (the queue offered it, and somebody holds its lease or its rows) |
 -- missing (it has no lease: it had ended). Of the latter two only the run is told.
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
@@ -191,6 +192,7 @@ BEGIN
       v_found := v_found || ARRAY(
         SELECT q.run_id FROM run_queue q
         WHERE q.ready AND q.workflow = v_wf AND q.queue = v_queue
+          AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > 1 OFFSET 0)
         ORDER BY q.priority, q.available_at
         LIMIT v_want - cardinality(v_found) FOR UPDATE SKIP LOCKED);
     END LOOP;
@@ -206,7 +208,7 @@ BEGIN
   CROSS JOIN LATERAL (
     SELECT l AS lease, r.status = 'pending' AS pending, r.attempts >= r.max_attempts OR r.deadline IS NOT NULL AS spent
     FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
-    WHERE l.run_id = f.id OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
+    WHERE l.run_id = f.id AND r.journal_format <= 1 OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
 
@@ -263,7 +265,8 @@ END $$;
 
 -- acquire_lease takes the lease of one run, queued or not, waiting for its row
 -- at most p_lock_timeout_ms.
--- outcome: ok | held | lease_lost | missing | terminal | paused | exhausted.
+-- outcome: ok | held (also: reserved for workers of a newer journal format) | lease_lost |
+-- missing | terminal | paused | exhausted.
 CREATE OR REPLACE FUNCTION leasehold.acquire_lease(
   p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer
 ) RETURNS TABLE (
@@ -310,7 +313,8 @@ BEGIN
   -- An owner acquires once: its lease is over, and may have been another's since. Another
   -- term needs another owner.
   v_over := EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner);
-  IF v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN
+  IF (SELECT r.journal_format FROM agent_runs r WHERE r.run_id = p_run) > 1
+     OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN
     RETURN QUERY SELECT CASE WHEN v_over THEN 'lease_lost' ELSE 'held' END, v_wait,
       p_run, NULL::text, v_lease.epoch, NULL::text, NULL::text, NULL::text, NULL::text,
       NULL::text, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,

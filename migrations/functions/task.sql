@@ -132,9 +132,10 @@ BEGIN
   END IF;
 
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
-                          resumed_from, created_at, updated_at)
+                          resumed_from, created_at, updated_at, journal_format)
   VALUES (v_new, p_task, 'pending', v_old.tenant_id, v_old.workflow, v_old.queue, v_old.priority, v_old.input,
-          v_old.max_attempts, CASE WHEN p_fresh THEN NULL ELSE v_old.run_id END, v_at, v_at);
+          v_old.max_attempts, CASE WHEN p_fresh THEN NULL ELSE v_old.run_id END, v_at, v_at,
+          CASE WHEN p_fresh THEN 1 ELSE v_old.journal_format END);
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, v_at);
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = v_at WHERE t.task_id = p_task;
   INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)

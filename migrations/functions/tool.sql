@@ -52,22 +52,3 @@ BEGIN
   RETURN true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
-
--- fleet_sessions is who is connected under our roles. When they came and what they
--- do is for the owner's eyes; no query's text leaves here.
-CREATE OR REPLACE FUNCTION leasehold.fleet_sessions() RETURNS TABLE (
-  role text, program text, address text, connections bigint, busy bigint, since timestamptz, last_active timestamptz
-)
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT substr(g.rolname, 11), regexp_replace(a.application_name, ' (beats|doubts)$', ''),
-         coalesce(host(a.client_addr), 'local'), count(*), count(*) FILTER (WHERE a.state = 'active'),
-         min(a.backend_start), max(a.state_change)
-  FROM pg_stat_activity a
-  JOIN pg_roles u ON u.rolname = a.usename AND NOT u.rolsuper
-  JOIN pg_roles g ON g.rolname IN ('leasehold_worker','leasehold_dispatcher','leasehold_reconciler',
-                                   'leasehold_operator','leasehold_callback','leasehold_auditor')
-    AND pg_has_role(u.oid, g.oid, 'MEMBER')
-  WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
-  GROUP BY 1, 2, 3 ORDER BY 1, 2, 3
-$$;
-GRANT EXECUTE ON FUNCTION leasehold.fleet_sessions TO leasehold_operator, leasehold_auditor;

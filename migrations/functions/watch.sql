@@ -4,8 +4,9 @@
 -- transition function is one statement in autocommit, yet a client that is
 -- stopped before its Sync was sent, or with our reply unread, leaves its
 -- backend inside the transaction (ClientRead, ClientWrite), and every lock with
--- it. Only this database and our own roles are looked at, and never a
--- commit that waits for a standby (SyncRep): ending that one would show an
+-- it. Only Leasehold's runtime connections count: those of its own programs, and others
+-- that write the ledger under a runtime role. pg_dump and other readers do not. Neither
+-- does a commit that waits for a standby (SyncRep): ending that one would show an
 -- unreplicated commit.
 CREATE OR REPLACE FUNCTION leasehold.silent_sessions() RETURNS TABLE (pid integer, since timestamptz)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -16,12 +17,13 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
     -- the time of its last statement, the LISTEN. It is idle meanwhile, also while
     -- it passes the notification on to a client that is slow, and has no row's lock.
     AND a.state <> 'idle' AND a.wait_event IN ('ClientRead','ClientWrite')
-    AND EXISTS (
-      SELECT FROM pg_roles g
-      WHERE g.rolname IN ('leasehold_worker','leasehold_dispatcher','leasehold_reconciler',
-                          'leasehold_operator','leasehold_callback','leasehold_auditor')
-        AND pg_has_role(a.usename, g.oid, 'MEMBER')
-        AND NOT (SELECT u.rolsuper FROM pg_roles u WHERE u.rolname = a.usename))
+    AND CASE
+      WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
+      WHEN starts_with(a.application_name, 'leasehold ') THEN true
+      -- A program that embeds the libraries names its connections itself.
+      ELSE EXISTS (SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
+                   WHERE l.pid = a.pid AND l.mode <> 'AccessShareLock' AND c.relnamespace = 'leasehold'::regnamespace)
+    END
 $$;
 
 -- end_stuck_backends ends the sessions that have been silent for so long. It looks

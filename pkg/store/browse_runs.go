@@ -186,8 +186,8 @@ const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from
     UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1
     LIMIT 1000) o
   CROSS JOIN LATERAL (
-    SELECT x.* FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
-    UNION ALL SELECT x.* FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
+    SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
+    UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
   ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
 
 // RunEvents reads what happened to the operations of a run, at most 1,000 of them,

@@ -60,7 +60,7 @@ func TestNoRoleCanWriteAnyTable(t *testing.T) {
 			}
 		}
 		for _, sql := range []string{
-			`CREATE TEMP TABLE t (x int)`, `CREATE TABLE leasehold.t (x int)`,
+			`CREATE TABLE leasehold.t (x int)`,
 			`CREATE FUNCTION leasehold.f() RETURNS int LANGUAGE sql AS 'SELECT 1'`, `SET ROLE leasehold_owner`,
 		} {
 			if _, err := pool.Exec(b.ctx, sql); err == nil {

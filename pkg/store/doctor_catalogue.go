@@ -50,7 +50,7 @@ var doctorForeignOwnerSQL = doctorReach + `
     SELECT 'schema ' || n.nspname, n.nspowner FROM pg_namespace n WHERE n.nspname = 'leasehold') x
   WHERE pg_get_userbyid(x.owner) <> 'leasehold_owner'`
 
-// doctorTriggers are the triggers of guard.sql and guard_state.sql; a test holds them against it.
+// doctorTriggers are the triggers in migrations/functions; a test compares the two.
 const doctorTriggers = `
     ('agent_tasks','agent_tasks_identity'), ('agent_tasks','agent_tasks_kept'), ('agent_tasks','agent_tasks_untruncated'),
     ('agent_runs','agent_runs_identity'), ('agent_runs','agent_runs_transition'), ('agent_runs','agent_runs_birth'),

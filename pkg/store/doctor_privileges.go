@@ -76,10 +76,7 @@ const doctorDefaultGrantSQL = `
   UNION ALL
   SELECT 'default privileges of leasehold_owner', 'new functions are open to PUBLIC'
   WHERE NOT EXISTS (SELECT FROM pg_default_acl d
-                    WHERE d.defaclrole = 'leasehold_owner'::regrole AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')
-  UNION ALL
-  SELECT 'database ' || current_database(), 'PUBLIC may create temporary objects'
-  WHERE has_database_privilege('public', current_database(), 'TEMPORARY')`
+                    WHERE d.defaclrole = 'leasehold_owner'::regrole AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
 // -- name: DoctorTwoRoles
 const doctorTwoRolesSQL = doctorReach + `
@@ -126,7 +123,7 @@ func privilegeChecks() []DoctorCheck {
 		{
 			Code: "default-grant", Group: DoctorPrivileges, Severity: SeverityError,
 			Title:   "what is created next will be open to somebody",
-			Meaning: "A migration's new table or function is writable or callable before anybody looks at it, or a caller can shadow names with temporary objects.",
+			Meaning: "A migration's new table or function is writable or callable before anybody looks at it.",
 			Action:  "ALTER DEFAULT PRIVILEGES … REVOKE; `leasehold migrate roles --apply` restores what the installation made.",
 			sql:     doctorDefaultGrantSQL,
 		},

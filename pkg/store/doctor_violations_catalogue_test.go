@@ -25,10 +25,5 @@ func catalogueViolations() []violation {
 			make: func(b *bundle) spot { return spot{task: "database " + b.db.Name} },
 			sql:  []string{`DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET session_replication_role = replica', current_database()); END $$`},
 		},
-		{
-			code: "default-grant", name: "temporary objects", subject: "task",
-			make: func(b *bundle) spot { return spot{task: "database " + b.db.Name} },
-			sql:  []string{`DO $$ BEGIN EXECUTE format('GRANT TEMPORARY ON DATABASE %I TO PUBLIC', current_database()); END $$`},
-		},
 	}
 }

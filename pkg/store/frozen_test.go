@@ -11,7 +11,7 @@ var movable = map[string]map[string]string{
 	"agent_tasks": {"updated_at": "a date"},
 	"agent_runs": {
 		"attempts": "charged and given back by acquisitions", "updated_at": "a date", "finished_at": "set with the end, and final with it",
-		"revision": "by one, in a live state",
+		"revision": "by one, in a live state", "journal_format": "only upwards",
 	},
 	"worker_leases": {"expires_at": "a renewal", "updated_at": "a renewal"},
 	"tool_operations": {
@@ -48,7 +48,7 @@ func other(table, column, kind string) string {
 		return "coalesce(" + column + ", '') || 'x'"
 	case "uuid":
 		return "gen_random_uuid()"
-	case "int4", "int8":
+	case "int2", "int4", "int8":
 		return "coalesce(" + column + ", 0) + 1"
 	case "jsonb":
 		return `'{"changed":true}'`

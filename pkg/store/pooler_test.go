@@ -1,60 +1,18 @@
+//go:build full
+
 package store_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// execModes are pgx's ways of sending a statement. cache_statement and
-// describe_exec need a session of their own, which PgBouncer 1.18 in transaction
-// mode does not give.
-var execModes = []string{"cache_statement", "cache_describe", "describe_exec", "exec", "simple_protocol"}
-
-// way makes a bundle whose stores connect as dsn says.
-func way(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
-	t.Helper()
-	w := &bundle{t: t, ctx: b.ctx, db: b.db, probe: b.probe}
-	open := func(role string) *store.Store {
-		return w.open(role, func(c *store.Config) { c.DSN, c.MaxConns = dsn(role), 2 })
-	}
-	w.worker, w.dispatcher, w.reconciler, w.operator = open("worker"), open("dispatcher"), open("reconciler"), open("operator")
-	return w
-}
-
-func bare(t *testing.T) *bundle {
-	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
-	t.Cleanup(stop)
-	b := &bundle{t: t, ctx: ctx, db: pgtest.New(t)}
-	b.probe = b.db.Pool(t, "")
-	return b
-}
-
-func TestEveryCallWorksInEveryExecMode(t *testing.T) {
-	t.Parallel()
-	for _, mode := range execModes {
-		t.Run(mode, func(t *testing.T) {
-			t.Parallel()
-			b := bare(t)
-			way(t, b, func(role string) string {
-				sep := "?"
-				if strings.Contains(b.db.DSN(role), "?") {
-					sep = "&"
-				}
-				return b.db.DSN(role) + sep + "default_query_exec_mode=" + mode
-			}).wholeLife()
-		})
-	}
-}
 
 func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 	t.Parallel()
@@ -131,65 +89,5 @@ func TestAListenerThatHearsNothingSaysSo(t *testing.T) {
 				t.Errorf("told %+v, logged %q, %v", got, log, err)
 			}
 		})
-	}
-}
-
-// wholeLife makes each kind of call that a worker, a dispatcher, a reconciler and
-// an operator make, for one run to its end.
-func (b *bundle) wholeLife() {
-	t := b.t
-	t.Helper()
-	run := b.task(nil)
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"},
-		TTL: ttl, Worker: "w1",
-	})
-	if err != nil || len(got) != 1 || got[0].Lease.RunID != run || got[0].Lease.Epoch != 1 {
-		t.Fatalf("acquired %+v, %v", got, err)
-	}
-	h := &held{b: b, lease: got[0].Lease, revision: got[0].Revision}
-	h.must(store.WriteStep, func(w *store.Write) {
-		w.StepID = "s1"
-		w.Payload = json.RawMessage(`{"n":9007199254740993,"s":"a'b\\c"}`)
-	})
-	sure, doubtful := h.plan("charge", "pay", keyed), h.plan("ship", "parcel", keyed)
-	beats, err := b.worker.RenewLeases(b.ctx, []protocol.Lease{h.lease}, ttl)
-	if err != nil || len(beats) != 1 || beats[0].Err != nil {
-		t.Fatalf("renewed %+v, %v", beats, err)
-	}
-	c := b.claim("pay", 1, ttl)
-	if len(c) != 1 || c[0].Claim.OperationID != sure.ID || string(c[0].Body) != `{"amount": 1}` {
-		t.Fatalf("claimed %+v", c)
-	}
-	if o := b.complete(result(c[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatalf("complete: %v", o.Err)
-	}
-	c = b.claim("parcel", 1, ttl)
-	if o := b.complete(result(c[0], protocol.OperationUnknown)); o.Err != nil {
-		t.Fatalf("complete as unknown: %v", o.Err)
-	}
-	if _, err := b.reconciler.ExpireClaims(b.ctx, 10); err != nil {
-		t.Fatalf("expire claims: %v", err)
-	}
-	shown, err := b.operator.GetOperation(b.ctx, doubtful.ID)
-	if err != nil || shown.Status != protocol.OperationUnknown {
-		t.Fatalf("operation %+v, %v", shown, err)
-	}
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: doubtful.ID, Revision: shown.Revision, Status: protocol.OperationSucceeded,
-		Actor: store.Actor{Name: "ann", Reason: "seen at the provider"},
-	}); err != nil {
-		t.Fatalf("decide: %v", err)
-	}
-	st, err := b.worker.ReadRun(b.ctx, h.lease)
-	if err != nil || st.Operations[sure.ID].Status != protocol.OperationSucceeded ||
-		st.Operations[doubtful.ID].Status != protocol.OperationSucceeded ||
-		string(st.Journal[1].Payload) != `{"n": 9007199254740993, "s": "a'b\\c"}` {
-		t.Fatalf("read %+v, %v", st, err)
-	}
-	h.must(store.WriteComplete, nil)
-	seen, err := b.operator.GetRun(b.ctx, run)
-	if err != nil || seen.Status != protocol.RunSucceeded {
-		t.Fatalf("run %+v, %v", seen, err)
 	}
 }

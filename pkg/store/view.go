@@ -231,8 +231,8 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
     CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
     r.created_at, r.updated_at, r.finished_at, t.compensates,
     (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at
-  FROM (SELECT x.* FROM leasehold.agent_runs x
-        UNION ALL SELECT x.* FROM leasehold.archived_runs x WHERE $8) r
+  FROM (SELECT ` + runRow + ` FROM leasehold.agent_runs x
+        UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x WHERE $8) r
   JOIN leasehold.agent_tasks t ON t.task_id = r.task_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
   LEFT JOIN leasehold.worker_leases l USING (run_id)
@@ -291,8 +291,8 @@ func (s *Store) runs(
 
 // -- name: RunJournal
 const runJournalSQL = `SELECT run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
-  FROM (SELECT x.* FROM leasehold.run_journal x WHERE x.run_id = $1 AND x.revision > $2
-        UNION ALL SELECT x.* FROM leasehold.archived_run_journal x WHERE x.run_id = $1 AND x.revision > $2) j
+  FROM (SELECT ` + runJournalRow + ` FROM leasehold.run_journal x WHERE x.run_id = $1 AND x.revision > $2
+        UNION ALL SELECT ` + runJournalRow + ` FROM leasehold.archived_run_journal x WHERE x.run_id = $1 AND x.revision > $2) j
   ORDER BY revision LIMIT $3`
 
 // RunJournal reads accepted writes of a run after a revision, at most limit.
@@ -306,8 +306,8 @@ func (s *Store) RunJournal(
 
 // -- name: LeaseTerms
 const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owner, ''), created_at
-  FROM (SELECT x.* FROM leasehold.lease_journal x WHERE x.run_id = $1
-        UNION ALL SELECT x.* FROM leasehold.archived_lease_journal x WHERE x.run_id = $1) l
+  FROM (SELECT ` + leaseJournalRow + ` FROM leasehold.lease_journal x WHERE x.run_id = $1
+        UNION ALL SELECT ` + leaseJournalRow + ` FROM leasehold.archived_lease_journal x WHERE x.run_id = $1) l
   ORDER BY epoch`
 
 // LeaseTerms reads who has owned a run, oldest term first.

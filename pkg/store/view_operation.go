@@ -41,8 +41,8 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
     o.approved_until, coalesce(o.amended_version, 0), o.settled_at,
     coalesce(k.assigned_to, ''), k.snoozed_until,
     coalesce((SELECT j.basis FROM (
-                SELECT x.* FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
-                UNION ALL SELECT x.* FROM leasehold.archived_operation_journal x
+                SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
+                UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x
                 WHERE $15 AND x.operation_id = o.operation_id) j
               WHERE j.trusted AND j.basis IS NOT NULL
               ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
@@ -53,13 +53,13 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
         ORDER BY j.entry DESC LIMIT 1) p
       WHERE (p.evidence ->> 'until')::timestamptz > clock_timestamp()) END,
     a.archived_at, o.capabilities -> 'hidden'
-  FROM (SELECT x.* FROM leasehold.tool_operations x
-        UNION ALL SELECT x.* FROM leasehold.archived_operations x WHERE $15) o
+  FROM (SELECT ` + operationRow + ` FROM leasehold.tool_operations x
+        UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x WHERE $15) o
   JOIN (SELECT x.run_id, x.task_id FROM leasehold.agent_runs x
         UNION ALL SELECT x.run_id, x.task_id FROM leasehold.archived_runs x WHERE $15) r ON r.run_id = o.run_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
-  LEFT JOIN (SELECT x.* FROM leasehold.operation_desk x
-             UNION ALL SELECT x.* FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
+  LEFT JOIN (SELECT ` + operationDeskRow + ` FROM leasehold.operation_desk x
+             UNION ALL SELECT ` + operationDeskRow + ` FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
   WHERE o.created_at < $1
     AND ($3 = '' OR o.status = $3) AND ($4 = '' OR o.tool_name = $4) AND ($5::uuid IS NULL OR o.run_id = $5)
     AND (NOT $6 OR (o.status = 'unknown' AND o.settled_at IS NULL AND o.attention IS NOT NULL))
@@ -123,8 +123,8 @@ func (s *Store) operations(
 const operationEventsSQL = `SELECT revision, kind, coalesce(from_status, ''), coalesce(to_status, ''),
     coalesce(owner, ''), claim_revision, coalesce(basis, ''), trusted, coalesce(remote_id, ''), result, evidence,
     created_at
-  FROM (SELECT x.* FROM leasehold.operation_journal x WHERE x.operation_id = $1
-        UNION ALL SELECT x.* FROM leasehold.archived_operation_journal x WHERE x.operation_id = $1) j
+  FROM (SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = $1
+        UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = $1) j
   ORDER BY revision, entry`
 
 // OperationEvents reads an operation's transitions and evidence, oldest first.

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -20,16 +21,37 @@ type Answer struct {
 // environ comes on top of an environment that has nothing of Leasehold.
 func (w *World) Leasehold(environ []string, args ...string) Answer {
 	w.T.Helper()
-	cmd := exec.CommandContext(w.Ctx, w.Program("leasehold"), args...)
+	return w.programs.Run(w.T, w.dir, environ, "leasehold", args...) // no configuration of a developer's is found there
+}
+
+// Must returns the standard output, or fails the test if the command failed.
+func (a Answer) Must(t T) string {
+	t.Helper()
+	if a.Code != 0 {
+		t.Fatalf("exit code %d\n%s%s", a.Code, a.Out, a.Errors)
+	}
+	return a.Out
+}
+
+// Run runs a program in dir to its end, for at most [Limit].
+func (p *Programs) Run(t T, dir string, environ []string, name string, args ...string) Answer {
+	t.Helper()
+	path, err := p.Path(t.Context(), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), Limit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.SysProcAttr = childAttributes()
-	cmd.Dir = w.dir // no configuration of a developer's is found there
+	cmd.Dir = dir
 	cmd.Env = append(outsideEnvironment(), environ...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
+	err = cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		w.T.Errorf("run leasehold %s: %v", strings.Join(args, " "), err)
+		t.Errorf("run %s %s: %v", name, strings.Join(args, " "), err)
 	}
 	return Answer{cmd.ProcessState.ExitCode(), out.String(), errs.String()}
 }
@@ -48,7 +70,8 @@ func (w *World) Cancel(run protocol.RunID) Answer {
 // outsideEnvironment is this process's without what a developer has set for a
 // Leasehold of their own.
 func outsideEnvironment() []string {
-	var out []string
+	// The race detector's own pause at the end would count as the program's.
+	out := []string{"GORACE=atexit_sleep_ms=0"}
 	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "LEASEHOLD_") {
 			out = append(out, v)

@@ -139,9 +139,7 @@ func (w *World) launch(name, path string, args, environ []string) *Process {
 	// No context: the process outlives the call, and the test signals it itself.
 	cmd := exec.Command(path, args...) //nolint:noctx // see above
 	cmd.SysProcAttr = childAttributes()
-	// The race detector's own pause at the end would count as the program's.
-	cmd.Env = append(outsideEnvironment(), "GORACE=atexit_sleep_ms=0")
-	cmd.Env = append(cmd.Env, environ...)
+	cmd.Env = append(outsideEnvironment(), environ...)
 	out, in, err := os.Pipe()
 	if err != nil {
 		w.T.Fatal(err)

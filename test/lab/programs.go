@@ -2,17 +2,21 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"sync"
+	"syscall"
 )
 
 // Programs builds programs of this module, each when it is first asked for. They
 // have the race detector if the asking program has it and they are not Fast.
 type Programs struct {
-	// Dir is where the programs go; Root is the module's folder.
+	// Dir is where the programs go; Root is the module's folder. By default all test
+	// packages share a folder below bin, where `go build` links only what is out of date.
 	Dir, Root string
 	// Extra names more programs by the folder of their package below Root, such
 	// as "./test/acceptance/internal/scripted". It may lie in a module of its own.
@@ -37,7 +41,7 @@ func (p *Programs) Path(ctx context.Context, name string) (string, error) {
 	if !known {
 		err = p.build(ctx, name)
 	}
-	return filepath.Join(p.Dir, name), err
+	return filepath.Join(p.dir(), name), err
 }
 
 func (p *Programs) build(ctx context.Context, name string) error {
@@ -58,10 +62,15 @@ func (p *Programs) build(ctx context.Context, name string) error {
 		}
 	}
 	// Linking is most of it, and debug information is most of linking.
-	to, err := filepath.Abs(p.Dir)
+	to, err := filepath.Abs(p.dir())
 	if err != nil {
 		return err
 	}
+	lock, err := lockDir(to)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	to += string(filepath.Separator)
 	if len(names) == 1 {
 		to += name // a module's own name may be another
@@ -87,4 +96,45 @@ func (p *Programs) note(name string, err error) {
 		p.done = map[string]error{}
 	}
 	p.done[name] = err
+}
+
+func (p *Programs) dir() string {
+	switch {
+	case p.Dir != "":
+		return p.Dir
+	case raceDetector && !p.Fast:
+		return filepath.Join(p.Root, "bin", "test-race")
+	}
+	return filepath.Join(p.Root, "bin", "test")
+}
+
+// lockDir creates dir and keeps other test binaries from building into it, until the
+// returned file is closed.
+func lockDir(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), lock.Close())
+	}
+	return lock, nil
+}
+
+// Folder builds the named programs and returns their folder.
+func (p *Programs) Folder(t T, names ...string) string {
+	t.Helper()
+	for _, name := range names {
+		if _, err := p.Path(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, err := filepath.Abs(p.dir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }

@@ -67,7 +67,7 @@ const clockDir = "adjustable-clock"
 func (p *Programs) adjustable(ctx context.Context, name string) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	dir := filepath.Join(p.Dir, clockDir)
+	dir := filepath.Join(p.dir(), clockDir)
 	err, known := p.done[clockDir]
 	if !known {
 		err = p.buildAdjustable(ctx, dir)
@@ -95,15 +95,17 @@ func (p *Programs) buildAdjustable(ctx context.Context, dir string) error {
 		return fmt.Errorf("time.Now of this Go version does not read the clocks by %q", clockReading)
 	}
 	at += begin + len(clockReading)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	lock, err := lockDir(dir)
+	if err != nil {
 		return err
 	}
+	defer lock.Close()
 	replace := map[string]string{}
 	for name, content := range map[string]string{
 		"time.go":       string(text[:at]) + "\tsec += adjustment()\n" + string(text[at:]),
 		"adjustment.go": adjustment,
 	} {
-		mine := filepath.Join(dir, name)
+		mine := filepath.Join(dir, name+".overlay") // not a package of this module
 		if err := os.WriteFile(mine, []byte(content), 0o600); err != nil {
 			return err
 		}

@@ -157,12 +157,18 @@ func (w *World) ConfigFile(only ...string) string {
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	file, err := os.CreateTemp(w.dir, "config-*.yaml")
+	return w.File(BaseSettings + string(section))
+}
+
+// File writes a YAML file and returns its path.
+func (w *World) File(content string) string {
+	w.T.Helper()
+	file, err := os.CreateTemp(w.dir, "*.yaml")
 	if err != nil {
 		w.T.Fatal(err)
 	}
 	defer file.Close()
-	if _, err := fmt.Fprintf(file, "%s%s", BaseSettings, section); err != nil {
+	if _, err := file.WriteString(content); err != nil {
 		w.T.Fatal(err)
 	}
 	return filepath.Clean(file.Name())
@@ -232,6 +238,16 @@ func (w *World) SubmitAll(list ...store.NewTask) []protocol.RunID {
 		runs[i] = c.RunID
 	}
 	return runs
+}
+
+// ActiveRun returns the newest run of a task.
+func (w *World) ActiveRun(task protocol.TaskID) protocol.RunID {
+	w.T.Helper()
+	run, err := protocol.ParseRunID(w.Text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`, string(task)))
+	if err != nil {
+		w.T.Fatal(err)
+	}
+	return run
 }
 
 // OpID is the operation of a step of a run.

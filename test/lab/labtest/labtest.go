@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/localpg"
 	"github.com/leasehold/leasehold/internal/pgtest"
+
 	// The programs are built when a test runs, which `go test` does not see:
 	// without these, a cached result would outlive a change of what the programs
 	// are made of. See also readMains.
@@ -51,24 +52,17 @@ func readMains(t *testing.T, programs *lab.Programs) {
 	}
 }
 
-// Run is a TestMain without its exit: it makes the folder of the programs, runs
-// the tests, and fails on leaked goroutines.
+// Run is a TestMain without its exit: it runs the tests, and fails on leaked goroutines.
 //
 // The server is kept here, under the name by which pgtest finds one: pgtest.Main
-// would exit, and the folder would stay.
+// would exit before the caller could report.
 func Run(m *testing.M, programs *lab.Programs) (code int) {
-	dir, err := os.MkdirTemp("", "leasehold-lab-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "make folder for programs:", err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
 	root, err := moduleRoot()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	programs.Dir, programs.Root = dir, root
+	programs.Root = root
 
 	if os.Getenv(pgtest.EnvClusterDSN) == "" {
 		cluster, err := pgtest.StartServer(context.Background(), nil)

@@ -40,6 +40,7 @@ spec:
         name: leasehold-db-migrator
       postInitSQL:
         - ALTER ROLE migrator CREATEROLE
+        - GRANT pg_signal_backend, pg_read_all_stats TO migrator WITH ADMIN OPTION
 
   enableSuperuserAccess: false
 

@@ -1,0 +1,64 @@
+-- Digests of archived tasks.
+--
+-- A digest version is a fixed list of columns for each archive table. A task is always checked
+-- with the version that it was archived with. Never change a released list: to cover a new
+-- column, append it under a new version and raise archive_digest_version. A test checks that
+-- the newest version covers whole rows.
+
+CREATE OR REPLACE FUNCTION leasehold.archive_digest_version() RETURNS smallint
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$ SELECT 2::smallint $$;
+
+-- archive_rows returns the rows of an archived task, each with its own hash, so that an export
+-- can be verified without the database. The settings make the text independent of the session.
+CREATE OR REPLACE FUNCTION leasehold.archive_rows(p_task text) RETURNS TABLE (kind text, sha256 text, content json)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET timezone = 'UTC' SET datestyle = 'ISO, YMD' SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+  WITH digest AS (
+    -- A task that is being archived has no row yet.
+    SELECT coalesce((SELECT t.digest_version FROM archived_tasks t WHERE t.task_id = p_task), archive_digest_version()) AS version
+  ), run AS (
+    SELECT r.run_id, row_to_json(r) AS content,
+      left(ROW(r.run_id, r.task_id, r.status, r.revision, r.checkpoint, r.created_at, r.updated_at, r.tenant_id,
+          r.workflow, r.queue, r.priority, r.input, r.result, r.failure, r.attempts, r.max_attempts, r.deadline,
+          r.resumed_from, r.finished_at)::text, -1)
+      || CASE WHEN digest.version >= 2 THEN ',' || r.journal_format ELSE '' END || ')' AS line
+    FROM digest, archived_runs r WHERE r.task_id = p_task
+  ), operation AS (
+    SELECT o.operation_id, row_to_json(o) AS content,
+      ROW(o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest, o.request_body,
+          o.created_at, o.registered_incarnation, o.registered_epoch, o.capabilities, o.resource_key, o.intent_key,
+          o.status, o.dispatch_owner, o.dispatch_until, o.remote_id, o.result, o.revision, o.amended_version,
+          o.updated_at, o.hold, o.approved_until, o.attempts, o.first_send_at, o.last_send_until, o.unknown_since,
+          o.next_attempt_at, o.rounds, o.reconcile_owner, o.reconcile_until, o.attention, o.settled_at,
+          o.resolved_by)::text AS line
+    FROM run JOIN archived_operations o ON o.run_id = run.run_id
+  ), line AS (
+    SELECT 'run' AS kind, run.content, run.line FROM run
+    UNION ALL SELECT 'step', row_to_json(j),
+      ROW(j.run_id, j.revision, j.kind, j.step_id, j.payload, j.owner, j.epoch, j.call_id, j.created_at)::text
+    FROM run JOIN archived_run_journal j ON j.run_id = run.run_id
+    UNION ALL SELECT 'term', row_to_json(l),
+      ROW(l.run_id, l.epoch, l.kind, l.owner, l.worker, l.previous_owner, l.previous_expires_at, l.created_at)::text
+    FROM run JOIN archived_lease_journal l ON l.run_id = run.run_id
+    UNION ALL SELECT 'operation', operation.content, operation.line FROM operation
+    UNION ALL SELECT 'event', row_to_json(e),
+      ROW(e.operation_id, e.revision, e.entry, e.kind, e.from_status, e.to_status, e.owner, e.claim_revision, e.basis,
+          e.trusted, e.remote_id, e.result, e.evidence, e.call_id, e.message, e.created_at)::text
+    FROM operation JOIN archived_operation_journal e ON e.operation_id = operation.operation_id
+    UNION ALL SELECT 'desk', row_to_json(d),
+      ROW(d.operation_id, d.assigned_to, d.snoozed_until, d.updated_at)::text
+    FROM operation JOIN archived_operation_desk d ON d.operation_id = operation.operation_id
+  )
+  SELECT line.kind, encode(sha256(convert_to(line.kind || ' ' || line.line, 'UTF8')), 'hex'), line.content FROM line
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.archive_rows TO leasehold_operator, leasehold_auditor;
+
+-- archive_digest returns a task's row count and the hash of its sorted row hashes. Hashing each
+-- row first keeps a large task below the size limit of one value.
+CREATE OR REPLACE FUNCTION leasehold.archive_digest(p_task text) RETURNS text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT count(*) || ':' || encode(sha256(coalesce(string_agg(x.digest, '' ORDER BY x.digest), '')), 'hex')
+  FROM (SELECT decode(r.sha256, 'hex') AS digest FROM archive_rows(p_task) r) x
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.archive_digest TO leasehold_operator, leasehold_auditor;

@@ -1,0 +1,71 @@
+package migrations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/sethvargo/go-retry"
+)
+
+// shortLockTimeoutSQL bounds how long a migration waits for one lock. All other queries on a
+// table queue behind a waiting DDL statement. The limit is also far below deadlock_timeout, so
+// that in a lock cycle the migration gives way, and not a worker.
+const shortLockTimeoutSQL = `SET lock_timeout = '100ms'`
+
+// retryOnContention repeats a step that gave way to other sessions, for up to Options.Wait.
+func (r run) retryOnContention(ctx context.Context, step func() error) error {
+	backoff := retry.WithMaxDuration(r.opts.Wait, retry.WithJitterPercent(30,
+		retry.WithCappedDuration(2*time.Second, retry.NewExponential(200*time.Millisecond))))
+	var last error // retry.Do drops it when the context ends
+	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
+		if last = step(); !isContention(last) {
+			return last
+		}
+		if holder, found := r.oldestLockHolder(ctx); found {
+			last = fmt.Errorf("%w; Leasehold's tables are in use by %s", last, holder)
+		}
+		r.opts.Log.WarnContext(ctx, "migration step is blocked; retrying", "error", last)
+		return retry.RetryableError(last)
+	})
+	if err != nil {
+		return errors.Join(ctx.Err(), last)
+	}
+	return nil
+}
+
+// isContention reports whether a statement failed because of a concurrent transaction. Roles
+// belong to the whole server and advisory locks to one database, so the migrations of two
+// databases can collide in the role catalogues.
+func isContention(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return false
+	}
+	switch refused.Code {
+	case "55P03", "40001", "40P01": // lock timeout, serialisation failure, deadlock
+		return true
+	case "23505": // unique violation
+		return refused.SchemaName == "pg_catalog"
+	case "42710": // duplicate object
+		return refused.Routine == "CreateRole"
+	case "XX000": // "tuple concurrently updated" and "… deleted" have no code of their own
+		return strings.Contains(refused.Message, "tuple concurrently")
+	}
+	return false
+}
+
+const oldestLockHolderSQL = `-- name: OldestLockHolder
+SELECT format('%s (pid %s)', coalesce(nullif(a.application_name, ''), a.usename, a.backend_type), a.pid)
+FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_stat_activity a ON a.pid = l.pid
+WHERE l.granted AND a.datname = current_database() AND c.relnamespace = to_regnamespace('leasehold')
+ORDER BY a.xact_start LIMIT 1`
+
+// oldestLockHolder names the oldest transaction with a lock on one of Leasehold's tables.
+func (r run) oldestLockHolder(ctx context.Context) (holder string, found bool) {
+	err := r.conn.QueryRowContext(ctx, oldestLockHolderSQL).Scan(&holder)
+	return holder, err == nil
+}
