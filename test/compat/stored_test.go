@@ -1,0 +1,180 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+func TestWorkStoredByTheReleaseFinishes(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	old, now := s.old, s.new
+	s.tool.Change(func(f *lab.Tool) {
+		f.Committed = func(a *lab.Arrival) {
+			if a.Step == "lost" {
+				a.Drop()
+			}
+		}
+	})
+	const card = "4000056655665556"
+	processes := old.start()
+	archived := old.create("archived", "plan", `{steps: [{id: s, tool: quick, request: {task: archived}}]}`)
+	old.UntilRun(archived, protocol.RunSucceeded)
+	export := t.TempDir()
+	old.archiveAll(export)
+
+	stop(t, processes[0]) // the reconciler would resolve the unknown operation
+	finished := old.create("finished", "order", "0")
+	unknown := old.create("unknown", "plan", `{steps: [{id: lost, tool: pay, request: {task: unknown}}]}`)
+	held := old.create("held", "plan", `{steps: [{id: s, tool: pay, approval: true, request: {task: held}}]}`)
+	encrypted := old.create("encrypted", "plan", `{steps: [{id: s, tool: vault, approval: true, request: {task: encrypted, card: "`+card+`"}}]}`)
+	old.UntilRun(finished, protocol.RunSucceeded)
+	old.UntilOp(lab.OpID(unknown, "lost"), protocol.OperationUnknown)
+	old.awaitParked(unknown, held, encrypted)
+	sleeping := old.create("sleeping", "order", "8000")
+	old.Until("the run sleeps", func() bool {
+		return old.Number(`SELECT count(*) FROM leasehold.run_queue WHERE run_id = $1 AND NOT ready`, sleeping.String()) == 1
+	})
+	stop(t, processes[1:]...)
+	pending := old.create("pending", "order", "0")
+	if old.Number(`SELECT count(*) FROM leasehold.tool_operations o WHERE strpos(o::text, $1) > 0`, card) > 0 {
+		t.Fatal("the release did not encrypt the card number")
+	}
+
+	commands := [][]string{
+		{"task", "list"},
+		{"operation", "list"},
+		{"run", "list", "--status", "succeeded"},
+		{"run", "show", finished.String()},
+		{"run", "show", archived.String()},
+		{"operation", "show", string(lab.OpID(finished, "charge"))},
+		{"operation", "show", string(lab.OpID(archived, "s"))},
+		{"archive", "check"},
+		{"archive", "verify", export},
+	}
+	before := old.outputs(commands)
+	now.migrate()
+	checkKept(t, before, now.outputs(commands))
+	checkKept(t, before, old.outputs(commands))
+
+	now.start()
+	for _, run := range []protocol.RunID{held, encrypted} {
+		now.cli("operation", "approve", string(lab.OpID(run, "s")), "--reason", "test")
+	}
+	for _, run := range []protocol.RunID{sleeping, unknown, held, encrypted, pending} {
+		now.UntilRun(run, protocol.RunSucceeded)
+	}
+	if again := now.create("finished", "order", "0"); again != finished {
+		t.Errorf("creating the same task again started run %s", again)
+	}
+	s.checkOneEffectPerTask(t)
+	if !slices.ContainsFunc(s.tool.All(), func(a lab.Arrival) bool { return strings.Contains(string(a.Body), card) }) {
+		t.Error("the tool did not receive the decrypted card number")
+	}
+	now.cli("doctor")
+	now.archiveAll(export)      // continues the release's export
+	now.archiveAll(t.TempDir()) // exports the release's task again
+	old.cli("archive", "verify", export)
+}
+
+func (v version) awaitParked(runs ...protocol.RunID) {
+	v.t.Helper()
+	for _, run := range runs {
+		v.Until("the run is parked", func() bool {
+			return v.Number(`SELECT count(*) FROM leasehold.run_waits WHERE run_id = $1`, run.String()) == 1
+		})
+	}
+}
+
+// archiveAll archives, exports and verifies all tasks. It backdates them past the retention first.
+func (v version) archiveAll(export string) {
+	v.t.Helper()
+	v.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
+		UPDATE leasehold.agent_runs SET created_at = created_at - interval '9 days', finished_at = finished_at - interval '9 days';
+		UPDATE leasehold.tool_operations SET last_send_until = last_send_until - interval '9 days'; COMMIT`)
+	v.cli("archive", "run", "--after", "24h")
+	if left := v.Number(`SELECT count(*) FROM leasehold.agent_runs`); left > 0 {
+		v.t.Fatalf("%d runs were not archived", left)
+	}
+	v.cli("archive", "check")
+	v.cli("archive", "export", "--to", export, "--settled", "0s")
+	v.cli("archive", "verify", export)
+}
+
+// outputs lists every JSON value and TSV cell that the commands print, each with its position.
+func (v version) outputs(commands [][]string) (values []string) {
+	v.t.Helper()
+	for _, args := range commands {
+		name := strings.Join(args, " ")
+		values = append(values, jsonLeaves(name+": ", json.RawMessage(v.cli(append(args, "-o", "json")...)))...)
+		for row, line := range strings.Split(v.cli(append(args, "-o", "tsv")...), "\n") {
+			for column, cell := range strings.Split(line, "\t") {
+				if _, err := time.ParseDuration(cell); err == nil && cell != "0" {
+					cell = "an age"
+				}
+				values = append(values, fmt.Sprintf("%s: row %d column %d = %s", name, row, column, cell))
+			}
+		}
+	}
+	return values
+}
+
+func jsonLeaves(path string, value json.RawMessage) (leaves []string) {
+	var object map[string]json.RawMessage
+	var array []json.RawMessage
+	if json.Unmarshal(value, &object) != nil && json.Unmarshal(value, &array) != nil {
+		return []string{path + " = " + string(value)}
+	}
+	for key, member := range object {
+		leaves = append(leaves, jsonLeaves(path+"/"+key, member)...)
+	}
+	for i, item := range array {
+		leaves = append(leaves, jsonLeaves(fmt.Sprintf("%s/%d", path, i), item)...)
+	}
+	return leaves
+}
+
+func TestDevFolderOfTheReleaseOpens(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	// As root, PostgreSQL runs as another user, who cannot enter t.TempDir.
+	dir, err := os.MkdirTemp("", "leasehold-dev-")
+	check(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	check(t, os.Chmod(dir, 0o755))
+	task := s.old.File(`{task_id: kept, workflow: other}`)
+	for _, step := range []struct {
+		version
+		command []string
+	}{{s.old, []string{"task", "create", "-f", task}}, {s.new, []string{"task", "show", "kept"}}} {
+		dev := step.StartOther("leasehold", "dev", "--dir", dir)
+		step.awaitLog(dev, "Ctrl-C")
+		step.Leasehold([]string{"LEASEHOLD_CONFIG=" + filepath.Join(dir, "leasehold.yaml")}, step.command...).Must(t)
+		stop(t, dev)
+	}
+}
+
+func TestReleasedWorkerSkipsNewerJournalFormats(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.new.migrate()
+	newer := s.new.create("newer", "order", "0")
+	s.new.Exec(`UPDATE leasehold.agent_runs SET journal_format = 2`)
+	behind := s.new.create("behind", "order", "0")
+	s.old.start()
+	s.old.UntilRun(behind, protocol.RunSucceeded)
+	if run := s.old.Run(newer); run.Epoch != 0 || !run.Queued {
+		t.Errorf("the released worker took the run: %+v", run)
+	}
+}

@@ -1,0 +1,142 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+// apidiff also reports a method that was added to an interface which users can implement.
+func TestGoAPIIsCompatible(t *testing.T) {
+	t.Parallel()
+	const module = "github.com/leasehold/leasehold"
+	apidiff, export := goTool(t, "apidiff"), filepath.Join(t.TempDir(), "released")
+	output(t, released.Root, apidiff, "-m", "-w", export, module)
+	for change := range strings.Lines(output(t, current.Root, apidiff, "-m", "-incompatible", export, module)) {
+		if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") {
+			t.Error(change)
+		}
+	}
+}
+
+func TestOpenAPIDocumentIsCompatible(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	before := s.old.File(s.old.startConsole().openAPI())
+	s.new.migrate()
+	after := s.new.File(s.new.startConsole().openAPI())
+	output(t, current.Root, goTool(t, "oasdiff"), "breaking", "--fail-on", "WARN", "--allow-external-refs=false", before, after)
+}
+
+func TestReleasedNamesStillExist(t *testing.T) {
+	t.Parallel()
+	for kind, list := range map[string]func(*testing.T, *lab.Programs) []string{
+		"commands and flags": commandLine, "config keys": configKeys, "tool settings": toolSettings, "metrics": documentedMetrics,
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			checkKept(t, list(t, released), list(t, current))
+		})
+	}
+}
+
+// checkKept reports each name that the release has and the working tree lacks.
+func checkKept(t *testing.T, before, now []string) {
+	t.Helper()
+	if len(before) == 0 {
+		t.Fatal("found nothing to compare in the release")
+	}
+	for _, name := range before {
+		if !slices.Contains(now, name) {
+			t.Errorf("removed or changed: %s", name)
+		}
+	}
+}
+
+// matches returns the first group of every match.
+func matches(pattern, text string) (list []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		list = append(list, m[1])
+	}
+	return list
+}
+
+// commandLine lists the commands, aliases, shorthands and typed flags of all programs.
+func commandLine(t *testing.T, p *lab.Programs) (names []string) {
+	t.Helper()
+	dir := t.TempDir()
+	var walk func(command ...string)
+	walk = func(command ...string) {
+		help := p.Run(t, dir, nil, command[0], slices.Concat(command[1:], []string{"--help"})...).Must(t)
+		section := func(title string) string {
+			return strings.Join(matches(`(?m)^`+title+`:\n((?: .*\n)+)`, help), "")
+		}
+		flags := section("(?:Global )?Flags")
+		for _, name := range slices.Concat(matches(`([\w-]+)`, section("Aliases")),
+			matches(`(?m)^  (-\w, --[\w-]+)`, flags), matches(`(?m)^ +(?:-\w, )?(--[\w-]+(?: \w+)?)`, flags)) {
+			names = append(names, strings.Join(command, " ")+": "+name)
+		}
+		for _, sub := range matches(`(?m)^  (\S+)`, section("Available Commands")) {
+			walk(append(slices.Clone(command), sub)...)
+		}
+	}
+	for _, program := range []string{"leasehold", "worker", "dispatcher", "reconciler"} {
+		walk(program)
+	}
+	return names
+}
+
+// configKeys lists keys with their environment variables. Both programs read the released example.
+func configKeys(t *testing.T, p *lab.Programs) (names []string) {
+	t.Helper()
+	var printed struct{ Settings []struct{ Key, Env string } }
+	out := p.Run(t, released.Root, nil, "leasehold", "config", "print", "-o", "json", "--config", "config.example.yaml").Must(t)
+	check(t, json.Unmarshal([]byte(out), &printed))
+	for _, s := range printed.Settings {
+		names = append(names, s.Key+" "+s.Env)
+	}
+	return names
+}
+
+// toolSettings lists the keys below `tools`. They exist only as struct tags, which neither
+// `config print` nor apidiff shows.
+func toolSettings(t *testing.T, p *lab.Programs) (names []string) {
+	t.Helper()
+	for _, root := range []string{"pkg/tools", "internal/config"} {
+		check(t, fs.WalkDir(os.DirFS(p.Root), root, func(name string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
+				for _, key := range matches(`(?:mapstructure|yaml):"(\w+)`, readFile(t, p.Root, name)) {
+					names = append(names, path.Dir(name)+": "+key)
+				}
+			}
+			return err
+		}))
+	}
+	return names
+}
+
+// documentedMetrics lists metric names and labels from the reference, which test/observability
+// generates from the code. A scrape lacks the metrics that have no sample yet.
+func documentedMetrics(t *testing.T, p *lab.Programs) (names []string) {
+	t.Helper()
+	_, reference, _ := strings.Cut(readFile(t, p.Root, "docs/observability.md"), "<!-- generated")
+	reference, _, _ = strings.Cut(reference, "<!-- end")
+	for _, metric := range matches("(?m)^\\| `(.*?)` ", reference) {
+		name, labels, _ := strings.Cut(metric, "{")
+		names = append(names, name)
+		for _, label := range matches(`(\w+)`, labels) {
+			names = append(names, name+"{"+label+"}")
+		}
+	}
+	return names
+}
