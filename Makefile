@@ -11,27 +11,38 @@ PROGRAMS = ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./exam
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: build ## See a stale worker refused and a crashed dispatcher not charge twice
+demo: ## See a stale worker refused and a crashed dispatcher not charge twice
 	@.ci/setup.sh demo
-	go run ./examples/demo -bin bin
+	@echo 'Downloading modules and compiling. The first build takes a few minutes; later ones take seconds.'
+	@for program in $(PROGRAMS) ./examples/demo; do echo "  building $$program"; $(GO_BUILD) -o bin/ $$program || exit 1; done
+	@bin/demo -bin bin
 
 .PHONY: test
-test: ## Run every test on real PostgreSQL, race detector on
+test: ## Run the quick tests on real PostgreSQL; needs only Go
+	@.ci/test.sh quick
+
+.PHONY: test-all
+test-all: ## Run all tests: race detector, browser, MCP, PgBouncer, Redis, failover, three PostgreSQL versions
 	@.ci/setup.sh test
-	@.ci/test.sh
+	@for version in 15 16 18; do go run ./internal/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
+	@.ci/test.sh full
+
+.PHONY: compat
+compat: ## Check API, stored data and a rolling upgrade against the released commit
+	go test -tags compat -count=1 -vet=off -timeout 20m -v -run '$(ONLY)' ./test/compat
 
 .PHONY: accept
 accept: ## Run experiments A to H on real processes and print what was observed
-	@.ci/setup.sh test
+	@.ci/setup.sh demo
 	@mkdir -p artifacts
 	@LEASEHOLD_ACCEPTANCE_REPORT=$(CURDIR)/artifacts go test -C test/acceptance -count=1 -parallel 4 -timeout 10m
 
 .PHONY: chaos
 chaos: ## Break everything for DURATION (default 60s) and compare the ledgers; SEED repeats a storm
-	@.ci/setup.sh test
+	@.ci/setup.sh demo
 	@go run ./test/chaos -duration '$(or $(DURATION),60s)' -seed '$(or $(SEED),0)' $(CHAOS)
 
 .PHONY: mutants

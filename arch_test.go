@@ -18,6 +18,7 @@ const module = "github.com/leasehold/leasehold/"
 // list.
 var testsAlso = []string{
 	"internal/pgtest", "internal/listenertest", "internal/localpg", "migrations", "pkg/protocol", "pkg/store", "pkg/tools/toolstest",
+	"test/lab",
 }
 
 // confined modules and packages may be imported by the listed folders only.
@@ -233,7 +234,7 @@ func list(t *testing.T) []listed {
 // listIn does the same for the module in a folder.
 func listIn(t *testing.T, dir string) []listed {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e",
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-tags=full,compat",
 		"-json=ImportPath,Imports,TestImports,XTestImports,Deps", "./...")
 	cmd.Dir = dir
 	var stderr bytes.Buffer

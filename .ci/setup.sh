@@ -12,12 +12,8 @@
 #                        looked for in what it writes) and chromium (the console
 #                        is looked at in it)
 #
-# Further versions of PostgreSQL are fetched by the tests themselves, with micromamba,
-# mamba or conda where there is one.
-#
-# As root with apt-get it installs. Otherwise it only says what is missing; a
-# missing server may still be fetched by the program that needs it, which says
-# what it tried.
+# As root with apt-get it installs what is missing. Otherwise it lists it and fails.
+# PostgreSQL alone is no reason to fail: the program that needs it fetches it.
 set -euo pipefail
 goal=${1:-test}
 
@@ -36,6 +32,8 @@ have_server || missing+=(postgresql)
 [[ $goal == demo ]] || have redis-server || missing+=(redis-server)
 if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
+	have git || missing+=(git)
+	have ps || missing+=(procps)
 	have npm || missing+=(npm)
 	have curl || missing+=(curl ca-certificates)
 	have openssl || missing+=(openssl)
@@ -47,12 +45,9 @@ fi
 ((${#missing[@]})) || exit 0
 
 if [[ $EUID -ne 0 ]] || ! have apt-get; then
+	[[ ${missing[*]} == postgresql ]] && exit 0
 	echo "setup: missing: ${missing[*]}; install them (on Debian, as root: apt-get install ${missing[*]})" >&2
-	if [[ " ${missing[*]} " == *" gcc "* ]]; then
-		echo "setup: the race detector needs a C compiler" >&2
-		exit 1
-	fi
-	exit 0
+	exit 1
 fi
 
 echo "setup: installing ${missing[*]}"

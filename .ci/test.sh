@@ -1,52 +1,72 @@
 #!/usr/bin/env bash
-# Runs every test of every module. One PostgreSQL server serves all packages of
-# a run; the tests of what depends on its version run on two more versions.
+# Runs one tier of the tests. All packages of a run share one PostgreSQL server.
+#
+#   .ci/test.sh quick   needs only Go
+#   .ci/test.sh full    adds the race detector, the files with the build tag "full",
+#                       the system suites and other PostgreSQL versions
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-others=(16 18)
-# What a version of PostgreSQL may change: plans, the catalogue, roles and their
-# memberships, locks, the guards' errors, what its views of sessions say, how it takes
-# arguments, and whether a migration goes through.
-on_version=(plan empty_plan catalogue hygiene doctor_plants locking guard contract plain_writes pooler watch_listener)
-
-step() { echo "== $*"; }
-# One run tells all that is broken: a failure does not end it.
+# A failure does not end the run, so that one run reports everything.
 failed=0
-try() { "$@" || failed=1; }
+step() {
+	local name=$1 from=$SECONDS
+	shift
+	echo "== $name"
+	"$@" || failed=1
+	echo "== $name: $((SECONDS - from))s"
+}
 testcluster() { go run ./internal/pgtest/cmd/testcluster "$@"; }
 
-step "all packages"
-# The acceptance experiments are `make accept`: they time real processes.
-mapfile -t packages < <(go list ./... | grep -v -e /test/acceptance -e /test/fieldcases)
-# Most tests wait for something, an expiry or a process, much of the time: more of
-# them side by side than there are cores. `make lint` vets; a debugger is not used.
-try testcluster -- go test -race -parallel 4 -vet=off -ldflags=-w "${packages[@]}"
+# packages TAGS EXCLUDE lists the packages with tests. pkg/store takes longest, so it goes first.
+packages() {
+	echo ./pkg/store
+	go list -tags "$1" -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -Ev "/pkg/store\$|/test/($2)\$"
+}
 
-# Each case has a world of its own, of processes that mostly wait: with the race
-# detector in all of them they take longer than everything above. It is in the
-# processes of failover, load, observability and mcp.
-step "field cases"
-try testcluster -- go test -parallel 6 -vet=off ./test/fieldcases
+# Most tests wait for an expiry or a process, so more run at once than there are cores.
+# Cached results would miss changes to SQL, docs and programs that tests run. `make lint` vets.
+flags=(-count=1 -parallel 4 -vet=off -timeout 20m)
 
-names=$(printf 'pkg/store/%s_test.go\n' "${on_version[@]}" | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' | paste -sd'|')
-for version in "${others[@]}"; do
-	step "migrations, and the store's tests of ${on_version[*]}, on PostgreSQL $version"
-	# Debian has 15; these come from conda-forge. No race detector: the run above had it.
-	try testcluster -version "$version" -- go test ./migrations/...
-	try testcluster -version "$version" -- go test -run "^($names)\$" ./pkg/store
-done
+quick() {
+	step packages testcluster -- go test "${flags[@]}" $(packages '' 'acceptance|docs|failover|fieldcases|load|mcp|tools')
+	for module in $(.ci/modules.sh | tail -n +2); do
+		step "module $module" go test -C "$module" "${flags[@]}" ./...
+	done
+}
 
-for module in $(.ci/modules.sh); do
-	[[ $module == . ]] && continue
-	step "module $module"
-	if [[ $module == ./examples/* ]]; then
-		try go test -C "$module" -race ./...
-		continue
-	fi
-	# No race detector: these modules have no goroutines of their own, and it
-	# would compile their large dependencies a second time. Not from the cache: it
-	# does not see changes of files outside the module, which they are about.
-	try go test -C "$module" -count=1 ./...
-done
+full() {
+	flags+=(-tags full)
+	# test/acceptance is `make accept`.
+	step "packages, with the race detector" testcluster -- go test "${flags[@]}" -race $(packages full 'acceptance|fieldcases')
+	# Each case starts its own processes. With the race detector they would take longer than all above.
+	step "field cases" testcluster -- go test "${flags[@]}" -parallel 6 ./test/fieldcases
+
+	# The store's tests of what differs between versions: plans, catalogues, roles, locks and errors.
+	local names
+	names=$(cat pkg/store/{plan,empty_plan,catalogue,hygiene,doctor_plants,locking,guard,contract,plain_writes,execmode,pooler,upgrade,watch_listener}_test.go |
+		sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' | paste -sd'|' -)
+	for version in 16 18; do
+		step "migrations on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./migrations
+		step "store on PostgreSQL $version" testcluster -version "$version" -- go test "${flags[@]}" -run "^($names)\$" ./pkg/store
+	done
+	for version in 15 18; do
+		step "install on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./test/install
+	done
+
+	for module in $(.ci/modules.sh | tail -n +2); do
+		# The other modules start no goroutines, and have large dependencies to compile again.
+		local race=false
+		[[ $module == ./examples/* ]] && race=true
+		step "module $module" go test -C "$module" "${flags[@]}" -race="$race" ./...
+	done
+}
+
+case ${1:-} in
+quick | full) "$1" ;;
+*)
+	echo "usage: $0 quick|full" >&2
+	exit 2
+	;;
+esac
 exit "$failed"

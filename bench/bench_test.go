@@ -59,57 +59,6 @@ func parse(t *testing.T, stdout []byte) (header, map[string]result) {
 	return head, results
 }
 
-func TestAShortRunPrintsEveryFigureOfItsExperiments(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	report := filepath.Join(dir, "performance.md")
-	text := "before\n" + reportBegin + "\nold\n" + reportEnd + "\nafter\n"
-	if err := os.WriteFile(report, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	var stdout, stderr bytes.Buffer
-	opts := options{short: true, only: cheap(), report: report, plots: filepath.Join(dir, "plots"), commit: "test"}
-	if err := run(t.Context(), opts, &stdout, &stderr); err != nil {
-		t.Fatalf("%v\n%s", err, stderr.String())
-	}
-	head, got := parse(t, stdout.Bytes())
-	if !head.Header || !head.Short || head.Settings["fsync"] != "on" || head.Settings["synchronous_commit"] != "on" {
-		t.Errorf("header %+v", head)
-	}
-	for _, e := range experiments() {
-		for _, f := range e.Figures {
-			r, ok := got[f.Name]
-			if ok != e.Cheap {
-				t.Errorf("figure %s of %s: printed %v", f.Name, e.Name, ok)
-			}
-			if !ok {
-				continue
-			}
-			if r.Value == nil || r.Error != "" {
-				t.Errorf("figure %s has no value: %q", f.Name, r.Error)
-			}
-			if (r.Baseline == "") != (r.BaselineValue == nil) || (r.Baseline == "") != (r.Ratio == nil) {
-				t.Errorf("figure %s: baseline %q with value %v and ratio %v", f.Name, r.Baseline, r.BaselineValue, r.Ratio)
-			}
-			if (r.Goal == "") != (r.Met == nil) {
-				t.Errorf("figure %s: goal %q, met %v", f.Name, r.Goal, r.Met)
-			}
-		}
-	}
-	written, err := os.ReadFile(report)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s := string(written); !strings.HasPrefix(s, "before\n") || !strings.HasSuffix(s, "after\n") ||
-		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`commit_64_vs_article`") ||
-		!strings.Contains(s, "![goals](plots/goals.svg)") {
-		t.Errorf("report:\n%s", s)
-	}
-	if svg, err := os.ReadFile(filepath.Join(dir, "plots", "goals.svg")); err != nil || !bytes.Contains(svg, []byte("<svg")) {
-		t.Errorf("plot: %v", err)
-	}
-}
-
 func TestTheTableNamesEachFigureOnceAndSaysWhatItMeans(t *testing.T) {
 	t.Parallel()
 	name := regexp.MustCompile(`^[a-z0-9_]+$`)

@@ -1,3 +1,5 @@
+//go:build full
+
 package decide_test
 
 import (
@@ -15,6 +17,7 @@ import (
 	// What the programs are made of: they are built below, which `go test` does
 	// not see.
 	_ "github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // block is a fenced block of the README: commands, and what their output holds.
@@ -151,13 +154,8 @@ func TestTheReadmeDoesWhatItSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin, home := t.TempDir(), t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", bin+string(filepath.Separator),
-		"./cmd/leasehold", "./cmd/worker", "./cmd/dispatcher", "./cmd/reconciler", "./examples/payments")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	programs := lab.Programs{Root: root, Extra: []string{"./examples/payments"}, Fast: true}
+	bin, home := programs.Folder(t, "leasehold", "worker", "payments"), t.TempDir()
 	if err := os.Mkdir(filepath.Join(home, "examples"), 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func binaries(ctx context.Context, given, dir string) (string, error) {
 		return "", err
 	}
 	bin := filepath.Join(dir, "bin")
-	args := []string{"build", "-o", bin + string(filepath.Separator)}
+	args := []string{"build", "-ldflags=-w", "-o", bin + string(filepath.Separator)}
 	for _, pkg := range programs() {
 		args = append(args, pkg)
 	}

@@ -3,7 +3,6 @@ package cli_test
 import (
 	"context"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -13,17 +12,14 @@ import (
 	"github.com/leasehold/leasehold/internal/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // buildLeasehold returns the folder of the real binary.
 func buildLeasehold(t *testing.T) string {
 	t.Helper()
-	bin := filepath.Join(t.TempDir(), "bin")
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", bin+"/", "../../cmd/leasehold")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build leasehold: %v\n%s", err, out)
-	}
-	return bin
+	programs := lab.Programs{Root: "../..", Fast: true}
+	return programs.Folder(t, "leasehold")
 }
 
 // The command line is a contract: each script in testdata runs the real binary

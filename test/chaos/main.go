@@ -113,7 +113,7 @@ func perform(s *stage, o options, folder string) figures {
 	})
 	db := startDatabase(s)
 	f.PostgreSQL = db.cluster.Binaries().Version
-	programs := &lab.Programs{Dir: s.TempDir(), Root: ".", Extra: []string{"./test/chaos/internal/errands"}}
+	programs := &lab.Programs{Root: ".", Extra: []string{"./test/chaos/internal/errands"}}
 	w := lab.NewWorld(s, db, programs)
 	paths := addTools(w, svc)
 	c := newCast(w, db, f.Processes)

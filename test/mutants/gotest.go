@@ -47,7 +47,7 @@ func goTest(ctx context.Context, dir string, limit time.Duration, tests ...test)
 		}
 	}
 	args := []string{
-		"test", "-json", "-count=1", "-failfast", "-timeout", limit.String(), "-vet=off",
+		"test", "-json", "-count=1", "-failfast", "-timeout", limit.String(), "-vet=off", "-tags=full",
 		"-run", "^(" + strings.Join(names, "|") + ")$",
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, pkgs...)...)

@@ -1,0 +1,68 @@
+//go:build full
+
+package deploy_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Both ways of scaling ask the same; and the answer is what was meant: the ledger
+// once, however many measure it, and what is under way.
+func TestTheDemandForWorkersAndDispatchersIsWhatWaitsAndWhatIsUnderWay(t *testing.T) {
+	t.Parallel()
+	queries := adapterQueries(t)
+	m := overlay(t, "production-keda")
+	for _, s := range m.allScalers(t) {
+		if want := queries[strings.ReplaceAll(s.name, "-", "_")+"_demand"]; s.query != want || want == "" {
+			t.Errorf("KEDA asks %q, the adapter %q", s.query, want)
+		}
+	}
+	// Two reconcilers measure 30 queued runs; 10 and 20 are executed. 7 operations
+	// wait (those of another's tool do not count); 2 calls a second of 1.5s each.
+	test := fmt.Sprintf(`
+rule_files: [rules.yaml]
+evaluation_interval: 30s
+tests:
+  - interval: 30s
+    input_series:
+      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="a"}', values: '30x20'}
+      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="b"}', values: '30x20'}
+      - {series: 'leasehold_runs_queued{namespace="other",pod="a"}', values: '900x20'}
+      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",pod="c"}', values: '10x20'}
+      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",pod="d"}', values: '20x20'}
+      - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="charge"}', values: '7x20'}
+      - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="b",tool="charge"}', values: '7x20'}
+      - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="other"}', values: '500x20'}
+      - {series: 'leasehold_dispatch_duration_seconds_sum{namespace="leasehold",pod="e"}', values: '0+90x20'}
+    promql_expr_test:
+      - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 60}]}
+      - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 10}]}
+  # Nothing runs yet: what waits is all the demand, and still a number.
+  - interval: 30s
+    input_series:
+      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="a"}', values: '30x20'}
+      - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="charge"}', values: '7x20'}
+    promql_expr_test:
+      - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 30}]}
+      - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 7}]}
+`)
+	rules := "groups:\n  - name: demand\n    rules:\n" +
+		"      - record: workers\n        expr: " + strconv.Quote(queries["leasehold_worker_demand"]) +
+		"\n      - record: dispatchers\n        expr: " + strconv.Quote(queries["leasehold_dispatcher_demand"]) + "\n"
+	dir := t.TempDir()
+	for name, text := range map[string]string{"rules.yaml": rules, "test.yaml": test} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput()
+	if err != nil {
+		t.Errorf("%v (`.ci/setup.sh test` installs promtool)\n%s", err, out)
+	}
+}
