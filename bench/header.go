@@ -93,7 +93,7 @@ func fsyncTime() (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(file.Name())
+	defer os.RemoveAll(file.Name())
 	defer file.Close()
 	var took []float64
 	for block := make([]byte, 8192); len(took) < 200; {

@@ -180,7 +180,7 @@ func startRedis(ctx context.Context) (url string, stop func(), err error) {
 		_ = os.RemoveAll(dir)
 	}
 	for range 200 {
-		c, err := net.DialTimeout("tcp", "127.0.0.1:"+port, time.Second)
+		c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", "127.0.0.1:"+port)
 		if err == nil {
 			_ = c.Close()
 			return "redis://127.0.0.1:" + port, stop, nil

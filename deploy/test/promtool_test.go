@@ -3,7 +3,6 @@
 package deploy_test
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,7 +24,7 @@ func TestTheDemandForWorkersAndDispatchersIsWhatWaitsAndWhatIsUnderWay(t *testin
 	}
 	// Two reconcilers measure 30 queued runs; 10 and 20 are executed. 7 operations
 	// wait (those of another's tool do not count); 2 calls a second of 1.5s each.
-	test := fmt.Sprintf(`
+	test := `
 rule_files: [rules.yaml]
 evaluation_interval: 30s
 tests:
@@ -51,7 +50,7 @@ tests:
     promql_expr_test:
       - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 30}]}
       - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 7}]}
-`)
+`
 	rules := "groups:\n  - name: demand\n    rules:\n" +
 		"      - record: workers\n        expr: " + strconv.Quote(queries["leasehold_worker_demand"]) +
 		"\n      - record: dispatchers\n        expr: " + strconv.Quote(queries["leasehold_dispatcher_demand"]) + "\n"

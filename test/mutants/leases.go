@@ -21,7 +21,7 @@ func leases() []mutant {
 	return []mutant{
 		{
 			"acquire: held lease", "a lease that somebody holds is taken over",
-			[]edit{{file: leaseSQL, in: acquire, old: "OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN", new: "IF false THEN"}},
+			[]edit{{file: leaseSQL, in: acquire, old: "OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN", new: "THEN"}},
 			store("TestALiveLeaseIsNotTakenOver"),
 		},
 		{
