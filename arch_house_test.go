@@ -220,7 +220,8 @@ var house = []place{
 			"internal/desk", "internal/masking",
 			"internal/sizing", "internal/telemetry", "internal/tracing", "internal/localpg", "migrations",
 		},
-		why: "the operator's tool stands on the same libraries as the processes, beside them",
+		tests: []string{"internal/ledgertest"},
+		why:   "the operator's tool stands on the same libraries as the processes, beside them",
 	},
 	{
 		dir: "internal/cli/...",

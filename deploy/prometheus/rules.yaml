@@ -27,6 +27,14 @@ groups:
         annotations:
           summary: '{{ $value }} answers of tools say the opposite of what the ledger has as a fact.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdcontradiction
+      - alert: LeaseholdRunsBlocked
+        expr: >-
+          max(leasehold_runs_blocked) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $value }} runs are blocked: their code does not fit their journal.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdrunsblocked
       - alert: LeaseholdApprovalOwed
         expr: >-
           max(leasehold_operations_needing_approval_oldest_age_seconds) > 3600

@@ -26,6 +26,13 @@ tests:
       - {expr: 'ALERTS{alertname="LeaseholdContradiction", alertstate="firing"}', eval_time: 1m}
       - {expr: 'ALERTS{alertname="LeaseholdContradiction", alertstate="firing"}', eval_time: 5m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdContradiction", alertstate="firing", severity="page"}', value: 1}]}
       - {expr: 'ALERTS{alertname="LeaseholdContradiction", alertstate="firing"}', eval_time: 9m}
+  - name: LeaseholdRunsBlocked
+    interval: 10s
+    input_series:
+      - {series: 'leasehold_runs_blocked', values: '1x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing"}', eval_time: 4m}
+      - {expr: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing", severity="page"}', value: 1}]}
   - name: LeaseholdApprovalOwed
     interval: 10s
     input_series:
@@ -245,6 +252,7 @@ tests:
     input_series:
       - {series: 'tool_operation_unknown_oldest_age_seconds', values: '30x200'}
       - {series: 'leasehold_operations_needing_a_person', values: '0x200'}
+      - {series: 'leasehold_runs_blocked', values: '0x200'}
       - {series: 'leasehold_contradictions_open', values: '0x200'}
       - {series: 'leasehold_operations_needing_approval_oldest_age_seconds', values: '600x200'}
       - {series: 'leasehold_ledger_measured_timestamp_seconds', values: '0+10x200'}

@@ -107,6 +107,7 @@ func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
 		t.Errorf("runs of a task: %+v", got)
 	}
 
+	continueBlockedRun(t, s)
 	must("cancel", otto.CancelRun(ctx, run, why))
 	if err := otto.CancelRun(ctx, run, why); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("cancel once more: %v", err)

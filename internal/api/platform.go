@@ -69,6 +69,7 @@ type me struct {
 func (a *API) routes() {
 	a.taskRoutes()
 	a.runRoutes()
+	a.blockedRunRoutes()
 	a.operationRoutes()
 	a.queueRoutes()
 	a.toolRoutes()

@@ -113,6 +113,7 @@ func measured(s store.LedgerStats, other reconciler.Unrouted) telemetry.Ledger {
 		Queued: s.QueuedRuns, OldestQueued: s.OldestQueued,
 		NeedsPerson: s.NeedsPerson, ExpiredButLocked: s.ExpiredButLocked,
 		NeedsApproval: s.NeedsApproval, OldestApproval: s.OldestApproval, Contradictions: s.Contradictions,
+		BlockedRuns:  s.BlockedRuns,
 		PausedQueues: slices.Collect(maps.Keys(s.PausedQueues)), PausedTools: slices.Collect(maps.Keys(s.PausedTools)),
 		At: time.Now(),
 	}

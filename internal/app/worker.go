@@ -71,6 +71,7 @@ func startWorker(
 		LockWait:      env.Metrics.LockWait,
 		TakenOver:     env.Metrics.TakenOver,
 		Slots:         m.InUse,
+		Stuck:         m.Stuck,
 		Beat:          func() { env.Health.Beat("take runs") },
 	})
 	if err != nil {

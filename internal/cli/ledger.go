@@ -32,6 +32,8 @@ type ledger interface {
 	RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]store.RunEvent, error)
 	BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error)
 	CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error
+	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
+	ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error
 
 	ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error)
 	GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error)

@@ -17,7 +17,8 @@ import (
 )
 
 func (e *env) runCommand() *cobra.Command {
-	return group("run", "Look at runs, follow them, and cancel them", e.runList(), e.runShow(), e.runWatch(), e.runCancel())
+	return group("run", "Look at runs, follow them, and cancel them", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
+		e.runBlocked(), e.runContinue())
 }
 
 func (e *env) runList() *cobra.Command {
@@ -142,6 +143,7 @@ func (e *env) printDetail(d runDetail) error {
 		{"archived", stampOf(d.ArchivedAt)},
 		{"result", string(d.Result)},
 		{"failure", string(d.Failure)},
+		{"last error", string(d.LastError)},
 	}); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 		"inbox": "/inbox", "overview": "/overview", "runs": "/runs", "run": "/runs/" + runOf(t, ended), "run-doubt": "/runs/" + runOf(t, doubt),
 		"operations": "/operations", "decision": "/operations/" + string(doubt), "approval": "/operations/" + string(approval),
 		"operation": "/operations/" + string(ended), "tools": "/tools", "fleet": "/fleet", "audit": "/audit", "task": "/tasks/task-5",
-		"search": "/search?q=task-", "empty": "/runs?workflow=none",
+		"search": "/search?q=task-", "empty": "/runs?workflow=none", "run-blocked": "/runs/" + s.Blocked().String(),
 	}
 	type page struct{ name, path string }
 	todo := make(chan page, len(pages))
@@ -154,6 +154,12 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	card := func(id string) string { return "/operations/" + id }
 	form := func(name string) string { return `form:has([value="` + name + `"])` }
 	steps := map[string]func(){
+		"continue a blocked run": func() {
+			run := "/runs/" + s.Blocked().String()
+			p.visit("/inbox")
+			p.says(`Call "payment" to pay`)
+			act(run, `form[action$="/continue"]`, nil).says("The run continues")
+		},
 		"did not happen": func() {
 			id := doubts["did_not_happen"]
 			act(card(id), form("did_not_happen"), func(p *tab) { p.typeIn("#did_not_happen-confirm", id[len(id)-4:]) }).says("Decided.")

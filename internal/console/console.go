@@ -139,6 +139,7 @@ func (c *Console) routes() {
 		c.mux.Handle("POST "+pattern, c.serve(func(q *request) error { return q.act(least, f) }))
 	}
 	post("/runs/{id}/cancel", Operator, c.cancelRun)
+	post("/runs/{id}/continue", Operator, c.continueRun)
 	post("/retry", Operator, c.retryTask)
 	post("/decide", Operator, c.decide)
 	post("/care", Operator, c.careForMany)

@@ -14,7 +14,8 @@ type inboxPage struct {
 	Mine   int // of them, that the person looks after
 	Tabs   []tab
 	// ByTool counts the doubts of each tool that can be asked about at once.
-	ByTool []toolDoubts
+	ByTool  []toolDoubts
+	Blocked []store.BlockedRun
 }
 
 // inboxRow is an operation that waits, and how urgent it is.
@@ -39,8 +40,15 @@ func (c *Console) inbox(q *request) error {
 	if err != nil {
 		return err
 	}
-	p.frame.Inbox = len(items)
+	blocked, err := c.Store.ListBlockedRuns(q.Context())
+	if err != nil {
+		return err
+	}
+	p.frame.Inbox = len(items) + len(blocked)
 	view := q.URL.Query().Get("show")
+	if view == "" {
+		p.Blocked = blocked
+	}
 	p.Tabs = q.tabsOf("show", "decision", "approval", "contradiction", "mine", "unassigned")
 	count := map[string]int{}
 	for _, i := range items {

@@ -204,6 +204,7 @@ type frame struct {
 // done are the words for what was done, by the name that the address has: nobody
 // else's words are shown as ours.
 var done = map[string]string{
+	"continued": "The run continues when a worker takes it.",
 	"cancelled": "The run is cancelled. What is being sent or in doubt converges to the fact.",
 	"retried":   "The task has a new run.",
 	"decided":   "Decided. It is final, and in the audit log with your name.",

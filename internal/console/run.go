@@ -148,6 +148,8 @@ func entryMoment(j store.JournalEntry) moment {
 		m.What = "Step " + step + " asked for effects"
 	case "checkpoint":
 		m.What = "Checkpoint"
+	case "note":
+		m.What = strings.TrimSuffix("Recorded for replay: "+step, ": ")
 	case "park":
 		m.What, m.More = "Parked", m.More+"; it holds no worker while it waits"
 	case "retry":

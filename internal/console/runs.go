@@ -124,6 +124,15 @@ func (c *Console) cancelRun(q *request) (string, error) {
 	return "/runs/" + id.String() + "?done=cancelled", nil
 }
 
+func (c *Console) continueRun(q *request) (string, error) {
+	id, err := parseRun(q.PathValue("id"))
+	if err != nil {
+		return "", err
+	}
+	seen := protocol.Mismatch{Reason: q.PostFormValue("mismatch"), Recorded: q.PostFormValue("recorded"), Requested: q.PostFormValue("requested")}
+	return "/runs/" + id.String() + "?done=continued", c.Store.ContinueRun(q.Context(), id, seen, q.by())
+}
+
 func (c *Console) retryTask(q *request) (string, error) {
 	r := store.RetryTask{
 		TaskID: protocol.TaskID(q.PostFormValue("task")), Actor: q.by(), Fresh: q.PostFormValue("fresh") != "",

@@ -50,7 +50,8 @@ func (s *samples) take(ctx context.Context) error {
 	next.Overview, errs[0] = s.store.BrowseOverview(ctx)
 	next.Contract, errs[1] = s.store.Contract(ctx)
 	items, err := s.store.BrowseInbox(ctx, false)
-	next.Inbox, errs[2] = len(items), err
+	blocked, blockedErr := s.store.ListBlockedRuns(ctx)
+	next.Inbox, errs[2] = len(items)+len(blocked), errors.Join(err, blockedErr)
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}

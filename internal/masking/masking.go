@@ -66,6 +66,7 @@ func Run(r store.RunView, operations []store.OperationView, private []string) st
 		mask = datapolicy.MaskWhole
 	}
 	r.Input, r.Result, r.Checkpoint, r.Failure = mask(r.Input), mask(r.Result), mask(r.Checkpoint), mask(r.Failure)
+	r.LastError = mask(r.LastError)
 	return r
 }
 

@@ -36,6 +36,7 @@ type Reconciler struct {
 	approval       prometheus.Gauge
 	oldestApproval prometheus.Gauge
 	contradictions prometheus.Gauge
+	blocked        prometheus.Gauge
 	locked         prometheus.Gauge
 	pausedQueues   *prometheus.GaugeVec
 	pausedTools    *prometheus.GaugeVec
@@ -89,6 +90,8 @@ func NewReconciler(r prometheus.Registerer, toolNames ...string) *Reconciler {
 			"Operations that are not sent before a person approves them, counted up to 10,000. They are not among the prepared ones."),
 		oldestApproval: gauge(r, prefix+"operations_needing_approval_oldest_age_seconds",
 			"Age of the oldest operation that waits for approval, 0 if there is none. Growing: nobody looks, and its run waits."),
+		blocked: gauge(r, prefix+"runs_blocked",
+			"Runs whose workflow code does not fit their journal. They send nothing until a rollback or an operator's decision."),
 		contradictions: gauge(r, prefix+"contradictions_open",
 			"Answers and callbacks of tools that say the opposite of what the ledger has as a fact, and that nobody has acknowledged. Each is an effect that is there and should not be, or the other way round."),
 		locked: gauge(r, prefix+"leases_expired_but_locked",
@@ -172,6 +175,7 @@ type Ledger struct {
 	NeedsApproval                 int64
 	OldestApproval                time.Duration
 	Contradictions                int64
+	BlockedRuns                   int64
 	ExpiredButLocked              int64
 	// PausedQueues and PausedTools are what people have paused.
 	PausedQueues, PausedTools []string
@@ -206,6 +210,7 @@ func (c *Reconciler) Measured(l Ledger) {
 	c.approval.Set(float64(l.NeedsApproval))
 	c.oldestApproval.Set(l.OldestApproval.Seconds())
 	c.contradictions.Set(float64(l.Contradictions))
+	c.blocked.Set(float64(l.BlockedRuns))
 	c.locked.Set(float64(l.ExpiredButLocked))
 	c.measured.Set(float64(l.At.UnixMilli()) / 1000)
 }

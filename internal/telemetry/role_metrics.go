@@ -10,6 +10,7 @@ import (
 type Worker struct {
 	slots  prometheus.Gauge
 	inUse  prometheus.Gauge
+	stuck  prometheus.Gauge
 	commit *prometheus.HistogramVec
 }
 
@@ -20,6 +21,8 @@ func NewWorker(r prometheus.Registerer, slots int) *Worker {
 			"Runs this worker can execute at once. The sum over all workers, compared with slots in use, says whether there are enough."),
 		inUse: gauge(r, prefix+"worker_slots_in_use",
 			"Runs this worker executes now. At the number of slots for long: add workers, or look for steps that hang."),
+		stuck: gauge(r, prefix+"worker_stuck_executions",
+			"Executions whose code runs on although its context has ended. Their slots are used again; with more of them than slots, liveness fails."),
 		commit: histograms(r, prefix+"commit_duration_seconds",
 			"How long a protected write took from the worker's side, queueing for the shared round trip included, by kind of write. The floor of every step's time.", callBuckets(), "kind"),
 	}
@@ -49,6 +52,9 @@ func NewHintsHeard(r prometheus.Registerer) func(channel string, heard bool) {
 		g.WithLabelValues(channel).Set(v)
 	}
 }
+
+// Stuck sets how many executions ignore their cancelled context.
+func (w *Worker) Stuck(n int) { w.stuck.Set(float64(n)) }
 
 // InUse sets how many slots are in use.
 func (w *Worker) InUse(n int) { w.inUse.Set(float64(n)) }

@@ -89,3 +89,5 @@ CREATE OR REPLACE TRIGGER queue_canaries_untruncated BEFORE TRUNCATE ON leasehol
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
 CREATE OR REPLACE TRIGGER queue_pauses_untruncated BEFORE TRUNCATE ON leasehold.queue_pauses
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+CREATE OR REPLACE TRIGGER run_blocks_untruncated BEFORE TRUNCATE ON leasehold.run_blocks
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');

@@ -101,36 +101,6 @@ BEGIN
   END IF;
 END $$;
 
--- fail_exhausted fails runs whose attempts or deadline are used up, under the
--- lease that was just taken for it.
-CREATE OR REPLACE FUNCTION leasehold.fail_exhausted(p_run uuid[], p_at timestamptz) RETURNS void
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
-BEGIN
-  INSERT INTO run_journal (run_id, revision, kind, payload, owner, epoch, call_id, created_at)
-  SELECT r.run_id, r.revision + 1, 'fail', exhaustion(r, p_at), l.owner, l.epoch, gen_random_uuid(), p_at
-  FROM agent_runs r JOIN worker_leases l USING (run_id) WHERE r.run_id = ANY (p_run);
-  PERFORM cancel_prepared(p_run, p_at);
-  UPDATE agent_runs r
-  SET status = 'failed', revision = r.revision + 1, failure = exhaustion(r, p_at),
-      updated_at = p_at, finished_at = p_at
-  WHERE r.run_id = ANY (p_run);
-  PERFORM compensate_runs(p_run, p_at);
-  DELETE FROM worker_leases l WHERE l.run_id = ANY (p_run);
-END $$;
-
-CREATE OR REPLACE FUNCTION leasehold.exhaustion(p_run leasehold.agent_runs, p_at timestamptz) RETURNS jsonb
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT CASE
-    WHEN p_run.attempts >= p_run.max_attempts THEN jsonb_build_object(
-      'reason', 'attempts_exhausted', 'attempts', p_run.attempts, 'max_attempts', p_run.max_attempts,
-      'message', format('attempts exhausted: %s of %s acquisitions ended without an accepted step',
-                        p_run.attempts, p_run.max_attempts))
-    ELSE jsonb_build_object(
-      'reason', 'deadline_exceeded', 'deadline', p_run.deadline,
-      'message', format('deadline exceeded: %s', p_run.deadline)) END
-$$;
-
 -- acquire_runs takes runs from the queue, one for each given owner. Nothing
 -- waits: rows that somebody else holds are skipped. Any idle worker also makes
 -- due timers ready here. A queue that a person has paused is left out, once for the
@@ -139,8 +109,8 @@ $$;
 -- format is newer than the caller's stays in the queue.
 -- outcome: ok | busy (the queue offered it, and somebody holds its lease or its rows) |
 -- missing (it has no lease: it had ended). Of the latter two only the run is told.
-CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
-  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean
+CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v2(
+  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer
 ) RETURNS TABLE (
   outcome text,
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
@@ -192,7 +162,7 @@ BEGIN
       v_found := v_found || ARRAY(
         SELECT q.run_id FROM run_queue q
         WHERE q.ready AND q.workflow = v_wf AND q.queue = v_queue
-          AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > 1 OFFSET 0)
+          AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > p_format OFFSET 0)
         ORDER BY q.priority, q.available_at
         LIMIT v_want - cardinality(v_found) FOR UPDATE SKIP LOCKED);
     END LOOP;
@@ -208,7 +178,7 @@ BEGIN
   CROSS JOIN LATERAL (
     SELECT l AS lease, r.status = 'pending' AS pending, r.attempts >= r.max_attempts OR r.deadline IS NOT NULL AS spent
     FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
-    WHERE l.run_id = f.id AND r.journal_format <= 1 OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
+    WHERE l.run_id = f.id AND r.journal_format <= p_format OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
 
@@ -236,7 +206,7 @@ BEGIN
   RETURN QUERY
     SELECT 'ok', t.* FROM take_leases(v_free, p_owner[1:cardinality(v_free)], v_new, v_spent, v_ttl, p_worker, v_at) t;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker;
 
 -- acquired_runs describes runs that are taken already. A run that was failed as
 -- exhausted has no lease row any more; its term is in lease_journal.
@@ -267,8 +237,8 @@ END $$;
 -- at most p_lock_timeout_ms.
 -- outcome: ok | held (also: reserved for workers of a newer journal format) | lease_lost |
 -- missing | terminal | paused | exhausted.
-CREATE OR REPLACE FUNCTION leasehold.acquire_lease(
-  p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer
+CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
+  p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer
 ) RETURNS TABLE (
   outcome text, lock_wait_us bigint,
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
@@ -313,7 +283,7 @@ BEGIN
   -- An owner acquires once: its lease is over, and may have been another's since. Another
   -- term needs another owner.
   v_over := EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner);
-  IF (SELECT r.journal_format FROM agent_runs r WHERE r.run_id = p_run) > 1
+  IF (SELECT r.journal_format FROM agent_runs r WHERE r.run_id = p_run) > p_format
      OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN
     RETURN QUERY SELECT CASE WHEN v_over THEN 'lease_lost' ELSE 'held' END, v_wait,
       p_run, NULL::text, v_lease.epoch, NULL::text, NULL::text, NULL::text, NULL::text,
@@ -328,11 +298,12 @@ BEGIN
       NULL::jsonb, NULL::timestamptz, NULL::timestamptz;
     RETURN;
   END IF;
+  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- before the wait, as in wake_waiters
   RETURN QUERY
     SELECT CASE WHEN t.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, t.*
     FROM take_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, v_at) t;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_lease TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 
 -- release_leases hands runs back: owner cleared, epoch kept (it is never
 -- zeroed), the attempt returned, the run queued again.
@@ -396,6 +367,8 @@ END $$;
 -- left as it is: whoever acquires the run takes it over and bumps the epoch. The search
 -- uses now(), for statistics and an index; the verdict uses the clock after the lock.
 --
+-- It is the periodic sweep of workers and reconcilers, so it also fails overdue runs.
+--
 -- It looks at the runs that follow p_after in the order of their ids. A caller with
 -- many goes on where its last call ended: each from the beginning would read again all
 -- that was taken over since (460 ms for 1,000 of 300,000).
@@ -410,6 +383,7 @@ DECLARE
   v_at     timestamptz;
   v_leases worker_leases[];
 BEGIN
+  PERFORM fail_overdue(), forget_blocks();
   -- Who goes on has just found some.
   IF p_after = '00000000-0000-0000-0000-000000000000' AND (first_expiry() <= now()) IS NOT TRUE THEN
     RETURN;

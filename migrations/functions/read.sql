@@ -14,9 +14,10 @@ BEGIN
     WHERE l.owner = q.owner AND l.epoch = q.epoch AND l.expires_at > clock_timestamp());
 END $$;
 
-CREATE OR REPLACE FUNCTION leasehold.read_runs(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.read_runs_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, status text, revision bigint, attempts integer,
-  input jsonb, checkpoint jsonb, read_at timestamptz, created_at timestamptz
+  input jsonb, checkpoint jsonb, read_at timestamptz, created_at timestamptz,
+  allowed jsonb
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -27,10 +28,10 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.status, r.revision, r.attempts, r.input, r.checkpoint,
-           clock_timestamp(), r.created_at
+           clock_timestamp(), r.created_at, (SELECT b.allowed FROM run_blocks b WHERE b.run_id = r.run_id)
     FROM agent_runs r WHERE r.run_id = ANY (v_held);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_runs TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs_v2 TO leasehold_worker;
 
 -- read_traceparent shows the trace context that a run's task was created in; none
 -- if there was none. Only a worker that traces the run asks.
@@ -60,7 +61,7 @@ SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SE
 $$;
 
 -- read_journals shows the journal of each run (for_run) and, of the runs that it
--- resumes, the finished steps and plans, the oldest run first.
+-- resumes, the steps, plans and notes, the oldest run first.
 CREATE OR REPLACE FUNCTION leasehold.read_journals(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid, run_id uuid, revision bigint, kind text, step_id text, payload jsonb,
   owner text, epoch bigint, call_id uuid, created_at timestamptz
@@ -90,17 +91,34 @@ BEGIN
       FROM agent_runs r CROSS JOIN LATERAL run_ancestry(r.resumed_from) a
       WHERE r.run_id = h.id AND r.resumed_from IS NOT NULL) a
     CROSS JOIN LATERAL (SELECT * FROM run_journal x WHERE x.run_id = a.run_id OFFSET 0) j
-    WHERE a.depth = 0 OR j.kind IN ('step','plan')
+    WHERE a.depth = 0 OR j.kind IN ('step','plan','note')
     ORDER BY h.id, a.depth DESC, j.revision;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_journals TO leasehold_worker;
 
+-- rejection_reason says why an operation ended without effect. It goes into errors and logs, so it
+-- leaves out what a data policy protects. Workflow code sees the text: it must never change.
+CREATE OR REPLACE FUNCTION leasehold.rejection_reason(p_id text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT coalesce(CASE
+    WHEN j.kind IN ('cancel','decide') THEN
+      CASE j.kind WHEN 'cancel' THEN 'denied by ' ELSE 'marked as failed by ' END || (j.evidence ->> 'actor') || ': ' || (j.evidence ->> 'reason')
+    WHEN o.capabilities ? 'hidden' THEN j.basis
+    ELSE concat_ws(': ', j.basis,
+      CASE WHEN jsonb_typeof(j.evidence -> 'status') = 'number' THEN 'status ' || (j.evidence ->> 'status') END,
+      CASE WHEN strpos(o.result::text, '"$sealed"') = 0 THEN left(nullif(o.result::text, 'null'), 500) END) END, '')
+  FROM tool_operations o
+  LEFT JOIN operation_journal j ON j.operation_id = p_id AND j.revision = o.revision AND j.entry = 0
+  WHERE o.operation_id = p_id
+$$;
+
 -- read_runs_operations shows the operations of each run (for_run) and of those
 -- that it resumes.
-CREATE OR REPLACE FUNCTION leasehold.read_runs_operations(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.read_runs_operations_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid,
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
-  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
+  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
+  created_at timestamptz, reason text
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -111,7 +129,8 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT h.id, o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
+           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at,
+           CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END
     FROM unnest(v_held) AS h(id)
     CROSS JOIN LATERAL (
       SELECT h.id AS run_id, 0 AS depth
@@ -121,15 +140,16 @@ BEGIN
       WHERE r.run_id = h.id AND r.resumed_from IS NOT NULL) a
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = a.run_id OFFSET 0) o;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations_v2 TO leasehold_worker;
 
 -- finished_operations answers a worker's sessions that wait in process: those
 -- of the given operations that are final, of runs that the caller holds.
-CREATE OR REPLACE FUNCTION leasehold.finished_operations(
+CREATE OR REPLACE FUNCTION leasehold.finished_operations_v2(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ids text[]
 ) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
-  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
+  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
+  created_at timestamptz, reason text
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -140,9 +160,10 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
+           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at,
+           CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END
     FROM unnest(p_ids) AS i(id)
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
     WHERE o.status IN ('succeeded','failed_final','cancelled') AND o.run_id = ANY (v_held);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.finished_operations TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.finished_operations_v2 TO leasehold_worker;

@@ -15,7 +15,7 @@
 --      operations, waits, queue.
 -- Outcomes are values: one bad item never fails its neighbours.
 -- outcome: ok | ready | lease_lost | conflict | not_running | terminal | missing
---        | busy | intent_mismatch | open_operations | invalid
+--        | busy | intent_mismatch | open_operations | deadline | invalid
 
 CREATE OR REPLACE FUNCTION leasehold.commit_runs(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_expected bigint[], p_call uuid[],
@@ -112,7 +112,8 @@ BEGIN
         WHEN q.kind = 'start' AND r.status <> 'pending' THEN 'conflict'
         WHEN q.kind <> 'start' AND r.status = 'pending' THEN 'not_running'
         WHEN r.revision IS DISTINCT FROM q.expected THEN 'conflict'
-        WHEN q.kind NOT IN ('start','step','plan','checkpoint','park','retry','complete','fail') THEN 'invalid'
+        WHEN q.kind NOT IN ('start','step','plan','checkpoint','note','park','retry','complete','fail') THEN 'invalid'
+        WHEN q.kind = 'plan' AND r.deadline <= v_at THEN 'deadline'
         ELSE 'ok'
       END AS outcome,
       CASE WHEN j.run_id IS NOT NULL THEN j.revision ELSE r.revision END AS revision,
@@ -188,6 +189,16 @@ BEGIN
       WHERE t.status = 'prepared' AND NOT t.operation_id = ANY (v_ops);
       v_outcome := mark(v_outcome, v_bad, 'busy');
     END IF;
+    -- An earlier version was sent after the worker read it as unsent. This check comes last,
+    -- so that it sees a claim that was committed between the two above.
+    IF 1 < ANY (p_op_version) THEN
+      SELECT array_agg(DISTINCT o.item) INTO v_bad
+      FROM unnest(p_op_item, p_op_id, p_op_step) AS o(item, id, step_id)
+      CROSS JOIN LATERAL (SELECT x.status FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0) e
+      WHERE e.status IN ('dispatching','unknown','succeeded')
+        AND p_payload[o.item] -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', o.id, 'once', true));
+      v_outcome := mark(v_outcome, v_bad, 'open_operations');
+    END IF;
   END IF;
 
   IF 'complete' = ANY (p_kind) THEN
@@ -249,7 +260,9 @@ BEGIN
         checkpoint  = CASE p_kind[k.i] WHEN 'checkpoint' THEN coalesce(p_payload[k.i], 'null') ELSE r.checkpoint END,
         result      = CASE p_kind[k.i] WHEN 'complete' THEN coalesce(p_payload[k.i], 'null') ELSE r.result END,
         failure     = CASE p_kind[k.i] WHEN 'fail' THEN coalesce(p_payload[k.i], 'null') ELSE r.failure END,
-        attempts    = CASE WHEN p_kind[k.i] IN ('step','plan','checkpoint') THEN 0
+        journal_format = CASE p_kind[k.i] WHEN 'note' THEN greatest(r.journal_format, 2) ELSE r.journal_format END,
+        attempts    = CASE WHEN p_kind[k.i] = 'checkpoint' AND p_step[k.i] = 'repeated' THEN r.attempts
+                           WHEN p_kind[k.i] IN ('step','plan','checkpoint') THEN 0
                            WHEN p_kind[k.i] = 'park' THEN greatest(r.attempts - 1, 0)
                            ELSE r.attempts END,
         updated_at  = v_at,
@@ -295,6 +308,9 @@ BEGIN
     END IF;
 
     IF 'park' = ANY (p_kind) OR 'retry' = ANY (p_kind) THEN
+      INSERT INTO run_blocks (run_id)
+      SELECT p_run[k.i] FROM unnest(v_ok) AS k(i) WHERE p_kind[k.i] = 'park' AND p_payload[k.i] ? 'blocked'
+      ON CONFLICT DO NOTHING;
       INSERT INTO run_waits (run_id, operations, remaining, created_at)
       SELECT p_run[w.item], array_agg(w.id), count(*), v_at
       FROM unnest(p_wait_item, p_wait_op) AS w(item, id) JOIN tool_operations o ON o.operation_id = ANY (ARRAY[w.id])

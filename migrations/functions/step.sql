@@ -72,13 +72,13 @@ DECLARE
   v_at     timestamptz;
   v_ending uuid[] := '{}';
 BEGIN
-  SELECT count(*), min(h.expires_at), array_agg(h.tenant_id ORDER BY q.i) INTO v_held, v_until, v_tenant
+  SELECT count(*), min(least(h.expires_at, h.deadline)), array_agg(h.tenant_id ORDER BY q.i) INTO v_held, v_until, v_tenant
   FROM unnest(p_run, p_owner, p_epoch, p_expected, p_kind, p_ttl_ms) WITH ORDINALITY
          AS q(run_id, owner, epoch, expected, kind, ttl_ms, i)
   -- OFFSET 0: by key, each in a query of its own. Otherwise the planner may look for
   -- one run among all that are running.
   CROSS JOIN LATERAL (
-    SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision, r.resumed_from, r.tenant_id
+    SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision, r.resumed_from, r.tenant_id, r.deadline
     FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
     WHERE l.run_id = q.run_id OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h
   WHERE h.owner = q.owner AND h.epoch = q.epoch AND h.status = 'running' AND h.revision = q.expected

@@ -189,6 +189,9 @@ BEGIN
   WHERE r.run_id = p_run;
   PERFORM compensate_runs(ARRAY[p_run], v_at);
   DELETE FROM worker_leases l WHERE l.run_id = p_run;
+  -- Queue before wait, as in wake_waiters. The second delete removes the queue row of a wake-up
+  -- that held the wait first.
+  DELETE FROM run_queue q WHERE q.run_id = p_run;
   DELETE FROM run_waits w WHERE w.run_id = p_run;
   DELETE FROM run_queue q WHERE q.run_id = p_run;
   PERFORM write_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, NULL);

@@ -73,7 +73,8 @@ BEGIN
     (first_expiry() <= now()) IS TRUE AND EXISTS (
             SELECT FROM worker_leases l
             WHERE l.owner IS NOT NULL AND l.expires_at <= now()
-              AND NOT EXISTS (SELECT FROM run_queue q WHERE q.run_id = l.run_id OFFSET 0)),
+              AND NOT EXISTS (SELECT FROM run_queue q WHERE q.run_id = l.run_id OFFSET 0))
+      OR ((SELECT min(r.deadline) FROM agent_runs r WHERE r.finished_at IS NULL) <= now()) IS TRUE,
     v_doubts,
     (SELECT milliseconds(clock_timestamp() - min(s.since)) FROM silent_sessions() s),
     clock_timestamp();
@@ -106,7 +107,9 @@ SET statement_timeout = '5s' AS $$
   SELECT 'unknown', o.tool_name, count(*), milliseconds(clock_timestamp() - min(o.unknown_since)),
          count(*) FILTER (WHERE o.attention IS NOT NULL)
   FROM tool_operations o
-  WHERE o.status = 'unknown' AND o.settled_at IS NULL AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
+  WHERE o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
+      SELECT FROM run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))
+    AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
   GROUP BY o.tool_name
   UNION ALL
   -- Runs that a worker may take now: none of a paused queue. Beyond 10,000 the oldest

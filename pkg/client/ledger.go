@@ -248,6 +248,16 @@ func (c *Client) CancelRun(ctx context.Context, id protocol.RunID, by store.Acto
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "runs", id.String(), "cancel")
 }
 
+// ListBlockedRuns is store.Store.ListBlockedRuns.
+func (c *Client) ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error) {
+	return collect[store.BlockedRun](ctx, c, get("inbox", "runs"), 0)
+}
+
+// ContinueRun is store.Store.ContinueRun.
+func (c *Client) ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
+	return c.act(ctx, map[string]any{"reason": by.Reason, "blocked": seen}, "runs", id.String(), "continue")
+}
+
 // ListOperations is store.Store.ListOperations: newest first, at most p.Limit.
 func (c *Client) ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error) {
 	ask := get("operations")

@@ -50,6 +50,10 @@ var (
 	// written. Wait for them to converge, or decide them.
 	ErrOpenOperations = errors.New("operations are still open")
 
+	// ErrDeadline: the run's deadline has passed. Nothing was written. Stop the
+	// execution and release the lease; the run is then failed.
+	ErrDeadline = errors.New("run deadline exceeded")
+
 	// ErrRunLive: the task's current run is not finished. Nothing was written.
 	ErrRunLive = errors.New("the task has a live run")
 

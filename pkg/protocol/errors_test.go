@@ -11,7 +11,7 @@ func TestEverySentinelMatchesOnlyItself(t *testing.T) {
 	t.Parallel()
 	all := []error{
 		ErrLeaseHeld, ErrLeaseLost, ErrRenewalUnconfirmed, ErrConflict, ErrClaimLost, ErrTerminal,
-		ErrNotRunning, ErrIntentMismatch, ErrOpenOperations, ErrRunLive, ErrTaskConflict, ErrBusy,
+		ErrNotRunning, ErrIntentMismatch, ErrOpenOperations, ErrDeadline, ErrRunLive, ErrTaskConflict, ErrBusy,
 		ErrOutcomeUnknown, ErrGateClosed, ErrNotFound, ErrNotAllowed, ErrInvalid,
 	}
 	texts := map[string]bool{}

@@ -6,12 +6,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Oldest first: what has waited longest is decided next.
+// Oldest first: what has waited longest is decided next. A settled operation stays while its run
+// waits for it.
 //
 // -- name: BrowseInbox
 const browseInboxSQL = `WITH doubts AS MATERIALIZED (
     SELECT x.operation_id, x.unknown_since AS since FROM leasehold.tool_operations x
-    WHERE x.status = 'unknown' AND x.attention IS NOT NULL AND x.settled_at IS NULL
+    WHERE x.status = 'unknown' AND x.attention IS NOT NULL AND (x.settled_at IS NULL OR EXISTS (
+      SELECT FROM leasehold.run_waits w WHERE w.run_id = x.run_id AND x.operation_id = ANY (w.operations)))
     ORDER BY x.unknown_since LIMIT 1000),
   approvals AS MATERIALIZED (
     SELECT x.operation_id, x.created_at AS since FROM leasehold.tool_operations x

@@ -58,23 +58,14 @@ const browseRunsSQL = `WITH walked AS MATERIALIZED (
       AND NOT EXISTS (SELECT FROM edge e WHERE (w.created_at, w.run_id) < (e.created_at, e.run_id))
     ORDER BY w.created_at DESC, w.run_id DESC LIMIT $8)
   SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision, r.attempts, r.max_attempts,
-    r.deadline, r.owner, r.epoch, r.expires_at, r.why, r.created_at, r.updated_at, r.finished_at,
+    r.deadline, r.owner, r.epoch, r.expires_at, r.why, r.created_at, r.updated_at, r.finished_at, r.blocked,
     (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
   FROM (VALUES (true)) always(row)
   LEFT JOIN (
-    SELECT x.*, f.created_at AS listed_at, l.owner, coalesce(l.epoch, j.epoch, 0) AS epoch, l.expires_at,
-      CASE
-        WHEN x.status NOT IN ('pending','running') THEN ''
-        WHEN l.owner IS NOT NULL AND l.expires_at > clock_timestamp() THEN 'executing'
-        WHEN w.run_id IS NOT NULL THEN 'waiting for ' || w.remaining || ' operation(s)'
-        WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = x.queue) THEN 'queued, and its queue is paused'
-        WHEN q.ready THEN 'queued'
-        WHEN q.run_id IS NOT NULL THEN 'sleeping until ' || to_char(q.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
-        WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
-        ELSE 'nothing will wake it'
-      END AS why
+    SELECT r.*, f.created_at AS listed_at, l.owner, coalesce(l.epoch, j.epoch, 0) AS epoch, l.expires_at,
+      ` + runActivity + ` AS why, e.payload -> 'blocked' AS blocked
     FROM fitting f
-    CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) x
+    CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + lastEntry + `
     LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
     LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
     LEFT JOIN LATERAL (SELECT y.run_id, y.remaining FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
@@ -149,7 +140,7 @@ func scanBrowsed(row pgx.CollectableRow, r *RunView, edge *Cursor) (*RunView, er
 		created, updated, edgeAt, deadline, expires, finished *time.Time
 	)
 	if err := row.Scan(&id, &task, &tenant, &workflow, &queue, &priority, &status, &revision, &attempts, &most, &deadline,
-		&owner, &epoch, &expires, &why, &created, &updated, &finished, &edgeAt, &edgeID); err != nil {
+		&owner, &epoch, &expires, &why, &created, &updated, &finished, &r.Blocked, &edgeAt, &edgeID); err != nil {
 		return nil, err
 	}
 	if edgeAt != nil && edgeID != nil {
@@ -163,7 +154,7 @@ func scanBrowsed(row pgx.CollectableRow, r *RunView, edge *Cursor) (*RunView, er
 		Queue: deref(queue), Priority: deref(priority), Status: protocol.RunStatus(deref(status)),
 		Revision: protocol.Revision(deref(revision)), Attempts: deref(attempts), MaxAttempts: deref(most), Deadline: deadline,
 		Owner: deref(owner), Epoch: protocol.Epoch(deref(epoch)), Why: deref(why), CreatedAt: deref(created),
-		UpdatedAt: deref(updated), FinishedAt: finished,
+		UpdatedAt: deref(updated), FinishedAt: finished, Blocked: r.Blocked,
 	}
 	if r.Owner != "" {
 		r.ExpiresAt = expires

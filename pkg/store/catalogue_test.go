@@ -103,6 +103,11 @@ var withoutLease = map[string]string{
 	"authorize_resend":          "operator; only an unknown operation at the revision that was seen, audited; sends nothing itself",
 	"settle_operation":          "operator; only an unknown operation at the revision that was seen, audited; changes no status",
 	"query_doubts":              "operator; brings doubts forward that nobody has in hand; changes no status",
+	"acquire_runs_v2":           "as acquire_runs",
+	"acquire_lease_v2":          "as acquire_lease",
+	"continue_run":              "operator; only the mismatch that was seen, audited",
+	"blocked_runs":              "reads which runs are blocked",
+	"last_entry":                "reads one journal entry",
 	"read_desk":                 "reads one operation",
 	"set_canary":                "operator; says where new tasks go, moves none, audited",
 	"set_gate":                  "operator; audited",
@@ -278,7 +283,7 @@ func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
 // TestAStaleLeaseChangesNoRowThroughAnyFunction.
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
-	"read_compensated", "read_traceparent",
+	"read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 }
 
 func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
@@ -314,6 +319,11 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 			"read_runs_operations": {`SELECT count(*) FROM leasehold.read_runs_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"finished_operations":  {`SELECT count(*) FROM leasehold.finished_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4])`, []any{run, owner, l.Epoch, string(op.ID)}},
 		}
+		for _, name := range []string{"read_runs", "read_runs_operations", "finished_operations"} {
+			c := calls[name]
+			c.sql = strings.Replace(c.sql, name, name+"_v2", 1)
+			calls[name+"_v2"] = c
+		}
 		for _, kind := range []string{"step", "checkpoint"} {
 			calls["commit_step "+kind] = struct {
 				sql  string
@@ -327,7 +337,7 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 			}{`SELECT leasehold.commit_steps(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4::bigint], ARRAY[gen_random_uuid()],
 			     ARRAY[$5], ARRAY['s'], ARRAY['1'::jsonb], ARRAY[1000::bigint], '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}')::integer`, []any{run, owner, l.Epoch, h.revision, kind}}
 		}
-		for _, kind := range []string{"start", "step", "plan", "checkpoint", "park", "retry", "complete", "fail"} {
+		for _, kind := range []string{"start", "step", "plan", "checkpoint", "note", "park", "retry", "complete", "fail"} {
 			calls["commit_runs "+kind] = struct {
 				sql  string
 				args []any

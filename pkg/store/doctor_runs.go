@@ -87,6 +87,43 @@ const doctorNotCompensatedSQL = `
     AND o.status IN ('succeeded','dispatching','unknown') AND o.settled_at IS NULL
     AND NOT EXISTS (SELECT FROM leasehold.agent_tasks x WHERE x.compensates = r.run_id)`
 
+// Workers note the effects that a finished run skipped. Workers of protocol 1 did not, so the last
+// part looks for their traces in operations from before the upgrade: a replay that called a tool a
+// second time, as a new version, under a new step id, or after a task retry.
+//
+// -- name: DoctorSkippedEffect
+const doctorSkippedEffectSQL = `
+  SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
+  FROM leasehold.run_journal j WHERE j.kind = 'note' AND j.payload -> 'note' ? 'skipped'
+  UNION
+  SELECT r.run_id::text, 'ended while blocked at ' || (j.payload #>> '{blocked,recorded}')
+  FROM leasehold.agent_runs r JOIN leasehold.run_journal j ON j.run_id = r.run_id AND j.revision = r.revision - 1
+  WHERE r.status IN ('failed','cancelled') AND j.kind = 'park' AND j.payload ? 'blocked'
+  UNION
+  SELECT x.run_id::text, x.operation_id || ' may repeat ' || CASE
+      WHEN x.step_before = 'succeeded' THEN 'an earlier version of its step'
+      WHEN x.step_before = 'failed_final' THEN 'the fallback that an earlier run took after its rejection'
+      ELSE x.tool_before || ', if the replay skipped that' END
+  FROM (
+    SELECT o.run_id, o.operation_id, o.status, o.registered_epoch, o.request_digest,
+      lag(o.status) OVER step AS step_before, lag(o.followed) OVER step AS followed,
+      lag(o.operation_id) OVER tool AS tool_before, lag(o.registered_epoch) OVER tool AS epoch_before,
+      lag(o.request_digest) OVER tool AS digest_before
+    FROM (SELECT t.run_id, t.operation_id, t.status, t.registered_epoch, t.request_digest, t.step_id, t.tool_name, t.created_at,
+            CASE WHEN r.resumed_from IS NULL AND r.status = 'succeeded' THEN r.run_id::text ELSE r.task_id END AS line,
+            t.created_at < max(t.created_at) FILTER (WHERE t.status = 'succeeded') OVER (PARTITION BY t.run_id) AS followed
+          FROM leasehold.tool_operations t JOIN leasehold.agent_runs r USING (run_id)
+          WHERE r.workflow NOT IN ('plan', 'compensation') AND t.status IN ('succeeded', 'failed_final')
+            AND NOT coalesce((t.capabilities ->> 'read_only')::boolean, false)
+            AND t.created_at < (SELECT v.tstamp AT TIME ZONE 'UTC' FROM leasehold.schema_version v WHERE v.version_id = 2)) o
+    WINDOW step AS (PARTITION BY o.line, o.step_id ORDER BY o.created_at),
+           tool AS (PARTITION BY o.run_id, o.tool_name, o.status ORDER BY o.created_at)) x
+  WHERE x.status = 'succeeded' AND (x.step_before = 'succeeded' OR (x.step_before = 'failed_final' AND x.followed)
+    -- The same request again, or a replay that began with a local step that had no result before.
+    OR (x.epoch_before < x.registered_epoch AND (x.digest_before = x.request_digest OR (
+      SELECT j.payload ? 'do' FROM leasehold.run_journal j
+      WHERE j.run_id = x.run_id AND j.epoch = x.registered_epoch ORDER BY j.revision LIMIT 1))))`
+
 // runChecks are about tasks and the state of their runs.
 func runChecks() []DoctorCheck {
 	return []DoctorCheck{
@@ -131,6 +168,13 @@ func runChecks() []DoctorCheck {
 			Meaning: "Its workflow registered how to undo them, and the run that does so is created with the end of the run, or not at all.",
 			Action:  "Undo them by hand, the last one first, and find out how the run was ended.",
 			sql:     doctorNotCompensatedSQL,
+		},
+		{
+			Code: "skipped-effect", Group: DoctorLedger, Severity: SeverityWarning, Scans: "run_journal, tool_operations",
+			Title:   "a run ended without reaching an effect that it had caused",
+			Meaning: "The code changed or took another path on replay, so the effect may exist twice or be unused. For runs from before protocol 2, the check lists candidates only.",
+			Action:  "Compare the run's operations with the workflow's code, and undo an unwanted effect at the provider.",
+			sql:     doctorSkippedEffectSQL,
 		},
 	}
 }

@@ -9,6 +9,9 @@ func runViolations() []violation {
 			`WITH n AS (` + another + `), l AS (INSERT INTO leasehold.worker_leases (run_id) SELECT run_id FROM n)
 			 INSERT INTO leasehold.run_queue SELECT run_id, workflow, 'default', 0, now(), true FROM n`,
 		}},
+		{code: "skipped-effect", make: onSucceeded, subject: "run", sql: []string{
+			`UPDATE leasehold.run_journal SET kind = 'note', payload = '{"note":{"skipped":["x"]}}'` + ofRun + ` AND kind = 'step'`,
+		}},
 		{code: "run-not-active", name: "it does not exist", make: onSucceeded, subject: "task", sql: []string{
 			`UPDATE leasehold.agent_tasks SET active_run_id = gen_random_uuid() WHERE task_id = @task`,
 		}},

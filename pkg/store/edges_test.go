@@ -206,12 +206,14 @@ var deletable = map[string]string{
 	"run_queue":      "a place in the queue is given up by the acquisition; it is no history",
 	"run_waits":      "a wait ends; it is no history",
 	"tool_state":     "a pause is an advice to dispatchers; it is no history",
+	"run_blocks":     "the sweep removes finished runs; the journal has the history",
 	"queue_canaries": "a canary ends, and moves no task; the audit log says so",
 	"queue_pauses":   "somebody resumes the queue; the audit log says so",
 	"failover_tasks": "leasehold failover release ends the hold; the audit log says so",
 }
 
 func removals(b *bundle) {
+	b.asSuperuser(`INSERT INTO leasehold.run_blocks VALUES (gen_random_uuid())`)
 	for _, table := range b.column(tablesSQL) {
 		if strings.HasPrefix(table, "schema_") {
 			continue // of the migrations

@@ -28,6 +28,7 @@ var movable = map[string]map[string]string{
 	"failover_tasks": {"incarnation": "forward", "created_at": "a date"},
 	"run_queue":      {"*": "no history: a run's place now"},
 	"run_waits":      {"*": "no history: what a run waits for now"},
+	"run_blocks":     {"*": "no history: the journal has it"},
 	"tool_state":     {"*": "no history: a pause"},
 	"queue_canaries": {"*": "no history: where new tasks go"},
 	"queue_pauses":   {"*": "no history: a pause"},

@@ -15,11 +15,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
+// journalFormat is the newest journal format that this release replays. Format 2 adds notes.
+const journalFormat = "2"
+
 const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, queue, status, revision, attempts,
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
 // -- name: AcquireRuns
-const acquireRunsSQL = `SELECT outcome, ` + acquiredColumns + ` FROM leasehold.acquire_runs($1, $2, $3, $4, $5, $6)`
+const acquireRunsSQL = `SELECT outcome, ` + acquiredColumns + ` FROM leasehold.acquire_runs_v2($1, $2, $3, $4, $5, $6, ` + journalFormat + `)`
 
 // AcquireRuns takes at most len(r.Owners) runs (100 at once) from the queue.
 // None available is an empty list. A lost reply is asked again by owner, so no
@@ -55,7 +58,7 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 
 // -- name: AcquireLease
 const acquireLeaseSQL = `SELECT outcome, lock_wait_us, ` + acquiredColumns + `
-  FROM leasehold.acquire_lease($1, $2, $3, $4, $5)`
+  FROM leasehold.acquire_lease_v2($1, $2, $3, $4, $5, ` + journalFormat + `)`
 
 // AcquireLease takes the lease of one run, queued or not. It waits for the row
 // at most ttl/10. The error wraps ErrLeaseHeld, ErrLeaseLost (owner has had this

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -12,8 +13,8 @@ import (
 
 // -- name: ReadRuns
 const readRunsSQL = `SELECT run_id, task_id, tenant_id, workflow, status, revision, attempts, input, checkpoint, read_at,
-    created_at
-  FROM leasehold.read_runs($1, $2, $3)`
+    created_at, allowed
+  FROM leasehold.read_runs_v2($1, $2, $3)`
 
 // -- name: ReadJournals
 const readJournalsSQL = `SELECT for_run, run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
@@ -23,7 +24,8 @@ const operationColumns = `operation_id, run_id, step_id, effect_version, tool_na
   status, remote_id, result, revision, resolved_by, coalesce(amended_version, 0)`
 
 // -- name: ReadRunsOperations
-const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + ` FROM leasehold.read_runs_operations($1, $2, $3)`
+const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, reason
+  FROM leasehold.read_runs_operations_v2($1, $2, $3)`
 
 // ReadRun reads one run as [Store.ReadRuns] does. The error wraps ErrLeaseLost
 // if the lease is not held any more.
@@ -128,9 +130,11 @@ func (t *tail) Scan(dest ...any) error {
 
 func scanState(row pgx.CollectableRow) (*RunState, error) {
 	st := &RunState{Operations: make(map[protocol.OperationID]Operation)}
+	var allowed *protocol.Mismatch
 	err := row.Scan((*uuid.UUID)(&st.RunID), (*string)(&st.TaskID), &st.Tenant, &st.Workflow, (*string)(&st.Status),
 		(*int64)(&st.Revision), &st.Attempt, (*[]byte)(&st.Input), (*[]byte)(&st.Checkpoint), &st.ReadAt,
-		&st.CreatedAt)
+		&st.CreatedAt, &allowed)
+	st.Allowed = deref(allowed)
 	return st, err
 }
 
@@ -150,11 +154,12 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 	var (
 		op                 Operation
 		remote, resolvedBy *string
+		created            *time.Time
 	)
 	err := row.Scan((*string)(&op.ID), (*uuid.UUID)(&op.RunID), (*string)(&op.StepID), (*int32)(&op.EffectVersion),
 		&op.Tool, &op.Digest, (*string)(&op.Status), &remote, (*[]byte)(&op.Result), (*int64)(&op.Revision), &resolvedBy,
-		(*int32)(&op.Amended))
-	op.RemoteID, op.ResolvedBy = deref(remote), deref(resolvedBy)
+		(*int32)(&op.Amended), &created, &op.Reason)
+	op.RemoteID, op.ResolvedBy, op.CreatedAt = deref(remote), deref(resolvedBy), deref(created)
 	return op, err
 }
 
@@ -174,8 +179,8 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 }
 
 // -- name: FinishedOperations
-const finishedOperationsSQL = `SELECT ` + operationColumns + `
-  FROM leasehold.finished_operations($1, $2, $3, $4)`
+const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, reason
+  FROM leasehold.finished_operations_v2($1, $2, $3, $4)`
 
 // ReadOperations returns those of the named operations that are final, of runs
 // whose leases are given and live: one call for all sessions of a worker that
@@ -191,7 +196,7 @@ func (s *Store) ReadOperations(
 }
 
 // -- name: ReadCompensated
-const readCompensatedSQL = `SELECT ` + operationColumns + ` FROM leasehold.read_compensated($1, $2, $3)`
+const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, '' FROM leasehold.read_compensated($1, $2, $3)`
 
 // ReadCompensated returns the operations that a compensation run is there to
 // undo, as they are now, under that run's live lease. Without the lease, or for

@@ -7,9 +7,35 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// LedgerStats is what the reconciler exports about the ledger.
+type LedgerStats struct {
+	UnknownByTool    map[string]int64
+	OldestUnknown    time.Duration
+	NeedsPerson      int64
+	PreparedByTool   map[string]int64
+	OldestPrepared   time.Duration
+	ExpiredButLocked int64
+	// NeedsApproval are those that are not sent before a person allows it.
+	NeedsApproval  int64
+	OldestApproval time.Duration
+	// Contradictions are answers that contradict a final state and that nobody has
+	// acted on, as the doctor counts them.
+	Contradictions int64
+	// QueuedRuns are those that a worker may take now: none of a paused queue.
+	QueuedRuns   int64
+	OldestQueued time.Duration
+	// PausedQueues and PausedTools are those that a person has paused, and for how
+	// long they have been.
+	PausedQueues map[string]time.Duration
+	PausedTools  map[string]time.Duration
+	// BlockedRuns counts runs whose code does not fit their journal.
+	BlockedRuns int64
+}
+
 // -- name: LedgerStats
 const ledgerStatsSQL = `SELECT status, tool_name, operations, oldest_ms, attention FROM leasehold.ledger_stats()
-  UNION ALL SELECT 'locked', '', leasehold.expired_but_locked(), 0, 0`
+  UNION ALL SELECT 'locked', '', leasehold.expired_but_locked(), 0, 0
+  UNION ALL SELECT 'blocked', '', count(*), 0, 0 FROM leasehold.blocked_runs()`
 
 // LedgerStats counts what waits in the ledger; counts of one tool stop at
 // 10,000.
@@ -47,6 +73,8 @@ func (s *Store) LedgerStats(ctx context.Context) (LedgerStats, error) {
 			st.PausedQueues[r.Tool] = millis(r.OldestMS)
 		case "tool_paused":
 			st.PausedTools[r.Tool] = millis(r.OldestMS)
+		case "blocked":
+			st.BlockedRuns = r.Operations
 		case "locked":
 			st.ExpiredButLocked = r.Operations
 		}

@@ -116,11 +116,16 @@ const (
 	WriteStep       WriteKind = "step"       // a step's result
 	WritePlan       WriteKind = "plan"       // operations registered with their step
 	WriteCheckpoint WriteKind = "checkpoint" // replaces the run's checkpoint
+	WriteNote       WriteKind = "note"       // needed for replay, but no progress; raises the journal format to 2
 	WritePark       WriteKind = "park"       // waits; releases the lease
 	WriteRetry      WriteKind = "retry"      // gives up this attempt; releases the lease
 	WriteComplete   WriteKind = "complete"   // running -> succeeded
 	WriteFail       WriteKind = "fail"       // running -> failed
 )
+
+// RepeatedCheckpoint is the StepID of a checkpoint that a replay writes again. It does not reset
+// the run's attempts.
+const RepeatedCheckpoint protocol.StepID = "repeated"
 
 // Write is one protected write of one run: lease, expected revision, call id
 // and what to write. Exactly one row of run_journal comes of it.
@@ -215,6 +220,8 @@ type RunState struct {
 	Journal []JournalEntry
 	// Operations are those of the same runs, by id.
 	Operations map[protocol.OperationID]Operation
+	// Allowed is the mismatch that an operator let the run continue past, if any.
+	Allowed protocol.Mismatch
 }
 
 // Operation is a row of the ledger. Readers get the columns that their
@@ -245,6 +252,8 @@ type Operation struct {
 	Attention string
 	CreatedAt time.Time
 	UpdatedAt time.Time
+	// Reason says why the tool or an operator refused the operation.
+	Reason string
 }
 
 // ClaimRequest asks for prepared operations to send.
@@ -445,29 +454,6 @@ type RequeueOutcome struct {
 	Owner       protocol.Owner
 	Epoch       protocol.Epoch
 	SinceExpiry time.Duration
-}
-
-// LedgerStats is what the reconciler exports about the ledger.
-type LedgerStats struct {
-	UnknownByTool    map[string]int64
-	OldestUnknown    time.Duration
-	NeedsPerson      int64
-	PreparedByTool   map[string]int64
-	OldestPrepared   time.Duration
-	ExpiredButLocked int64
-	// NeedsApproval are those that are not sent before a person allows it.
-	NeedsApproval  int64
-	OldestApproval time.Duration
-	// Contradictions are answers that contradict a final state and that nobody has
-	// acted on, as the doctor counts them.
-	Contradictions int64
-	// QueuedRuns are those that a worker may take now: none of a paused queue.
-	QueuedRuns   int64
-	OldestQueued time.Duration
-	// PausedQueues and PausedTools are those that a person has paused, and for how
-	// long they have been.
-	PausedQueues map[string]time.Duration
-	PausedTools  map[string]time.Duration
 }
 
 // WorkDue says what a look found.

@@ -62,6 +62,10 @@ type RunView struct {
 	FinishedAt *time.Time      `json:"finished_at,omitempty"`
 	// ArchivedAt is when it went, with all that belongs to it, into the archive.
 	ArchivedAt *time.Time `json:"archived_at,omitempty"`
+	// Blocked is set while the workflow's code does not fit the journal.
+	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
+	// LastError is the error of the last attempt while the run is retried. Lists leave it out.
+	LastError json.RawMessage `json:"last_error,omitempty"`
 }
 
 // OperationView is an operation as a person sees it.
@@ -215,29 +219,40 @@ type RunFilter struct {
 	Workflow string
 }
 
-// -- name: ListRuns
-const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
-    r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,
-    CASE
+// runActivity is RunView.Why, from a run r, its lease l, wait w, queue row q and lastEntry e.
+const runActivity = `CASE
       WHEN r.status NOT IN ('pending','running') THEN ''
+      WHEN e.payload ? 'blocked' THEN format('blocked: %s (recorded: %s; requested: %s)',
+        e.payload #>> '{blocked,reason}', e.payload #>> '{blocked,recorded}', e.payload #>> '{blocked,requested}')
       WHEN l.owner IS NOT NULL AND l.expires_at > clock_timestamp() THEN 'executing'
       WHEN w.run_id IS NOT NULL THEN 'waiting for ' || w.remaining || ' operation(s)'
       WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = r.queue) THEN 'queued, and its queue is paused'
-      WHEN q.ready THEN 'queued'
-      WHEN q.run_id IS NOT NULL THEN 'sleeping until ' || q.available_at
+      WHEN e.payload ? 'missing_tool' THEN 'waiting for a worker with tool ' || (e.payload ->> 'missing_tool')
+      WHEN q.ready OR q.available_at <= now() THEN format('queued for a worker with workflow %s on queue %s', r.workflow, r.queue)
+      WHEN q.run_id IS NOT NULL THEN CASE e.kind WHEN 'retry' THEN 'attempt failed; retrying at ' ELSE 'sleeping until ' END
+        || to_char(q.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
       WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
       ELSE 'nothing will wake it'
-    END,
+    END`
+
+const lastEntry = `
+  LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true`
+
+// -- name: ListRuns
+const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
+    r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,
+    ` + runActivity + `,
     CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
     r.created_at, r.updated_at, r.finished_at, t.compensates,
-    (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at
+    (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at,
+    e.payload -> 'blocked', CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END
   FROM (SELECT ` + runRow + ` FROM leasehold.agent_runs x
         UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x WHERE $8) r
   JOIN leasehold.agent_tasks t ON t.task_id = r.task_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
   LEFT JOIN leasehold.worker_leases l USING (run_id)
   LEFT JOIN leasehold.run_queue q USING (run_id)
-  LEFT JOIN leasehold.run_waits w USING (run_id)
+  LEFT JOIN leasehold.run_waits w USING (run_id)` + lastEntry + `
   LEFT JOIN LATERAL (
     SELECT max(x.epoch) AS epoch FROM (
       SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = r.run_id
@@ -277,9 +292,9 @@ func (s *Store) runs(
 			(*string)(&r.Status), (*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &resumed, &owner,
 			(*int64)(&r.Epoch), &r.ExpiresAt, &r.Why, (*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure),
 			(*[]byte)(&r.Checkpoint), &r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &undoes, &undoing,
-			&r.ArchivedAt)
+			&r.ArchivedAt, &r.Blocked, (*[]byte)(&r.LastError))
 		r.Owner = deref(owner)
-		decode(&r.Result, &r.Failure, &r.Checkpoint)
+		decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
 		r.ResumedFrom = (*protocol.RunID)(resumed)
 		r.Compensates, r.CompensatedBy = (*protocol.RunID)(undoes), (*protocol.RunID)(undoing)
 		if r.Owner == "" {

@@ -62,7 +62,8 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
              UNION ALL SELECT ` + operationDeskRow + ` FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
   WHERE o.created_at < $1
     AND ($3 = '' OR o.status = $3) AND ($4 = '' OR o.tool_name = $4) AND ($5::uuid IS NULL OR o.run_id = $5)
-    AND (NOT $6 OR (o.status = 'unknown' AND o.settled_at IS NULL AND o.attention IS NOT NULL))
+    AND (NOT $6 OR (o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
+      SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations))) AND o.attention IS NOT NULL))
     AND (NOT $14 OR o.settled_at IS NOT NULL)
     AND ($8 = '' OR o.operation_id = $8)
     AND (NOT $9 OR (o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())))

@@ -114,7 +114,7 @@ func delayOf(w *Write) *int64 {
 			return nil
 		}
 		ms = w.Wait.Timeout.Milliseconds()
-	case WriteStart, WriteStep, WritePlan, WriteCheckpoint, WriteComplete, WriteFail:
+	case WriteStart, WriteStep, WritePlan, WriteCheckpoint, WriteNote, WriteComplete, WriteFail:
 		return nil
 	}
 	return &ms
@@ -188,7 +188,10 @@ func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	for _, w := range list {
 		switch w.Kind {
 		case WriteStep, WriteCheckpoint, WritePlan, WriteComplete:
-		case WriteStart, WritePark, WriteRetry, WriteFail:
+			if w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint {
+				return "", nil
+			}
+		case WriteStart, WriteNote, WritePark, WriteRetry, WriteFail:
 			return "", nil
 		}
 		for _, op := range w.Operations {
@@ -244,6 +247,8 @@ func writeError(outcome string) error {
 		return protocol.ErrBusy
 	case "intent_mismatch":
 		return protocol.ErrIntentMismatch
+	case "deadline":
+		return protocol.ErrDeadline
 	case "open_operations":
 		return protocol.ErrOpenOperations
 	default:

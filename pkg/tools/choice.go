@@ -147,5 +147,5 @@ func settle(d Desk) Choice {
 	if d.Settled {
 		return Choice{Decision: DecideSettle, Why: "it is settled"}
 	}
-	return Choice{Decision: DecideSettle, Allowed: true, Why: "it stays in doubt, and nobody has to decide it"}
+	return Choice{Decision: DecideSettle, Allowed: true, Why: "it stays unknown, and leaves the inbox once no run waits for it"}
 }

@@ -36,8 +36,10 @@ func (p *pace) left() time.Duration { return time.Until(p.next) }
 func (w *Worker) take(ctx, life, draining context.Context) {
 	var p pace
 	for ctx.Err() == nil {
-		w.metrics.Beat()
-		free := w.cfg.Slots - w.inUse()
+		free, healthy := w.capacity()
+		if healthy {
+			w.metrics.Beat()
+		}
 		asked := min(free, acquireBatch)
 		got := 0
 		if asked > 0 {
@@ -146,7 +148,7 @@ func (w *Worker) start(s *session) {
 			close(s.done)
 			signal(w.freed)
 		}()
-		s.run()
+		s.run(w.addStuck)
 	}()
 }
 

@@ -40,7 +40,7 @@ func TestEachOutcomeOfAnAcquisitionIsCounted(t *testing.T) {
 	// A wake-up that crossed the end leaves such a row.
 	exec(`INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
 	      VALUES ($1, 'quick', 'default', 0, clock_timestamp(), true)`, ended.String())
-	exec(`REVOKE EXECUTE ON FUNCTION leasehold.acquire_runs FROM leasehold_worker`)
+	exec(`REVOKE EXECUTE ON FUNCTION leasehold.acquire_runs_v2 FROM leasehold_worker`)
 
 	var mu sync.Mutex // guards counted
 	counted := map[string]int{}
@@ -56,7 +56,7 @@ func TestEachOutcomeOfAnAcquisitionIsCounted(t *testing.T) {
 	}}, workflow.New("quick", func(context.Context, *workflow.Run) (any, error) { return "done", nil }))
 
 	eventually(t, "a refusal", func() bool { return seen()["error"] > 0 }, func() any { return seen() })
-	exec(`GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker`)
+	exec(`GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker`)
 	// The locked one is offered again by each poll.
 	eventually(t, "two polls", func() bool { return seen()["busy"] > 1 }, func() any { return seen() })
 	if err := tx.Rollback(t.Context()); err != nil {

@@ -2,8 +2,6 @@ package worker
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -48,9 +46,13 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 	w := store.Write{StepID: rec.Step, Payload: rec.Payload}
 	switch rec.Kind {
 	case workflow.RecordStep:
-		w.Kind = store.WriteStep
+		if w.Kind = store.WriteStep; rec.Note {
+			w.Kind = store.WriteNote
+		}
 	case workflow.RecordCheckpoint:
-		w.Kind = store.WriteCheckpoint
+		if w.Kind = store.WriteCheckpoint; rec.Repeated {
+			w.StepID = store.RepeatedCheckpoint
+		}
 	case workflow.RecordPlan:
 		w.Kind = store.WritePlan
 		if tool, lacking := s.lacks(rec.Intents); lacking {
@@ -93,19 +95,6 @@ func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 	return "", false
 }
 
-// passOn leaves the run to a worker that has the tool. During a rollout old and
-// new configurations stand side by side; an attempt charged for what this one
-// does not know would fail the run for good before the rollout is over
-// (riverqueue/river#1105). So the run is parked, which charges nothing, and
-// offered again after a while to whoever is there then.
-func (s *session) passOn(ctx context.Context, tool string) error {
-	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.revision.Load(), "tool", tool)
-	if err := s.park(ctx, store.Wait{Timeout: s.cfg.LeaseTTL}); err != nil {
-		return err
-	}
-	return fmt.Errorf("tool %q is not configured on this worker", tool)
-}
-
 // Wait implements workflow.Backend: in memory for a moment, then parked.
 func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
 	wait := s.waiter.add(s.lease, ids)
@@ -127,7 +116,7 @@ func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workf
 			if len(open) == 0 {
 				continue // the answer is on its way through wait.done
 			}
-			if err := s.park(ctx, store.Wait{Operations: open}); err != nil {
+			if err := s.park(ctx, store.Wait{Operations: open}, parkRecord{}); err != nil {
 				return nil, err
 			}
 			s.waiter.hurry(wait)
@@ -138,8 +127,8 @@ func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workf
 
 // Pause implements workflow.Backend.
 func (s *session) Pause(ctx context.Context, d time.Duration) error {
-	if d > s.cfg.ParkAfter {
-		if err := s.park(ctx, store.Wait{Timeout: d}); err != nil {
+	if ctx.Err() == nil && untilDeadline(ctx, d) > s.cfg.ParkAfter {
+		if err := s.park(ctx, store.Wait{Timeout: d}, parkRecord{}); err != nil {
 			return err
 		}
 		return nil // ready: the database says that the time has come
@@ -166,23 +155,4 @@ func (s *session) Compensated(ctx context.Context) ([]workflow.Operation, error)
 		return nil, err
 	}
 	return operationsOf(ops), nil
-}
-
-// park gives the lease up until what the run waits for is there. nil means that
-// it is there already, and the lease still held.
-func (s *session) park(ctx context.Context, wait store.Wait) error {
-	payload, err := json.Marshal(parkRecord{
-		PauseMillis: wait.Timeout.Milliseconds(),
-		Operations:  len(wait.Operations),
-	})
-	if err != nil {
-		return fmt.Errorf("encode park: %w", err)
-	}
-	res, err := s.commit(ctx, store.Write{Kind: store.WritePark, Payload: payload, Wait: wait})
-	if err != nil || res.Ready {
-		return err
-	}
-	s.log.InfoContext(ctx, "run parked", "revision", s.revision.Load(), "operations", len(wait.Operations), "pause", wait.Timeout)
-	s.cancel(errParked)
-	return &workflow.Stopped{Cause: errParked}
 }

@@ -51,7 +51,7 @@ func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, 
 		case err == nil:
 			s.accepted(w, began, res)
 			return res, nil
-		case definite(err), errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrNotRunning):
+		case definite(err), errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrNotRunning), errors.Is(err, protocol.ErrDeadline):
 			s.refused(w, err)
 			s.cancel(err)
 			return res, &workflow.Stopped{Cause: err}
@@ -90,7 +90,7 @@ func givesUp(kind store.WriteKind) bool {
 	switch kind {
 	case store.WritePark, store.WriteRetry, store.WriteComplete, store.WriteFail:
 		return true
-	case store.WriteStart, store.WriteStep, store.WritePlan, store.WriteCheckpoint:
+	case store.WriteStart, store.WriteStep, store.WritePlan, store.WriteCheckpoint, store.WriteNote:
 	}
 	return false
 }
@@ -124,7 +124,11 @@ func (s *session) accepted(w store.Write, began protocol.Instant, res store.Writ
 		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.born))
 	case store.WriteFail:
 		s.span.RunEnded(protocol.RunFailed, time.Since(s.born))
-	case store.WriteStart, store.WriteStep, store.WritePlan, store.WriteCheckpoint, store.WritePark, store.WriteRetry:
+	case store.WriteStep, store.WritePlan:
+		s.advanced = true
+	case store.WriteCheckpoint:
+		s.advanced = s.advanced || w.StepID != store.RepeatedCheckpoint
+	case store.WriteStart, store.WriteNote, store.WritePark, store.WriteRetry:
 	}
 	if !w.KeepExpiry {
 		s.trust.Extend(began, s.cfg.LeaseTTL)
@@ -171,6 +175,7 @@ func reasonOf(err error) string {
 		{protocol.ErrNotRunning, "not_running"},
 		{protocol.ErrIntentMismatch, "intent_mismatch"},
 		{protocol.ErrOpenOperations, "open_operations"},
+		{protocol.ErrDeadline, "deadline"},
 		{protocol.ErrInvalid, "invalid"},
 		{protocol.ErrGateClosed, "gate_closed"},
 		{protocol.ErrBusy, "busy"},

@@ -26,12 +26,18 @@ type failureRecord struct {
 // finish tells the database what the execution has come to. An error says why
 // it was not told anything.
 func (s *session) finish(out workflow.Outcome) error {
+	if len(out.Skipped) > 0 {
+		s.log.Warn("run ends with skipped effects", "revision", s.revision.Load(), "operations", out.Skipped)
+	}
 	switch out.Kind {
 	case workflow.Succeeded:
 		return s.complete(out.Result)
 	case workflow.Failed:
 		return s.end(store.WriteFail, out.Err)
 	case workflow.Retry:
+		if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
+			return s.block(mismatch.Mismatch, out.Err)
+		}
 		return s.end(store.WriteRetry, out.Err)
 	case workflow.Over:
 	}
@@ -97,7 +103,7 @@ func (s *session) end(kind store.WriteKind, why error) error {
 	w := store.Write{Kind: kind, Payload: raw}
 	if kind == store.WriteRetry {
 		failures := s.acquired.Attempt
-		if s.progressed {
+		if s.advanced {
 			failures = 1 // the database counts anew from an accepted step, too
 		}
 		w.Delay = backoff.Delay(s.cfg.RetryBase, s.cfg.RetryCap, failures)
@@ -114,13 +120,13 @@ func (s *session) end(kind store.WriteKind, why error) error {
 	return nil
 }
 
-// over ends a session that has nothing to say about its run. Only a drained run
-// is handed back; a lost or doubtful lease is left to expire. By now the code
+// over ends a session that has nothing to say about its run. Only a drained or overdue
+// run is handed back; a lost or doubtful lease is left to expire. By now the code
 // has returned and nothing renews the lease any more.
 func (s *session) over(cause error) {
 	switch {
 	case errors.Is(cause, errParked):
-	case errors.Is(cause, errDrained) && !s.unsure && s.life.Err() == nil:
+	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.unsure && s.life.Err() == nil:
 		s.release()
 	default:
 		s.log.Warn("session over without a word about its run", "revision", s.revision.Load(), "error", cause)

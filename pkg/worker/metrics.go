@@ -12,7 +12,7 @@ type Metrics struct {
 	// LeaseRenewed: outcome is success, lost or unknown.
 	LeaseRenewed func(outcome string)
 	// WriteRejected: reason is lease_lost, conflict, terminal, not_running,
-	// intent_mismatch, open_operations, invalid or gate_closed.
+	// intent_mismatch, open_operations, deadline, invalid or gate_closed.
 	WriteRejected func(reason string)
 	// LockWait is how long a lease's row lock was waited for.
 	LockWait func(d time.Duration)
@@ -24,6 +24,9 @@ type Metrics struct {
 	// Beat is called by the main loop each time round. A main loop that has not
 	// beaten for several poll intervals and one lease lifetime is stuck.
 	Beat func()
+	// Stuck reports the executions that ignore their cancelled context, at each change.
+	// Beat is not called while there are more of them than slots.
+	Stuck func(n int)
 }
 
 // withDefaults fills the gaps, so that no caller has to ask.
@@ -47,6 +50,9 @@ func (m Metrics) withDefaults() Metrics {
 	}
 	if m.Slots == nil {
 		m.Slots = func(int) {}
+	}
+	if m.Stuck == nil {
+		m.Stuck = func(int) {}
 	}
 	if m.Beat == nil {
 		m.Beat = func() {}

@@ -59,6 +59,11 @@ type session struct {
 	unsure bool
 	// progressed is set with the first accepted write that is a step forward.
 	progressed bool
+	// advanced is set with the first write that resets the run's attempts.
+	advanced bool
+	// readAt is the database's clock when the run was read, and lastPark its park before that.
+	readAt   time.Time
+	lastPark parkRecord
 
 	span *tracing.Span // nil: this run is not traced
 	// born is when the run was created, on this machine's clock.
@@ -90,14 +95,18 @@ func newSession(
 }
 
 // run executes the run and writes what it comes to.
-func (s *session) run() {
+// stuck is told +1 when its code ignores a cancellation, and -1 when that code returns.
+func (s *session) run(stuck func(int)) {
 	s.renewer.add(s.lease, s.trust)
-	beat := make(chan struct{})
+	beat, executed := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(beat)
 		s.heartbeat()
+		s.awaitStop(executed, stuck)
 	}()
-	err := s.finish(s.execute())
+	out := s.execute()
+	close(executed)
+	err := s.finish(out)
 	s.cancel(nil)
 	<-beat
 	s.renewer.remove(s.lease)
@@ -117,6 +126,10 @@ func (s *session) execute() workflow.Outcome {
 	}
 	s.revision.Store(int64(state.Revision))
 	s.born = time.Now().Add(state.CreatedAt.Sub(state.ReadAt))
+	s.readAt, s.lastPark = state.ReadAt, lastPark(state.Journal)
+	if deadline := s.acquired.Deadline; !deadline.IsZero() {
+		defer time.AfterFunc(deadline.Sub(state.ReadAt), func() { s.cancel(protocol.ErrDeadline) }).Stop()
+	}
 	s.link()
 	from := stateOf(state)
 	from.Seal = s.cfg.Seal

@@ -407,11 +407,8 @@ func TestAnotherIntentInALaterAttemptIsRefusedAndNeverRegistered(t *testing.T) {
 		return r.Call(ctx, "a", "echo", executed.Add(1))
 	}))
 	run := b.create(t, store.NewTask{Workflow: "fickle", MaxAttempts: 2})
-	r := b.awaitStatus(t, run, protocol.RunFailed)
-	if !strings.Contains(b.log.all(), protocol.ErrIntentMismatch.Error()) {
-		t.Errorf("the log does not name the mismatch; failure is %s", r.Failure)
-	}
-	if ops := strings.Fields(b.operations(t, run)); !slices.Equal(ops, []string{"a:cancelled"}) {
+	b.await(t, run, "the run to be blocked", func(row) bool { return b.log.count("run blocked", "the request changed") > 0 })
+	if ops := strings.Fields(b.operations(t, run)); !slices.Equal(ops, []string{"a:prepared"}) {
 		t.Errorf("operations are %v, want the first one alone", ops)
 	}
 }

@@ -17,13 +17,16 @@ func stateOf(rs *store.RunState) workflow.State {
 		Attempt:    rs.Attempt,
 		Input:      rs.Input,
 		Checkpoint: rs.Checkpoint,
+		Allowed:    rs.Allowed,
 		Now:        rs.ReadAt,
 		Age:        rs.ReadAt.Sub(rs.CreatedAt),
 	}
 	for _, e := range rs.Journal {
-		// Plans are replayed for the compensations that are registered in them.
-		if e.Kind == string(store.WriteStep) || e.Kind == string(store.WritePlan) {
-			state.Journal = append(state.Journal, workflow.Entry{Step: e.StepID, Payload: e.Payload, CreatedAt: e.CreatedAt})
+		switch kind := store.WriteKind(e.Kind); {
+		case kind == store.WriteStep || kind == store.WritePlan || kind == store.WriteNote:
+			state.Journal = append(state.Journal, workflow.Entry{Step: e.StepID, Payload: e.Payload, CreatedAt: e.CreatedAt, RunID: e.RunID})
+		case kind == store.WriteCheckpoint && e.StepID != store.RepeatedCheckpoint:
+			state.Checkpoints = append(state.Checkpoints, workflow.CheckpointEntry{Payload: e.Payload, After: len(state.Journal)})
 		}
 	}
 	state.Operations = operationsOf(slices.Collect(maps.Values(rs.Operations)))
@@ -36,14 +39,8 @@ func operationsOf(ops []store.Operation) []workflow.Operation {
 		out[i] = workflow.Operation{
 			ID: op.ID, RunID: op.RunID, Step: op.StepID, Version: op.EffectVersion,
 			Tool: op.Tool, Digest: op.Digest, Status: op.Status, Amended: op.Amended,
-			RemoteID: op.RemoteID, Result: op.Result,
+			RemoteID: op.RemoteID, Result: op.Result, CreatedAt: op.CreatedAt, Reason: op.Reason,
 		}
 	}
 	return out
-}
-
-// parkRecord is the payload of a park, for people.
-type parkRecord struct {
-	PauseMillis int64 `json:"pause_ms,omitempty"`
-	Operations  int   `json:"operations,omitempty"`
 }

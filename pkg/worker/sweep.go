@@ -14,7 +14,7 @@ const sweepBatch = 100
 // there are free slots: recovery must not depend on the reconciler being up.
 func (w *Worker) sweep(ctx context.Context) {
 	for sleep(ctx, backoff.Spread(w.cfg.LeaseTTL/4)) {
-		if w.inUse() >= w.cfg.Slots {
+		if free, _ := w.capacity(); free == 0 {
 			continue
 		}
 		swept, err := w.store.RequeueExpired(ctx, sweepBatch)

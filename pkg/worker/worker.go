@@ -9,7 +9,7 @@
 // it at once and no attempt is charged.
 //
 // It does not promise that user code stops when its lease is lost. Code that
-// ignores its context computes on and keeps its slot; what it computes is
+// ignores its context computes on and is counted as stuck; what it computes is
 // refused by the database.
 //
 // A session is one run in one worker, under one lease:
@@ -57,8 +57,10 @@ type Worker struct {
 	// asked is when the queue was last asked; take's alone.
 	asked time.Time
 
-	mu       sync.Mutex // guards sessions
+	mu       sync.Mutex // guards sessions and stuck
 	sessions map[*session]struct{}
+	// stuck counts the sessions whose code ignores its cancelled context.
+	stuck int
 }
 
 // New returns a worker of the given workflows. Runs of other workflows are

@@ -20,7 +20,7 @@ type Backend interface {
 	// ctx has ended: a finished step's result is never thrown away unasked.
 	Commit(ctx context.Context, rec Record) error
 	// Wait returns the named operations of this run once all are final, in any
-	// order.
+	// order. Wait and Pause end at the deadline of ctx, even if they park the run.
 	Wait(ctx context.Context, ids []protocol.OperationID) ([]Operation, error)
 	// Pause returns after d; a long pause parks the run instead.
 	Pause(ctx context.Context, d time.Duration) error
@@ -46,6 +46,11 @@ type Record struct {
 	Step    protocol.StepID // step and plan
 	Payload json.RawMessage
 	Intents []Intent // plan
+	// Note marks a step record that is no progress, such as a handled error. Only workers of
+	// journal format 2 can replay it.
+	Note bool
+	// Repeated marks a checkpoint that an earlier execution wrote too. It is no progress.
+	Repeated bool
 }
 
 // Intent is one operation to be registered. Body is canonical JSON.
@@ -90,13 +95,25 @@ type State struct {
 	Operations []Operation
 	// Seal is nil where nothing is encrypted.
 	Seal Seal
+	// Checkpoints are all checkpoints of this run that were not repeated, oldest first.
+	Checkpoints []CheckpointEntry
+	// Allowed is the mismatch that an operator has let the run continue past, if any.
+	Allowed protocol.Mismatch
+}
+
+// CheckpointEntry is one journaled checkpoint.
+type CheckpointEntry struct {
+	Payload json.RawMessage
+	// After is the number of entries of [State.Journal] that precede it.
+	After int
 }
 
 // Entry is one journaled step.
 type Entry struct {
 	Step      protocol.StepID
 	Payload   json.RawMessage
-	CreatedAt time.Time // database clock
+	CreatedAt time.Time      // database clock
+	RunID     protocol.RunID // the run that wrote it
 }
 
 // Operation is what the ledger says about one operation.
@@ -113,4 +130,8 @@ type Operation struct {
 	// Amended is the effect version that took this one's place before it was
 	// sent; 0 if none did.
 	Amended protocol.EffectVersion
+	// CreatedAt equals that of the entry that registered the operation.
+	CreatedAt time.Time
+	// Reason says why the tool or an operator refused the operation.
+	Reason string
 }

@@ -3,7 +3,6 @@ package workflow
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -15,11 +14,9 @@ type Call struct {
 	Tool string
 	// Request is marshalled to JSON; a json.RawMessage is taken as it is.
 	Request any
-	// Version is the effect's version; 0 means 1. Raise it when the request of
-	// a step that may have been registered already is changed on purpose: an
-	// earlier version that nobody has claimed is cancelled in the same write,
-	// and while one is on its way or in doubt the run fails
-	// (protocol.ErrOpenOperations).
+	// Version is the effect's version; 0 means 1. Raise it when you change the request of a
+	// step that live runs may have registered. An earlier version that is unsent is cancelled
+	// and replaced. One that was sent is awaited, and if it succeeded, its result is returned.
 	Version protocol.EffectVersion
 	// Hold, if not empty, keeps the operation from being sent until a person
 	// lifts it: HoldApproval.
@@ -27,6 +24,8 @@ type Call struct {
 	// Compensate, if not nil, is the call that undoes the effect if the run fails or
 	// is cancelled. It is registered with the operation, for good.
 	Compensate *Compensation
+	// Repeat sends this version even if an earlier one has succeeded: a second effect.
+	Repeat bool
 }
 
 // HoldApproval keeps an operation from being sent until a person has allowed it.
@@ -40,18 +39,17 @@ type Result struct {
 	Value json.RawMessage
 	// Err is nil or a *CallError.
 	Err error
+	// Oversized is the ledger's placeholder for a response that exceeded the tool's max_answer.
+	// The effect exists, so Err is nil. Value is then not valid JSON, and every use of it fails.
+	Oversized json.RawMessage
 }
-
-// maxIntents and maxIntentBytes bound one plan, so that the transaction that
-// registers it stays short.
-const (
-	maxIntents     = 100
-	maxIntentBytes = 512 << 10
-)
 
 // Call registers the operation and waits for its outcome. An operation that
 // is in the ledger already is not registered again: its stored outcome is the
 // answer. Without its effect the outcome is a *[CallError].
+//
+// A deadline of ctx is durable: it runs on while the run is parked. If ctx ends after the
+// operation was registered, Call returns ctx's error, and the operation may still take effect.
 func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request any) (json.RawMessage, error) {
 	results, err := r.CallAll(ctx, Call{Step: id, Tool: tool, Request: request})
 	if err != nil {
@@ -69,49 +67,34 @@ func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {
 		return nil, err
 	}
 	defer r.leave()
-	intents := make([]Intent, len(calls))
-	var missing []Intent
-	for i, c := range calls {
-		in, err := r.intent(c)
-		if err != nil {
+	if len(calls) == 0 {
+		return []Result{}, nil
+	}
+	// The smallest id stands for all calls, so that their order does not matter.
+	id := calls[0].Step
+	for _, c := range calls {
+		if err := r.take(c.Step, "Call"); err != nil {
 			return nil, err
 		}
-		intents[i] = in
-		op, ok := r.journal.operation(in)
-		switch {
-		case !ok:
-			missing = append(missing, in)
-		case op.Tool != in.Tool || op.Digest != in.Digest:
-			return nil, r.misused(fmt.Errorf("step %q: operation %s is registered for tool %q with digest %s, not for %q with %s: %w",
-				in.Step, op.ID, op.Tool, op.Digest, in.Tool, in.Digest, protocol.ErrIntentMismatch))
-		case !r.journal.compensations[op.ID].same(in.Compensate):
-			return nil, r.misused(fmt.Errorf("step %q: operation %s is registered with another compensation: %w",
-				in.Step, op.ID, protocol.ErrIntentMismatch))
-		}
+		id = min(id, c.Step)
 	}
-	if err := r.plan(ctx, missing); err != nil {
+	ctx, recordDeadline, cancel := r.durableContext(ctx, id)
+	defer cancel()
+	if err := r.replayError(id); err != nil {
 		return nil, err
 	}
-	if err := r.await(ctx, intents); err != nil {
-		return nil, err
+	batch, err := r.newBatch(calls, recordDeadline)
+	if err == nil {
+		err = batch.execute(ctx)
 	}
-	results := make([]Result, len(intents))
-	for i, in := range intents {
-		var err error
-		if results[i], err = r.result(in); err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return nil, r.fail(id, err)
 	}
-	return results, nil
+	return batch.results()
 }
 
+// intent builds the unsealed intent of a call.
 func (r *Run) intent(c Call) (Intent, error) {
-	if err := r.take(c.Step); err != nil {
-		return Intent{}, err
-	}
-	if _, other := r.journal.steps[c.Step]; other {
-		return Intent{}, r.misused(fmt.Errorf("step %q is journaled as another kind of step: %w", c.Step, protocol.ErrIntentMismatch))
-	}
 	if c.Version == 0 {
 		c.Version = 1
 	}
@@ -131,100 +114,8 @@ func (r *Run) intent(c Call) (Intent, error) {
 	if err != nil {
 		return Intent{}, fmt.Errorf("compensation of step %q: %w", c.Step, err)
 	}
-	return r.seal(Intent{
+	return Intent{
 		ID: id, Step: c.Step, Version: c.Version,
 		Tool: c.Tool, Digest: digest, Body: body, Hold: c.Hold, Compensate: undo,
-	})
-}
-
-// plan registers intents: the plan and its operations in one write, so that a
-// state that says "asked" without a ledger row cannot exist.
-func (r *Run) plan(ctx context.Context, intents []Intent) error {
-	for len(intents) > 0 {
-		n, size := 0, 0
-		for n < len(intents) && n < maxIntents && (n == 0 || size+intents[n].size() <= maxIntentBytes) {
-			size += intents[n].size()
-			n++
-		}
-		rec := record{Calls: []callRecord{}}
-		for _, in := range intents[:n] {
-			if in.Sealed != nil || in.Compensate != nil || in.Version > 1 {
-				rec.Calls = append(rec.Calls, callRecord{OperationID: in.ID, Sealed: in.Sealed, Compensate: in.Compensate})
-			}
-		}
-		payload, err := json.Marshal(rec)
-		if err != nil {
-			return fmt.Errorf("encode plan of step %q: %w", intents[0].Step, err)
-		}
-		err = r.commit(ctx, Record{Kind: RecordPlan, Step: intents[0].Step, Payload: payload, Intents: intents[:n]})
-		if errors.Is(err, protocol.ErrIntentMismatch) {
-			err = r.misused(err)
-		}
-		if err != nil {
-			return fmt.Errorf("plan step %q: %w", intents[0].Step, err)
-		}
-		for _, in := range intents[:n] {
-			r.journal.note(Operation{
-				ID: in.ID, RunID: r.state.RunID, Step: in.Step, Version: in.Version,
-				Tool: in.Tool, Digest: in.Digest, Status: protocol.OperationPrepared,
-			})
-			r.journal.compensations[in.ID] = in.Compensate
-			r.journal.sealed[in.ID] = in.Sealed
-		}
-		intents = intents[n:]
-	}
-	return nil
-}
-
-// await waits until the operations of all intents are final, and those that they
-// were amended to meanwhile.
-func (r *Run) await(ctx context.Context, intents []Intent) error {
-	for {
-		var open []protocol.OperationID
-		for _, in := range intents {
-			op, _ := r.journal.operation(in)
-			switch op = r.journal.last(op); {
-			case !op.Status.Final():
-				open = append(open, op.ID)
-			case op.Amended > op.Version:
-				id, err := protocol.NewOperationID(r.state.Tenant, r.state.RunID, op.Step, op.Amended)
-				if err != nil {
-					return fmt.Errorf("name operation of step %q: %w", op.Step, err)
-				}
-				open = append(open, id)
-			}
-		}
-		if len(open) == 0 {
-			return nil
-		}
-		ops, err := r.backend.Wait(ctx, open)
-		if err != nil {
-			return r.saw(err)
-		}
-		for _, op := range ops {
-			r.journal.note(op)
-		}
-	}
-}
-
-func (r *Run) result(in Intent) (Result, error) {
-	op, _ := r.journal.operation(in)
-	op = r.journal.last(op)
-	value, err := fromStorable(op.Result)
-	if err != nil {
-		return Result{}, fmt.Errorf("read result of operation %s: %w", op.ID, err)
-	}
-	res := Result{Step: in.Step, Value: value}
-	switch op.Status {
-	case protocol.OperationSucceeded:
-	case protocol.OperationFailedFinal, protocol.OperationCancelled:
-		res.Value = nil
-		res.Err = &CallError{
-			Step: in.Step, Tool: op.Tool, OperationID: op.ID,
-			Status: op.Status, RemoteID: op.RemoteID, Result: value,
-		}
-	case protocol.OperationPrepared, protocol.OperationDispatching, protocol.OperationUnknown:
-		return Result{}, fmt.Errorf("operation %s is still %s: %w", op.ID, op.Status, protocol.ErrOpenOperations)
-	}
-	return res, nil
+	}, nil
 }

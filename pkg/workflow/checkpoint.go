@@ -5,6 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // RawInput is the run's input as JSON.
@@ -33,18 +36,21 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	}
 	defer r.leave()
 	payload, err := toStorable(v)
+	if err == nil {
+		payload, err = normalize(payload)
+	}
 	if err != nil {
 		return fmt.Errorf("encode checkpoint: %w", err)
 	}
-	if err := r.commit(ctx, Record{Kind: RecordCheckpoint, Payload: payload}); err != nil {
-		return fmt.Errorf("save checkpoint: %w", err)
+	if err := r.commit(ctx, Record{Kind: RecordCheckpoint, Payload: payload, Repeated: r.repeatsCheckpoint(payload)}); err != nil {
+		return r.abort(fmt.Errorf("save checkpoint: %w", err))
 	}
 	r.state.Checkpoint = payload
 	return nil
 }
 
 // LastCheckpoint decodes the newest checkpoint into v, and reports false if
-// there is none.
+// there is none. The code may then skip the steps that came before that checkpoint.
 func (r *Run) LastCheckpoint(v any) (bool, error) {
 	// A run is born with an empty object.
 	if raw := bytes.TrimSpace(r.state.Checkpoint); null(raw) || bytes.Equal(raw, []byte("{}")) {
@@ -57,5 +63,44 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("decode checkpoint: %w", err)
 	}
+	if r.checkpoints.written == 0 && r.checkpoints.earlier == nil {
+		r.resumeFromCheckpoint()
+	}
 	return true, nil
+}
+
+// checkpointHistory tells new checkpoints from those that a replay repeats.
+type checkpointHistory struct {
+	written int // by this execution
+	// earlier has the journal position of each recorded value. It is nil unless this execution
+	// resumed from a checkpoint.
+	earlier map[string]int
+}
+
+func (r *Run) resumeFromCheckpoint() {
+	r.checkpoints.earlier = make(map[string]int, len(r.state.Checkpoints))
+	for _, c := range r.state.Checkpoints {
+		r.checkpoints.earlier[string(c.Payload)] = c.After
+	}
+	position, ok := r.checkpoints.earlier[string(r.state.Checkpoint)]
+	if !ok {
+		position = r.journal.length
+	}
+	r.reached = max(r.reached, position)
+	maps.DeleteFunc(r.journal.unvisited, func(_ protocol.StepID, op operation) bool { return op.position <= position })
+	for id, p := range r.journal.patches {
+		p.reached = p.reached || p.position <= position
+		r.journal.patches[id] = p
+	}
+}
+
+// repeatsCheckpoint counts a checkpoint and reports whether an earlier execution got as far. A
+// replay from the start compares the count, because the value may hold a timestamp.
+func (r *Run) repeatsCheckpoint(payload json.RawMessage) bool {
+	r.checkpoints.written++
+	if r.checkpoints.earlier == nil {
+		return r.checkpoints.written <= len(r.state.Checkpoints)
+	}
+	_, repeated := r.checkpoints.earlier[string(payload)]
+	return repeated
 }

@@ -113,6 +113,9 @@ func FillCompensation(request, result json.RawMessage) (json.RawMessage, error) 
 		if err != nil {
 			return nil, err
 		}
+		if err := protocol.CheckResultSize(result); err != nil {
+			return nil, err
+		}
 		return protocol.Lookup(result, pointer)
 	})
 }

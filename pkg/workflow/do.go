@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 // anything without an effect of its own that must not be repeated or come out
 // differently. If the step is in the journal, fn is not called.
 //
-// An error of fn is returned as it is and nothing is stored. T must survive
-// JSON.
+// If the workflow returns an error of fn, the step runs again in the next attempt. If it handles
+// the error and goes on, the error is journaled and replayed. T must survive JSON.
 func Do[T any](ctx context.Context, run *Run, id protocol.StepID, fn func(context.Context) (T, error)) (T, error) {
 	var zero T
 	raw, err := run.Do(ctx, id, func(ctx context.Context) (any, error) { return fn(ctx) })
@@ -23,60 +24,66 @@ func Do[T any](ctx context.Context, run *Run, id protocol.StepID, fn func(contex
 	}
 	var out T
 	if err := decode(raw, &out); err != nil {
-		return zero, fmt.Errorf("decode result of step %q: %w", id, err)
+		err = fmt.Errorf("decode result of step %q: %w", id, err)
+		if _, replayed := run.journal.steps[id]; replayed {
+			step := fmt.Sprintf("Do %q", id)
+			err = cmp.Or(run.block(protocol.Mismatch{
+				Reason: "the recorded result does not fit its type", Recorded: step, Requested: fmt.Sprintf("%s as %T", step, zero),
+			}), err)
+		}
+		return zero, err
 	}
 	return out, nil
 }
 
-// Do is the untyped form of [Do]: it returns the result's JSON, the same bytes'
-// value on every execution.
+// Do is the untyped form of [Do]. It returns the same bytes on every execution: the result's JSON
+// as PostgreSQL prints it, with sorted keys and without exponents.
 func (r *Run) Do(ctx context.Context, id protocol.StepID, fn func(context.Context) (any, error)) (json.RawMessage, error) {
 	if err := r.enter(ctx); err != nil {
 		return nil, err
 	}
 	defer r.leave()
-	if err := r.take(id); err != nil {
+	if err := r.take(id, "Do"); err != nil {
 		return nil, err
 	}
-	if done, ok, err := r.finished(id); err != nil {
+	if done := r.journal.steps[id]; done.Do != nil {
+		return asReplayed(done.Do)
+	}
+	if err := r.replayError(id); err != nil {
 		return nil, err
-	} else if ok {
-		if done.Do == nil {
-			return nil, r.misused(fmt.Errorf("step %q is journaled as another kind of step: %w", id, protocol.ErrIntentMismatch))
-		}
-		return fromStorable(done.Do)
 	}
 	value, err := fn(ctx)
 	if err != nil {
-		if cause := context.Cause(r.ctx); cause != nil {
-			// The function was told to stop, so its error says nothing about the
-			// step; a workflow that swallows it must not go on as if it did.
-			return nil, r.saw(&Stopped{Cause: cause})
-		}
-		return nil, err
+		return nil, r.fail(id, err)
 	}
 	result, err := toStorable(value)
 	if err != nil {
-		return nil, fmt.Errorf("encode result of step %q: %w", id, err)
+		return nil, r.fail(id, fmt.Errorf("encode result of step %q: %w", id, err))
 	}
-	payload, err := json.Marshal(record{Do: result})
-	if err != nil {
-		return nil, fmt.Errorf("encode result of step %q: %w", id, err)
+	if err := r.saveStep(ctx, id, record{Do: result}); err != nil {
+		return nil, err
 	}
-	if err := r.commit(ctx, Record{Kind: RecordStep, Step: id, Payload: payload}); err != nil {
-		return nil, fmt.Errorf("save step %q: %w", id, err)
-	}
-	// What a later execution will read is what this one goes on with.
-	return fromStorable(result)
+	return asReplayed(result)
 }
 
-// finished finds a journaled step that is not a call.
-func (r *Run) finished(id protocol.StepID) (step, bool, error) {
-	if _, called := r.journal.called[id]; called {
-		return step{}, false, r.misused(fmt.Errorf("step %q is registered as a call: %w", id, protocol.ErrIntentMismatch))
+func (r *Run) saveStep(ctx context.Context, id protocol.StepID, rec record) error {
+	payload, err := json.Marshal(rec)
+	if err == nil {
+		err = r.commit(ctx, Record{Kind: RecordStep, Step: id, Payload: payload})
 	}
-	done, ok := r.journal.steps[id]
-	return done, ok, nil
+	if err != nil {
+		return r.fail(id, fmt.Errorf("save step %q: %w", id, err))
+	}
+	return nil
+}
+
+// asReplayed returns the JSON that a replay reads for a stored value.
+func asReplayed(storable json.RawMessage) (json.RawMessage, error) {
+	normal, err := normalize(storable)
+	if err != nil {
+		return nil, err
+	}
+	return fromStorable(normal)
 }
 
 func toStorable(value any) (json.RawMessage, error) {

@@ -20,6 +20,10 @@ var (
 	// ErrHandleClosed: the handle was used after the workflow's function had
 	// returned.
 	ErrHandleClosed = errors.New("run handle is closed")
+
+	// ErrUnknownTool: no worker that took the run during a grace period had the tool of a
+	// call. Nothing was registered.
+	ErrUnknownTool = errors.New("tool is not configured")
 )
 
 // Stopped is the answer of every handle call once the execution is over for
@@ -46,10 +50,16 @@ type CallError struct {
 	RemoteID    string
 	// Result is the remote's answer, if it gave one.
 	Result json.RawMessage
+	// Reason says why the tool or an operator refused the operation, as text for people.
+	Reason string
 }
 
 func (e *CallError) Error() string {
-	return fmt.Sprintf("step %q: tool %q: operation %s ended %s", e.Step, e.Tool, e.OperationID, e.Status)
+	text := fmt.Sprintf("step %q: tool %q: operation %s ended %s", e.Step, e.Tool, e.OperationID, e.Status)
+	if e.Reason != "" {
+		text += ": " + e.Reason
+	}
+	return text
 }
 
 // Fail marks err as a deterministic business failure: the run becomes failed,

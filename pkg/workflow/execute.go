@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"runtime/debug"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // OutcomeKind says what an execution has come to.
@@ -16,7 +19,8 @@ const (
 	Succeeded OutcomeKind = iota + 1
 	// Failed: a deterministic business failure, for good.
 	Failed
-	// Retry: an error that another attempt may not meet.
+	// Retry: an error that another attempt may not meet. If it is a *[MismatchError],
+	// the run is blocked and uses no attempt.
 	Retry
 	// Over: the execution ended without saying anything about the run.
 	Over
@@ -27,6 +31,8 @@ type Outcome struct {
 	Kind   OutcomeKind
 	Result json.RawMessage // succeeded; JSON that jsonb can hold
 	Err    error           // otherwise
+	// Skipped lists possible effects of a finished run that its last execution did not reach.
+	Skipped []protocol.OperationID
 }
 
 var errGoexit = errors.New("workflow called runtime.Goexit")
@@ -42,6 +48,9 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) Out
 	if err != nil {
 		return Outcome{Kind: Retry, Err: err}
 	}
+	if c, ok := wf.(configured); ok {
+		run.options = c.options
+	}
 	result, err := invoke(ctx, wf, run)
 	stopped, misuse := run.close()
 	switch {
@@ -51,12 +60,43 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) Out
 		return Outcome{Kind: Over, Err: &Stopped{Cause: context.Cause(ctx)}}
 	case misuse != nil:
 		return Outcome{Kind: Retry, Err: misuse}
-	case err != nil && final(err):
-		return Outcome{Kind: Failed, Err: err}
-	case err != nil:
+	case run.busy.Load():
+		return Outcome{Kind: Retry, Err: ErrConcurrentUse} // a goroutine of the code is still in a step
+	}
+	return run.finish(ctx, result, err)
+}
+
+// finish journals what the code's return means for later executions.
+func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Outcome {
+	out := Outcome{Kind: Succeeded, Result: result}
+	if err != nil {
+		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
+			err = Fail(fmt.Errorf("%w: %w", r.oversized, err))
+		}
+		if out = (Outcome{Kind: Retry, Err: err}); final(err) {
+			out.Kind = Failed
+		}
+		// No write depends on the pending notes, so their steps may run again.
+		r.pending = nil
+		if steps := r.stepsToRetry(err); steps != nil {
+			r.pending = []note{{step: steps[0], Retry: steps}}
+		}
+	}
+	if mismatch := r.checkEnd(err != nil); mismatch != nil {
+		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}
+	}
+	if out.Kind != Retry {
+		if out.Skipped = r.skippedEffects(); out.Skipped != nil {
+			r.pending = append(r.pending, note{Skipped: out.Skipped})
+		}
+	}
+	if err := r.flush(ctx); err != nil {
+		if stop, ok := errors.AsType[*Stopped](err); ok {
+			return Outcome{Kind: Over, Err: stop}
+		}
 		return Outcome{Kind: Retry, Err: err}
 	}
-	return Outcome{Kind: Succeeded, Result: result}
+	return out
 }
 
 // invoke calls user code in a goroutine of its own, so that neither a panic

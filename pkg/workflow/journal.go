@@ -2,9 +2,11 @@ package workflow
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -16,6 +18,7 @@ type record struct {
 	Do    json.RawMessage `json:"do,omitempty"`
 	Sleep *sleepRecord    `json:"sleep,omitempty"`
 	Calls []callRecord    `json:"calls,omitzero"` // empty, but there, in a plan of plain calls
+	Note  *note           `json:"note,omitempty"`
 }
 
 type sleepRecord struct {
@@ -32,19 +35,40 @@ type callRecord struct {
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
 	// Compensate is what the database goes by when the run fails or is cancelled.
 	Compensate *Undo `json:"compensate,omitempty"`
+	// Once has the database refuse the plan if an earlier version has succeeded meanwhile.
+	Once bool `json:"once,omitempty"`
 }
 
-// journal answers what a step has come to already.
+// journal is a run's history, indexed for replay. Positions count entries from 1, across the runs
+// that this one resumes.
 type journal struct {
+	run    protocol.RunID
+	length int
+
 	steps map[protocol.StepID]step
-	calls map[call]Operation
-	// called has the steps that have an operation of any version.
-	called map[protocol.StepID]struct{}
+	// calls has the operations of each step, oldest first.
+	calls map[protocol.StepID][]operation
 	// compensations has those that were registered; an operation without one has
 	// none.
 	compensations map[protocol.OperationID]*Undo
 	// sealed has how requests were sealed; one without was not.
 	sealed map[protocol.OperationID]*protocol.Sealing
+
+	// positions has the last entry of each step. end is the last of these, and ends that of each run.
+	positions map[protocol.StepID]int
+	end       int
+	ends      map[protocol.RunID]int
+	// unvisited has the operations that this execution has yet to reach.
+	unvisited map[protocol.StepID]operation
+
+	// The rest comes from notes. Integers are positions.
+	errors                      map[protocol.StepID]journaledError
+	rejections, reused, retried map[protocol.StepID]int
+	firstRetried                int                           // the oldest error that was retried
+	timeouts                    map[protocol.StepID]time.Time // database clock
+	patches                     map[string]patch
+	allowed                     []protocol.Mismatch
+	excused                     []protocol.StepID
 }
 
 type step struct {
@@ -52,78 +76,121 @@ type step struct {
 	at time.Time // database clock
 }
 
-type call struct {
-	step    protocol.StepID
-	version protocol.EffectVersion
+type journaledError struct {
+	record   *errorRecord
+	position int
 }
 
-func newJournal(state State) (journal, error) {
-	j := journal{
-		steps:  make(map[protocol.StepID]step, len(state.Journal)),
-		calls:  make(map[call]Operation, len(state.Operations)),
-		called: make(map[protocol.StepID]struct{}, len(state.Operations)),
+type patch struct {
+	applied, reached bool
+	position         int
+}
 
+func newJournal(state State) (*journal, error) {
+	j := &journal{
+		run: state.RunID, length: len(state.Journal), firstRetried: math.MaxInt,
+		calls:         make(map[protocol.StepID][]operation, len(state.Operations)),
 		compensations: make(map[protocol.OperationID]*Undo),
 		sealed:        make(map[protocol.OperationID]*protocol.Sealing),
+		patches:       make(map[string]patch),
 	}
-	for _, e := range state.Journal {
-		var rec record
-		if err := json.Unmarshal(e.Payload, &rec); err != nil {
-			return journal{}, fmt.Errorf("read journaled step %q: %w", e.Step, err)
+	// An operation has the timestamp of the plan that registered it.
+	plans := map[int64]int{}
+	for i, e := range state.Journal {
+		isPlan, err := j.addEntry(e, i+1)
+		if err != nil {
+			return nil, fmt.Errorf("read journaled step %q: %w", e.Step, err)
 		}
-		if rec.Calls == nil {
-			j.steps[e.Step] = step{record: rec, at: e.CreatedAt}
-		}
-		for _, c := range rec.Calls {
-			if _, ok := j.compensations[c.OperationID]; !ok {
-				j.compensations[c.OperationID] = c.Compensate
-				j.sealed[c.OperationID] = c.Sealed
-			}
+		if isPlan {
+			plans[e.CreatedAt.UnixMicro()] = i + 1
 		}
 	}
-	for _, op := range state.Operations {
-		// Of the operations of earlier runs only a success counts: what was
-		// refused or cancelled then is asked anew under this run's own id, and
-		// the old row stays what it is. What was amended may have succeeded as
-		// what it was amended to.
-		mine := op.RunID == state.RunID
-		if !mine && op.Status != protocol.OperationSucceeded && op.Amended == 0 {
-			continue
-		}
-		key := call{op.Step, op.Version}
-		if have, ok := j.calls[key]; ok && have.RunID == state.RunID {
-			continue
-		}
-		j.calls[key] = op
-		j.called[op.Step] = struct{}{}
+	// By version, so that an amended operation comes before its replacement, which has no plan.
+	for _, op := range slices.SortedStableFunc(slices.Values(state.Operations), func(a, b Operation) int { return cmp.Compare(a.Version, b.Version) }) {
+		amended, _ := j.find(op.Step, func(o operation) bool { return o.RunID == op.RunID })
+		position := cmp.Or(plans[op.CreatedAt.UnixMicro()], amended.position, j.positions[op.Step], j.length)
+		j.calls[op.Step] = append(j.calls[op.Step], operation{op, position})
 	}
-	maps.DeleteFunc(j.calls, func(_ call, op Operation) bool {
-		return op.RunID != state.RunID && j.last(op).Status != protocol.OperationSucceeded
-	})
+	for id, ops := range j.calls {
+		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.position, b.position) })
+		put(&j.positions, id, max(j.positions[id], ops[len(ops)-1].position))
+		if op, ok := j.binding(id); ok && !slices.Contains(j.excused, id) {
+			put(&j.unvisited, id, op)
+		}
+	}
 	return j, nil
 }
 
-// last is what op was amended to, as far as is known, or op itself.
-func (j journal) last(op Operation) Operation {
-	for op.Amended > op.Version {
-		next, ok := j.calls[call{op.Step, op.Amended}]
-		if !ok {
-			break
-		}
-		op = next
+func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
+	var rec record
+	if err := json.Unmarshal(e.Payload, &rec); err != nil {
+		return false, err
 	}
-	return op
+	switch {
+	case rec.Note != nil:
+		n, err := decodeNote(e.Payload)
+		if err != nil {
+			return false, err
+		}
+		if j.addNote(e, n, position); n.Error == nil {
+			return false, nil
+		}
+	case rec.Calls == nil:
+		put(&j.steps, e.Step, step{record: rec, at: e.CreatedAt})
+	}
+	for _, c := range rec.Calls {
+		if _, ok := j.compensations[c.OperationID]; !ok {
+			j.compensations[c.OperationID] = c.Compensate
+			j.sealed[c.OperationID] = c.Sealed
+		}
+	}
+	j.end = position
+	put(&j.positions, e.Step, position)
+	put(&j.ends, e.RunID, position)
+	return rec.Calls != nil, nil
 }
 
-func (j journal) operation(in Intent) (Operation, bool) {
-	op, ok := j.calls[call{in.Step, in.Version}]
-	return op, ok
+func (j *journal) addNote(e Entry, n *note, position int) {
+	switch {
+	case n.Error != nil:
+		put(&j.errors, e.Step, journaledError{n.Error, position})
+	case n.Rejected:
+		put(&j.rejections, e.Step, position)
+	case n.Reused:
+		put(&j.reused, e.Step, position)
+	case n.TimeoutMillis != nil && (e.RunID == j.run || e.RunID.IsZero()): // a task retry starts timeouts again
+		put(&j.timeouts, e.Step, e.CreatedAt.Add(time.Duration(*n.TimeoutMillis)*time.Millisecond))
+	case n.Patched != nil:
+		j.patches[string(e.Step)] = patch{applied: *n.Patched, position: position}
+	case n.Allowed != nil:
+		j.allowed, j.excused = append(j.allowed, *n.Allowed), append(j.excused, n.Excused...)
+	}
+	for _, id := range n.Retry {
+		if failed, ok := j.errors[id]; ok {
+			j.firstRetried = min(j.firstRetried, failed.position)
+		}
+		delete(j.errors, id)
+		clear(j.timeouts)
+		put(&j.retried, id, position)
+	}
 }
 
-// note keeps what has become of an operation in this execution.
-func (j journal) note(op Operation) {
-	j.calls[call{op.Step, op.Version}] = op
-	j.called[op.Step] = struct{}{}
+// followsMissedPatch reports whether op was registered after a patch that this code lacks.
+func (j *journal) followsMissedPatch(op operation) bool {
+	for _, p := range j.patches {
+		if p.applied && !p.reached && p.position < op.position {
+			return true
+		}
+	}
+	return false
+}
+
+// put stores a value in a map that may be nil. Most runs never need most of the maps.
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
 }
 
 // null reports whether raw holds nothing.

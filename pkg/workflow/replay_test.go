@@ -165,8 +165,8 @@ func TestAllCallsOfAFanOutAreRegisteredInOneWrite(t *testing.T) {
 		return []json.RawMessage{results[0].Value, results[2].Value}, nil
 	})
 	succeeded(t, out, "[1,3]")
-	if len(l.records) != 1 || len(l.records[0].Intents) != 3 {
-		t.Fatalf("records are %+v, want one plan of three", l.records)
+	if len(l.records) != 2 || len(l.records[0].Intents) != 3 || !l.records[1].Note {
+		t.Fatalf("records are %+v, want one plan of three, and a note of the rejection", l.records)
 	}
 }
 

@@ -1,9 +1,11 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +19,8 @@ import (
 type Run struct {
 	state   State
 	backend Backend
-	journal journal
+	options Options
+	journal *journal
 	// began is when state was read, on this machine's monotonic clock.
 	began time.Time
 	// ctx is the execution's own context: it ends with the lease, whatever
@@ -25,6 +28,20 @@ type Run struct {
 	ctx context.Context
 	// used has the step ids of this execution.
 	used map[protocol.StepID]struct{}
+	// reached is the highest journal position that this execution has replayed.
+	reached int
+	// strictAfter is the position of the first replayed error. No later operation may be skipped.
+	strictAfter int
+	// pending has the notes that precede the next write or wait.
+	pending []note
+	// failures has the errors of this execution's steps. The notes of the first flushed are journaled.
+	failures []stepFailure
+	flushed  int
+	// deadlines maps the deadline of a context, as time since began, to its durable deadline.
+	deadlines   map[time.Duration]time.Time
+	checkpoints checkpointHistory
+	// oversized is the error of the last result that exceeded max_answer.
+	oversized error
 	// busy is set while a call is running.
 	busy atomic.Bool
 
@@ -34,7 +51,9 @@ type Run struct {
 	// misuse is the first error of the code itself. A run whose code has broken
 	// the rules of replay never succeeds, even if the code ignores the error.
 	misuse error
-	closed bool
+	// aborted is the error after which this execution must write nothing more.
+	aborted error
+	closed  bool
 }
 
 func newRun(ctx context.Context, state State, backend Backend) (*Run, error) {
@@ -43,12 +62,13 @@ func newRun(ctx context.Context, state State, backend Backend) (*Run, error) {
 		return nil, err
 	}
 	return &Run{
-		state:   state,
-		backend: backend,
-		journal: j,
-		began:   time.Now(),
-		ctx:     ctx,
-		used:    make(map[protocol.StepID]struct{}),
+		state:       state,
+		backend:     backend,
+		journal:     j,
+		strictAfter: math.MaxInt,
+		began:       time.Now(),
+		ctx:         ctx,
+		used:        make(map[protocol.StepID]struct{}),
 	}, nil
 }
 
@@ -71,7 +91,8 @@ func (r *Run) enter(ctx context.Context) error {
 		r.busy.Store(false)
 		return err
 	}
-	if err := r.backend.Ready(ctx); err != nil {
+	// The caller's timeout must not end this wait: that error would not be journaled.
+	if err := r.backend.Ready(context.WithoutCancel(ctx)); err != nil {
 		r.busy.Store(false)
 		return r.saw(err)
 	}
@@ -81,16 +102,21 @@ func (r *Run) enter(ctx context.Context) error {
 func (r *Run) leave() { r.busy.Store(false) }
 
 // take notes that the code has come to a step, once in an execution.
-func (r *Run) take(id protocol.StepID) error {
+func (r *Run) take(id protocol.StepID, kind string) error {
 	if _, dup := r.used[id]; dup {
 		return r.misused(fmt.Errorf("step %q: %w", id, ErrStepRepeated))
 	}
 	r.used[id] = struct{}{}
-	return nil
+	r.reached = max(r.reached, r.journal.positions[id])
+	delete(r.journal.unvisited, id)
+	return r.checkKind(id, kind)
 }
 
 // commit makes a protected write and keeps its end of the execution, if any.
 func (r *Run) commit(ctx context.Context, rec Record) error {
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
 	return r.saw(r.backend.Commit(ctx, rec))
 }
 
@@ -104,7 +130,7 @@ func (r *Run) over() error {
 	case r.stopped != nil:
 		return r.stopped
 	}
-	return nil
+	return r.aborted
 }
 
 // saw keeps err if it ends the execution, so that every later call gets it.
@@ -131,10 +157,19 @@ func (r *Run) misused(err error) error {
 	return err
 }
 
+// abort ends the attempt with err. The code cannot handle it and go on, because a replay would
+// not see the same error.
+func (r *Run) abort(err error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.aborted = cmp.Or(r.aborted, err)
+	return err
+}
+
 // close ends the handle and says what its calls have met.
 func (r *Run) close() (stopped, misuse error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
-	return r.stopped, r.misuse
+	return r.stopped, cmp.Or(r.aborted, r.misuse)
 }

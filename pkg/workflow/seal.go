@@ -11,11 +11,11 @@ var errNoSeal = errors.New("its request is encrypted in the ledger, and this wor
 
 // seal encrypts what the tools' data policies hide in an intent. One that is
 // registered already is sealed the way it was then: it keeps its digest when the
-// policy or a key has changed since.
-func (r *Run) seal(in Intent) (Intent, error) {
+// policy or a key has changed since. registered is that operation, or empty.
+func (r *Run) seal(in Intent, registered protocol.OperationID) (Intent, error) {
 	id, how := in.ID, (*protocol.Sealing)(nil)
-	if op, ok := r.journal.operation(in); ok {
-		id, how = op.ID, r.journal.sealed[op.ID]
+	if registered != "" {
+		id, how = registered, r.journal.sealed[registered]
 		if how == nil {
 			how = &protocol.Sealing{}
 		}

@@ -2,8 +2,6 @@ package workflow
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -22,32 +20,31 @@ func (r *Run) Sleep(ctx context.Context, id protocol.StepID, d time.Duration) er
 		return err
 	}
 	defer r.leave()
-	if err := r.take(id); err != nil {
+	if err := r.take(id, "Sleep"); err != nil {
+		return err
+	}
+	ctx, recordDeadline, cancel := r.durableContext(ctx, id)
+	defer cancel()
+	if err := r.replayError(id); err != nil {
 		return err
 	}
 	// Whole milliseconds, upwards: the journal keeps no more.
 	millis := (d + time.Millisecond - 1).Milliseconds()
 	d = time.Duration(millis) * time.Millisecond
-	done, ok, err := r.finished(id)
-	switch {
-	case err != nil:
+	if done := r.journal.steps[id]; done.Sleep != nil {
+		d = time.Until(r.local(done.at.Add(time.Duration(done.Sleep.Millis) * time.Millisecond)))
+	} else if err := r.saveStep(ctx, id, record{Sleep: &sleepRecord{Millis: millis}}); err != nil {
 		return err
-	case !ok:
-		payload, err := json.Marshal(record{Sleep: &sleepRecord{Millis: millis}})
-		if err != nil {
-			return fmt.Errorf("encode sleep %q: %w", id, err)
-		}
-		if err := r.commit(ctx, Record{Kind: RecordStep, Step: id, Payload: payload}); err != nil {
-			return fmt.Errorf("save sleep %q: %w", id, err)
-		}
-	case done.Sleep == nil:
-		return r.misused(fmt.Errorf("step %q is journaled as another kind of step: %w", id, protocol.ErrIntentMismatch))
-	default:
-		wake := done.at.Add(time.Duration(done.Sleep.Millis) * time.Millisecond)
-		d = wake.Sub(r.state.Now) - time.Since(r.began)
 	}
 	if d <= 0 {
 		return nil
 	}
-	return r.saw(r.backend.Pause(ctx, d))
+	recordDeadline()
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	if err := r.saw(r.backend.Pause(ctx, d)); err != nil {
+		return r.fail(id, err)
+	}
+	return nil
 }

@@ -31,7 +31,8 @@ type Workflow interface {
 	Run(ctx context.Context, run *Run) (any, error)
 }
 
-// New returns the workflow of that name made of one function.
+// New returns the workflow of that name made of one function. Its steps may replay in any order;
+// use [Define] for new code.
 func New(name string, fn func(ctx context.Context, run *Run) (any, error)) Workflow {
 	return function{name: name, fn: fn}
 }
@@ -43,3 +44,28 @@ type function struct {
 
 func (f function) Name() string                                   { return f.name }
 func (f function) Run(ctx context.Context, run *Run) (any, error) { return f.fn(ctx, run) }
+
+// Options control how a workflow is replayed.
+type Options struct {
+	// Strict blocks the run if the code asks for a new operation, or fails, while it has skipped
+	// a recorded one. A step's error is the same on its first execution as on replay.
+	Strict bool
+	// Errors lists sentinel errors and sample values of error types, which then replay as
+	// themselves. That is needed only for ==, type switches, errors.As with an interface, and Is
+	// methods that match another type.
+	Errors []error
+}
+
+// WithOptions returns wf with the given options in place of its own.
+func WithOptions(wf Workflow, options Options) Workflow { return configured{wf, options} }
+
+type configured struct {
+	Workflow
+	options Options
+}
+
+// Define returns a workflow with strict replay. knownErrors is [Options.Errors].
+func Define[Out any](name string, fn func(ctx context.Context, run *Run) (Out, error), knownErrors ...error) Workflow {
+	wf := New(name, func(ctx context.Context, run *Run) (any, error) { return fn(ctx, run) })
+	return WithOptions(wf, Options{Strict: true, Errors: knownErrors})
+}

@@ -41,7 +41,10 @@ func (p *Programs) Path(ctx context.Context, name string) (string, error) {
 	if !known {
 		err = p.build(ctx, name)
 	}
-	return filepath.Join(p.dir(), name), err
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(filepath.Join(p.dir(), name))
 }
 
 func (p *Programs) build(ctx context.Context, name string) error {

@@ -17,7 +17,7 @@ func compensations() []mutant {
 		},
 		{
 			"compensation: exhausted run", "the effects of a run that used up its attempts stay",
-			[]edit{{file: leaseSQL, old: "  PERFORM compensate_runs(p_run, p_at);\n"}},
+			[]edit{{file: exhaustionSQL, old: "  PERFORM compensate_runs(p_run, p_at);\n"}},
 			store("TestARunThatUsedUpItsAttemptsLeavesItsEffectsToBeUndone"),
 		},
 		{

@@ -22,7 +22,7 @@ func endings() []mutant {
 		{
 			"exhaustion: prepared operations", "the operations of a run that used up its attempts or time are sent",
 			[]edit{
-				{file: leaseSQL, in: "FUNCTION leasehold.fail_exhausted(", old: "  PERFORM cancel_prepared(p_run, p_at);\n"},
+				{file: exhaustionSQL, in: "FUNCTION leasehold.fail_exhausted(", old: "  PERFORM cancel_prepared(p_run, p_at);\n"},
 				endedWithPrepared(),
 			},
 			store("TestARunPastItsDeadlineFailsAndCancelsWhatWasOnlyPrepared"),

@@ -3,14 +3,14 @@ package main
 // leases: taking, keeping and giving back the right to write.
 func leases() []mutant {
 	const (
-		acquire = "FUNCTION leasehold.acquire_lease("
-		queue   = "FUNCTION leasehold.acquire_runs("
+		acquire = "FUNCTION leasehold.acquire_lease_v2("
+		queue   = "FUNCTION leasehold.acquire_runs_v2("
 		take    = "FUNCTION leasehold.take_leases("
 		renew   = "FUNCTION leasehold.renew_leases("
 		early   = "FUNCTION leasehold.renew_early("
 		release = "FUNCTION leasehold.release_leases("
 		reads   = "FUNCTION leasehold.held_runs("
-		polls   = "FUNCTION leasehold.finished_operations("
+		polls   = "FUNCTION leasehold.finished_operations_v2("
 	)
 	var (
 		stale   = store("TestAStaleLeaseChangesNoRowThroughAnyFunction")

@@ -96,13 +96,28 @@ func workers() []mutant {
 		},
 		{
 			"drain: unknown outcome", "a run is handed back whose last write may have been made",
-			[]edit{{file: "pkg/worker/finish.go", old: "errors.Is(cause, errDrained) && !s.unsure &&", new: "cause != nil &&"}},
+			[]edit{{file: "pkg/worker/finish.go", old: "(errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.unsure &&", new: "cause != nil &&"}},
 			test{workerPkg, "TestAWriteThatStaysUnknownEndsTheSessionWithoutAnOutcome"},
 		},
 		{
 			"step: stored result", "a finished step is executed again",
-			[]edit{{file: "pkg/workflow/do.go", in: "func (r *Run) Do(", old: "} else if ok {", new: "} else if ok && done.Do == nil {"}},
+			[]edit{{file: "pkg/workflow/do.go", in: "func (r *Run) Do(", old: "done.Do != nil {", new: "false {"}},
 			test{workflowPkg, "TestAFinishedStepReturnsItsStoredResultAndIsNeverExecutedAgain"},
+		},
+		{
+			"replay: handled error", "a step whose error was handled runs again",
+			[]edit{{file: "pkg/workflow/note.go", old: "r.pending = append(r.pending, note{step: id, Error: rec})", new: ""}},
+			test{"./test/replay", "TestInterruptionsChangeNeitherEffectsNorResult"},
+		},
+		{
+			"replay: handled rejection", "a task retry repeats a call after its fallback",
+			[]edit{{file: "pkg/workflow/operations.go", old: "return op.rejected() && j.continuedPast", new: "return false && j.continuedPast"}},
+			test{"./test/replay", "TestInterruptionsChangeNeitherEffectsNorResult"},
+		},
+		{
+			"replay: same bytes", "a result is formatted differently on replay",
+			[]edit{{file: "pkg/workflow/do.go", old: "return asReplayed(result)", new: "return fromStorable(result)"}},
+			test{"./test/replay", "TestInterruptionsChangeNeitherEffectsNorResult"},
 		},
 	}
 }

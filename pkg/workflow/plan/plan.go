@@ -58,6 +58,9 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 				continue
 			}
 			results[a.Step] = a.Value
+			if a.Oversized != nil {
+				results[a.Step] = a.Oversized
+			}
 		}
 		if len(failed) > 0 {
 			return nil, workflow.Fail(errors.Join(failed...))

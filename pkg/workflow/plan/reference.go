@@ -46,6 +46,9 @@ func (s spec) fill(request json.RawMessage, results map[protocol.StepID]json.Raw
 		doc := s.input
 		if ref.step != "" {
 			doc = results[ref.step]
+			if err := protocol.CheckResultSize(doc); err != nil {
+				return nil, fmt.Errorf("result of step %q: %w", ref.step, err)
+			}
 		}
 		return protocol.Lookup(doc, ref.pointer)
 	})

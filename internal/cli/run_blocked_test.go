@@ -1,0 +1,31 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/ledgertest"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+func TestBlockedRunIsListedAndContinued(t *testing.T) {
+	t.Parallel()
+	s, programs := ledgertest.New(t), lab.Programs{Root: "../..", Fast: true}
+	run := s.Blocked().String()
+	for _, c := range []struct {
+		command, want string
+		code          int
+	}{
+		{"blocked", "Call \"charge\" to pay\tCall \"payment\" to pay", 0},
+		{"show " + run, `recorded: Call "charge" to pay; requested: Call "payment"`, 0},
+		{"continue " + run, "--reason must be given", 2},
+		{"continue " + run + " --reason checked", "the run continues", 0},
+		{"cancel " + run, "cancelled", 0},
+		{"continue " + run + " --reason checked", "is not blocked", 4},
+	} {
+		got := programs.Run(t, t.TempDir(), []string{"LEASEHOLD_DATABASE_DSN=" + s.DB.DSN("operator")}, "leasehold", strings.Fields("run "+c.command)...)
+		if got.Code != c.code || !strings.Contains(got.Out+got.Errors, c.want) {
+			t.Errorf("run %s = %+v, want %q and exit code %d", c.command, got, c.want, c.code)
+		}
+	}
+}

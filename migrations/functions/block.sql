@@ -1,0 +1,60 @@
+-- Blocked runs. A worker whose code does not fit a run's journal parks the run with the mismatch
+-- in the payload, and tries again later. The run stays running and uses no attempt.
+
+-- last_entry returns the journal entry that says what a run is doing.
+CREATE OR REPLACE FUNCTION leasehold.last_entry(p_run uuid) RETURNS TABLE (kind text, payload jsonb)
+LANGUAGE sql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off AS $$
+  SELECT j.kind, CASE WHEN j.kind IN ('park','retry') THEN j.payload END FROM run_journal j
+  WHERE j.run_id = p_run AND (j.kind, j.step_id) IS DISTINCT FROM ('checkpoint', 'repeated')
+  ORDER BY j.revision DESC LIMIT 1
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.last_entry TO leasehold_operator, leasehold_auditor;
+
+CREATE OR REPLACE FUNCTION leasehold.blocked_runs() RETURNS TABLE (run_id uuid, mismatch jsonb, since timestamptz)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT b.run_id, e.payload -> 'blocked', (e.payload ->> 'since')::timestamptz
+  FROM run_blocks b CROSS JOIN LATERAL last_entry(b.run_id) e WHERE e.payload ? 'blocked' LIMIT 10000
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.blocked_runs TO leasehold_reconciler, leasehold_operator, leasehold_auditor;
+
+-- continue_run lets a blocked run continue past the mismatch that the operator saw. It writes no
+-- workflow state: the next worker journals the decision under its lease.
+-- outcome: ok | missing | not_blocked | conflict.
+CREATE OR REPLACE FUNCTION leasehold.continue_run(p_run uuid, p_seen jsonb, p_actor text, p_reason text) RETURNS text
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_task     text;
+  v_mismatch jsonb;
+BEGIN
+  IF coalesce(btrim(p_reason), '') = '' THEN
+    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
+  END IF;
+  SELECT r.task_id INTO v_task FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
+  PERFORM enter_gate(false);
+  SELECT e.payload -> 'blocked' INTO v_mismatch FROM last_entry(p_run) e;
+  IF (v_mismatch = p_seen) IS NOT TRUE THEN
+    RETURN CASE WHEN v_task IS NULL THEN 'missing' WHEN v_mismatch IS NULL THEN 'not_blocked' ELSE 'conflict' END;
+  END IF;
+  UPDATE run_blocks b SET allowed = v_mismatch WHERE b.run_id = p_run;
+  UPDATE run_queue q SET available_at = least(q.available_at, clock_timestamp()), ready = true WHERE q.run_id = p_run;
+  PERFORM write_audit(p_actor, 'continue', v_task, p_run, NULL, p_reason, v_mismatch);
+  RETURN 'ok';
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.continue_run TO leasehold_operator;
+
+-- forget_blocks removes the rows of finished runs. A sweep does it, so that finishing a run
+-- costs no extra statement.
+CREATE OR REPLACE FUNCTION leasehold.forget_blocks() RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_runs uuid[] := ARRAY(
+    SELECT b.run_id FROM run_blocks b WHERE NOT EXISTS (SELECT FROM worker_leases l WHERE l.run_id = b.run_id OFFSET 0)
+    LIMIT 1000 FOR UPDATE SKIP LOCKED);
+BEGIN
+  IF cardinality(v_runs) > 0 THEN
+    PERFORM enter_gate(false);
+    DELETE FROM run_blocks b WHERE b.run_id = ANY (v_runs);
+  END IF;
+END $$;

@@ -1,0 +1,62 @@
+-- Runs that have used up their attempts or passed their deadline.
+
+-- fail_exhausted fails runs whose attempts or deadline are used up, under the
+-- lease that was just taken for it.
+CREATE OR REPLACE FUNCTION leasehold.fail_exhausted(p_run uuid[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  INSERT INTO run_journal (run_id, revision, kind, payload, owner, epoch, call_id, created_at)
+  SELECT r.run_id, r.revision + 1, 'fail', exhaustion(r, p_at), l.owner, l.epoch, gen_random_uuid(), p_at
+  FROM agent_runs r JOIN worker_leases l USING (run_id) WHERE r.run_id = ANY (p_run);
+  PERFORM cancel_prepared(p_run, p_at);
+  UPDATE agent_runs r
+  SET status = 'failed', revision = r.revision + 1, failure = exhaustion(r, p_at),
+      updated_at = p_at, finished_at = p_at
+  WHERE r.run_id = ANY (p_run);
+  PERFORM compensate_runs(p_run, p_at);
+  DELETE FROM worker_leases l WHERE l.run_id = ANY (p_run);
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.exhaustion(p_run leasehold.agent_runs, p_at timestamptz) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT CASE
+    WHEN p_run.attempts >= p_run.max_attempts THEN jsonb_build_object(
+      'reason', 'attempts_exhausted', 'attempts', p_run.attempts, 'max_attempts', p_run.max_attempts,
+      'message', format('attempts exhausted: %s of %s acquisitions ended without an accepted step',
+                        p_run.attempts, p_run.max_attempts))
+    ELSE jsonb_build_object(
+      'reason', 'deadline_exceeded', 'deadline', p_run.deadline,
+      'message', format('deadline exceeded: %s', p_run.deadline)) END
+    -- The last error since the run made progress.
+    || coalesce((SELECT CASE WHEN j.kind = 'retry' THEN jsonb_strip_nulls(jsonb_build_object('error', j.payload -> 'error')) END
+                 FROM run_journal j WHERE j.run_id = p_run.run_id AND j.kind IN ('retry','step','plan')
+                 ORDER BY j.revision DESC LIMIT 1), '{}')
+$$;
+
+-- fail_overdue fails runs past their deadline that no worker holds, each under a new lease. Such
+-- a run is in the queue. Its row there is locked too, as in acquire_runs.
+CREATE OR REPLACE FUNCTION leasehold.fail_overdue() RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+DECLARE
+  v_leases worker_leases[];
+  v_at     timestamptz;
+BEGIN
+  v_leases := ARRAY(
+    SELECT h.lease
+    FROM (SELECT x.run_id FROM agent_runs x WHERE x.deadline <= now() AND x.finished_at IS NULL ORDER BY x.deadline OFFSET 0) d
+    CROSS JOIN LATERAL (
+      SELECT l AS lease FROM run_queue q JOIN worker_leases l ON l.run_id = q.run_id JOIN agent_runs r ON r.run_id = q.run_id
+      WHERE q.run_id = d.run_id OFFSET 0 FOR NO KEY UPDATE OF q, l, r SKIP LOCKED) h
+    LIMIT 500);
+  IF cardinality(v_leases) = 0 THEN
+    RETURN;
+  END IF;
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE l.owner IS NULL OR l.expires_at <= v_at);
+  PERFORM FROM take_leases(v_leases, ARRAY(SELECT gen_random_uuid()::text FROM unnest(v_leases)), true, true,
+                           interval '1 second', 'deadline sweep', v_at);
+END $$;

@@ -1,0 +1,67 @@
+-- Function signatures of protocol 1. Released programs call them, and read journal format 1 only.
+
+CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
+  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean
+) RETURNS TABLE (
+  outcome text,
+  run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
+  status text, revision bigint, attempts integer, deadline timestamptz,
+  takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
+  input jsonb, created_at timestamptz, read_at timestamptz
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT *
+  FROM acquire_runs_v2(p_owner, p_workflows, p_queues, p_ttl_ms, p_worker, p_repeat, 1) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.acquire_lease(
+  p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer
+) RETURNS TABLE (
+  outcome text, lock_wait_us bigint,
+  run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
+  status text, revision bigint, attempts integer, deadline timestamptz,
+  takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
+  input jsonb, created_at timestamptz, read_at timestamptz
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT *
+  FROM acquire_lease_v2(p_run, p_owner, p_ttl_ms, p_worker, p_lock_timeout_ms, 1) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_lease TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.read_runs(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+  run_id uuid, task_id text, tenant_id text, workflow text, status text, revision bigint, attempts integer,
+  input jsonb, checkpoint jsonb, read_at timestamptz, created_at timestamptz
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.run_id, v.task_id, v.tenant_id, v.workflow, v.status, v.revision, v.attempts, v.input, v.checkpoint,
+         v.read_at, v.created_at
+  FROM read_runs_v2(p_run, p_owner, p_epoch) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.read_runs_operations(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+  for_run uuid,
+  operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
+  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.for_run, v.operation_id, v.run_id, v.step_id, v.effect_version, v.tool_name, v.request_digest, v.status,
+         v.remote_id, v.result, v.revision, v.resolved_by, v.amended_version
+  FROM read_runs_operations_v2(p_run, p_owner, p_epoch) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.finished_operations(
+  p_run uuid[], p_owner text[], p_epoch bigint[], p_ids text[]
+) RETURNS TABLE (
+  operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
+  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.operation_id, v.run_id, v.step_id, v.effect_version, v.tool_name, v.request_digest, v.status, v.remote_id,
+         v.result, v.revision, v.resolved_by, v.amended_version
+  FROM finished_operations_v2(p_run, p_owner, p_epoch, p_ids) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.finished_operations TO leasehold_worker;

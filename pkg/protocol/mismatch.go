@@ -1,0 +1,13 @@
+package protocol
+
+// Mismatch describes workflow code that no longer fits a run's journal. It holds no request data.
+type Mismatch struct {
+	Reason string `json:"reason"`
+	// Recorded is the step in the journal, and Requested the one that the code asked for.
+	Recorded  string `json:"recorded"`
+	Requested string `json:"requested"`
+}
+
+func (m Mismatch) String() string {
+	return m.Reason + " (recorded: " + m.Recorded + "; requested: " + m.Requested + ")"
+}

@@ -1,0 +1,67 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// BlockedRun is a run whose code does not fit its journal.
+type BlockedRun struct {
+	RunID    protocol.RunID    `json:"run_id"`
+	TaskID   protocol.TaskID   `json:"task_id"`
+	Workflow string            `json:"workflow"`
+	Blocked  protocol.Mismatch `json:"blocked"`
+	Since    time.Time         `json:"since"`
+}
+
+// -- name: ListBlockedRuns
+const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, b.since FROM leasehold.blocked_runs() b
+  CROSS JOIN LATERAL (SELECT x.task_id, x.workflow FROM leasehold.agent_runs x WHERE x.run_id = b.run_id OFFSET 0) r
+  ORDER BY b.since, b.run_id LIMIT 1000`
+
+// ListBlockedRuns lists up to 1,000 blocked runs, the longest blocked first.
+func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
+	return query(ctx, s.pool, true, "list blocked runs", func(int) (string, []any) {
+		return listBlockedRunsSQL, nil
+	}, func(row pgx.CollectableRow) (b BlockedRun, err error) {
+		err = row.Scan((*uuid.UUID)(&b.RunID), (*string)(&b.TaskID), &b.Workflow, &b.Blocked, &b.Since)
+		return b, err
+	})
+}
+
+// -- name: ContinueRun
+const continueRunSQL = `SELECT leasehold.continue_run($1, $2, $3, $4)`
+
+// ContinueRun lets a blocked run continue past the mismatch that the operator has seen. It needs
+// a reason. The error wraps ErrNotFound, ErrNotAllowed if the run is not blocked, or ErrConflict
+// if it is blocked by another mismatch.
+func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, by Actor) error {
+	verb := "continue run " + run.String()
+	mismatch, err := json.Marshal(seen)
+	if err != nil {
+		return fmt.Errorf("%s: %w", verb, err)
+	}
+	outcome, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
+		return continueRunSQL, []any{uuid.UUID(run), string(mismatch), by.Name, by.Reason}
+	}, pgx.RowTo[string])
+	if err != nil {
+		return err
+	}
+	switch outcome[0] {
+	case "ok":
+		s.hints.send(ChannelRuns)
+		return nil
+	case "missing":
+		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
+	case "not_blocked":
+		return fmt.Errorf("%s: %w: the run is not blocked", verb, protocol.ErrNotAllowed)
+	}
+	return fmt.Errorf("%s: %w: the run is now blocked by another mismatch", verb, protocol.ErrConflict)
+}

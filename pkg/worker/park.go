@@ -1,0 +1,101 @@
+package worker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// parkRecord is the payload of a park. Operators see it as what the run waits for.
+type parkRecord struct {
+	PauseMillis int64              `json:"pause_ms,omitempty"`
+	Operations  int                `json:"operations,omitempty"`
+	MissingTool string             `json:"missing_tool,omitempty"`
+	Blocked     *protocol.Mismatch `json:"blocked,omitempty"`
+	// Since is when the run first lacked the tool or was blocked, by the database's clock.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// lastPark returns the run's last park, unless the run has made progress since.
+func lastPark(journal []store.JournalEntry) (rec parkRecord) {
+	for _, e := range slices.Backward(journal) {
+		kind := store.WriteKind(e.Kind)
+		if kind == store.WriteStep || kind == store.WritePlan || kind == store.WritePark && json.Unmarshal(e.Payload, &rec) == nil {
+			break
+		}
+	}
+	return rec
+}
+
+// untilDeadline shortens a wait to the deadline of ctx. A d of 0 has no end.
+func untilDeadline(ctx context.Context, d time.Duration) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if left := max(time.Until(deadline), 0) + time.Millisecond; ok && (d == 0 || left < d) {
+		return left
+	}
+	return d
+}
+
+// park gives the lease up until what the run waits for is there, or the deadline of ctx. nil
+// means that it is there already, and the lease still held.
+func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord) error {
+	wait.Timeout = untilDeadline(ctx, wait.Timeout)
+	rec.PauseMillis, rec.Operations = wait.Timeout.Milliseconds(), len(wait.Operations)
+	payload, err := json.Marshal(rec)
+	if err != nil {
+		return fmt.Errorf("encode park: %w", err)
+	}
+	res, err := s.commit(ctx, store.Write{Kind: store.WritePark, Payload: payload, Wait: wait})
+	if err != nil || res.Ready {
+		return err
+	}
+	s.log.InfoContext(ctx, "run parked", "revision", s.revision.Load(), "operations", len(wait.Operations), "pause", wait.Timeout)
+	s.cancel(errParked)
+	return &workflow.Stopped{Cause: errParked}
+}
+
+// missingToolGrace is how many lease lifetimes a run waits for a worker that has its tool.
+const missingToolGrace = 10
+
+// passOn leaves the run to a worker that has the tool. During a rollout old and
+// new configurations stand side by side; an attempt charged for what this one
+// does not know would fail the run for good before the rollout is over
+// (riverqueue/river#1105). So the run is parked, which charges nothing, and
+// offered again after a while to whoever is there then.
+// After the grace period the workflow gets an error.
+func (s *session) passOn(ctx context.Context, tool string) error {
+	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.revision.Load(), "tool", tool)
+	rec := parkRecord{MissingTool: tool, Since: s.readAt}
+	if s.lastPark.MissingTool == tool && !s.lastPark.Since.IsZero() {
+		rec.Since = s.lastPark.Since
+	}
+	if tool != "" && s.readAt.Sub(rec.Since) < missingToolGrace*s.cfg.LeaseTTL {
+		if err := s.park(ctx, store.Wait{Timeout: s.cfg.LeaseTTL}, rec); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("tool %q: %w", tool, workflow.ErrUnknownTool)
+}
+
+// A blocked run is replayed again after a tenth of the time that it has been blocked, within these
+// bounds. That is how it finds fitting code after a rollback.
+const (
+	minBlockedPause = time.Second
+	maxBlockedPause = 5 * time.Minute
+)
+
+// block parks a run whose code does not fit its journal.
+func (s *session) block(m protocol.Mismatch, cause error) error {
+	rec := parkRecord{Blocked: &m, Since: s.readAt}
+	if s.lastPark.Blocked != nil && !s.advanced {
+		rec.Since = s.lastPark.Since
+	}
+	s.log.Warn("run blocked", "revision", s.revision.Load(), "error", cause)
+	return s.park(s.ctx, store.Wait{Timeout: min(max(s.readAt.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec)
+}

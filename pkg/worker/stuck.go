@@ -1,0 +1,46 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// stuckAfter is how long workflow code may run on after its context has ended.
+const stuckAfter = 2 * time.Second
+
+// awaitStop waits for the code of a session whose context has ended. Go cannot stop a goroutine,
+// so code that runs on is counted as stuck, and its slot is used again.
+func (s *session) awaitStop(executed <-chan struct{}, stuck func(int)) {
+	select {
+	case <-executed:
+		return
+	case <-time.After(stuckAfter):
+	}
+	cause := context.Cause(s.ctx)
+	s.log.Error("workflow code ignores its cancelled context", "workflow", s.acquired.Workflow, "error", cause)
+	stuck(1)
+	if errors.Is(cause, protocol.ErrDeadline) {
+		s.release() // the next owner only fails the run
+	}
+	<-executed
+	stuck(-1)
+}
+
+func (w *Worker) addStuck(delta int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stuck += delta
+	w.metrics.Stuck(w.stuck)
+	signal(w.freed)
+}
+
+// capacity returns the free slots. Stuck executions hold memory, so at most Slots of them are
+// replaced. With more, the worker is unhealthy and should be restarted.
+func (w *Worker) capacity() (free int, healthy bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(w.cfg.Slots-len(w.sessions)+min(w.stuck, w.cfg.Slots), 0), w.stuck <= w.cfg.Slots
+}

@@ -1,0 +1,259 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// maxIntents and maxIntentBytes bound one plan, so that the transaction that
+// registers it stays short.
+const (
+	maxIntents     = 100
+	maxIntentBytes = 512 << 10
+)
+
+// batch is one CallAll in progress.
+type batch struct {
+	*Run
+	calls          []pendingCall
+	recordDeadline func()
+	// planned has the position of the last plan that each run wrote for these calls.
+	planned map[protocol.RunID]int
+}
+
+type pendingCall struct {
+	intent, sealed Intent
+	repeat         bool
+	// op answers the call. Its ID is empty until the call is matched or registered.
+	op operation
+}
+
+func (r *Run) newBatch(calls []Call, recordDeadline func()) (*batch, error) {
+	b := &batch{Run: r, calls: make([]pendingCall, len(calls)), recordDeadline: recordDeadline}
+	for i, c := range calls {
+		in, err := r.intent(c)
+		if err != nil {
+			if op, recorded := r.journal.binding(c.Step); recorded {
+				err = cmp.Or(r.block(protocol.Mismatch{
+					Reason: "the request is no longer valid", Recorded: op.describe(), Requested: describeCall(c.Step, c.Tool, "invalid"),
+				}), err)
+			}
+			return nil, err
+		}
+		b.calls[i] = pendingCall{intent: in, repeat: c.Repeat}
+		for _, op := range r.journal.calls[c.Step] {
+			put(&b.planned, op.RunID, max(b.planned[op.RunID], op.position))
+		}
+	}
+	return b, nil
+}
+
+// execute matches the calls with the ledger, registers the rest, and waits for all.
+func (b *batch) execute(ctx context.Context) error {
+	var missing []*pendingCall
+	for i := range b.calls {
+		c := &b.calls[i]
+		if err := b.match(ctx, c); err != nil {
+			return err
+		}
+		if c.op.ID == "" {
+			missing = append(missing, c)
+		}
+	}
+	for _, c := range missing {
+		var err error
+		if c.sealed, err = b.seal(c.intent, ""); err != nil {
+			return err
+		}
+		if err := b.checkNewCall(c); err != nil {
+			return err
+		}
+	}
+	if len(missing) > 0 && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	for len(missing) > 0 {
+		n, size := 0, 0
+		for n < len(missing) && n < maxIntents && (n == 0 || size+missing[n].sealed.size() <= maxIntentBytes) {
+			size += missing[n].sealed.size()
+			n++
+		}
+		if err := b.register(ctx, missing[:n]); err != nil {
+			return fmt.Errorf("plan step %q: %w", missing[0].intent.Step, err)
+		}
+		missing = missing[n:]
+	}
+	return b.await(ctx, b.calls...)
+}
+
+// match sets c.op to the recorded operation that answers the call, if there is one.
+func (b *batch) match(ctx context.Context, c *pendingCall) error {
+	j, in := b.journal, c.intent
+	latest, ok := j.latest(in.Step)
+	if !ok {
+		return nil
+	}
+	if latest.rejected() && j.retried[in.Step] > latest.position {
+		// The code acted on this rejection before it returned it.
+		b.strictAfter = min(b.strictAfter, latest.position)
+	}
+	j.forgetFailed(in.Step, b.planned[latest.RunID])
+	if latest, ok = j.latest(in.Step); !ok {
+		return nil
+	}
+	op, ok := j.find(in.Step, func(op operation) bool { return op.Version == in.Version })
+	switch end := j.last(op); {
+	case ok && (end.ID == latest.ID || end.mayHaveEffect()):
+		sealed, err := b.seal(in, op.ID)
+		if err != nil {
+			return b.abort(err)
+		}
+		c.op = op
+		return b.checkRequest(sealed, op)
+	case latest.Version > in.Version:
+		c.op = latest
+		return b.block(protocol.Mismatch{
+			Reason:   "the effect version went back",
+			Recorded: fmt.Sprintf("Call %q, version %d", in.Step, latest.Version), Requested: fmt.Sprintf("Call %q, version %d", in.Step, in.Version),
+		})
+	}
+	return b.matchEarlierVersion(ctx, c, latest)
+}
+
+// matchEarlierVersion answers a call whose version was raised with the outcome of an earlier
+// version, unless that one had no effect and no consequence.
+func (b *batch) matchEarlierVersion(ctx context.Context, c *pendingCall, latest operation) error {
+	if latest.Status != protocol.OperationPrepared {
+		if err := b.await(ctx, pendingCall{op: latest}); err != nil {
+			return err
+		}
+	}
+	op, ok := b.journal.find(latest.Step, func(op operation) bool {
+		return op.Status == protocol.OperationSucceeded || op.ID == latest.ID && b.journal.handled(op, b.planned[op.RunID])
+	})
+	if ok && !c.repeat {
+		c.op = op
+		if b.journal.reused[op.Step] == 0 {
+			b.pending = append(b.pending, note{step: op.Step, Reused: true})
+		}
+	}
+	return nil
+}
+
+// register writes a plan and its operations in one commit, so that a state that says "asked"
+// without a ledger row cannot exist.
+func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
+	rec, intents, replaces := record{Calls: []callRecord{}}, make([]Intent, len(calls)), false
+	for i, c := range calls {
+		in := c.sealed
+		_, earlier := b.journal.latest(in.Step)
+		intents[i], replaces = in, replaces || earlier
+		if in.Sealed != nil || in.Compensate != nil || in.Version > 1 {
+			rec.Calls = append(rec.Calls, callRecord{OperationID: in.ID, Sealed: in.Sealed, Compensate: in.Compensate, Once: earlier && !c.repeat})
+		}
+	}
+	payload, err := json.Marshal(rec)
+	if err != nil {
+		return err
+	}
+	b.recordDeadline()
+	err = b.commit(ctx, Record{Kind: RecordPlan, Step: intents[0].Step, Payload: payload, Intents: intents})
+	if errors.Is(err, protocol.ErrIntentMismatch) || replaces && errors.Is(err, protocol.ErrOpenOperations) {
+		// The ledger has changed since it was read. The next attempt sees how.
+		return b.abort(err)
+	}
+	if err != nil {
+		return err
+	}
+	for i, in := range intents {
+		b.journal.update(Operation{
+			ID: in.ID, RunID: b.state.RunID, Step: in.Step, Version: in.Version,
+			Tool: in.Tool, Digest: in.Digest, Status: protocol.OperationPrepared,
+		})
+		calls[i].op, _ = b.journal.latest(in.Step)
+	}
+	return nil
+}
+
+// await waits until the operations of the calls are final, and those that they were amended to.
+func (b *batch) await(ctx context.Context, calls ...pendingCall) error {
+	for {
+		var open []protocol.OperationID
+		for _, c := range calls {
+			switch op := b.journal.last(c.op); {
+			case !op.Status.Final():
+				open = append(open, op.ID)
+			case op.Amended > op.Version:
+				id, err := protocol.NewOperationID(b.state.Tenant, b.state.RunID, op.Step, op.Amended)
+				if err != nil {
+					return fmt.Errorf("name operation of step %q: %w", op.Step, err)
+				}
+				open = append(open, id)
+			}
+		}
+		if len(open) == 0 {
+			return nil
+		}
+		b.recordDeadline()
+		if err := b.flush(ctx); err != nil {
+			return err
+		}
+		ops, err := b.backend.Wait(ctx, open)
+		if err != nil {
+			return b.saw(err)
+		}
+		for _, op := range ops {
+			b.journal.update(op)
+		}
+	}
+}
+
+// results returns the outcomes of the calls, which are all final.
+func (b *batch) results() ([]Result, error) {
+	results := make([]Result, len(b.calls))
+	var failure stepFailure
+	for i, c := range b.calls {
+		op := b.journal.last(c.op)
+		value, err := fromStorable(op.Result)
+		if err != nil {
+			return nil, b.abort(fmt.Errorf("read result of operation %s: %w", op.ID, err))
+		}
+		results[i] = Result{Step: op.Step, Value: value}
+		if op.Status != protocol.OperationSucceeded {
+			continued := b.journal.continuedPast(op, max(op.position, b.planned[op.RunID]))
+			results[i].Value, results[i].Err = nil, b.rejection(op, value, continued)
+			failure = stepFailure{append(failure.steps, op.Step), append(failure.errs, results[i].Err), failure.journaled || continued}
+		} else if err := protocol.CheckResultSize(value); err != nil {
+			b.oversized = fmt.Errorf("result of step %q: %w", op.Step, err)
+			results[i].Value, results[i].Oversized = json.RawMessage("<"+b.oversized.Error()+">"), value
+		}
+	}
+	if failure.steps != nil {
+		b.failures = append(b.failures, failure)
+	}
+	return results, nil
+}
+
+func (b *batch) rejection(op operation, response json.RawMessage, continued bool) *CallError {
+	err := &CallError{
+		Step: op.Step, Tool: op.Tool, OperationID: op.ID, Status: op.Status, RemoteID: op.RemoteID, Result: response, Reason: op.Reason,
+	}
+	switch {
+	case b.journal.rejections[op.Step] > op.position:
+	case !continued:
+		b.pending = append(b.pending, note{step: op.Step, Rejected: true})
+	default:
+		// A worker of journal format 1 handled it. Its error text had no reason, and may be
+		// part of a recorded request.
+		err.Reason = ""
+		if op.RunID != b.state.RunID && b.journal.reused[op.Step] == 0 {
+			b.pending = append(b.pending, note{step: op.Step, Reused: true})
+		}
+	}
+	return err
+}

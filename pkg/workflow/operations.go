@@ -1,0 +1,98 @@
+package workflow
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// operation is a ledger row with the position of the journal entry that registered it.
+type operation struct {
+	Operation
+	position int
+}
+
+// mayHaveEffect reports whether the operation has succeeded or still can.
+func (op operation) mayHaveEffect() bool {
+	return op.Status == protocol.OperationSucceeded || !op.Status.Final()
+}
+
+// rejected reports whether the tool or an operator refused the operation. One that was cancelled
+// with its run has no reason, and the code never saw it.
+func (op operation) rejected() bool {
+	return op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Amended == 0 && op.Reason != ""
+}
+
+// latest returns the newest operation of a step.
+func (j *journal) latest(id protocol.StepID) (operation, bool) {
+	if ops := j.calls[id]; len(ops) > 0 {
+		return ops[len(ops)-1], true
+	}
+	return operation{}, false
+}
+
+// find returns the newest operation of a step that matches.
+func (j *journal) find(id protocol.StepID, match func(operation) bool) (operation, bool) {
+	for _, op := range slices.Backward(j.calls[id]) {
+		if match(op) {
+			return op, true
+		}
+	}
+	return operation{}, false
+}
+
+// last returns the current state of op, or of what it was amended to as far as that is known.
+func (j *journal) last(op operation) operation {
+	for version := op.Version; ; version = op.Amended {
+		next, ok := j.find(op.Step, func(o operation) bool { return o.RunID == op.RunID && o.Version == version })
+		if !ok {
+			return op
+		}
+		if op = next; op.Amended <= op.Version {
+			return op
+		}
+	}
+}
+
+// update stores what has become of an operation in this execution.
+func (j *journal) update(op Operation) {
+	ops := j.calls[op.Step]
+	if i := slices.IndexFunc(ops, func(o operation) bool { return o.ID == op.ID }); i >= 0 {
+		ops[i].Operation = op
+	} else {
+		j.calls[op.Step] = append(ops, operation{op, j.length + 1})
+	}
+}
+
+// continuedPast reports whether op's run went on after the entry at position.
+func (j *journal) continuedPast(op operation, position int) bool {
+	return j.rejections[op.Step] > op.position || j.ends[op.RunID] > position
+}
+
+// handled reports whether op is a rejection that its run continued past and did not return.
+// position is the last entry that the same CallAll wrote.
+func (j *journal) handled(op operation, position int) bool {
+	return op.rejected() && j.continuedPast(op, position) && j.retried[op.Step] < op.position
+}
+
+// binding returns the operation of a step that a replay has to reach.
+func (j *journal) binding(id protocol.StepID) (operation, bool) {
+	if op, ok := j.find(id, operation.mayHaveEffect); ok {
+		return op, true
+	}
+	op, ok := j.latest(id)
+	return op, ok && (op.RunID == j.run || j.handled(op, op.position))
+}
+
+// forgetFailed drops the operations of earlier runs that a retry asks for again: all without an
+// effect, except a handled rejection. Repeating that one could add its effect to the fallback's.
+func (j *journal) forgetFailed(id protocol.StepID, position int) {
+	latest, ok := j.latest(id)
+	if !ok || j.calls[id][0].RunID == j.run {
+		return
+	}
+	j.calls[id] = slices.DeleteFunc(slices.Clone(j.calls[id]), func(op operation) bool {
+		end := j.last(op)
+		return op.RunID != j.run && end.Status != protocol.OperationSucceeded && (end.ID != latest.ID || !j.handled(end, position))
+	})
+}
