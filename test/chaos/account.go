@@ -20,6 +20,7 @@ type operation struct {
 	// whom.
 	Doubted, Settled *time.Time
 	ResolvedBy       *string
+	Task, Step       string
 }
 
 // takeover is a term that began because the one before had run out.
@@ -36,6 +37,7 @@ type account struct {
 	Takeovers  []takeover
 	Resent     int
 	Granted    int // claims
+	Blocked    int // runs that a deploy blocked
 	Late       int // answers that came after their claim
 }
 
@@ -48,8 +50,8 @@ func readAccount(ctx context.Context, db *pgxpool.Pool) (account, error) {
 		  (SELECT min(j.created_at) FROM leasehold.operation_journal j
 		   WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.from_status = 'unknown'
 		     AND j.to_status IN ('succeeded','failed_final')),
-		  o.resolved_by
-		FROM leasehold.tool_operations o`)
+		  o.resolved_by, r.task_id, o.step_id
+		FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)`)
 	if err != nil {
 		return a, fmt.Errorf("read operations: %w", err)
 	}
@@ -75,8 +77,9 @@ func readAccount(ctx context.Context, db *pgxpool.Pool) (account, error) {
 	}
 	err = db.QueryRow(ctx, `SELECT count(*) FILTER (WHERE entry = 0 AND kind = 'resend'),
 		  count(*) FILTER (WHERE entry = 0 AND kind = 'claim'),
-		  count(*) FILTER (WHERE entry > 0 AND kind = 'evidence')
-		FROM leasehold.operation_journal`).Scan(&a.Resent, &a.Granted, &a.Late)
+		  count(*) FILTER (WHERE entry > 0 AND kind = 'evidence'),
+		  (SELECT count(DISTINCT run_id) FROM leasehold.run_journal WHERE kind = 'park' AND payload ? 'blocked')
+		FROM leasehold.operation_journal`).Scan(&a.Resent, &a.Granted, &a.Late, &a.Blocked)
 	if err != nil {
 		return a, fmt.Errorf("count attempts: %w", err)
 	}

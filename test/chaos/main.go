@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -218,7 +219,7 @@ func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
 		s.Fatal(err)
 	}
 	records, steps := t.svc.Records(), t.steps()
-	breaches := append(judge(a, records, people), illegalStates(findings, len(steps) > 0)...)
+	breaches := slices.Concat(judge(a, records, people), duplicateIntents(a, records), illegalStates(findings, len(steps) > 0))
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
 	f.add(a, records, steps, breaches)
 	people.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/test/lab"
@@ -28,6 +29,9 @@ type replica struct {
 	due      time.Time // when the place is filled again, once it is empty
 	restarts int       // processes that ended without having been told to
 	told     bool
+
+	// release selects one of two versions of the workflow code.
+	release atomic.Int64
 }
 
 // cast is the deployment.
@@ -45,12 +49,22 @@ func newCast(w *lab.World, db *database, counts map[string]int) *cast {
 				world: w, program: program, name: fmt.Sprintf("%s-%d", program, i+1),
 				proxy: lab.NewProxy(w.T, db.DSN("superuser")), clock: lab.NewWallClock(w),
 			}
+			r.release.Store(int64(i))
 			r.start(db)
 			c.replicas = append(c.replicas, r)
 			c.byRole[program] = append(c.byRole[program], r)
 		}
 	}
 	return c
+}
+
+// deploy restarts the last worker with the other release. The first two keep theirs, so that a
+// blocked run always finds fitting code.
+func (c *cast) deploy() {
+	workers := c.byRole["worker"]
+	last := workers[len(workers)-1]
+	last.release.Add(1)
+	last.end((*lab.Process).Terminate, 0)
 }
 
 // pick draws one replica of a role; of any for "".
@@ -85,7 +99,7 @@ func (r *replica) start(db *database) {
 		program = "errands"
 	}
 	p := r.world.Start(program, lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.By(r.clock),
-		lab.Set("log.level", "info"), lab.Set("database.connect_timeout", "2s"))
+		lab.Set("log.level", "info"), lab.Set("database.connect_timeout", "2s"), lab.Env(fmt.Sprint("CHAOS_RELEASE=", r.release.Load()%2)))
 	// It may give up while the database is away, as in a cluster, where it is
 	// started again.
 	p.MayEnd()

@@ -30,6 +30,7 @@ type figures struct {
 	Failed    int `json:"runs_failed"`
 	Cancelled int `json:"runs_cancelled"`
 	Retried   int `json:"tasks_retried"`
+	Blocked   int `json:"runs_blocked"`
 
 	Operations   int `json:"operations"`
 	Claims       int `json:"claims"`
@@ -74,6 +75,7 @@ func (f *figures) add(a account, records map[string]remote.Record, steps []perio
 		}
 	}
 	f.Operations, f.Claims, f.Resent, f.LateAnswers = len(a.Operations), a.Granted, a.Resent, a.Late
+	f.Blocked = a.Blocked
 	for _, o := range a.Operations {
 		if o.Doubted == nil {
 			continue
@@ -127,6 +129,7 @@ func (f *figures) floors() {
 		{"runs succeeded", f.Succeeded, per(40)},
 		{"runs cancelled", f.Cancelled, per(10)},
 		{"tasks retried", f.Retried, per(5)},
+		{"runs blocked by a deploy", f.Blocked, per(1)},
 		{"takeovers", f.Takeovers, per(10)},
 		{"doubts found to be done", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},

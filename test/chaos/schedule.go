@@ -38,6 +38,7 @@ const (
 	exhaustPool      kind = "connections used up"
 	holdSnapshot     kind = "snapshot held"
 	armRemote        kind = "remote misbehaves"
+	deployWorker     kind = "deploy or rollback"
 )
 
 // pace is how often a kind comes, and how long it lasts.
@@ -73,6 +74,7 @@ var paces = []pace{
 	{exhaustPool, 20 * time.Second, time.Second, 2 * time.Second},
 	{holdSnapshot, 20 * time.Second, 5 * time.Second, 15 * time.Second},
 	{armRemote, 400 * time.Millisecond, 0, 0},
+	{deployWorker, 15 * time.Second, 0, 0},
 }
 
 // event is one fault: when it begins, how long it lasts, and two numbers that

@@ -87,6 +87,8 @@ func (t *storm) inject(ctx context.Context, e event) (lift func(), err error) {
 		t.cast.awake("reconciler", e.whom).end((*lab.Process).Kill, e.lasts)
 	case drainProcess:
 		anyone.end((*lab.Process).Terminate, e.lasts)
+	case deployWorker:
+		t.cast.deploy()
 	case freezeWorker:
 		return t.cast.awake("worker", e.whom).freeze(), nil
 	case freezeDispatcher:

@@ -102,8 +102,8 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 	return ctx.Err()
 }
 
-// plan is one to four calls: side by side, one after another, or with some
-// computing before each.
+// plan is one to four calls: side by side, one after another, with some
+// computing before each, or with branches.
 func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	type step struct {
 		lab.Step
@@ -112,7 +112,7 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	}
 	endpoints := remote.Endpoints()
 	steps := make([]step, 1+rng.IntN(4))
-	shape := rng.IntN(3)
+	shape := rng.IntN(4)
 	for i := range steps {
 		steps[i].Step = lab.Step{
 			ID: fmt.Sprintf("s%d", i+1), Tool: string(endpoints[rng.IntN(len(endpoints))]),
@@ -127,10 +127,7 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 			steps[i].ThinksMS = rng.IntN(1000)
 		}
 	}
-	workflow = "plan"
-	if shape == 2 {
-		workflow = "errands"
-	}
+	workflow = []string{"plan", "plan", "errands", "checkout"}[shape]
 	input, err := json.Marshal(map[string]any{"steps": steps})
 	if err != nil {
 		panic(err)

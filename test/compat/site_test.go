@@ -118,20 +118,24 @@ func stop(t *testing.T, processes ...*lab.Process) {
 	}
 }
 
-// checkOneEffectPerTask counts requests by the task that they name, so that it also sees a
-// duplicate under another operation id.
-func (s site) checkOneEffectPerTask(t *testing.T) {
+// effects counts requests by the task that they name, so that a duplicate under another
+// operation id shows too.
+func (s site) effects(t *testing.T) map[string]int {
 	t.Helper()
 	effects := map[string]int{}
 	for _, arrival := range s.tool.All() {
 		var request struct{ Task string }
 		check(t, json.Unmarshal(arrival.Body, &request))
-		if effects[request.Task]++; effects[request.Task] > 1 {
-			t.Errorf("task %s has a duplicate effect", request.Task)
-		}
+		effects[request.Task]++
 	}
-	if tasks := s.new.Number(`SELECT count(*) FROM leasehold.agent_tasks`); int(tasks) != len(effects) {
-		t.Errorf("%d of %d tasks have their effect", len(effects), tasks)
+	return effects
+}
+
+func (s site) checkOneEffectPerTask(t *testing.T) {
+	t.Helper()
+	tasks := int(s.new.Number(`SELECT count(*) FROM leasehold.agent_tasks`))
+	if served, effects := len(s.effects(t)), len(s.tool.All()); served != tasks || effects != tasks {
+		t.Errorf("%d effects for %d of %d tasks", effects, served, tasks)
 	}
 }
 

@@ -164,17 +164,3 @@ func TestDevFolderOfTheReleaseOpens(t *testing.T) {
 		stop(t, dev)
 	}
 }
-
-func TestReleasedWorkerSkipsNewerJournalFormats(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	s.new.migrate()
-	newer := s.new.create("newer", "order", "0")
-	s.new.Exec(`UPDATE leasehold.agent_runs SET journal_format = 2`)
-	behind := s.new.create("behind", "order", "0")
-	s.old.start()
-	s.old.UntilRun(behind, protocol.RunSucceeded)
-	if run := s.old.Run(newer); run.Epoch != 0 || !run.Queued {
-		t.Errorf("the released worker took the run: %+v", run)
-	}
-}

@@ -1,5 +1,5 @@
-// Command errands is the stock worker with one more workflow, which computes
-// between its calls: a user's own main, as package runner makes one.
+// Command errands is the stock worker with workflows that compute and branch
+// between their calls: a user's own main, as package runner makes one.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.New("errands", errands))
+	p.Workflows = append(p.Workflows, workflow.New("errands", errands), workflow.New("checkout", checkout))
 	os.Exit(runner.Worker(p))
 }
 

@@ -14,7 +14,8 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.New("order", order))
+	p.Workflows = append(p.Workflows, workflow.New("order", order),
+		workflow.New("fallback", fallback), workflow.New("unordered", unordered), workflow.New("resuming", resuming))
 	os.Exit(runner.Worker(p))
 }
 

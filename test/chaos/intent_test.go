@@ -1,0 +1,21 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/test/chaos/remote"
+)
+
+func TestDuplicateUnderAnotherOperationIDIsFound(t *testing.T) {
+	t.Parallel()
+	a := account{Operations: []operation{
+		{ID: "1", Task: "twice", Step: "s1:card"},
+		{ID: "2", Task: "twice", Step: "s1:wallet"},
+		{ID: "3", Task: "once", Step: "s1:card"},
+		{ID: "4", Task: "once", Step: "s1:wallet"},
+	}}
+	got := duplicateIntents(a, map[string]remote.Record{"1": {Effects: 1}, "2": {Effects: 1}, "4": {Effects: 1}})
+	if len(got) != 1 || got[0].Subject != "twice s1" {
+		t.Errorf("breaches = %v, want one for task twice", got)
+	}
+}
