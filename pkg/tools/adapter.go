@@ -144,6 +144,10 @@ type Capabilities struct {
 	AbsenceIsProof bool `json:"absence_is_proof,omitempty"`
 	// RejectsMismatch: the remote refuses a key that comes with other content.
 	RejectsMismatch bool `json:"rejects_mismatch,omitempty"`
+	// KeyCheckedFirst: the remote looks up the key before anything else can
+	// reject the request, including authentication and validation. A rejected
+	// resend then proves that no earlier attempt took effect.
+	KeyCheckedFirst bool `json:"key_checked_first,omitempty"`
 	// ResourceKey is a JSON Pointer into the request that names the real thing
 	// it acts on, such as "/account": of the operations of one tool on one
 	// thing, at most one is in flight at a time, a doubt included. "": as many

@@ -48,4 +48,8 @@ type Outcome struct {
 	// Answer is the raw material behind the decision (status, headers, a
 	// truncated body), kept in the ledger as evidence. JSON, or nil.
 	Answer json.RawMessage
+	// Replayed reports that the remote marked this response as a replay of the
+	// result it stored for the key. A replayed rejection covers every attempt of
+	// the operation, not only this one.
+	Replayed bool
 }
