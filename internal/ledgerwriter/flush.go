@@ -84,8 +84,12 @@ func (w *Writer[T]) failed(ctx context.Context, batch []*entry[T], err error) {
 	w.limit = max(1, len(batch)/2)
 	switch {
 	case !final(err) && !refused(err):
-		// The database is not there at present, for any of them.
+		// Usually the database is unavailable. But one item can also keep causing a
+		// timeout or a serialization failure, so it must not stay at the front.
 		w.hold(w.cfg.Backoff(w.failures))
+		if len(batch) == 1 {
+			w.again(batch[0], true)
+		}
 	case len(batch) == 1:
 		w.answered(ctx, batch[0], err)
 	}

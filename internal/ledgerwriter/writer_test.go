@@ -273,3 +273,32 @@ func TestADrainThatRunsOutOfTimeHandsBackWhatIsNotWritten(t *testing.T) {
 		}
 	})
 }
+
+type serializationFailure struct{}
+
+func (serializationFailure) Error() string    { return "could not serialize access" }
+func (serializationFailure) SQLState() string { return "40001" }
+
+func TestResultThatKeepsFailingDoesNotBlockOthers(t *testing.T) {
+	t.Parallel()
+	for _, failure := range []error{serializationFailure{}, protocol.ErrBusy, context.DeadlineExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			recovers := time.Now().Add(time.Minute)
+			b := setup(t, &ledger{answer: func(_ int, batch []string) ([]error, error) {
+				if slices.Contains(batch, "r0") && time.Now().Before(recovers) {
+					return nil, failure
+				}
+				return make([]error, len(batch)), nil
+			}})
+			add(b.w, 0, 50)
+			time.Sleep(30 * time.Second)
+			if n, _ := b.w.Backlog(); n != 1 {
+				t.Errorf("%v: %d results wait, want 1", failure, n)
+			}
+			b.end(t)
+			if err := b.settled["r0"]; err != nil {
+				t.Errorf("the result was dropped: %v", err)
+			}
+		})
+	}
+}
