@@ -123,6 +123,7 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	rc := reconciler.DefaultConfig()
 	rc.ClaimTTL = c.Reconciler.ClaimTTL
 	rc.Margin = c.Dispatcher.SendMargin
+	rc.PauseCap = c.Dispatcher.PauseCap
 	rc.Batch = c.Reconciler.Batch
 	rc.Poll = c.Reconciler.Interval
 	rc.RetryBase = c.Reconciler.BackoffBase
