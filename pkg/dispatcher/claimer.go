@@ -34,10 +34,18 @@ func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, flights *s
 	request := store.ClaimRequest{Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL}
 	// From before the call: the database counts from a later instant.
 	began := protocol.Now()
-	call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
-	claimed, err := d.store.ClaimOperations(call, request)
-	stop()
-	d.hooks.Claimed(len(claimed), began.Elapsed(), err)
+	claimed, err := sending.Confirm(ctx, d.cfg.ClaimTTL, func(repeat bool) ([]store.ClaimedOperation, error) {
+		if repeat {
+			request.Recover = true
+			d.hooks.Beat("claim")
+		}
+		call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
+		defer stop()
+		called := protocol.Now()
+		claimed, err := d.store.ClaimOperations(call, request)
+		d.hooks.Claimed(len(claimed), called.Elapsed(), err)
+		return claimed, err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("claim operations for owner %s: %w", request.Owner, err)
 	}

@@ -11,7 +11,7 @@ import (
 // leasehold_dispatcher, is one. Each method is one short transaction.
 type Store interface {
 	// ClaimOperations takes prepared operations. What it returns is confirmed;
-	// what a lost answer took is not, and runs out unsent.
+	// after ErrOutcomeUnknown the request is repeated with Recover set.
 	ClaimOperations(ctx context.Context, r store.ClaimRequest) ([]store.ClaimedOperation, error)
 	// CompleteOperations answers for each result; repeated with the same call
 	// ids it returns the outcome of the first time.

@@ -109,30 +109,31 @@ const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM lea
 
 // ClaimOperations claims at most r.Slots[tool] operations of each tool, 100 in
 // all. The claim is committed when it returns; the bodies are read afterwards,
-// without a lock. An operation whose body could not be read, or whose claim's
-// reply was lost for good, is not returned: its claim runs out and it becomes
-// a doubt, which is safe.
+// without a lock. After ErrOutcomeUnknown, repeat the request with Recover set;
+// otherwise what it claimed expires unsent and becomes unknown.
 func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedOperation, error) {
 	var (
-		tools []string
+		tools = []string{} // never NULL
 		slots []int32
 		since []time.Time
 	)
 	for tool, n := range r.Slots {
-		if n > 0 {
+		if n > 0 && !r.Recover {
 			tools, slots = append(tools, tool), append(slots, int32(n))
 			since = append(since, s.marks.since(tool))
 		}
 	}
-	if len(tools) == 0 {
+	if len(tools) == 0 && !r.Recover {
 		return nil, nil
 	}
+	replyLost := r.Recover
 	owner := r.Owner.String()
-	list, err := query(ctx, s.pool, true, "claim operations", func(attempt int) (string, []any) {
-		return claimOperationsSQL, []any{owner, tools, slots, since, r.TTL.Milliseconds(), attempt > 0}
+	list, err := query(doubting(ctx, &replyLost), s.pool, true, "claim operations", func(attempt int) (string, []any) {
+		return claimOperationsSQL, []any{owner, tools, slots, since, r.TTL.Milliseconds(), r.Recover || attempt > 0}
 	}, func(row pgx.CollectableRow) (ClaimedOperation, error) {
 		op, prepared, err := scanClaimed(row, r.Owner)
-		if err == nil {
+		// A recovered row has the time of its claim, which would skip older prepared rows.
+		if err == nil && !replyLost {
 			s.marks.advance(op.Tool, prepared)
 		}
 		return op, err
@@ -141,12 +142,15 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 		return nil, err
 	}
 	list, err = s.readBodies(ctx, owner, list)
+	if err != nil {
+		return nil, fmt.Errorf("claim operations: %w: %w", protocol.ErrOutcomeUnknown, err)
+	}
 	for _, op := range list {
 		if bytes.Contains(op.Capabilities, []byte(`"resource_key"`)) {
 			s.marks.serial(op.Tool)
 		}
 	}
-	return list, err
+	return list, nil
 }
 
 func scanClaimed(row pgx.CollectableRow, owner protocol.Owner) (ClaimedOperation, time.Time, error) {

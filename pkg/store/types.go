@@ -263,6 +263,8 @@ type ClaimRequest struct {
 	// Slots says how many operations of each tool may start now.
 	Slots map[string]int
 	TTL   time.Duration
+	// Recover returns the live claims of an earlier call's Owner and takes no more.
+	Recover bool
 }
 
 // ClaimedOperation is a claim and what is needed to send it.
