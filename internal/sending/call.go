@@ -75,8 +75,9 @@ func enter(
 	}
 
 	began := time.Now()
-	outcome := keep(attempt(ctx, log, tool, req, keep, do))
-	verdict := how.judge(outcome)
+	outcome := attempt(ctx, log, tool, req, keep, do)
+	verdict := how.judge(keep(outcome))
+	verdict.RequestScoped = requestScoped(outcome, req.Attempt)
 	verdict.Took = time.Since(began)
 	// An answer that reports doubt after we took the context away is a
 	// statement about us, not about the tool's health.

@@ -2,7 +2,9 @@ package sending
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
@@ -71,6 +73,8 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 	case v.Local || v.Kind == tools.Unknown:
 		// Neither a sign of life nor a proof that calling is useless.
 		return v.RetryAfter
+	case v.RequestScoped:
+		return p.cfg.Backoff(1)
 	case !refused:
 		p.answered(tool)
 		return v.RetryAfter
@@ -80,6 +84,27 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 		p.announce(ctx, tool, pause, v.Detail)
 	}
 	return max(left, v.RetryAfter)
+}
+
+// requestScoped reports whether an unexecuted request should back off alone
+// instead of pausing its tool.
+func requestScoped(o tools.Outcome, attempt int) bool {
+	if o.Kind != tools.NotExecuted || o.RetryAfter > 0 {
+		return false
+	}
+	var response struct {
+		Status int `json:"status"`
+	}
+	_ = json.Unmarshal(o.Answer, &response) // not every adapter has a status
+	switch response.Status {
+	case http.StatusForbidden, http.StatusConflict, http.StatusLocked:
+		return true
+	case http.StatusUnauthorized, http.StatusProxyAuthRequired, http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return false
+	}
+	// Resends are the requests that failed before, so a few bad ones would keep a
+	// healthy tool paused. First attempts detect a fault of the whole tool.
+	return attempt > 1
 }
 
 func (p *Pauser) answered(tool string) {

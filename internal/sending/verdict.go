@@ -39,6 +39,9 @@ type Verdict struct {
 	// Local: it came about by our own stopping or lateness and says nothing
 	// about the tool.
 	Local bool
+	// RequestScoped: the request was not executed for a reason that need not apply
+	// to the tool's other requests.
+	RequestScoped bool
 	// Took is how long the adapter worked; 0 if it was not entered.
 	Took time.Duration
 }
@@ -101,17 +104,19 @@ func (m manner) judge(o tools.Outcome) Verdict {
 		v.Attention = AttentionKeyConflict
 	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.Absent, tools.Unknown:
 	}
-	v.Evidence = evidence(v.Detail, o.Answer)
+	v.Evidence = evidence(v.Detail, o.Answer, o.Replayed)
 	return v
 }
 
 // evidence packs what a person will want to see. It never fails: evidence that
-// cannot be encoded is still worth more as text than not at all.
-func evidence(detail string, answer json.RawMessage) json.RawMessage {
+// cannot be encoded is still worth more as text than not at all. The SQL function
+// rejection_covers_all reads the member "replayed".
+func evidence(detail string, answer json.RawMessage, replayed bool) json.RawMessage {
 	b, err := json.Marshal(struct {
-		Detail string          `json:"detail,omitempty"`
-		Answer json.RawMessage `json:"answer,omitempty"`
-	}{detail, document(answer)})
+		Detail   string          `json:"detail,omitempty"`
+		Answer   json.RawMessage `json:"answer,omitempty"`
+		Replayed bool            `json:"replayed,omitempty"`
+	}{detail, document(answer), replayed})
 	if err != nil {
 		return json.RawMessage(`{"detail":"the evidence could not be encoded"}`)
 	}

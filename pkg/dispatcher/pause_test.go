@@ -3,6 +3,7 @@ package dispatcher_test
 import (
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -161,4 +162,22 @@ func TestAToolThatAPersonPausesFinishesItsCallAndGetsNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	becomes(second)
+}
+
+func TestForbiddenRequestsDoNotPauseTool(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.Plan("mail", unkeyed(), slices.Repeat([]string{`{"to":"blocked"}`}, 8)...)
+	allowed := b.Plan("mail", unkeyed(), `{"to":"ann"}`)[0]
+	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
+		if id != allowed {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		return id == allowed
+	})
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 1, nil)))
+	b.Until("the allowed request", func() bool { return b.Status(allowed) == protocol.OperationSucceeded })
+	if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
+		t.Error("the tool was paused")
+	}
 }

@@ -14,7 +14,7 @@ const (
 	// Succeeded: the remote confirmed the effect.
 	Succeeded Kind = "succeeded"
 	// Rejected: the remote confirmed that it refuses the intent, finally, and
-	// did nothing.
+	// did nothing. From a call, it covers only that attempt; see Outcome.Replayed.
 	Rejected Kind = "rejected"
 	// NotSent: no byte of the request can have left this machine.
 	NotSent Kind = "not_sent"
@@ -46,7 +46,9 @@ type Outcome struct {
 	// decided. It never holds a secret.
 	Detail string
 	// Answer is the raw material behind the decision (status, headers, a
-	// truncated body), kept in the ledger as evidence. JSON, or nil.
+	// truncated body), kept in the ledger as evidence. JSON, or nil. An adapter
+	// that uses HTTP puts the status code in the member "status", which helps to
+	// decide whether a NotExecuted outcome pauses the whole tool.
 	Answer json.RawMessage
 	// Replayed reports that the remote marked this response as a replay of the
 	// result it stored for the key. A replayed rejection covers every attempt of
