@@ -56,7 +56,7 @@ BEGIN
   END IF;
 
   UPDATE tool_operations o
-  SET revision = o.revision + 1, last_send_until = v_at + v_ttl,
+  SET revision = o.revision + 1, last_send_until = extend_send_window(o, v_at + v_ttl),
       reconcile_until = v_at + v_ttl, next_attempt_at = v_at + v_ttl, updated_at = v_at
   WHERE o.operation_id = p_id;
   INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,

@@ -52,10 +52,7 @@ BEGIN
            coalesce(milliseconds(resend_until(o) - v_at), 0),
            milliseconds(settled_at(o) - v_at),
            r.status IN ('pending','running'), last_basis(o.operation_id), none_executed(o.operation_id),
-           (SELECT j.to_status FROM operation_journal j
-            WHERE j.operation_id = o.operation_id AND j.entry > 0 AND j.kind = 'evidence' AND j.trusted
-              AND j.to_status IN ('succeeded','failed_final')
-            ORDER BY j.revision DESC, j.entry DESC LIMIT 1),
+           (SELECT l.to_status FROM late_verdict(o) l),
            v_at,
            milliseconds(v_at - (SELECT j.created_at FROM operation_journal j
             WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.kind IN ('claim','resend','ask_cancel')
@@ -70,12 +67,17 @@ CREATE OR REPLACE FUNCTION leasehold.capability_ms(p_capabilities jsonb, p_key t
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce((p_capabilities ->> p_key)::bigint, 0) * interval '1 millisecond' $$;
 
--- sender_dead_at: when nobody can be sending this operation any more (or asking
--- for its cancellation), and the remote can no longer be executing a request that
--- we gave up.
-CREATE OR REPLACE FUNCTION leasehold.sender_dead_at(p leasehold.tool_operations) RETURNS timestamptz
+-- send_window_end: when the last claim or grant is over, and the remote can no
+-- longer be executing a request made under it.
+CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(p.last_send_until, p.created_at) + capability_ms(p.capabilities, 'max_request_ms') $$;
+
+-- sender_dead_at: when no request for this operation can be in flight any more.
+-- Only the newest attempt matters, because its grant waited for all earlier ones.
+CREATE OR REPLACE FUNCTION leasehold.sender_dead_at(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT least(send_window_end(p), unexecuted_at(p.operation_id)) $$;
 
 -- resend_until: until when the remote is sure to remember the key, a tenth of
 -- the retention kept as margin. Null: never (retention unknown).
@@ -95,10 +97,11 @@ CREATE OR REPLACE FUNCTION leasehold.recognised(p leasehold.tool_operations, p_u
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(resend_until(p) > p_until, false) $$;
 
--- settled_at: from when a query that finds nothing means something.
+-- settled_at: from when a query that finds nothing means something. It counts the
+-- whole send window, which is how long the reconciler watches for clock steps.
 CREATE OR REPLACE FUNCTION leasehold.settled_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ SELECT sender_dead_at(p) + capability_ms(p.capabilities, 'settle_ms') $$;
+$$ SELECT send_window_end(p) + capability_ms(p.capabilities, 'settle_ms') $$;
 
 -- last_basis: the newest trusted piece of evidence. A claim or a re-send grant
 -- is one ("unknown": a byte may have left).
@@ -135,12 +138,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
   SELECT o.operation_id, o.request_body, o.capabilities, late.to_status, late.remote_id, late.result,
          late.message IS NOT NULL
   FROM tool_operations o
-  LEFT JOIN LATERAL (
-    SELECT j.to_status, j.remote_id, j.result, j.message FROM operation_journal j
-    WHERE j.operation_id = o.operation_id AND j.entry > 0 AND j.kind = 'evidence' AND j.trusted
-      AND j.to_status IN ('succeeded','failed_final')
-    ORDER BY j.revision DESC, j.entry DESC LIMIT 1
-  ) late ON true
+  LEFT JOIN LATERAL late_verdict(o) late ON true
   WHERE o.operation_id = ANY (p_ids) AND o.status = 'unknown' AND o.reconcile_owner = p_owner
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_doubts TO leasehold_reconciler;
@@ -184,7 +182,8 @@ BEGIN
     RETURN;
   END IF;
 
-  SELECT r.status IN ('pending','running') INTO v_live FROM agent_runs r WHERE r.run_id = v_op.run_id;
+  SELECT r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > v_at)
+  INTO v_live FROM agent_runs r WHERE r.run_id = v_op.run_id;
   v_basis := last_basis(p_id);
   v_class := v_op.capabilities ->> 'class';
   v_word := resend_authorized(p_id, v_op.revision);
@@ -213,7 +212,7 @@ BEGIN
   END IF;
 
   UPDATE tool_operations o
-  SET revision = o.revision + 1, attempts = o.attempts + 1, last_send_until = v_at + v_ttl,
+  SET revision = o.revision + 1, attempts = o.attempts + 1, last_send_until = extend_send_window(o, v_at + v_ttl),
       reconcile_until = v_at + v_ttl, next_attempt_at = v_at + v_ttl, updated_at = v_at
   WHERE o.operation_id = p_id;
   INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
@@ -227,7 +226,8 @@ GRANT EXECUTE ON FUNCTION leasehold.grant_resend TO leasehold_reconciler;
 -- resolve_operations ends doubts in facts, or puts them back with a delay and
 -- what was learnt. A conclusion "it does not exist" is checked here against the
 -- tool's snapshot: absence must be declared proof, the settle window over and
--- no sender alive. What cannot be concluded is 'not_allowed' and stays unknown.
+-- no sender alive. A rejection must cover every attempt.
+-- What cannot be concluded is 'not_allowed' and stays unknown.
 -- outcome: ok | claim_lost | not_allowed | busy | missing.
 CREATE OR REPLACE FUNCTION leasehold.resolve_operations(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
@@ -269,7 +269,7 @@ BEGIN
              OR o.request_digest <> q.digest
              OR row_number() OVER (PARTITION BY q.id ORDER BY q.i) > 1 THEN 'claim_lost'
         WHEN q.status = 'failed_final' AND NOT (CASE q.basis
-            WHEN 'rejected' THEN true
+            WHEN 'rejected' THEN rejection_covers_all(o, q.resolved_by, p_evidence[q.i], v_at)
             WHEN 'absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)
                                AND settled_at(o) <= v_at
             WHEN 'not_sent' THEN none_executed(q.id) AND r.status NOT IN ('pending','running')
@@ -329,13 +329,18 @@ BEGIN
                                THEN v_at + greatest(p_next_ms[k.i], 1) * interval '1 millisecond' END
     FROM unnest(v_ok) AS k(i) WHERE o.operation_id = ANY (ARRAY[p_id[k.i]]);
 
-    -- Evidence that arrived while this doubt was in hand has it taken up again.
+    -- Evidence that arrived since the previous round may not have been read yet, so
+    -- it skips the backoff. Older evidence does not.
     UPDATE tool_operations o SET next_attempt_at = v_at
     FROM unnest(v_ok) AS k(i)
     WHERE o.operation_id = ANY (ARRAY[p_id[k.i]]) AND p_status[k.i] = 'unknown' AND EXISTS (
       SELECT FROM operation_journal e
       WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.kind = 'evidence' AND e.trusted
-        AND e.to_status IN ('succeeded','failed_final') OFFSET 0);
+        AND e.to_status IN ('succeeded','failed_final')
+        AND NOT EXISTS (
+          SELECT FROM operation_journal b
+          WHERE b.operation_id = o.operation_id AND b.kind = 'query' AND b.entry > e.entry
+            AND b.call_id <> p_call[k.i] OFFSET 0) OFFSET 0);
 
     PERFORM wake_waiters(ARRAY(SELECT p_id[k.i] FROM unnest(v_final) AS k(i)));
   END IF;

@@ -102,8 +102,9 @@ BEGIN
   CROSS JOIN LATERAL (SELECT x.operation_id, x.run_id, x.status, x.hold, x.approved_until, x.resource_key, x.tool_name,
                              x.updated_at, x.revision, x.request_body, x.capabilities
                       FROM tool_operations x WHERE x.operation_id = f.id OFFSET 0) o
-  CROSS JOIN LATERAL (SELECT x.status FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
   WHERE o.status = 'prepared' AND o.hold IS NULL AND r.status IN ('pending','running')
+    AND (r.deadline IS NULL OR r.deadline > v_at)
     AND (o.approved_until IS NULL OR o.approved_until > v_at)
     AND (o.resource_key IS NULL OR NOT EXISTS (  -- the oldest of its kind among these
       SELECT FROM unnest(v_found) AS g(id) JOIN tool_operations older ON older.operation_id = ANY (ARRAY[g.id])

@@ -17,6 +17,7 @@ const (
 	attentionNoAnswer   = "the tool confirmed the effect, but its answer is not in the ledger and it cannot be asked"
 	attentionUnstorable = "the tool answered, but its answer could not be stored"
 	attentionRefused    = "the ledger refused the conclusion that was drawn"
+	attentionUncovered  = "the tool rejected one attempt, but another attempt may have taken effect"
 )
 
 // The ways in which a doubt is resolved here.
@@ -94,10 +95,7 @@ func (q inquiry) failed(f tools.Facts, s tools.Step, asked sending.Verdict) conc
 	case f.Cancelled != "":
 		c.ResolvedBy, c.Basis = byCancel, string(f.Cancelled)
 	case f.Asked != "":
-		c.ResolvedBy = byQuery
-		if f.Basis != tools.Rejected {
-			c.Basis = string(f.Asked)
-		}
+		c.ResolvedBy, c.Basis = byQuery, string(f.Asked)
 	}
 	c.Result = asked.Result
 	if c.Result == nil {

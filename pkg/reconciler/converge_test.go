@@ -93,7 +93,7 @@ func TestAToolThatStaysDownIsTriedAgainUntilItIsBackWhateverItPromises(t *testin
 				return false
 			})
 			cfg := fast()
-			cfg.ClaimTTL = time.Second // each re-send waits for the end of the last grant
+			cfg.ClaimTTL = time.Minute // a throttled attempt's grant is not waited for
 			ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", c, 4, nil)))
 			b.becomes(id, protocol.OperationSucceeded)
 			if b.remote.Effects(id) != 1 || b.Column(id, "attempts") != "4" || b.remote.Queries(id) != 0 {

@@ -66,25 +66,14 @@ func (q inquiry) uneven() time.Duration {
 	return min(d.SinceSend, d.SinceSend+d.SettleLeft) - q.even
 }
 
-// coversAll reports whether the newest evidence speaks for every attempt: there
-// was no other, or the others are proven not to have been executed. For a
-// refusal of the newest attempt that follows from the tool's class, where it is
-// one for which the database grants another attempt only on that proof.
+// coversAll reports whether the newest evidence applies to every attempt. Whether
+// a rejection covers several attempts is decided by the database when it is
+// recorded, so one that left the operation unknown does not.
 func (q inquiry) coversAll() bool {
-	switch tools.Kind(q.doubt.LastBasis) {
-	case tools.NotSent, tools.NotExecuted:
+	if basis := tools.Kind(q.doubt.LastBasis); basis == tools.NotSent || basis == tools.NotExecuted {
 		return q.doubt.NoneExecuted
-	case tools.Succeeded, tools.Rejected, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
 	}
-	if q.doubt.Attempt <= 1 {
-		return true
-	}
-	switch q.promise.Class {
-	case tools.ClassNone, tools.ClassOperationQuery:
-		return !q.promise.ReadOnly
-	case tools.ClassIdempotencyKey, tools.ClassDeterministicID:
-	}
-	return false
+	return q.doubt.Attempt <= 1
 }
 
 // inquire makes one round. It returns false if there is nothing to write, since
@@ -92,16 +81,13 @@ func (q inquiry) coversAll() bool {
 func (r *Reconciler) inquire(ctx context.Context, q inquiry) (conclusion, bool) {
 	facts := q.facts()
 	if late := q.doubt.Late; late != nil {
-		// A late success is a success. A late refusal speaks for its own
-		// attempt only.
+		// The database reports a late rejection only if every attempt is covered.
 		switch {
 		case facts.Cancelling && late.Status == protocol.OperationSucceeded:
 			facts.Basis = tools.Succeeded // or it was, until the tool gave it up
 		case facts.Cancelling && facts.ResendAfter > 0:
-		case late.Status == protocol.OperationSucceeded || facts.CoversAll:
-			return q.byLateAnswer(*late), true
 		default:
-			facts.Basis = tools.Rejected
+			return q.byLateAnswer(*late), true
 		}
 	}
 	request, err := sending.NewRequest(q.doubt.ClaimedOperation)
@@ -139,7 +125,7 @@ func (r *Reconciler) conclude(
 	case tools.ActionConcludeFailed:
 		return q.failed(facts, step, asked), true
 	case tools.ActionResend:
-		return r.resend(ctx, q, facts, request)
+		return r.resend(ctx, q, step, request)
 	case tools.ActionPerson:
 		return q.forPerson(facts, step, asked), true
 	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel:

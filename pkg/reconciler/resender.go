@@ -13,10 +13,11 @@ import (
 
 // resend sends the operation once more, under its own id, if the database
 // grants it.
-func (r *Reconciler) resend(ctx context.Context, q inquiry, f tools.Facts, request tools.Request) (conclusion, bool) {
+func (r *Reconciler) resend(ctx context.Context, q inquiry, step tools.Step, request tools.Request) (conclusion, bool) {
 	granted := protocol.Now()
 	claim, refused := r.grant(ctx, q, "sending again", r.store.GrantResend)
 	if refused != nil {
+		refused.conclusion.Attention = step.Attention
 		return refused.conclusion, refused.ours
 	}
 	q.doubt.Claim = claim
@@ -29,20 +30,13 @@ func (r *Reconciler) resend(ctx context.Context, q inquiry, f tools.Facts, reque
 		"operation_id", claim.OperationID, "run_id", q.doubt.RunID, "owner", claim.Owner, "revision", claim.Revision,
 		"tool", q.doubt.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
 
-	switch v.Kind {
-	case tools.Succeeded:
-		return q.resent(v, 0), true
-	case tools.Rejected:
-		// The refusal of this attempt is one of the intent only if no earlier
-		// attempt can have had the effect.
-		f = q.facts()
-		f.Basis, f.CoversAll = tools.Rejected, q.doubt.NoneExecuted
-		if tools.Converge(q.promise, f).Do != tools.ActionConcludeFailed {
-			v.Status = protocol.OperationUnknown
-		}
-	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
+	// A rejection is proposed as a failure. If it does not cover the earlier
+	// attempts, the database refuses it and settled records it as evidence.
+	c := q.resent(v, max(left, r.backoff(q)))
+	if !c.Status.Final() && c.Attention == "" {
+		c.Attention = step.Attention
 	}
-	return q.resent(v, max(left, r.backoff(q))), true
+	return c, true
 }
 
 // refusal is how a round ends whose grant was not given. ours is false if the
@@ -57,10 +51,13 @@ func (r *Reconciler) grant(
 	ctx context.Context, q inquiry, what string,
 	ask func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error),
 ) (protocol.Claim, *refusal) {
-	// Only a confirmed grant is one; the store asks again for a lost answer.
-	call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
-	claim, err := ask(call, q.doubt.Claim, protocol.NewCallID(), r.cfg.ClaimTTL)
-	stop()
+	// The database recognises a repeated call by its id.
+	id := protocol.NewCallID()
+	claim, err := sending.Confirm(ctx, r.cfg.ClaimTTL, func(bool) (protocol.Claim, error) {
+		call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
+		defer stop()
+		return ask(call, q.doubt.Claim, id, r.cfg.ClaimTTL)
+	})
 	switch {
 	case errors.Is(err, protocol.ErrClaimLost):
 		r.log.InfoContext(ctx, "doubt is in other hands",

@@ -85,10 +85,19 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 		if c.rounds >= tools.RoundsBeforePerson {
 			attention = attentionRefused
 		}
-		log.ErrorContext(ctx, "conclusion was refused", "error", err)
-		left := backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds)
+		open := c.withoutFact(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
+		if c.Basis == string(tools.Rejected) {
+			// Expected after a lost response. The operator needs to see the rejection.
+			log.InfoContext(ctx, "rejection does not cover every attempt")
+			open.Evidence = c.Evidence
+			if attention != "" {
+				open.Attention = attentionUncovered
+			}
+		} else {
+			log.ErrorContext(ctx, "conclusion was refused", "error", err)
+		}
 		again = true
-		r.writer.Add(c.withoutFact(attentionRefused, err, attention, left))
+		r.writer.Add(open)
 	case final:
 		log.ErrorContext(ctx, "conclusion could not be stored", "error", err)
 		again = true

@@ -29,7 +29,12 @@ const doctorFailureWithoutFactSQL = `
       AND CASE j.kind || ' ' || coalesce(j.basis, '')
         WHEN 'result rejected' THEN true
         WHEN 'resolve rejected' THEN true
-        WHEN 'decide decision' THEN j.created_at >= s.dead
+        WHEN 'decide decision' THEN j.created_at >= s.dead OR EXISTS (
+          SELECT FROM (SELECT x.revision, x.owner, x.kind FROM leasehold.operation_journal x
+                       WHERE x.operation_id = o.operation_id AND x.kind IN ('claim','resend','ask_cancel')
+                       ORDER BY x.revision DESC LIMIT 1) a
+          JOIN leasehold.operation_journal p ON p.operation_id = o.operation_id AND p.claim_revision = a.revision AND p.owner = a.owner
+          WHERE a.kind <> 'ask_cancel' AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed'))
         WHEN 'resolve absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)
           AND j.created_at >= s.dead + coalesce((o.capabilities ->> 'settle_ms')::bigint, 0) * interval '1 millisecond'
         ELSE j.kind = 'resolve' AND j.basis IN ('not_sent','not_executed') AND NOT EXISTS (
@@ -38,6 +43,45 @@ const doctorFailureWithoutFactSQL = `
             SELECT FROM leasehold.operation_journal p
             WHERE p.operation_id = o.operation_id AND p.claim_revision = a.revision AND p.owner = a.owner
               AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed'))) END)`
+
+// The rule of rejection_covers_all, restated from the tables alone so that it also
+// judges verdicts stored without that function.
+//
+// -- name: DoctorUnexplainedAttempt
+const doctorUnexplainedAttemptSQL = `
+  WITH failures AS (
+    SELECT o.operation_id, o.capabilities, o.attempts, o.resolved_by,
+           CASE o.resolved_by WHEN 'query' THEN coalesce(j.evidence ->> 'asked', 'rejected') END AS queried,
+           CASE o.capabilities ->> 'class' WHEN 'deterministic_id' THEN 'infinity'::timestamptz ELSE o.first_send_at
+             + coalesce((o.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond' * 0.9 END AS key_until
+    FROM leasehold.tool_operations o
+    JOIN leasehold.operation_journal j ON j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry = 0
+    WHERE o.status = 'failed_final' AND o.attempts > 1 AND j.basis = 'rejected' AND NOT o.capabilities @> '{"read_only":true}'
+  )
+  SELECT f.operation_id, 'resolved by ' || coalesce(f.resolved_by, 'nobody') || '; the attempt at ' || s.unexplained || ' may have taken effect'
+  FROM failures f CROSS JOIN LATERAL (
+    SELECT min(d.created_at) FILTER (WHERE NOT d.rejected AND d.covered IS NOT TRUE) AS unexplained,
+           bool_or(d.accepted) AS accepted, max(d.revision) AS last,
+           count(*) = 1 OR max(d.revision) = max(d.revision) FILTER (WHERE d.created_at < f.key_until
+             AND (d.accepted OR f.capabilities @> '{"key_checked_first":true}')) AS one_job
+    FROM (
+      SELECT a.revision, a.kind, a.created_at, bool_or(e.basis = 'rejected') AS rejected, bool_or(e.basis = 'in_progress') AS accepted,
+             bool_or(bool_or(e.basis = 'rejected' AND (a.kind = 'ask_cancel'
+               OR (e.evidence @> '{"replayed":true}' AND (e.created_at < f.key_until OR f.attempts = 2))
+               OR (f.capabilities @> '{"key_checked_first":true}' AND e.created_at < f.key_until))))
+               OVER (ORDER BY a.revision DESC) AS covered
+      FROM leasehold.operation_journal a
+      JOIN leasehold.operation_journal e ON e.operation_id = a.operation_id AND e.claim_revision = a.revision AND e.owner = a.owner
+      WHERE a.operation_id = f.operation_id AND a.kind IN ('claim','resend','ask_cancel') AND e.trusted
+      GROUP BY a.revision, a.kind, a.created_at HAVING NOT bool_or(e.basis IN ('not_sent','not_executed'))) d
+    WHERE d.kind <> 'ask_cancel') s
+  WHERE s.unexplained IS NOT NULL AND (
+       (f.queried = 'absent' AND f.capabilities @> '{"absence_is_proof":true}')
+    OR (f.queried = 'rejected' AND f.capabilities @> '{"query":true}' AND NOT (s.accepted AND f.capabilities @> '{"polls":true}'))
+    OR (s.one_job AND (f.queried = 'rejected' OR EXISTS (
+      SELECT FROM leasehold.operation_journal c
+      WHERE c.operation_id = f.operation_id AND c.revision >= s.last AND c.message IS NOT NULL AND c.trusted
+        AND c.basis = 'rejected')))) IS NOT TRUE`
 
 // A success that came after a person had decided is a contradiction, and is
 // raised as one. One that was there before, or that refutes a conclusion of the
@@ -87,6 +131,13 @@ func factChecks() []DoctorCheck {
 			Meaning: "Patience ran out somewhere, or absence was concluded too early: the effect may exist, and be asked for once more.",
 			Action:  "Look at the remote under this id before the task is retried.",
 			sql:     doctorFailureWithoutFactSQL,
+		},
+		{
+			Code: "failure-with-unexplained-attempt", Group: DoctorLedger, Severity: SeverityWarning, Scans: "tool_operations",
+			Title:   "an operation failed on a rejection that does not cover all of its attempts",
+			Meaning: "The outcome of another attempt is unknown, so the effect may exist and a task retry would repeat it.",
+			Action:  "Check the remote for this operation id before retrying the task. If it was already retried, check for a duplicate.",
+			sql:     doctorUnexplainedAttemptSQL,
 		},
 		{
 			Code: "failure-against-evidence", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",

@@ -2,14 +2,19 @@ package store
 
 // The journal does not keep the end of every grant, so this uses what it has:
 // the time of each send, and the end of each claim that ran out. A clock that was
-// set back is no excuse: grant_resend compared the same dates.
+// set back is no excuse: grant_resend compared the same dates. An attempt that its
+// sender recorded as unexecuted is not waited for.
 //
 // -- name: DoctorResendTooEarly
 const doctorResendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier sender may have been alive until '
       || s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
-          CASE WHEN e.kind IN ('claim','resend','ask_cancel') THEN e.created_at
+          CASE WHEN e.kind IN ('claim','resend') AND EXISTS (
+                 SELECT FROM leasehold.operation_journal p
+                 WHERE p.operation_id = e.operation_id AND p.claim_revision = e.revision AND p.owner = e.owner
+                   AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed')) THEN NULL
+               WHEN e.kind IN ('claim','resend','ask_cancel') THEN e.created_at
                WHEN e.evidence ->> 'dispatch_until' ~ '^\d{4}-\d\d-\d\d' THEN (e.evidence ->> 'dispatch_until')::timestamptz END)
           OVER (PARTITION BY e.operation_id ORDER BY e.revision ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS busy
         FROM leasehold.operation_journal e WHERE e.kind IN ('claim','resend','ask_cancel','expire')) s

@@ -95,9 +95,6 @@ func (b *bundle) refused() spot {
 		b.t.Fatal(o.Err)
 	}
 	for range 2 {
-		b.until("the end of the last sender", func() bool {
-			return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(c.Claim.OperationID)) == "true"
-		})
 		d := b.take(c.Tool)
 		claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 10*time.Millisecond)
 		if err != nil {

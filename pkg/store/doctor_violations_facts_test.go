@@ -92,6 +92,9 @@ func factViolations() []violation {
 		{code: "failure-without-fact", name: "on another basis", make: func(b *bundle) spot { return b.refused() }, subject: "op", sql: []string{
 			setEntry("resolve", `basis = 'unknown'`),
 		}},
+		{code: "failure-with-unexplained-attempt", make: func(b *bundle) spot { return b.resent() }, subject: "op", sql: []string{
+			setOp(`status = 'failed_final'`), setEntry("resolve", `to_status = 'failed_final', basis = 'rejected'`),
+		}},
 		{code: "failure-against-evidence", name: "of a refusal", make: onRejected, subject: "op", sql: []string{answer + `owner FROM leasehold.operation_journal` + ofOp + ` AND kind = 'claim'`}},
 		{code: "failure-against-evidence", name: "of a decision over it", make: onDecided, subject: "op", sql: []string{answer + `owner FROM leasehold.operation_journal` + ofOp + ` AND kind = 'claim'`}},
 		{code: "trusted-without-claim", name: "evidence", make: onSucceeded, subject: "op", sql: []string{answer + `'somebody' FROM leasehold.operation_journal` + ofOp + ` AND kind = 'claim'`}},

@@ -17,7 +17,8 @@ const grantResendSQL = `SELECT outcome, revision, why FROM leasehold.grant_resen
 // GrantResend journals the permission to send a doubt once more under its own
 // id, within ttl. The returned claim bears the new revision: results are
 // written with it. The error wraps ErrNotAllowed (the message says why),
-// ErrClaimLost, ErrBusy or ErrOutcomeUnknown; then nothing may be sent.
+// ErrClaimLost, ErrBusy or ErrOutcomeUnknown; then nothing may be sent. After
+// ErrOutcomeUnknown, repeat the call with the same call id.
 func (s *Store) GrantResend(
 	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration,
 ) (protocol.Claim, error) {
@@ -55,6 +56,10 @@ func (s *Store) grant(
 	r := rows[0]
 	switch r.Outcome {
 	case "ok":
+		// The caller may be repeating a call whose commit has not reached the standby.
+		if err := barrier(ctx, s.pool); err != nil {
+			return protocol.Claim{}, fmt.Errorf("%s: %w: %w", verb, protocol.ErrOutcomeUnknown, err)
+		}
 		c.Revision = protocol.Revision(r.Revision)
 		return c, nil
 	case "not_allowed":

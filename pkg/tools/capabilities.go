@@ -91,6 +91,9 @@ func (c Capabilities) Validate() error {
 	if c.RejectsMismatch && c.Class != ClassIdempotencyKey {
 		refuse("rejects_mismatch: only a tool of class %q compares requests by key", ClassIdempotencyKey)
 	}
+	if c.KeyCheckedFirst && c.Class != ClassIdempotencyKey && c.Class != ClassDeterministicID {
+		refuse("key_checked_first: needs class %q or %q", ClassIdempotencyKey, ClassDeterministicID)
+	}
 	if err := protocol.ValidatePointer(c.ResourceKey); err != nil {
 		refuse("resource_key: %v", err)
 	}

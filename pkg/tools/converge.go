@@ -140,9 +140,7 @@ func decide(c Capabilities, f Facts) Step {
 	case KeyConflict:
 		return person("the tool knows this key for another request")
 	case Rejected:
-		if f.CoversAll || c.Class == ClassIdempotencyKey && !c.Query {
-			// A repeated key returns the first attempt's outcome, so a refusal
-			// of the repetition is a refusal of the intent.
+		if f.CoversAll || c.ReadOnly {
 			return failed("the tool refused the request")
 		}
 	case NotSent, NotExecuted:
@@ -240,15 +238,11 @@ func absent(c Capabilities, f Facts) Step {
 	if f.Authorized {
 		return resend(f, "nothing was found, and a person wants it to be sent again")
 	}
-	if f.Basis == Rejected && (c.Class == ClassIdempotencyKey || c.Class == ClassDeterministicID) {
-		// The repetition was refused and the first attempt left no trace; to
-		// send it once more would only be refused once more.
-		return failed("the tool refused the request, and nothing was found")
-	}
 	if c.ReadOnly {
 		return harmless(c, f)
 	}
-	if mayResend(c, f) {
+	// After a rejected resend, another one would only be rejected again.
+	if mayResend(c, f) && f.Basis != Rejected {
 		switch c.Class {
 		case ClassIdempotencyKey:
 			if f.RetentionLeft > 0 {
@@ -289,6 +283,8 @@ func unanswered(c Capabilities, f Facts, reason string) Step {
 	switch {
 	case mayCancel(c, f):
 		return cancel(f, "nobody can say whether it happened, and its run has ended")
+	case f.Basis == Rejected:
+		return person("the tool rejected one attempt, but another attempt may have taken effect")
 	case c.Class != ClassIdempotencyKey:
 		return person("nobody can say whether it happened, and sending it again could do it twice")
 	case !mayResend(c, f):

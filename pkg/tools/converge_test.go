@@ -130,7 +130,7 @@ func situations() []situation {
 		{"key used for another intent", basis(tools.KeyConflict), nil, [columns]tools.Action{person, person, person, person, person}},
 		{"confirmed too late", again(basis(tools.Succeeded)), nil, [columns]tools.Action{succeed, succeed, succeed, succeed, succeed}},
 		{"refused too late", basis(tools.Rejected), nil, [columns]tools.Action{fail, fail, fail, fail, fail}},
-		{"second attempt refused, first in doubt", again(basis(tools.Rejected)), nil, [columns]tools.Action{query, fail, query, query, person}},
+		{"second attempt refused, first in doubt", again(basis(tools.Rejected)), nil, [columns]tools.Action{query, person, query, query, person}},
 		{"an earlier query found nothing", basis(tools.Absent), nil, [columns]tools.Action{query, resend, query, query, person}},
 
 		// What a query has answered in this round.
@@ -160,7 +160,7 @@ func situations() []situation {
 		{
 			"asked: nothing found, second attempt was refused",
 			again(func(f *tools.Facts) { f.Basis, f.Asked = tools.Rejected, tools.Absent }), nil,
-			[columns]tools.Action{fail, never, fail, wait, never},
+			[columns]tools.Action{wait, never, wait, wait, never},
 		},
 
 		// A person wants it to be sent once more.
@@ -338,7 +338,7 @@ func TestNoFactsEverLeadToAnUnsafeStep(t *testing.T) {
 
 		got := tools.Converge(c, f)
 		notExecuted := f.CoversAll && (f.Basis == tools.NotSent || f.Basis == tools.NotExecuted)
-		refused := f.Basis == tools.Rejected || f.Asked == tools.Rejected || f.Cancelled == tools.Rejected
+		refused := f.Basis == tools.Rejected && (f.CoversAll || c.ReadOnly) || f.Asked == tools.Rejected || f.Cancelled == tools.Rejected
 		switch got.Do {
 		case query, poll:
 			if !c.Query && (!c.Polls || f.Basis != tools.InProgress) || f.Asked != "" {

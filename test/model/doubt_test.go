@@ -36,7 +36,7 @@ func (w *world) grant(c protocol.Claim, call protocol.CallID, live bool) (outcom
 		return notAllowed, 0
 	}
 	o.attempts++
-	o.doubting, o.sending = live, live
+	o.doubting, o.sending = live, live || o.sending
 	o.due = &place{since: w.now, later: live}
 	o.become(w, record{
 		kind: "resend", to: protocol.OperationUnknown, owner: c.Owner, claim: o.revision + 1,
@@ -59,7 +59,7 @@ func (o *operation) last() record {
 // or the remote recognises the repetition.
 func (o *operation) resendable() bool {
 	switch {
-	case !o.run.alive() && !o.tool.completes, o.sending:
+	case !o.run.alive() && !o.tool.completes, o.inFlight():
 		return false
 	case o.noneExecuted():
 		return true
@@ -79,19 +79,44 @@ func (o *operation) basis() string {
 
 // noneExecuted: every attempt is proven to have had no effect, each by the one
 // who made it.
-func (o *operation) noneExecuted() bool {
-	for _, a := range o.log {
-		if a.evidence || a.kind != "claim" && a.kind != "resend" {
-			continue
-		}
-		if !slices.ContainsFunc(o.log, func(e record) bool {
-			return e.claim == a.revision && e.owner == a.owner && (e.kind == "result" || e.kind == "query") &&
-				e.trusted && nothingDone(e.basis)
-		}) {
-			return false
+func (o *operation) noneExecuted() bool { return len(o.delivered()) == 0 }
+
+func isAttempt(e record) bool { return !e.evidence && (e.kind == "claim" || e.kind == "resend") }
+
+// responded reports whether the sender of attempt a recorded one of the bases.
+func (o *operation) responded(a record, bases ...string) bool {
+	return slices.ContainsFunc(o.log, func(e record) bool {
+		return e.claim == a.revision && e.owner == a.owner && e.trusted && slices.Contains(bases, e.basis)
+	})
+}
+
+// delivered lists the attempts that the remote may have processed.
+func (o *operation) delivered() []record {
+	return slices.DeleteFunc(slices.Clone(o.log), func(a record) bool {
+		return !isAttempt(a) || o.responded(a, "not_sent", "not_executed")
+	})
+}
+
+// inFlight reports whether the newest attempt may still be executing.
+func (o *operation) inFlight() bool {
+	for _, a := range slices.Backward(o.log) {
+		if isAttempt(a) {
+			return o.sending && !o.responded(a, "not_sent", "not_executed")
 		}
 	}
-	return true
+	return false
+}
+
+// rejectionCoversAll: a query covers the operation, a response only its attempt.
+// The model's keyed tools are the ones that can be queried.
+func (o *operation) rejectionCoversAll(r store.Resolution) bool {
+	if r.ResolvedBy == "query" && (o.tool.keyed || len(o.delivered()) == 1) {
+		return true
+	}
+	return !slices.ContainsFunc(o.delivered(), func(a record) bool {
+		own := r.ResolvedBy == "retry" && a.revision == r.Claim.Revision && a.owner == r.Claim.Owner
+		return !own && !o.responded(a, "rejected")
+	})
 }
 
 // resolve ends a doubt in a fact, or puts it back with what was learnt.
@@ -128,11 +153,14 @@ func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.R
 		basis: r.Basis, trusted: true, call: r.Call, evidence: true,
 	})
 	o.doubt(w.now, r.Attention, r.NextAttempt > instant)
-	// An answer that came while the doubt was in hand has it taken up again.
-	if slices.ContainsFunc(o.log, func(e record) bool {
-		return e.kind == "evidence" && e.trusted && e.to != protocol.OperationUnknown
-	}) {
-		o.due = &place{since: w.now}
+	// A definite response since the previous round skips the backoff.
+	for _, e := range slices.Backward(o.log[:len(o.log)-1]) {
+		if e.kind == "query" {
+			break
+		}
+		if e.kind == "evidence" && e.trusted && e.to != protocol.OperationUnknown {
+			o.due = &place{since: w.now}
+		}
 	}
 	return ok, o.revision
 }
@@ -154,7 +182,7 @@ func (o *operation) concludes(r store.Resolution) bool {
 	}
 	switch r.Basis {
 	case "rejected":
-		return true
+		return o.rejectionCoversAll(r)
 	case "absent":
 		return o.tool.absence && !o.sending
 	case "not_sent", "not_executed":
@@ -173,7 +201,7 @@ func (w *world) decide(d store.Decision) (outcome string, revision protocol.Revi
 		return terminal, o.revision
 	case o.revision != d.Revision:
 		return conflict, o.revision
-	case o.status != protocol.OperationUnknown, d.Status == protocol.OperationFailedFinal && o.sending:
+	case o.status != protocol.OperationUnknown, d.Status == protocol.OperationFailedFinal && o.inFlight():
 		return notAllowed, o.revision
 	}
 	o.become(w, record{kind: "decide", to: d.Status, basis: "decision", trusted: true})

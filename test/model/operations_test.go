@@ -175,7 +175,7 @@ func (m *machine) takeDoubts(rt *rapid.T) {
 	for i, o := range taken {
 		m.w.takeDoubt(o, owner, live)
 		d := got[i]
-		m.same(rt, "doubt", []any{o.revision, o.attempts, o.run.alive(), o.basis(), o.noneExecuted(), o.sending},
+		m.same(rt, "doubt", []any{o.revision, o.attempts, o.run.alive(), o.basis(), o.noneExecuted(), o.inFlight()},
 			[]any{d.Claim.Revision, d.Attempt, d.RunLive, d.LastBasis, d.NoneExecuted, d.ResendAfter > 0})
 		m.claims = append(m.claims, d.ClaimedOperation)
 	}

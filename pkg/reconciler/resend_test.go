@@ -1,0 +1,64 @@
+package reconciler_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/ledgertest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// lostGrant commits the first grant, loses its reply and fails the next call.
+type lostGrant struct {
+	*store.Store
+
+	calls atomic.Int32
+}
+
+func (s *lostGrant) GrantResend(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
+	switch s.calls.Add(1) {
+	case 1:
+		_, err := s.Store.GrantResend(ctx, c, call, ttl)
+		return protocol.Claim{}, errors.Join(err, protocol.ErrOutcomeUnknown)
+	case 2:
+		return protocol.Claim{}, errors.New("connection refused")
+	}
+	return s.Store.GrantResend(ctx, c, call, ttl)
+}
+
+func TestGrantIsRecoveredAfterLostReply(t *testing.T) {
+	t.Parallel()
+	b, c := setup(t), unkeyed()
+	c.MaxRequestMS = 2000
+	id := b.doubt(t, "mail", c, tools.NotSent, false)
+	cfg := fast()
+	cfg.ClaimTTL = 10 * time.Second
+	ledgertest.Run(t, b.reconciler(t, cfg, &lostGrant{Store: b.Reconciler}, b.remote.Tool(t, "mail", c, 1, nil)))
+	b.finalOrFlagged(id)
+	if b.Status(id) != protocol.OperationSucceeded || b.remote.Arrivals(id) != 1 {
+		t.Errorf("%s after %d requests", b.Status(id), b.remote.Arrivals(id))
+	}
+}
+
+func TestForbiddenRequestIsResentWithBackoffAndFlagged(t *testing.T) {
+	t.Parallel()
+	b, c := setup(t), unkeyed()
+	c.MaxRequestMS = time.Hour.Milliseconds()
+	id := b.doubt(t, "mail", c, tools.NotExecuted, false)
+	b.remote.Before(respond(http.StatusForbidden))
+	cfg := fast()
+	cfg.RetryCap, cfg.ClaimTTL = cfg.RetryBase, time.Minute
+	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", c, 1, nil)))
+	b.finalOrFlagged(id)
+	if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
+		t.Error("one request paused the tool")
+	}
+	b.remote.Before(nil)
+	b.becomes(id, protocol.OperationSucceeded)
+}
