@@ -3,7 +3,8 @@ package main
 // claims: who may send.
 func claims() []mutant {
 	const claim = "FUNCTION leasehold.claim_operations("
-	const reread = "  CROSS JOIN LATERAL (SELECT x.status FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r\n"
+	const reread = "  CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r\n"
+	const live = " AND r.status IN ('pending','running')\n    AND (r.deadline IS NULL OR r.deadline > v_at)"
 	crossed := store("TestAClaimReadsTheRunAfterItHasTheOperation")
 	return []mutant{
 		{
@@ -51,7 +52,7 @@ func claims() []mutant {
 			"claim: run's state", "an operation of a run that has ended is sent",
 			[]edit{
 				{file: operationSQL, in: claim, old: reread},
-				{file: operationSQL, in: claim, old: " AND r.status IN ('pending','running')\n    AND (o.approved", new: "\n      AND (o.approved"},
+				{file: operationSQL, in: claim, old: live},
 			},
 			crossed,
 		},
@@ -59,7 +60,7 @@ func claims() []mutant {
 			"claim: run read after the lock", "the join of the textbook reads the run before the operation is locked",
 			[]edit{
 				{file: operationSQL, in: claim, old: reread},
-				{file: operationSQL, in: claim, old: " AND r.status IN ('pending','running')\n    AND (o.approved", new: "\n      AND (o.approved"},
+				{file: operationSQL, in: claim, old: live},
 				{
 					file: operationSQL, in: claim,
 					old: "SELECT o.operation_id FROM tool_operations o\n      WHERE o.status = 'prepared'",

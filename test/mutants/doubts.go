@@ -98,8 +98,13 @@ func conclusions() []mutant {
 		},
 		{
 			"absence: longest request", "\"not found\" fails an operation that the remote is executing",
-			[]edit{{file: doubtSQL, in: "FUNCTION leasehold.sender_dead_at(", old: " + capability_ms(p.capabilities, 'max_request_ms')"}},
+			[]edit{{file: doubtSQL, in: "FUNCTION leasehold.send_window_end(", old: " + capability_ms(p.capabilities, 'max_request_ms')"}},
 			absent,
+		},
+		{
+			"rejection: every attempt", "a rejected resend fails an operation whose first attempt took effect",
+			[]edit{{file: doubtSQL, in: resolve, old: "rejection_covers_all(o, q.resolved_by, p_evidence[q.i], v_at)", new: "true"}},
+			test{"./test/verdict", "TestVerdictsMatchRemoteEffects"},
 		},
 		{
 			"resolution: owner", "somebody who does not hold the doubt ends it",
