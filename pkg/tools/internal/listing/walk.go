@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Ahead is how much later than now a list's end is asked for, where it needs one:
@@ -126,7 +127,9 @@ func (w *walk) entries(items []json.RawMessage, found func(tools.Effect) error) 
 func (w *walk) effect(item json.RawMessage) (e tools.Effect, ours bool, err error) {
 	text, ok := textAt(item, w.cfg.OperationID)
 	if !ok {
-		return e, false, nil
+		// An id that cannot be read may be ours.
+		_, err := verdict.Complete(item).Lookup(w.cfg.OperationID)
+		return e, false, err
 	}
 	w.named++
 	if w.pattern != nil {
@@ -156,7 +159,7 @@ func (w *walk) next(page Page, items []json.RawMessage) (json.RawMessage, error)
 	next := w.cfg.Next
 	switch {
 	case w.cfg.Whole:
-		return nil, nil
+		return nil, verdict.Search{Found: w.cfg.Items}.CheckComplete(verdict.Complete(page.Doc), len(items))
 	case next.Token != "":
 		return tokenAt(page.Doc, next.Token)
 	case next.Last != "":

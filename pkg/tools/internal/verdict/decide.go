@@ -1,0 +1,92 @@
+package verdict
+
+import (
+	"errors"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// Rule classifies a response.
+type Rule struct {
+	// Name identifies the rule in an outcome's detail.
+	Name string
+	// Eval returns "" if the rule does not match, and an error if it cannot tell.
+	Eval func(Body) (tools.Kind, error)
+}
+
+// When returns a rule that gives kind to a body that matches c.
+func When(name string, c Condition, kind tools.Kind) Rule {
+	return Rule{name, func(b Body) (tools.Kind, error) {
+		if ok, err := b.Matches(c); !ok {
+			return "", err
+		}
+		return kind, nil
+	}}
+}
+
+// Decision is what a response proves, and why.
+type Decision struct {
+	Kind   tools.Kind
+	Reason string
+}
+
+// Unknown is the decision for a response that proves nothing.
+func Unknown(reason string) Decision { return Decision{tools.Unknown, reason} }
+
+func (d Decision) final() bool { return d.Kind == tools.Succeeded || d.Kind == tools.Rejected }
+
+// Decide returns the decision of the first rule that matches. If none does, it
+// returns fallback: what the protocol itself says, such as an HTTP status.
+//
+// If an earlier rule could not be evaluated, the decision is unknown, with two
+// exceptions. "In progress" stands because it concludes nothing. Other decisions
+// that are not final stand if the body merely is not JSON, because a 404 or 429
+// often has an empty or HTML body.
+func Decide(b Body, rules []Rule, fallback Decision) Decision {
+	d := fallback
+	var skipped string
+	var cause error
+	for _, r := range rules {
+		kind, err := r.Eval(b)
+		if err != nil {
+			if cause == nil || !errors.Is(err, ErrNotJSON) {
+				skipped, cause = r.Name, err
+			}
+		} else if kind != "" {
+			d = Decision{kind, r.Name + " says " + string(kind)}
+			break
+		}
+	}
+	if cause == nil || d.Kind == tools.InProgress || errors.Is(cause, ErrNotJSON) && !d.final() {
+		return d
+	}
+	return Unknown(skipped + " cannot be evaluated: " + cause.Error())
+}
+
+// Fields holds the JSON Pointers to a response's remote id ("" for none) and
+// result ("" for the whole body).
+type Fields struct{ RemoteID, Result string }
+
+// Outcome completes a decision with the remote id and, if it is final, the result.
+// An oversized result becomes {"limit":N,"oversized":true}, and the detail says so.
+func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
+	o := tools.Outcome{Kind: d.Kind, Detail: d.Reason}
+	if f.RemoteID != "" {
+		o.RemoteID, _ = b.Text(f.RemoteID) // optional: no verdict depends on it
+	}
+	switch {
+	case !d.final():
+	case b.limit > 0:
+		o.Result = marker(b.limit)
+		o.Detail += "; result dropped: " + b.err.Error()
+	case f.Result == "":
+		o.Result = b.data
+	default:
+		var err error
+		// A missing value is null for the workflow. An unreadable one must not be.
+		if o.Result, err = b.Lookup(f.Result); err != nil && d.Kind == tools.Succeeded {
+			o.Kind, o.Detail = tools.Unknown, d.Reason+", but result cannot be read: "+err.Error()
+		}
+	}
+	return o
+}
