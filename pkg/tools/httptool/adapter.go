@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -16,11 +17,12 @@ import (
 type adapter struct {
 	*spec
 
-	link     *link
-	who      identity // nil: nobody
-	timeout  time.Duration
-	known    *secret.Redactor
-	evidence []string // headers
+	link      *link
+	who       identity // nil: nobody
+	timeout   time.Duration
+	maxAnswer int64
+	known     *secret.Redactor
+	evidence  []string // headers
 }
 
 // asker calls a tool that can: only it has the method, since a method is taken
@@ -147,18 +149,24 @@ func (a *adapter) redact(o tools.Outcome) tools.Outcome {
 }
 
 // judgeCall says what the exchange of a call tells about the effect.
-func (a *adapter) judgeCall(x sendonce.Exchange, v values, req tools.Request) tools.Outcome {
+func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outcome {
 	if o, over := unanswered(x); over {
 		return o
 	}
+	replayed := a.replayHeader != "" && strings.EqualFold(x.Header.Get(a.replayHeader), "true")
+	attempt := req.Attempt
+	if replayed {
+		attempt = 1 // it is the response to the first attempt that was executed
+	}
 	o := a.call.judge(x, v, doubting(x, func(status int) (tools.Kind, string) {
-		return byHTTP(status, a.caps.Class, req.Attempt)
+		return byHTTP(status, a.caps.Class, attempt)
 	}))
+	o.Replayed = replayed
 	o.RetryAfter = retryAfter(x.Header, x.Began.Add(x.Took))
 	return o
 }
 
-func (e endpoint) judgeAsked(x sendonce.Exchange, v values, http func(int) (tools.Kind, string)) tools.Outcome {
+func (e endpoint) judgeAsked(x response, v values, http func(int) (tools.Kind, string)) tools.Outcome {
 	o, over := unanswered(x)
 	if !over {
 		o = e.judge(x, v, doubting(x, http))
@@ -173,7 +181,7 @@ func (e endpoint) judgeAsked(x sendonce.Exchange, v values, http func(int) (tool
 }
 
 // unanswered is the outcome of an exchange without a whole answer.
-func unanswered(x sendonce.Exchange) (tools.Outcome, bool) {
+func unanswered(x response) (tools.Outcome, bool) {
 	switch {
 	case x.Err == nil:
 		return tools.Outcome{}, false
@@ -187,48 +195,9 @@ func unanswered(x sendonce.Exchange) (tools.Outcome, bool) {
 	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no answer: " + x.Err.Error()}, true
 }
 
-// judge reads a whole answer: the configured rules first, then HTTP's own.
-func (e endpoint) judge(x sendonce.Exchange, v values, http func(int) (tools.Kind, string)) tools.Outcome {
-	whole := document(x)
-	body, found := whole, true
-	if e.found != nil && x.Status < 300 {
-		body, found = at(whole, *e.found)
-	}
-	switch {
-	case e.owner == nil || !shows(x.Status):
-	case !found && whole != nil:
-		return e.outcome(tools.Absent, status(x)+": nothing at "+*e.found, x, nil)
-	default:
-		ours, kind, why := e.owner.find(x, body, v)
-		if kind != "" {
-			return e.outcome(kind, status(x)+": "+why, x, nil)
-		}
-		body = ours
-	}
-	for _, r := range e.rules {
-		if r.fits(x, body, v) {
-			return e.outcome(r.means, status(x)+": "+r.name+" says "+string(r.means), x, body)
-		}
-	}
-	kind, why := http(x.Status)
-	if kind == tools.Succeeded {
-		switch {
-		case whole == nil && e.readsBodies():
-			// A gateway's friendly page with status 200, say. To take it for the
-			// remote's confirmation would be to invent an effect.
-			kind, why = tools.Unknown, "the answer is not readable as JSON, and its meaning depends on it"
-		case e.found != nil && !found:
-			kind, why = tools.Absent, "nothing at "+*e.found
-		case x.Undelimited && whole == nil && isJSON(x.Header):
-			kind, why = tools.Unknown, "the answer broke off"
-		}
-	}
-	return e.outcome(kind, status(x)+": "+why, x, body)
-}
-
 // shows reports whether an answer to a query with this status shows an effect.
 func shows(status int) bool { return status >= 200 && status < 300 && status != http.StatusAccepted }
 
-func status(x sendonce.Exchange) string {
+func status(x response) string {
 	return fmt.Sprintf("HTTP %d %s", x.Status, http.StatusText(x.Status))
 }

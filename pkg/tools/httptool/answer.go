@@ -10,13 +10,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
 // document is the answer's body if it is a whole JSON text, and else nil.
-func document(x sendonce.Exchange) json.RawMessage {
-	if x.Oversized || len(x.Body) == 0 || !utf8.Valid(x.Body) || !json.Valid(x.Body) {
+func document(x response) json.RawMessage {
+	if _, err := x.payload.Bytes(); err != nil || !utf8.Valid(x.Body) || !json.Valid(x.Body) {
 		return nil
 	}
 	return x.Body
@@ -27,34 +26,9 @@ func isJSON(h http.Header) bool {
 	return err == nil && (mediaType == "application/json" || strings.HasSuffix(mediaType, "+json"))
 }
 
-// outcome fills in what an answer of that kind brings along.
-func (e endpoint) outcome(kind tools.Kind, detail string, x sendonce.Exchange, body json.RawMessage) tools.Outcome {
-	o := tools.Outcome{Kind: kind, Detail: detail}
-	if e.remoteID != nil {
-		if value, ok := at(body, *e.remoteID); ok {
-			o.RemoteID, _ = scalar(value) // an object is no id
-		}
-	}
+// wrapped makes a JSON object of a body that is none.
+func wrapped(x response) json.RawMessage {
 	switch {
-	case kind != tools.Succeeded && kind != tools.Rejected:
-	case body == nil:
-		o.Result = wrapped(x)
-	case e.result == "":
-		o.Result = body
-	default:
-		// Nothing there is null for the workflow, which it can test for, and not
-		// the whole answer, whose members it could mistake for the result's.
-		o.Result, _ = at(body, e.result)
-	}
-	return o
-}
-
-// wrapped makes a JSON object of a body that is none. An answer that was too
-// long is not kept in part: the workflow could not tell it from a whole one.
-func wrapped(x sendonce.Exchange) json.RawMessage {
-	switch {
-	case x.Oversized:
-		return json.RawMessage(`{"oversized":true,"limit":` + strconv.Itoa(len(x.Body)) + `}`)
 	case len(x.Body) == 0:
 		return nil
 	case utf8.Valid(x.Body):
@@ -103,31 +77,32 @@ const keptBody = 4 << 10
 
 // evidence is the material behind an outcome, as the ledger keeps it.
 type evidence struct {
-	Method   string            `json:"method"`
-	URL      string            `json:"url"`
-	Sent     bool              `json:"sent"`
-	Written  int64             `json:"written_bytes"`
-	Error    string            `json:"error,omitempty"`
-	Status   int               `json:"status,omitempty"`
-	Protocol string            `json:"protocol,omitempty"`
-	Proxied  bool              `json:"proxied,omitempty"`
-	Headers  map[string]string `json:"headers,omitempty"`
-	Body     string            `json:"body,omitempty"`
-	Length   int               `json:"body_bytes"`
-	Cut      bool              `json:"body_cut,omitempty"`
-	Reused   bool              `json:"reused_connection"`
-	Began    time.Time         `json:"began"`
-	First    float64           `json:"first_byte_ms,omitempty"`
-	Answered float64           `json:"headers_ms,omitempty"`
-	Took     float64           `json:"took_ms"`
+	Method    string            `json:"method"`
+	URL       string            `json:"url"`
+	Sent      bool              `json:"sent"`
+	Written   int64             `json:"written_bytes"`
+	Error     string            `json:"error,omitempty"`
+	Status    int               `json:"status,omitempty"`
+	Protocol  string            `json:"protocol,omitempty"`
+	Proxied   bool              `json:"proxied,omitempty"`
+	Headers   map[string]string `json:"headers,omitempty"`
+	Body      string            `json:"body,omitempty"`
+	Length    int               `json:"body_bytes"`
+	Cut       bool              `json:"body_cut,omitempty"`
+	Oversized bool              `json:"oversized,omitempty"`
+	Reused    bool              `json:"reused_connection"`
+	Began     time.Time         `json:"began"`
+	First     float64           `json:"first_byte_ms,omitempty"`
+	Answered  float64           `json:"headers_ms,omitempty"`
+	Took      float64           `json:"took_ms"`
 }
 
-func (a *adapter) answer(req sendonce.Request, x sendonce.Exchange) json.RawMessage {
+func (a *adapter) answer(req sendonce.Request, x response) json.RawMessage {
 	e := evidence{
 		Method: req.Method, URL: a.known.Text(req.URL.Redacted()),
 		Sent: x.Sent, Written: x.Written,
 		Status: x.Status, Protocol: x.Protocol, Proxied: x.Proxied, Headers: keptHeaders(x.Header, a.evidence, a.known),
-		Length: len(x.Body), Cut: x.Oversized || len(x.Body) > keptBody, Reused: x.Reused,
+		Length: len(x.Body), Cut: x.Oversized || len(x.Body) > keptBody, Oversized: x.Oversized, Reused: x.Reused,
 		Began: x.Began.UTC(), First: ms(x.FirstByte), Answered: ms(x.Headers), Took: ms(x.Took),
 	}
 	if x.Err != nil {

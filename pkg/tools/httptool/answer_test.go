@@ -164,7 +164,7 @@ func TestTheResultIsTheAnswerByteForByte(t *testing.T) {
 		{"text", "", "queued\n", "", `{"text":"queued\n"}`},
 		{"half a JSON text", "", `{"id":`, "", `{"text":"{\"id\":"}`},
 		{"bytes", "", "\xff\x00\x01", "", `{"base64":"/wAB"}`},
-		{"too much", "max_answer: 10", `{"id":"0123456789"}`, "", `{"oversized":true,"limit":10}`},
+		{"too much", "max_answer: 10", `{"id":"0123456789"}`, "", `{"limit":10,"oversized":true}`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // spec is a configuration that was checked and made ready for use.
@@ -32,6 +33,8 @@ type spec struct {
 	keyOf                   func(protocol.OperationID) (string, error)
 	marks                   []placed
 	evidence                []string // headers
+	replayHeader            string
+	remoteIDIsPath          bool
 
 	identify func(*secret.Redactor, http.RoundTripper) identity // nil: we are nobody
 	route    func(*secret.Redactor) chooseProxy
@@ -42,17 +45,18 @@ type endpoint struct {
 	method      string
 	url         template
 	headers     []param
+	ownHeaders  int // how many of the last headers override the tool's
 	params      []param
 	body        *template // nil: the operation's request as it is
 	contentType string
 	form        bool
 
-	asks     bool    // it is the query's or the cancellation's
-	found    *string // query only: where the effect is in an answer
-	owner    owner   // query only: how to tell whose it is; nil for not at all
-	rules    []rule
-	remoteID *string
-	result   string
+	asks        bool            // it is the query's or the cancellation's
+	search      *verdict.Search // query only: where the effect is in an answer
+	owner       owner           // query only: how to tell whose it is; nil for not at all
+	rules       []rule
+	conventions []convention
+	fields      verdict.Fields
 }
 
 // compile checks cfg. It reads no secret and opens nothing.
@@ -85,9 +89,9 @@ func compile(cfg *Config) (*spec, error) {
 			answers: q.Answers, remoteID: cmp.Or(q.RemoteID, cfg.RemoteID), result: cmp.Or(q.Result, cfg.Result),
 		}, append(identity, exprRemote), queryKinds())
 		e.asks = true
-		if c.pointer("query.found", q.Found); q.Found != "" {
-			e.found = &q.Found
-		}
+		c.pointer("query.found", q.Found)
+		c.pointer("query.more", q.More)
+		e.search = &verdict.Search{Found: q.Found, More: q.More, MissingIsAbsent: q.MissingIsAbsent}
 		e.owner = c.owner("query.owner", q.Owner, identity)
 		s.query = e.beside(s.call)
 	}
@@ -105,6 +109,12 @@ func compile(cfg *Config) (*spec, error) {
 	for i, name := range cfg.EvidenceHeaders {
 		c.headerName(fmt.Sprintf("evidence_headers[%d]", i), name)
 	}
+	if s.replayHeader = cfg.ReplayHeader; s.replayHeader != "" {
+		c.headerName("replay_header", s.replayHeader)
+		s.evidence = append(slices.Clone(s.evidence), s.replayHeader)
+	}
+	s.remoteIDIsPath = cfg.RemoteIDIsPath != nil && *cfg.RemoteIDIsPath
+	s.addConventions(cfg.Preset)
 	s.marks = c.marks(cfg.Marks, identity)
 	c.places(s)
 	c.promise(cfg, s)
@@ -117,6 +127,7 @@ func compile(cfg *Config) (*spec, error) {
 
 // beside adds to an endpoint what every request to the tool carries.
 func (e endpoint) beside(call endpoint) *endpoint {
+	e.ownHeaders = len(e.headers)
 	e.headers = append(slices.Clone(call.headers), e.headers...)
 	e.params = append(slices.Clone(call.params), e.params...)
 	return &e
@@ -235,7 +246,7 @@ type endpointConfig struct {
 }
 
 func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []string) endpoint {
-	e := endpoint{method: cfg.method, contentType: cfg.contentType, result: cfg.result}
+	e := endpoint{method: cfg.method, contentType: cfg.contentType, fields: verdict.Fields{RemoteID: cfg.remoteID, Result: cfg.result}}
 	switch cfg.method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
@@ -270,9 +281,7 @@ func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []strin
 	}
 
 	c.pointer(at+"result", cfg.result)
-	if c.pointer(at+"remote_id", cfg.remoteID); cfg.remoteID != "" {
-		e.remoteID = &cfg.remoteID
-	}
+	c.pointer(at+"remote_id", cfg.remoteID)
 	for i, r := range cfg.answers {
 		e.rules = append(e.rules, c.rule(fmt.Sprintf("%sanswers[%d]", at, i), r, allowed, kinds))
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Config is the config section of a tool of kind http.
@@ -48,6 +49,12 @@ type Config struct {
 	// name for the effect, and what the workflow gets ("" is the whole answer).
 	RemoteID string `yaml:"remote_id"`
 	Result   string `yaml:"result"`
+	// RemoteIDIsPath keeps the slashes of ${remote_id} in a URL's path. Nil means
+	// as the preset says, else false.
+	RemoteIDIsPath *bool `yaml:"remote_id_is_path"`
+	// ReplayHeader is the response header that is "true" when the remote replays
+	// the result stored for the key.
+	ReplayHeader string `yaml:"replay_header"`
 
 	// Query says how to ask what became of an operation; nil if one cannot.
 	Query *Query `yaml:"query"`
@@ -149,9 +156,15 @@ type Query struct {
 	Body        string  `yaml:"body"`
 	ContentType string  `yaml:"content_type"`
 	// Found is where the answer holds the effect, such as /data/0 for a search.
-	// If there is nothing (or null), the operation is absent. All other
-	// pointers of the query start from there.
+	// An empty list or null there means absent, if the response is complete.
+	// Owner, Answers, RemoteID and Result start from there.
 	Found string `yaml:"found"`
+	// More points to the field of the whole response that announces another page.
+	// By default, common pagination fields are recognised.
+	More string `yaml:"more"`
+	// MissingIsAbsent treats a response that lacks the path to Found as empty. Set
+	// it for an API that omits empty lists.
+	MissingIsAbsent bool `yaml:"missing_is_absent"`
 	// Owner says how to tell that what was found is this operation's: all of it
 	// must hold. Empty if what is found under its name or key cannot be another's.
 	Owner    []Owned `yaml:"owner"`
@@ -174,6 +187,7 @@ type Promise struct {
 	SecondPerson    bool          `yaml:"second_person"`
 	RejectsMismatch *bool         `yaml:"rejects_mismatch"` // nil: as the preset says, else false
 	OnCancel        string        `yaml:"on_cancel"`
+	KeyCheckedFirst bool          `yaml:"key_checked_first"`
 }
 
 // defaults are those that hold under any preset; the others are filled in once
@@ -185,7 +199,7 @@ func defaults() *Config {
 		Timeout:        15 * time.Second,
 		ConnectTimeout: 5 * time.Second,
 		KeepAlive:      15 * time.Second,
-		MaxAnswer:      256 << 10,
+		MaxAnswer:      verdict.DefaultMaxAnswer,
 	}
 }
 
@@ -205,5 +219,6 @@ func (p Promise) capabilities(query, cancel bool) tools.Capabilities {
 		SecondPerson:    p.SecondPerson,
 		RejectsMismatch: p.RejectsMismatch != nil && *p.RejectsMismatch,
 		OnCancel:        p.OnCancel,
+		KeyCheckedFirst: p.KeyCheckedFirst,
 	}
 }

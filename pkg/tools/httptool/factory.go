@@ -35,10 +35,11 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 		return nil, tools.Capabilities{}, err
 	}
 	a := &adapter{
-		spec:     s,
-		timeout:  cfg.Timeout,
-		known:    &secret.Redactor{},
-		evidence: slices.Concat(usualHeaders(), s.evidence),
+		spec:      s,
+		timeout:   cfg.Timeout,
+		maxAnswer: cfg.MaxAnswer,
+		known:     &secret.Redactor{},
+		evidence:  slices.Concat(usualHeaders(), s.evidence),
 	}
 	a.connect(cfg)
 	errs := []error{

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -95,8 +96,8 @@ func FuzzJudgeAnswer(f *testing.F) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				wantFactsOnly(t, x, a.judgeCall(x, v, req), rules)
-				wantQueryFactsOnly(t, x, a.query.judgeAsked(x, v, queryByHTTP))
+				wantFactsOnly(t, a.decode(x).Exchange, a.judgeCall(a.decode(x), v, req), rules)
+				wantQueryFactsOnly(t, a.decode(x).Exchange, a.query.judgeAsked(a.decode(x), v, queryByHTTP))
 			}
 		}
 	})
@@ -136,7 +137,7 @@ func wantQueryFactsOnly(t *testing.T, x sendonce.Exchange, o tools.Outcome) {
 	case tools.NotSent, tools.NotExecuted, tools.Rejected:
 		t.Fatalf("%+v: a question is called %s", x, o.Kind)
 	case tools.Absent:
-		if x.Err != nil || x.Status != http.StatusNotFound || x.Proxied {
+		if x.Err != nil || (x.Status != http.StatusNotFound || x.Proxied) && !(shows(x.Status) && isEmptyList(verdict.Complete(x.Body))) {
 			t.Fatalf("%+v is called %s", x, o.Kind)
 		}
 	case tools.Succeeded:

@@ -50,22 +50,22 @@ var errNoIdentity = errors.New("no credentials")
 
 // exchange sends a request that build made, as whom we are, and judges nothing.
 // An error means that it was not sent.
-func (a *adapter) exchange(ctx context.Context, hreq sendonce.Request) (sendonce.Exchange, error) {
+func (a *adapter) exchange(ctx context.Context, hreq sendonce.Request) (response, error) {
 	return a.exchangeAs(ctx, hreq, a.who)
 }
 
 // exchangeAs is exchange as somebody else; nil is nobody.
-func (a *adapter) exchangeAs(ctx context.Context, hreq sendonce.Request, who identity) (sendonce.Exchange, error) {
+func (a *adapter) exchangeAs(ctx context.Context, hreq sendonce.Request, who identity) (response, error) {
 	client, err := a.link.usable()
 	if err != nil {
-		return sendonce.Exchange{}, err
+		return response{}, err
 	}
 	var value string
 	if who != nil {
 		// Before the last look at the deadline, which is the client's, at its first
 		// byte: however long this took, nothing is sent too late.
 		if value, err = who.header(ctx); err != nil {
-			return sendonce.Exchange{}, fmt.Errorf("%w: %w", errNoIdentity, err)
+			return response{}, fmt.Errorf("%w: %w", errNoIdentity, err)
 		}
 		hreq.Header.Set("Authorization", value)
 	}
@@ -76,12 +76,7 @@ func (a *adapter) exchangeAs(ctx context.Context, hreq sendonce.Request, who ide
 		// next request, whosever it is, comes with another token.
 		who.refused(value)
 	}
-	if x.Oversized {
-		x.Body = a.known.Head(x.Body) // the cut may have gone through a secret
-	} else {
-		x.Body = a.known.Bytes(x.Body)
-	}
-	return x, nil
+	return a.decode(x), nil
 }
 
 // basicValue is a header's value. Its encoded form is a secret as well.

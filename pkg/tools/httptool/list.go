@@ -71,6 +71,7 @@ func (c *checker) list(cfg *Config, call endpoint) *list {
 	carries := func(p param) bool {
 		return slices.ContainsFunc(p.value.parts, func(t part) bool { return t.expr != "" })
 	}
+	l.ownHeaders = len(l.headers)
 	l.endpoint.headers = append(slices.DeleteFunc(slices.Clone(call.headers), carries), l.endpoint.headers...)
 	l.endpoint.params = append(slices.DeleteFunc(slices.Clone(call.params), carries), l.endpoint.params...)
 	l.home = homeOf(l.url)
@@ -179,7 +180,7 @@ func (a *adapter) listed(ctx context.Context, v values, token json.RawMessage, b
 	case x.Status != http.StatusOK:
 		return listing.Page{}, nil, errors.New(status(x))
 	case x.Oversized:
-		return listing.Page{}, nil, fmt.Errorf("a page has more than max_answer (%d bytes): ask for smaller ones", len(x.Body))
+		return listing.Page{}, nil, fmt.Errorf("a page has more than max_answer (%d bytes): ask for smaller ones", a.maxAnswer)
 	}
 	page := listing.Page{Doc: document(x)}
 	if page.Doc == nil {

@@ -1,7 +1,6 @@
 package httptool
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -9,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/sendonce"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Owned is one condition for what a query has found to be this operation's: a
@@ -80,68 +79,55 @@ func (o owner) readsBodies() bool {
 	return slices.ContainsFunc(o, func(c owned) bool { return c.header == "" })
 }
 
-// find looks for the effect of this operation in an answer that shows one.
-// body is what the query has found. It returns what is ours, or the outcome if
-// nothing is.
-func (o owner) find(x sendonce.Exchange, body json.RawMessage, v values) (json.RawMessage, tools.Kind, string) {
-	ours := func(entry json.RawMessage) bool {
-		return !slices.ContainsFunc(o, func(c owned) bool { return !c.holds(x.Header, entry, v) })
-	}
-	body = bytes.TrimSpace(body)
-	if !o.readsBodies() || len(body) > 0 && body[0] != '[' {
-		if !ours(body) {
-			return nil, tools.KeyConflict, "it exists, and it is not this operation's"
-		}
-		return body, "", ""
-	}
+// find returns this operation's effect in body, which is one entry or a list of
+// them. If there is not exactly one, it returns a decision.
+func (o owner) find(x response, body verdict.Body, v values, search verdict.Search) (verdict.Body, verdict.Decision) {
+	entries := []verdict.Body{body}
+	value, _ := body.Lookup("") // holds reports an unreadable body
 	var list []json.RawMessage
-	if err := json.Unmarshal(body, &list); err != nil {
-		return nil, tools.Unknown, "the answer is not readable as JSON, and its meaning depends on it"
+	listed := o.readsBodies() && isList(value) && json.Unmarshal(value, &list) == nil
+	if listed {
+		entries = nil
+		for _, entry := range list {
+			entries = append(entries, verdict.Complete(entry))
+		}
 	}
-	mine := slices.DeleteFunc(list, func(entry json.RawMessage) bool { return !ours(entry) })
+	var mine []verdict.Body
+	for _, entry := range entries {
+		ok, err := o.holds(x.Header, entry, v)
+		if err != nil {
+			return body, verdict.Unknown("query.owner cannot be evaluated: " + err.Error())
+		}
+		if ok {
+			mine = append(mine, entry)
+		}
+	}
 	switch {
 	case len(mine) == 1:
-		return mine[0], "", ""
+		return mine[0], verdict.Decision{}
 	case len(mine) > 1:
-		return nil, tools.KeyConflict, "more than one effect bears the mark of this operation"
-	case more(x.Header):
-		// It may be on the next page.
-		return nil, tools.Unknown, "not on this page of the list, and there are more"
+		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "more than one effect bears the mark of this operation"}
+	case !listed:
+		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "it exists, and it is not this operation's"}
 	}
-	return nil, tools.Absent, "nothing in the list bears the mark of this operation"
+	return body, search.Absent(x.payload, len(list), "nothing in the list bears the mark of this operation")
 }
 
-func (c owned) holds(h http.Header, entry json.RawMessage, v values) bool {
-	want, err := c.want.render(v)
-	if err != nil {
-		return false
-	}
-	text := strings.Join(h.Values(c.header), ", ")
-	if c.header == "" {
-		value, ok := at(entry, c.pointer)
-		if !ok {
-			return false
+func (o owner) holds(h http.Header, entry verdict.Body, v values) (bool, error) {
+	for _, c := range o {
+		want, err := c.want.render(v)
+		if err != nil {
+			return false, err
 		}
-		if text, err = scalar(value); err != nil {
-			return false
-		}
-	}
-	if c.within {
-		return strings.Contains(text, want)
-	}
-	return text == want
-}
-
-// more reports whether a list goes on elsewhere (RFC 8288).
-func more(h http.Header) bool {
-	for _, link := range h.Values("Link") {
-		for field := range strings.SplitSeq(link, ";") {
-			name, value, _ := strings.Cut(strings.TrimSpace(field), "=")
-			value, _, _ = strings.Cut(value, ",")
-			if strings.EqualFold(name, "rel") && strings.EqualFold(strings.Trim(value, `" `), "next") {
-				return true
+		text := strings.Join(h.Values(c.header), ", ")
+		if c.header == "" {
+			if text, err = entry.Text(c.pointer); err != nil {
+				return false, err
 			}
 		}
+		if text != want && (!c.within || !strings.Contains(text, want)) {
+			return false, nil
+		}
 	}
-	return false
+	return true, nil
 }

@@ -229,8 +229,8 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 		o.RemoteID = ""
 		a.poll.remember(&o, hreq.URL, x.Header)
 	case tools.Rejected:
-		if a.caps.Class == tools.ClassDeterministicID && req.Attempt > 1 {
-			// Refused, perhaps because an earlier attempt has made it.
+		if a.caps.Class != tools.ClassIdempotencyKey && !a.caps.ReadOnly && req.Attempt > 1 {
+			// Without a key each attempt starts its own job, and another may have succeeded.
 			o.Kind, o.Result, said = tools.Unknown, nil, false
 			o.Detail += "; which says nothing about an earlier attempt"
 		}

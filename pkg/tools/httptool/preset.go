@@ -32,6 +32,17 @@ type preset struct {
 	// item: the query asks for the URL of the call and below it the key; not:
 	// for the URL of the call itself.
 	item bool
+	// errorCodes apply to calls; progress also to queries and polls.
+	errorCodes, progress []convention
+}
+
+func findPreset(name string) (preset, bool) {
+	for _, p := range presets() {
+		if p.name == name {
+			return p, true
+		}
+	}
+	return preset{}, false
 }
 
 // Where an object of Kubernetes says which operation made it, of what request.
@@ -60,6 +71,7 @@ func presets() []preset {
 				{Status: []int{400, 409}, Pointer: "/error/type", In: []string{"idempotency_error"}, Means: string(tools.KeyConflict)},
 			},
 			RemoteID:        "/id",
+			ReplayHeader:    "Idempotent-Replayed",
 			Capabilities:    Promise{Class: string(tools.ClassIdempotencyKey), Retention: 24 * time.Hour, RejectsMismatch: &yes},
 			EvidenceHeaders: []string{"Stripe-Should-Retry"},
 		}},
@@ -76,7 +88,7 @@ func presets() []preset {
 			},
 			Capabilities: Promise{Class: string(tools.ClassIdempotencyKey)},
 		}},
-		{name: "aws", config: Config{
+		{name: "aws", errorCodes: []convention{awsError}, config: Config{
 			// docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html: at
 			// most 64 ASCII characters (other services want at least 33); the same
 			// token with other parameters, region and zone aside, is refused as
@@ -88,18 +100,11 @@ func presets() []preset {
 				// What the token made is gone: the effect was there, and a person
 				// has to say what follows.
 				{Status: []int{400}, Contains: []string{"IdempotentInstanceTerminated"}, Means: string(tools.KeyConflict)},
-				// Common errors that come with status 400 and speak of us, not of
-				// the request.
-				{
-					Status: []int{400}, Means: string(tools.NotExecuted), Contains: []string{
-						"ThrottlingException", "<Code>Throttling</Code>", "RequestLimitExceeded", "RequestExpired", "ExpiredToken",
-					},
-				},
 			},
 			Capabilities:    Promise{Class: string(tools.ClassIdempotencyKey), RejectsMismatch: &yes},
 			EvidenceHeaders: []string{"X-Amzn-Requestid", "X-Amzn-Errortype"},
 		}},
-		{name: "aip-155", config: Config{
+		{name: "aip-155", progress: []convention{googleOperation}, config: Config{
 			// google.aip.dev/155: a UUID, often of version 4 only; a repetition gets
 			// the earlier success, or what has become of it since. It is kept for
 			// "any reasonable timeframe", and payloads need not be compared.
@@ -109,8 +114,9 @@ func presets() []preset {
 				// made, if the request id is forgotten.
 				{Status: []int{409}, Pointer: "/error/status", In: []string{"ALREADY_EXISTS", "ABORTED"}, Means: string(tools.Unknown)},
 			},
-			RemoteID:     "/name",
-			Capabilities: Promise{Class: string(tools.ClassIdempotencyKey)},
+			RemoteID:       "/name",
+			RemoteIDIsPath: &yes,
+			Capabilities:   Promise{Class: string(tools.ClassIdempotencyKey)},
 		}},
 		{name: "kubernetes", item: true, config: Config{
 			// kubernetes.io/docs/concepts/overview/working-with-objects/names: of one
@@ -134,7 +140,7 @@ func presets() []preset {
 			Capabilities:    Promise{Class: string(tools.ClassDeterministicID)},
 			EvidenceHeaders: []string{"Audit-Id"},
 		}},
-		{name: "s3", config: Config{
+		{name: "s3", errorCodes: []convention{awsError}, config: Config{
 			// docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html:
 			// with If-None-Match: * the object is made only if there is none of its
 			// name, else 412; 409 ConditionalRequestConflict is a race that was lost
@@ -182,13 +188,10 @@ func (cfg *Config) expand(c *checker) *Config {
 		q := *cfg.Query
 		out.Query = &q
 	}
-	if cfg.Preset != "" {
-		i := slices.IndexFunc(presets(), func(p preset) bool { return p.name == cfg.Preset })
-		if i < 0 {
-			c.refuse("preset", "%q is not one of %s", cfg.Preset, strings.Join(Presets(), ", "))
-		} else {
-			presets()[i].fill(&out, c)
-		}
+	if p, ok := findPreset(cfg.Preset); ok {
+		p.fill(&out, c)
+	} else if cfg.Preset != "" {
+		c.refuse("preset", "%q is not one of %s", cfg.Preset, strings.Join(Presets(), ", "))
 	}
 	out.Method = cmp.Or(out.Method, http.MethodPost)
 	out.ContentType = cmp.Or(out.ContentType, "application/json")
@@ -210,6 +213,8 @@ func (p preset) fill(cfg *Config, c *checker) {
 	cfg.ContentType = cmp.Or(cfg.ContentType, of.ContentType)
 	cfg.Body = cmp.Or(cfg.Body, of.Body)
 	cfg.RemoteID = cmp.Or(cfg.RemoteID, of.RemoteID)
+	cfg.RemoteIDIsPath = cmp.Or(cfg.RemoteIDIsPath, of.RemoteIDIsPath)
+	cfg.ReplayHeader = cmp.Or(cfg.ReplayHeader, of.ReplayHeader)
 	if (cfg.Key.Place == Place{}) && !cfg.names() {
 		cfg.Key.Place = of.Key.Place
 	}

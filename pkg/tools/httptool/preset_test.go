@@ -162,7 +162,7 @@ func TestAListIsSearchedForTheEntryThatIsThisOperations(t *testing.T) {
 		{"among others", `{"items":[{"id":1},{"text":3},"x",` + ours + `,{"text":"[` + operation + `0]"}]}`, "", tools.Succeeded},
 		{"none of them", `{"items":[{"id":1,"text":"[` + operation + `0]"}]}`, "", tools.Absent},
 		{"empty", `{"items":[]}`, "", tools.Absent},
-		{"no list at all", `{}`, "", tools.Absent},
+		{"no list at all", `{}`, "", tools.Unknown},
 		{"twice", `{"items":[` + ours + `,` + ours + `]}`, "", tools.KeyConflict},
 		{"there are more", `{"items":[{"id":1}]}`, `<http://x/?page=2>; rel="next", <http://x/?page=9>; rel="last"`, tools.Unknown},
 		{"this is the last page", `{"items":[{"id":1}]}`, `<http://x/?page=1>; rel="prev"`, tools.Absent},

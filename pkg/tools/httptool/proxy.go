@@ -106,7 +106,7 @@ func fromEnvironment(known *secret.Redactor) chooseProxy {
 // said itself proves nothing. Only a confirmation is believed, if it looks like
 // the tool's (filters answer 200, too, with a page); a configured rule still
 // decides before this is asked.
-func doubting(x sendonce.Exchange, read func(int) (tools.Kind, string)) func(int) (tools.Kind, string) {
+func doubting(x response, read func(int) (tools.Kind, string)) func(int) (tools.Kind, string) {
 	if !x.Proxied {
 		return read
 	}

@@ -86,7 +86,7 @@ func TestTheAnswerToAQueryIsAboutTheOperationAndNeverAboutTheQuestion(t *testing
 
 		{"in a list", found, 200, `{"data":[{"n":9007199254740993}]}`, tools.Succeeded, `{"n":9007199254740993}`},
 		{"an empty list", found, 200, `{"data":[]}`, tools.Absent, ``},
-		{"no list", found, 200, `{"other":1}`, tools.Absent, ``},
+		{"no list", found, 200, `{"other":1}`, tools.Unknown, ``},
 		{"null in a list", found, 200, `{"data":[null]}`, tools.Absent, ``},
 		{"a page instead of a list", found, 200, `<html>`, tools.Unknown, ``},
 		{"half a list", found, 200, `{"data":[`, tools.Unknown, ``},

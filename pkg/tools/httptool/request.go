@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
@@ -25,7 +27,7 @@ func (s *spec) values(req tools.Request) (values, error) {
 	if err != nil {
 		return values{}, unfit("key", err)
 	}
-	v := values{request: req.Body, texts: map[string]string{
+	v := values{request: req.Body, remoteIDIsPath: s.remoteIDIsPath, texts: map[string]string{
 		exprOperation: string(req.OperationID),
 		exprRun:       req.RunID.String(),
 		exprStep:      string(req.StepID),
@@ -46,8 +48,6 @@ func (s *spec) values(req tools.Request) (values, error) {
 // it. An error that is no errUnfit may be over at the next attempt.
 func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonce.Request, error) {
 	req := sendonce.Request{Method: e.method, Header: make(http.Header)}
-	req.Header.Set("Accept", "application/json")
-	req.Header.Set("User-Agent", "leasehold")
 
 	raw, err := e.url.render(v)
 	if err != nil {
@@ -68,7 +68,11 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 		}
 		query += url.QueryEscape(name) + "=" + url.QueryEscape(value)
 	}
-	for _, p := range e.headers {
+	inherited := len(e.headers) - e.ownHeaders
+	for i, p := range e.headers {
+		if i < inherited && slices.ContainsFunc(e.headers[inherited:], func(own param) bool { return strings.EqualFold(own.name, p.name) }) {
+			continue
+		}
 		value, err := e.fill(p, v, known)
 		if err != nil {
 			return req, err
@@ -77,6 +81,11 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 			return req, unfit("header "+p.name, errUnsendable)
 		}
 		req.Header.Add(p.name, value)
+	}
+	for name, value := range map[string]string{"Accept": "application/json", "User-Agent": "leasehold"} {
+		if req.Header[name] == nil {
+			req.Header.Set(name, value)
+		}
 	}
 	for _, p := range e.params {
 		value, err := e.fill(p, v, known)

@@ -1,16 +1,13 @@
 package httptool
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/sendonce"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // The kinds that a rule may give to the answer of a request, and of a query.
@@ -68,51 +65,38 @@ func (c *checker) rule(key string, r Rule, allowed, kinds []string) rule {
 	return made
 }
 
-// fits reports whether the rule is about this answer. body is nil if it is not
-// JSON.
-func (r rule) fits(x sendonce.Exchange, body json.RawMessage, v values) bool {
-	if len(r.status) > 0 && !slices.Contains(r.status, x.Status) {
-		return false
-	}
-	within := func(text string) bool { return bytes.Contains(x.Body, []byte(text)) }
-	if len(r.texts) > 0 && !slices.ContainsFunc(r.texts, within) {
-		return false
-	}
-	if !r.reads {
-		return true
-	}
-	value, ok := at(body, r.pointer)
-	if !ok {
-		return false
-	}
-	if len(r.in) == 0 {
-		return true
-	}
-	text, err := scalar(value)
-	if err != nil {
-		return false
-	}
-	return slices.ContainsFunc(r.in, func(t template) bool {
-		want, err := t.render(v)
-		return err == nil && want == text
-	})
-}
-
-// at returns what is at pointer, unless it is null.
-func at(body json.RawMessage, pointer string) (json.RawMessage, bool) {
-	if body == nil {
-		return nil, false
-	}
-	value, err := protocol.Lookup(body, pointer)
-	if err != nil || bytes.Equal(value, []byte("null")) {
-		return nil, false
-	}
-	return value, true
+// bind applies the rule to one response. Its pointer starts at the body that Eval
+// is given; its texts are searched in the whole response.
+func (r rule) bind(x response, v values) verdict.Rule {
+	return verdict.Rule{Name: r.name, Eval: func(b verdict.Body) (tools.Kind, error) {
+		if len(r.status) > 0 && !slices.Contains(r.status, x.Status) {
+			return "", nil
+		}
+		if ok, err := x.payload.Matches(verdict.Condition{Contains: r.texts}); !ok {
+			return "", err
+		}
+		c := verdict.Condition{Pointer: r.pointer}
+		var unrendered error
+		for _, t := range r.in {
+			if want, err := t.render(v); err != nil {
+				unrendered = err
+			} else {
+				c.In = append(c.In, want)
+			}
+		}
+		if ok, err := b.Matches(c); !ok || unrendered != nil && c.In == nil {
+			if value, _ := b.Lookup(r.pointer); value != nil {
+				err = unrendered // the value might be the one that could not be rendered
+			}
+			return "", err
+		}
+		return r.means, nil
+	}}
 }
 
 // readsBodies reports whether the meaning of an answer depends on its body.
 func (e endpoint) readsBodies() bool {
-	return e.found != nil || e.owner.readsBodies() || slices.ContainsFunc(e.rules, func(r rule) bool { return r.reads })
+	return e.search != nil && e.search.Found != "" || e.owner.readsBodies() || slices.ContainsFunc(e.rules, func(r rule) bool { return r.reads })
 }
 
 // byHTTP is what an answer to a request means where no rule says otherwise.

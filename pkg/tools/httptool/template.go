@@ -177,6 +177,8 @@ const (
 type values struct {
 	texts   map[string]string
 	request json.RawMessage
+	// remoteIDIsPath keeps the slashes of ${remote_id} in a path.
+	remoteIDIsPath bool
 }
 
 var (
@@ -199,13 +201,10 @@ func (v values) write(p part) (string, error) {
 	}
 	switch p.escape {
 	case asPath:
-		switch text {
-		case "":
-			return "", errEmpty
-		case ".", "..":
-			return "", errDots
+		if p.expr == exprRemote && v.remoteIDIsPath {
+			return escapePath(strings.Split(text, "/"))
 		}
-		return url.PathEscape(text), nil
+		return escapePath([]string{text})
 	case asQuery:
 		return url.QueryEscape(text), nil
 	case asJSONString:
@@ -214,6 +213,19 @@ func (v values) write(p part) (string, error) {
 	case asText, asJSON:
 	}
 	return text, nil
+}
+
+func escapePath(segments []string) (string, error) {
+	for i, segment := range segments {
+		switch segment {
+		case "":
+			return "", errEmpty
+		case ".", "..":
+			return "", errDots
+		}
+		segments[i] = url.PathEscape(segment)
+	}
+	return strings.Join(segments, "/"), nil
 }
 
 func (v values) token(expr string) (json.RawMessage, error) {
