@@ -53,14 +53,17 @@ func TestServerEverythingAnswersAndRefuses(t *testing.T) {
 	t.Parallel()
 	command := filepath.Join(install(t), "mcp-server-everything")
 	of := func(name string) tools.Adapter {
-		return tool(t, func(c *mcptool.Config) { c.Server.Command, c.Tool = command, name })
+		return tool(t, func(c *mcptool.Config) {
+			c.Server.Command, c.Tool = command, name
+			c.Errors = []mcptool.ErrorRule{{Contains: []string{"Input validation error"}, Means: "rejected"}}
+		})
 	}
 	o := call(t, of("echo"), `{"message":"hello"}`)
 	expect(t, o, tools.Succeeded)
 	if !strings.Contains(string(o.Result), "hello") {
 		t.Errorf("the echo is %s", o.Result)
 	}
-	expect(t, call(t, of("no-such-tool"), `{}`), tools.Rejected)
+	expect(t, call(t, of("no-such-tool"), `{}`), tools.Unknown)
 	expect(t, call(t, of("echo"), `{"message":5}`), tools.Rejected)
 }
 
@@ -73,12 +76,13 @@ func TestServerFilesystemWritesOnceAndRefusesWhatIsOutside(t *testing.T) {
 	command := filepath.Join(install(t), "mcp-server-filesystem")
 	a := tool(t, func(c *mcptool.Config) {
 		c.Server.Command, c.Server.Args, c.Tool = command, []string{dir}, "write_file"
+		c.Errors = []mcptool.ErrorRule{{Contains: []string{"Access denied"}, Means: "rejected"}}
 	})
 	expect(t, call(t, a, `{"path":"`+dir+`/a","content":"x"}`), tools.Succeeded)
 	if raw, err := os.ReadFile(filepath.Join(dir, "a")); err != nil || string(raw) != "x" {
 		t.Errorf("the file holds %q, %v", raw, err)
 	}
-	expect(t, call(t, a, `{"path":"/etc/leasehold-test","content":"x"}`), tools.Rejected)
+	expect(t, call(t, a, `{"path":"`+t.TempDir()+`/outside","content":"x"}`), tools.Rejected)
 }
 
 func TestServerMemoryIsAskedWhatBecameOfAnOperation(t *testing.T) {

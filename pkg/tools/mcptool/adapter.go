@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -101,14 +102,15 @@ func (a *adapter) arguments(req tools.Request) (any, error) {
 
 // exchange is one tools/call and what became of it.
 type exchange struct {
-	tool    string
-	began   time.Time
-	took    time.Duration
-	written bool
-	status  int
-	after   time.Duration
-	result  *mcp.CallToolResult
-	err     error
+	tool      string
+	began     time.Time
+	took      time.Duration
+	written   bool
+	status    int
+	inSession bool // the request carried an HTTP session id
+	after     time.Duration
+	result    *mcp.CallToolResult
+	err       error
 }
 
 func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools.Request) exchange {
@@ -122,6 +124,7 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 		x.err, x.took = err, time.Since(x.began)
 		return x
 	}
+	x.inSession = it.ID() != ""
 	meta := mcp.Meta{}
 	if req.OperationID != "" { // a list is about none
 		meta = mcp.Meta{
@@ -143,13 +146,21 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 	x.written, torn, x.status = f.facts()
 	x.after = f.delay()
 	var refusal *jsonrpc.Error
-	if torn || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
+	// The SDK misses an expired session if the 404 has a JSON-RPC body. Some servers
+	// report one with 400.
+	expired := x.inSession && (x.status == http.StatusNotFound || x.status == http.StatusBadRequest)
+	if torn || expired || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
 		// A pipe that broke stays broken; a POST that failed says nothing about
 		// the next, and others may be at work in its session.
 		a.cfg.Server.URL == "" && x.err != nil && !errors.As(x.err, &refusal) && bounded.Err() == nil {
 		// For the next call. What became of this one is not to be found out by
 		// sending it again.
 		a.server.drop(it)
+	}
+	if x.err == nil && !x.result.NeedsInput() {
+		if err := f.reply.check(); !x.result.IsError || !errors.Is(err, errNoResult) {
+			x.err = err
+		}
 	}
 	return x
 }

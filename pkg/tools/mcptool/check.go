@@ -25,6 +25,7 @@ func check(cfg *Config) (tools.Capabilities, error) {
 	}
 
 	cfg.Server.check(refuse)
+	cfg.checkErrors(refuse)
 	pointer("remote_id", cfg.RemoteID)
 	pointer("result", cfg.Result)
 	if cfg.OperationID != "" && cfg.OperationID == cfg.RunID {
@@ -32,6 +33,7 @@ func check(cfg *Config) (tools.Capabilities, error) {
 	}
 	if q := cfg.Query; q != nil {
 		pointer("query.found", q.Found)
+		pointer("query.more", q.More)
 		switch {
 		case q.Tool == "":
 			refuse("query.tool: is missing")
@@ -115,5 +117,23 @@ func (p Param) check(at string, refuse func(string, ...any)) {
 	}
 	if given != 1 {
 		refuse("%s: needs exactly one of value, value_env and value_file", at)
+	}
+}
+
+func (cfg *Config) checkErrors(refuse func(string, ...any)) {
+	kinds := []tools.Kind{tools.Rejected, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Unknown}
+	if cfg.ErrorMeans != "" && !slices.Contains(kinds, tools.Kind(cfg.ErrorMeans)) {
+		refuse("error_means: %q is not one of %q", cfg.ErrorMeans, kinds)
+	}
+	for i, r := range cfg.Errors {
+		if !slices.Contains(kinds, tools.Kind(r.Means)) {
+			refuse("errors[%d].means: %q is not one of %q", i, r.Means, kinds)
+		}
+		if err := protocol.ValidatePointer(r.Pointer); err != nil {
+			refuse("errors[%d].pointer: %w", i, err)
+		}
+		if r.Pointer == "" && len(r.In)+len(r.Contains) == 0 || slices.Contains(r.Contains, "") {
+			refuse("errors[%d]: matches every error; use error_means", i)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Config is the config section of a tool of kind mcp.
@@ -21,6 +22,11 @@ type Config struct {
 	// for the effect, and what the workflow gets ("" is the whole result).
 	RemoteID string `yaml:"remote_id"`
 	Result   string `yaml:"result"`
+	// Errors classify results that have isError set. The first match decides.
+	Errors []ErrorRule `yaml:"errors"`
+	// ErrorMeans classifies an error that matches no rule. The default is unknown,
+	// because a handler can fail after its effect, or rejected for a read-only tool.
+	ErrorMeans string `yaml:"error_means"`
 	// Query says how to ask what became of an operation; nil if one cannot.
 	Query *Query `yaml:"query"`
 	// List says how to ask what the tool has done; nil if one cannot.
@@ -29,6 +35,17 @@ type Config struct {
 	Capabilities Promise `yaml:"capabilities"`
 	// Timeout bounds one call, the making of a session included.
 	Timeout time.Duration `yaml:"timeout"`
+}
+
+// ErrorRule classifies a result that has isError set.
+type ErrorRule struct {
+	// Contains requires one of these substrings in the result's first text.
+	Contains []string `yaml:"contains"`
+	// Pointer requires a non-null value in the result, and In that it is one of these.
+	Pointer string   `yaml:"pointer"`
+	In      []string `yaml:"in"`
+	// Means is rejected, not_executed, in_progress, key_conflict or unknown.
+	Means string `yaml:"means"`
 }
 
 // Server is a command that is spoken to over its standard input and output, or
@@ -68,9 +85,15 @@ type Query struct {
 	// Arguments of the call. A string may be or hold ${operation_id},
 	// ${run_id}, ${remote_id} or ${request/pointer}.
 	Arguments map[string]any `yaml:"arguments"`
-	// Found is where the result holds the effect; if there is nothing, null, ""
-	// or [] there, the operation is absent. remote_id and result start there.
+	// Found is where the result holds the effect. Null, "" or an empty list there
+	// means absent, if the result is complete. remote_id and result start there.
 	Found string `yaml:"found"`
+	// More points to the field of the whole response that announces another page.
+	// By default, common pagination fields are recognised.
+	More string `yaml:"more"`
+	// MissingIsAbsent treats a response that lacks the path to Found as empty. Set
+	// it for an API that omits empty lists.
+	MissingIsAbsent bool `yaml:"missing_is_absent"`
 }
 
 // Promise is tools.Capabilities as it is written in YAML.
@@ -87,11 +110,12 @@ type Promise struct {
 	SecondPerson    bool          `yaml:"second_person"`
 	RejectsMismatch bool          `yaml:"rejects_mismatch"`
 	OnCancel        string        `yaml:"on_cancel"`
+	KeyCheckedFirst bool          `yaml:"key_checked_first"`
 }
 
 func defaults() *Config {
 	return &Config{
-		Server:       Server{MaxAnswer: 4 << 20},
+		Server:       Server{MaxAnswer: verdict.DefaultMaxAnswer},
 		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: time.Minute},
 		Timeout:      30 * time.Second,
 	}
@@ -112,5 +136,6 @@ func (p Promise) capabilities(query bool) tools.Capabilities {
 		SecondPerson:    p.SecondPerson,
 		RejectsMismatch: p.RejectsMismatch,
 		OnCancel:        p.OnCancel,
+		KeyCheckedFirst: p.KeyCheckedFirst,
 	}
 }

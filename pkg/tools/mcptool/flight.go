@@ -15,6 +15,8 @@ type flight struct {
 	// the machine was suspended, and contexts derived from it do not.
 	ctx context.Context //nolint:containedctx // it is asked at the last moment, beneath the SDK
 
+	reply reply
+
 	mu      sync.Mutex
 	asked   bool          // guarded by mu; a tools/call was let through
 	written bool          // guarded by mu; a byte of it may have left

@@ -120,6 +120,7 @@ func (g *gate) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err := f.board(); err != nil {
 			return nil, err
 		}
+		f.reply.expect(msg.(*jsonrpc.Request).ID)
 		ctx = context.WithValue(ctx, boardedKey{}, f)
 	} else {
 		f = nil
@@ -148,14 +149,15 @@ func (g *gate) RoundTrip(req *http.Request) (*http.Response, error) {
 	if f != nil {
 		f.answered(resp.StatusCode, retryAfter(resp.Header, time.Now()))
 	}
-	resp.Body = &bounded{ReadCloser: resp.Body, left: g.server.MaxAnswer}
+	resp.Body = &bounded{ReadCloser: resp.Body, left: g.server.MaxAnswer, flight: f}
 	return resp, nil
 }
 
 type bounded struct {
 	io.ReadCloser
 
-	left int
+	left   int
+	flight *flight // nil unless this is the response to a call
 }
 
 func (b *bounded) Read(p []byte) (int, error) {
@@ -164,5 +166,8 @@ func (b *bounded) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
 	b.left -= n
+	if b.flight != nil {
+		b.flight.reply.record(p[:n])
+	}
 	return n, err
 }

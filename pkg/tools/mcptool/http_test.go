@@ -37,7 +37,7 @@ func TestEachAnswerOverHTTPSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
 		}, tools.Succeeded},
 		{"an error of the tool", func(m message, w http.ResponseWriter) {
 			answerJSON(w, fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":{"content":[{"type":"text","text":"no money"}],"isError":true}}`, m.ID))
-		}, tools.Rejected},
+		}, tools.Unknown},
 		{"invalid parameters", func(m message, w http.ResponseWriter) { answerJSON(w, failure(m, -32602)) }, tools.Rejected},
 		{"no such method", func(m message, w http.ResponseWriter) { answerJSON(w, failure(m, -32601)) }, tools.Rejected},
 		{"an internal error", func(m message, w http.ResponseWriter) { answerJSON(w, failure(m, -32603)) }, tools.Unknown},
@@ -55,7 +55,7 @@ func TestEachAnswerOverHTTPSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
 			w.(http.Flusher).Flush()
 			panic(http.ErrAbortHandler)
 		}, tools.Unknown},
-		{"session lost", func(_ message, w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }, tools.Unknown},
+		{"session lost", func(_ message, w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }, tools.NotExecuted},
 		{"a server error", func(_ message, w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) }, tools.Unknown},
 		{"unavailable", func(_ message, w http.ResponseWriter) { w.WriteHeader(http.StatusServiceUnavailable) }, tools.Unknown},
 		{"throttled", func(_ message, w http.ResponseWriter) { w.WriteHeader(http.StatusTooManyRequests) }, tools.NotExecuted},
@@ -101,7 +101,7 @@ func TestALostSessionIsReplacedForTheNextCallOnly(t *testing.T) {
 		answerJSON(w, result(m.ID, `{"session":"`+r.Header.Get("Mcp-Session-Id")+`"}`))
 	})
 	a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}\nresult: /session")
-	expect(t, a.Call(within(t), request()), tools.Unknown)
+	expect(t, a.Call(within(t), request()), tools.NotExecuted)
 	if calls, inits := s.seen(); len(calls) != 1 || inits != 1 {
 		t.Fatalf("%d calls in %d sessions after the first", len(calls), inits)
 	}
@@ -169,7 +169,7 @@ func TestAQueryIsAboutTheOperationAndNeverAboutTheQuestion(t *testing.T) {
 		want        tools.Kind
 	}{
 		{"found", `{"item":{"id":"e1"}}`, 0, tools.Succeeded},
-		{"nothing", `{}`, 0, tools.Absent},
+		{"nothing", `{}`, 0, tools.Unknown},
 		{"null", `{"item":null}`, 0, tools.Absent},
 		{"refused", ``, -32602, tools.Unknown},
 	} {

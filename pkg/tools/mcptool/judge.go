@@ -1,17 +1,19 @@
 package mcptool
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // judgeCall says what the exchange of a call tells about the effect.
@@ -23,23 +25,37 @@ func (a *adapter) judgeCall(x exchange, attempt int) tools.Outcome {
 	case x.result.NeedsInput():
 		return tools.Outcome{Kind: tools.Unknown, Detail: "the server asks for more input, which nobody here can give"}
 	case x.result.IsError:
-		o := tools.Outcome{Kind: tools.Rejected, Detail: "the tool reports an error: " + text(x.result)}
-		o.Result = document(x.result)
-		return o
+		return a.judgeError(x.result)
 	}
 	return a.confirmed(document(x.result))
 }
 
+// judgeError classifies a result with isError. Server SDKs set that flag for any
+// exception in a handler, so it does not prove that nothing happened.
+func (a *adapter) judgeError(result *mcp.CallToolResult) tools.Outcome {
+	fallback := verdict.Unknown("the tool reports an error")
+	switch {
+	case a.cfg.ErrorMeans != "":
+		fallback.Kind = tools.Kind(a.cfg.ErrorMeans)
+	case a.caps.ReadOnly:
+		fallback.Kind = tools.Rejected
+	}
+	message := text(result)
+	var rules []verdict.Rule
+	for i, r := range a.cfg.Errors {
+		if len(r.Contains) == 0 || slices.ContainsFunc(r.Contains, func(s string) bool { return strings.Contains(message, s) }) {
+			rules = append(rules, verdict.When(fmt.Sprintf("errors[%d]", i), verdict.Condition{Pointer: r.Pointer, In: r.In}, tools.Kind(r.Means)))
+		}
+	}
+	body := verdict.Complete(document(result))
+	d := verdict.Decide(body, rules, fallback)
+	d.Reason += ": " + message
+	return d.Outcome(body, verdict.Fields{})
+}
+
 func (a *adapter) confirmed(doc json.RawMessage) tools.Outcome {
-	o := tools.Outcome{Kind: tools.Succeeded, Detail: "confirmed", Result: doc}
-	if a.cfg.Result != "" {
-		o.Result, _ = at(doc, a.cfg.Result)
-	}
-	if a.cfg.RemoteID != "" {
-		value, _ := at(doc, a.cfg.RemoteID)
-		o.RemoteID = scalar(value)
-	}
-	return o
+	d := verdict.Decision{Kind: tools.Succeeded, Reason: "confirmed"}
+	return d.Outcome(verdict.Complete(doc), verdict.Fields{RemoteID: a.cfg.RemoteID, Result: a.cfg.Result})
 }
 
 // failed is the outcome of a call that no result came of.
@@ -61,6 +77,8 @@ func failed(x exchange, attempt int) tools.Outcome {
 		}
 		o.Result, _ = json.Marshal(map[string]any{"error": refusal.Message, "code": refusal.Code})
 		return o
+	case x.inSession && x.status == http.StatusNotFound:
+		return tools.Outcome{Kind: tools.NotExecuted, Detail: "the session has expired: " + why}
 	case refusal != nil:
 		return tools.Outcome{Kind: tools.Unknown, Detail: "an error of the protocol, which is no statement about the effect: " + why}
 	}
@@ -75,9 +93,11 @@ func (a asker) judgeQuery(x exchange) tools.Outcome {
 	case x.result.NeedsInput() || x.result.IsError:
 		return tools.Outcome{Kind: tools.Unknown, Detail: "the query failed: " + text(x.result)}
 	}
-	doc, ok := at(document(x.result), a.cfg.Query.Found)
-	if !ok || bytes.Equal(doc, []byte(`""`)) || bytes.Equal(doc, []byte(`[]`)) {
-		return tools.Outcome{Kind: tools.Absent, Detail: "nothing at " + a.cfg.Query.Found}
+	q := a.cfg.Query
+	search := verdict.Search{Found: q.Found, More: q.More, MissingIsAbsent: q.MissingIsAbsent}
+	doc, miss := search.Find(verdict.Complete(document(x.result)))
+	if doc == nil {
+		return miss.Outcome(verdict.Body{}, verdict.Fields{})
 	}
 	return a.confirmed(doc)
 }
@@ -109,18 +129,6 @@ func text(r *mcp.CallToolResult) string {
 		}
 	}
 	return "it gave no text"
-}
-
-// at returns what is at pointer, unless it is null.
-func at(doc json.RawMessage, pointer string) (json.RawMessage, bool) {
-	if doc == nil {
-		return nil, false
-	}
-	value, err := protocol.Lookup(doc, pointer)
-	if err != nil || bytes.Equal(value, []byte("null")) {
-		return nil, false
-	}
-	return value, true
 }
 
 // scalar is the text of a JSON string, number or boolean; "" for all else.

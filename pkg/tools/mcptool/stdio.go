@@ -91,6 +91,8 @@ type process struct {
 
 	turn    chan struct{} // held by who writes: a message is one line
 	closing sync.Once
+
+	pending pendingReplies
 }
 
 // slack bounds a write for which nobody set a deadline.
@@ -142,6 +144,7 @@ func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) e
 		if err := f.board(); err != nil {
 			return err
 		}
+		p.pending.add(ctx, msg.(*jsonrpc.Request).ID, &f.reply)
 		if err := f.leave(); err != nil {
 			return err
 		}
@@ -179,6 +182,11 @@ func (p *process) Read(context.Context) (jsonrpc.Message, error) {
 		msg, err := jsonrpc.DecodeMessage(p.lines.Bytes())
 		if err != nil {
 			return nil, fmt.Errorf("read from the server: %w", err)
+		}
+		if response, ok := msg.(*jsonrpc.Response); ok {
+			if r := p.pending.take(response.ID); r != nil {
+				r.record(p.lines.Bytes())
+			}
 		}
 		return msg, nil
 	}

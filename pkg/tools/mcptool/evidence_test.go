@@ -1,0 +1,86 @@
+package mcptool_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/mcptool"
+)
+
+const upstreamTimeout = `{"isError":true,"content":[{"type":"text","text":"upstream timed out"}]}`
+
+func rawResult(m message, value string) string {
+	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":%s}`, m.ID, value)
+}
+
+func sessionNotFound(w http.ResponseWriter, status int) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	fmt.Fprint(w, `{"jsonrpc":"2.0","id":"server-error","error":{"code":-32600,"message":"Session not found"}}`)
+}
+
+func TestResultNeedsEvidenceOnBothTransports(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, config, result string
+		want                 tools.Kind
+	}{
+		{"error", "", upstreamTimeout, tools.Unknown},
+		{"error of a read-only tool", "capabilities: {read_only: true}", upstreamTimeout, tools.Rejected},
+		{"error_means", "error_means: rejected", `{"isError":true}`, tools.Rejected},
+		{"text rule", "errors: [{contains: [upstream], means: not_executed}]", upstreamTimeout, tools.NotExecuted},
+		{"unmatched rule", "errors: [{contains: [declined], means: rejected}]", upstreamTimeout, tools.Unknown},
+		{"pointer rule", "errors: [{pointer: /c, in: [x], means: rejected}]", `{"isError":true,"structuredContent":{"c":"x"}}`, tools.Rejected},
+		{"null", "", `null`, tools.Unknown},
+		{"empty object", "", `{}`, tools.Unknown},
+		{"duplicate key", "", `{"content":[],"isError":true,"isError":false}`, tools.Unknown},
+		{"empty content", "", `{"content":[]}`, tools.Succeeded},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) { answerJSON(w, rawResult(m, tc.result)) })
+			for _, piped := range []bool{false, true} {
+				made := (&remote{url: s.URL, piped: piped}).tool(t, tc.config)
+				expect(t, made.Adapter.Call(within(t), request()), tc.want)
+			}
+		})
+	}
+}
+
+func TestAbsenceNeedsPresentCompleteList(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string]tools.Kind{
+		`{"items":[]}`: tools.Absent, `{"ok":false}`: tools.Unknown, `{"items":[],"nextCursor":"a"}`: tools.Unknown,
+	} {
+		s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) { answerJSON(w, result(m.ID, body)) })
+		a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}\nquery: {tool: find, found: /items/0}\ncapabilities: {class: operation_query}")
+		expect(t, a.(tools.Querier).Query(within(t), request()), want)
+	}
+}
+
+func TestExpiredSessionWithErrorBodyIsReinitialised(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[int]tools.Kind{404: tools.NotExecuted, 400: tools.Unknown} {
+		s := serve(t, func(_ int, m message, w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Mcp-Session-Id") == "s1" {
+				sessionNotFound(w, status)
+				return
+			}
+			answerJSON(w, result(m.ID, `{}`))
+		})
+		a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}")
+		expect(t, a.Call(within(t), request()), want)
+		expect(t, a.Call(within(t), request()), tools.Succeeded)
+	}
+}
+
+func TestInvalidErrorRulesAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, section := range []string{"error_means: succeeded", "errors: [{means: rejected}]", "errors: [{pointer: x, means: rejected}]", "errors: [{pointer: /x}]"} {
+		if _, err := mcptool.Factory().Describe(decode(t, "server: {command: x}\n"+section)); err == nil {
+			t.Errorf("accepted %s", section)
+		}
+	}
+}

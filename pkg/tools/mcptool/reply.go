@@ -1,0 +1,100 @@
+package mcptool
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
+)
+
+// reply records the response to a call as the server sent it. The SDK's decoded
+// form is not enough: it turns null and {} into a successful empty result, and
+// keeps the last of two duplicate keys.
+type reply struct {
+	mu   sync.Mutex // guards all below
+	id   jsonrpc.ID
+	wire []byte // one JSON-RPC message, or an event stream
+}
+
+func (r *reply) expect(id jsonrpc.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.id = id
+}
+
+func (r *reply) record(p []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wire = append(r.wire, p...)
+}
+
+var errNoResult = errors.New("the result has neither content nor structuredContent")
+
+// check returns an error unless the response holds an unambiguous tool result.
+func (r *reply) check() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, raw := range messages(r.wire) {
+		msg, err := jsonrpc.DecodeMessage(raw)
+		response, ok := msg.(*jsonrpc.Response)
+		if err != nil || !ok || response.ID != r.id {
+			continue
+		}
+		if !jsontext.Value(raw).IsValid(jsontext.AllowInvalidUTF8(true)) {
+			return errors.New("the response is malformed or has a duplicate key")
+		}
+		var result map[string]*json.RawMessage
+		if json.Unmarshal(response.Result, &result) == nil && (result["content"] != nil || result["structuredContent"] != nil) {
+			return nil
+		}
+		break
+	}
+	return errNoResult
+}
+
+// messages returns the data of each server-sent event, or wire itself if it is JSON.
+func messages(wire []byte) [][]byte {
+	if bytes.HasPrefix(bytes.TrimSpace(wire), []byte("{")) {
+		return [][]byte{wire}
+	}
+	var events [][]byte
+	var data []byte
+	for line := range bytes.Lines(wire) {
+		if rest, ok := bytes.CutPrefix(line, []byte("data:")); ok {
+			data = append(data, rest...)
+		} else if data != nil && len(bytes.TrimSpace(line)) == 0 {
+			events, data = append(events, data), nil
+		}
+	}
+	return append(events, data)
+}
+
+// pendingReplies matches responses to the calls that share a stdio connection.
+type pendingReplies struct {
+	mu   sync.Mutex // guards byID
+	byID map[jsonrpc.ID]*reply
+}
+
+// add registers r until it is taken or ctx ends.
+func (p *pendingReplies) add(ctx context.Context, id jsonrpc.ID, r *reply) {
+	r.expect(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byID == nil {
+		p.byID = map[jsonrpc.ID]*reply{}
+	}
+	p.byID[id] = r
+	context.AfterFunc(ctx, func() { p.take(id) })
+}
+
+func (p *pendingReplies) take(id jsonrpc.ID) *reply {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.byID[id]
+	delete(p.byID, id)
+	return r
+}
