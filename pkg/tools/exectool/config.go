@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Config is the config section of a tool of kind exec.
@@ -59,6 +60,7 @@ type Promise struct {
 	SecondPerson    bool          `yaml:"second_person"`
 	RejectsMismatch bool          `yaml:"rejects_mismatch"`
 	OnCancel        string        `yaml:"on_cancel"`
+	KeyCheckedFirst bool          `yaml:"key_checked_first"`
 }
 
 func defaults() *Config {
@@ -67,7 +69,7 @@ func defaults() *Config {
 		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: time.Minute},
 		Timeout:      15 * time.Second,
 		Grace:        2 * time.Second,
-		MaxAnswer:    256 << 10,
+		MaxAnswer:    verdict.DefaultMaxAnswer,
 	}
 }
 
@@ -86,5 +88,6 @@ func (p Promise) capabilities(query bool) tools.Capabilities {
 		SecondPerson:    p.SecondPerson,
 		RejectsMismatch: p.RejectsMismatch,
 		OnCancel:        p.OnCancel,
+		KeyCheckedFirst: p.KeyCheckedFirst,
 	}
 }

@@ -3,13 +3,12 @@ package exectool
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
 	"unicode"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 const (
@@ -22,48 +21,32 @@ func (a *adapter) judge(mode string, x execution) tools.Outcome {
 	if x.unstarted != nil {
 		return tools.Outcome{Kind: tools.NotSent, Detail: a.line("not started: " + x.unstarted.Error())}
 	}
-	o := tools.Outcome{Kind: meaning(mode, x.code), Detail: x.state, Answer: a.evidence(x)}
-	raw := bytes.TrimSpace(x.stdout.bytes)
+	body := verdict.Complete(bytes.TrimSpace(x.stdout.bytes))
+	d := verdict.Decision{Kind: meaning(mode, x.code), Reason: x.state}
+	raw, _ := body.Bytes() // a complete body has no error
 	switch {
 	case x.ended != nil:
 		// Whatever it said at the end, it said it while it was being ended.
-		o.Kind, o.Detail = tools.Unknown, x.ended.Error()+"; "+x.state
-	case o.Kind == tools.Unknown:
+		d = verdict.Unknown(x.ended.Error() + "; " + x.state)
 	case x.stdout.more:
-		// Whole it is not, but the code says what happened.
-		o.Result = fmt.Appendf(nil, `{"oversized": true, "limit": %d}`, a.MaxAnswer)
-	case len(raw) == 0 && o.Kind != tools.Succeeded:
+		body = verdict.Oversized(a.MaxAnswer) // the exit code decides
+	case d.Kind == tools.Unknown, len(raw) == 0 && d.Kind != tools.Succeeded:
 	case !json.Valid(raw):
 		// A script that broke off in the middle may still exit with 0.
-		o.Kind, o.Detail = tools.Unknown, x.state+", but its output is not one JSON document"
-	default:
-		a.read(&o, raw)
-		o.RetryAfter = delay(o.Kind, raw)
+		d = verdict.Unknown(x.state + ", but its output is not one JSON document")
 	}
-	o.Detail = a.line(o.Detail)
+	if d.Kind == tools.Unknown {
+		body = verdict.Body{}
+	}
+	o := d.Outcome(body, verdict.Fields{RemoteID: a.RemoteID})
+	if len(o.Result) > 0 && !x.stdout.more {
+		if o.Result = a.known.Bytes(o.Result); !json.Valid(o.Result) { // a secret that stood there as a number, say
+			o.Result = []byte(`{"redacted": true}`)
+		}
+	}
+	o.RemoteID, o.Detail = a.known.Text(o.RemoteID), a.line(o.Detail)
+	o.RetryAfter, o.Answer = delay(o.Kind, raw), a.evidence(x)
 	return o
-}
-
-// read takes result and remote id from the output.
-func (a *adapter) read(o *tools.Outcome, raw []byte) {
-	o.Result = a.known.Bytes(raw)
-	if !json.Valid(o.Result) { // a secret that stood there as a number, say
-		o.Result = []byte(`{"redacted": true}`)
-	}
-	if a.RemoteID == "" {
-		return
-	}
-	found, err := protocol.Lookup(raw, a.RemoteID)
-	if err != nil {
-		return
-	}
-	var text string
-	if json.Unmarshal(found, &text) != nil {
-		text = string(found)
-	}
-	if text != "null" {
-		o.RemoteID = a.known.Text(text)
-	}
 }
 
 const longestDelay = 24 * time.Hour
@@ -98,14 +81,15 @@ func (a *adapter) evidence(x execution) json.RawMessage {
 		stderr = a.known.Tail(stderr)
 	}
 	answer, err := json.Marshal(struct {
-		Exit   int    `json:"exit"`
-		State  string `json:"state"`
-		Ended  bool   `json:"ended,omitempty"`
-		Stdout string `json:"stdout"`
-		Stderr string `json:"stderr"`
-		TookMS int64  `json:"took_ms"`
+		Exit      int    `json:"exit"`
+		State     string `json:"state"`
+		Ended     bool   `json:"ended,omitempty"`
+		Oversized bool   `json:"oversized,omitempty"`
+		Stdout    string `json:"stdout"`
+		Stderr    string `json:"stderr"`
+		TookMS    int64  `json:"took_ms"`
 	}{
-		x.code, x.state, x.ended != nil,
+		x.code, x.state, x.ended != nil, x.stdout.more,
 		string(bytes.ToValidUTF8(a.known.Bytes(stdout), []byte("\ufffd"))),
 		string(bytes.ToValidUTF8(a.known.Bytes(stderr), []byte("\ufffd"))), x.took.Milliseconds(),
 	})

@@ -103,7 +103,7 @@ func TestALongOutputIsReadToItsEndAndNotKept(t *testing.T) {
 	made := script(t, `head -c 3000000 /dev/zero; head -c 3000000 /dev/zero >&2; echo the end >&2`, func(c *exectool.Config) { c.MaxAnswer = 1000 })
 	o := call(t, made)
 	mustBe(t, o, tools.Succeeded)
-	if string(o.Result) != `{"oversized": true, "limit": 1000}` || len(o.Answer) > 64<<10 || !strings.Contains(string(o.Answer), "the end") {
+	if string(o.Result) != `{"limit":1000,"oversized":true}` || len(o.Answer) > 64<<10 || !strings.Contains(string(o.Answer), "the end") {
 		t.Errorf("result %s, %d bytes of evidence", o.Result, len(o.Answer))
 	}
 }
@@ -156,5 +156,13 @@ func TestACommandSaysForHowLongItWantsToBeLeftAlone(t *testing.T) {
 				t.Errorf("%s (%s) with %s, want %s", o.Kind, o.Detail, o.RetryAfter, tt.want)
 			}
 		})
+	}
+}
+
+func TestOutputOf4MiBWithBOMIsKept(t *testing.T) {
+	t.Parallel()
+	o := call(t, script(t, `printf '\357\273\277"'; head -c 4194299 /dev/zero | tr '\0' x; printf '"'`, nil))
+	if o.Kind != tools.Succeeded || len(o.Result) != 4<<20-3 {
+		t.Errorf("%s with result %.50s", o.Kind, o.Result)
 	}
 }

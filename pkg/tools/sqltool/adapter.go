@@ -52,6 +52,11 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.outcome(tools.NotSent, "too late", err)
 	}
 	o, commit := a.effect(limited, tx, req)
+	if o.Kind == tools.Rejected && req.Attempt > 1 && a.mayBeForgotten(req) {
+		// The violated constraint may be due to an earlier attempt's own row.
+		o.Kind, o.Result = tools.Unknown, nil
+		o.Detail += "; the record of an earlier attempt may have been deleted"
+	}
 	if !commit {
 		return o
 	}

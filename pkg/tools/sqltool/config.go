@@ -31,6 +31,8 @@ type Config struct {
 	Rejects []string `yaml:"rejects"`
 	// RemoteID is a JSON Pointer into the result.
 	RemoteID string `yaml:"remote_id"`
+	// MaxAnswer limits the result, in bytes. The default, 0, is no limit.
+	MaxAnswer int `yaml:"max_answer"`
 
 	Capabilities Promise `yaml:"capabilities"`
 
@@ -67,7 +69,7 @@ type Promise struct {
 
 func defaults() *Config {
 	return &Config{
-		Rejects:      []string{"23", "P0001"},
+		Rejects:      []string{"22", "23", "P0001"},
 		Capabilities: Promise{Retention: 365 * 24 * time.Hour, MaxRequest: time.Minute},
 		Timeout:      10 * time.Second,
 		Connections:  4,
@@ -82,6 +84,7 @@ func (p Promise) capabilities() tools.Capabilities {
 		Query:           true,
 		AbsenceIsProof:  true,
 		RejectsMismatch: true,
+		KeyCheckedFirst: true, // the record is inserted before the statement runs
 		RetentionMS:     p.Retention.Milliseconds(),
 		MaxRequestMS:    p.MaxRequest.Milliseconds(),
 		ResourceKey:     p.ResourceKey,
@@ -129,6 +132,9 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 	}
 	if !slices.Contains([]string{"local", "remote_write", "on", "remote_apply"}, cfg.SynchronousCommit) {
 		refuse("synchronous_commit: %q is not local, remote_write, on or remote_apply", cfg.SynchronousCommit)
+	}
+	if cfg.MaxAnswer < 0 {
+		refuse("max_answer: must not be negative")
 	}
 	if cfg.Connections < 1 {
 		refuse("connections: must be above zero, not %d", cfg.Connections)

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -37,6 +39,9 @@ func (a *adapter) effect(ctx context.Context, tx *transaction, req tools.Request
 		return a.refused(err), false
 	}
 	tag, err := tx.Exec(ctx, storeResultSQL, id, a.silence(), a.SynchronousCommit, string(result))
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "22") {
+		return a.refused(err), false // jsonb cannot hold the result, on any attempt
+	}
 	if err == nil && tag.RowsAffected() != 1 {
 		err = fmt.Errorf("%d records of one operation", tag.RowsAffected())
 	}

@@ -74,7 +74,7 @@ func TestAFailureBeforeCommitIsReadByItsSQLSTATE(t *testing.T) {
 		{"no row where one is required", `UPDATE accounts SET balance = 0 WHERE id = 'nobody'`, tools.Rejected},
 		{"a serialization failure", raise("40001"), tools.NotExecuted},
 		{"a deadlock", raise("40P01"), tools.NotExecuted},
-		{"an error that says nothing of the request", raise("22012"), tools.NotExecuted},
+		{"an error that says nothing of the request", raise("55000"), tools.NotExecuted},
 		{"no such table", `INSERT INTO nowhere VALUES (1)`, tools.NotExecuted},
 		{"two rows", `SELECT to_jsonb(n) FROM generate_series(1, 2) n`, tools.NotExecuted},
 		{"too slow", `SELECT to_jsonb(true) FROM pg_sleep(60)`, tools.NotExecuted},
@@ -136,4 +136,27 @@ func TestNoRecordProvesNothingOnceItMayHaveBeenDeleted(t *testing.T) {
 	mustBe(t, made.Query(t.Context(), req), tools.Unknown)
 	mustBe(t, made.Call(t.Context(), request(one)), tools.Succeeded)
 	mustBe(t, made.Query(t.Context(), req), tools.Succeeded)
+}
+
+func TestDataExceptionIsRejectedByDefault(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	req := request(`{"account":"a","amount":"12,50"}`)
+	mustBe(t, db.tool(t, debit, nil).Call(t.Context(), req), tools.Rejected)
+	mustBe(t, db.tool(t, `SELECT '"\u0000"'::json`, nil).Call(t.Context(), req), tools.Rejected)
+	narrow := func(c *sqltool.Config) { c.Rejects = decode(t, `rejects: ["23", "P0001"]`).Rejects }
+	mustBe(t, db.tool(t, debit, narrow).Call(t.Context(), req), tools.NotExecuted)
+
+	req.Attempt, req.FirstSentAt = 2, req.FirstSentAt.AddDate(2000, 0, 0) // long past retention
+	mustBe(t, db.tool(t, debit, nil).Call(t.Context(), req), tools.Unknown)
+}
+
+func TestResultOverMaxAnswerIsReplacedAndFlagged(t *testing.T) {
+	t.Parallel()
+	made := newDatabase(t).tool(t, debit, func(c *sqltool.Config) { c.MaxAnswer = 10 })
+	o := made.Call(t.Context(), request(one))
+	mustBe(t, o, tools.Succeeded)
+	if string(o.Result) != `{"limit":10,"oversized":true}` || string(o.Answer) != `{"oversized":true}` {
+		t.Errorf("result %s, evidence %s", o.Result, o.Answer)
+	}
 }

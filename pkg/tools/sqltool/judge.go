@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // refused is the outcome of a statement that failed. Whatever it was, nothing
@@ -35,16 +35,14 @@ func (a *adapter) refused(err error) tools.Outcome {
 
 // succeeded is the outcome of an effect that is recorded with result.
 func (a *adapter) succeeded(detail string, result []byte) tools.Outcome {
-	o := tools.Outcome{Kind: tools.Succeeded, Detail: detail, Result: result}
-	if a.RemoteID == "" || result == nil {
-		return o
+	body := verdict.Complete(result)
+	oversized := a.MaxAnswer > 0 && len(result) > a.MaxAnswer
+	if oversized {
+		body = verdict.Oversized(a.MaxAnswer)
 	}
-	found, err := protocol.Lookup(result, a.RemoteID)
-	if err != nil || string(found) == "null" {
-		return o
-	}
-	if json.Unmarshal(found, &o.RemoteID) != nil {
-		o.RemoteID = string(found)
+	o := verdict.Decision{Kind: tools.Succeeded, Reason: detail}.Outcome(body, verdict.Fields{RemoteID: a.RemoteID})
+	if oversized {
+		o.Answer = json.RawMessage(`{"oversized":true}`)
 	}
 	return o
 }
