@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -263,4 +264,24 @@ func (a inContext) EncryptWithContext(_ context.Context, plain, data []byte) ([]
 
 func (a inContext) DecryptWithContext(_ context.Context, sealed, data []byte) ([]byte, error) {
 	return a.Decrypt(sealed, data)
+}
+
+func TestGuardSealsLargeResultButNotOversizedMarker(t *testing.T) {
+	t.Parallel()
+	policy := &datapolicy.Policy{Result: map[string]datapolicy.Action{"": datapolicy.ActionEncrypt}}
+	guard := datapolicy.NewGuard(policy, keysOf(t, setup(t).first))
+	keep := func(result string) json.RawMessage {
+		return guard.Keep(operation, tools.Outcome{Kind: tools.Succeeded, Result: json.RawMessage(result)}).Result
+	}
+	large := []byte("[")
+	for i := 0; len(large) < 4<<20; i++ {
+		large = fmt.Appendf(large, `{"id":"%011d"},`, i)
+	}
+	if _, ok := protocol.ParseSealed(keep(string(large) + "0]")); !ok {
+		t.Error("a 4 MiB result was not sealed")
+	}
+	const marker = `{"limit":10,"oversized":true}`
+	if got := keep(marker); string(got) != marker {
+		t.Errorf("the marker became %s", got)
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // NewGuard returns the guard of a tool with policy p. Its holder calls the tool.
@@ -72,8 +73,11 @@ func (g *guard) Keep(id protocol.OperationID, o tools.Outcome) tools.Outcome {
 }
 
 func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o tools.Outcome) tools.Outcome {
-	o.Result = g.apply(g.policy.Result, id, tenant, "result", o.Result, known)
-	o.Result = known.hidden.document(o.Result)
+	// The marker holds no data. Sealed, a workflow would pass it on as the result.
+	if !verdict.IsMarker(o.Result) {
+		o.Result = g.apply(g.policy.Result, id, tenant, "result", o.Result, known)
+		o.Result = known.hidden.document(o.Result)
+	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
 	o.Answer = known.all.document(o.Answer)
 	o.Detail = known.all.text(o.Detail)

@@ -48,10 +48,7 @@ func (c *Copies) Learn(doc json.RawMessage, fields ...string) {
 		if err != nil {
 			continue // it is not there
 		}
-		each(value, func(token []byte) []byte {
-			c.of.learn(plain(token))
-			return nil
-		})
+		c.of.learn(scalars(value))
 	}
 }
 

@@ -19,14 +19,11 @@ type secrets struct {
 func newSecrets() *secrets { return &secrets{} }
 
 func (s *secrets) learn(value json.RawMessage, a Action) {
-	each(value, func(token []byte) []byte {
-		text := plain(token)
-		s.all.learn(text)
-		if a != ActionOmit {
-			s.hidden.learn(text)
-		}
-		return nil
-	})
+	texts := scalars(value)
+	s.all.learn(texts)
+	if a != ActionOmit {
+		s.hidden.learn(texts)
+	}
 }
 
 // scrubber replaces whole copies of what it has learnt. What is too short to be
@@ -42,14 +39,16 @@ const (
 	shortest = 3
 )
 
-func (s *scrubber) learn(text string) {
-	if len(text) >= shortest {
-		if s.exact == nil {
-			s.exact = map[string]bool{}
-		}
-		s.exact[text] = true
-		s.redactor.Learn(text)
+func (s *scrubber) learn(texts []string) {
+	if s.exact == nil {
+		s.exact = map[string]bool{}
 	}
+	for _, text := range texts {
+		if len(text) >= shortest {
+			s.exact[text] = true
+		}
+	}
+	s.redactor.LearnAll(texts)
 }
 
 func (s *scrubber) text(t string) string {
@@ -108,4 +107,14 @@ func each(doc json.RawMessage, f func(token []byte) []byte) json.RawMessage {
 		return json.RawMessage(maskedValue) // no JSON text, so nobody can say what is in it
 	}
 	return out
+}
+
+// scalars returns the strings and numbers of a JSON text.
+func scalars(doc json.RawMessage) []string {
+	var texts []string
+	each(doc, func(token []byte) []byte {
+		texts = append(texts, plain(token))
+		return nil
+	})
+	return texts
 }

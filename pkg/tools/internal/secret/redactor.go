@@ -56,6 +56,20 @@ func (r *Redactor) Learn(secret string) {
 	r.known = slices.CompactFunc(r.known, bytes.Equal)
 }
 
+// LearnAll is Learn for each secret in order. It skips those that later ones would
+// evict, because each Learn sorts all known forms.
+func (r *Redactor) LearnAll(secrets []string) {
+	var kept []string
+	for _, s := range slices.Backward(secrets) {
+		if len(kept) < most && len(s) >= shortest && !slices.Contains(kept, s) {
+			kept = append(kept, s)
+		}
+	}
+	for _, s := range slices.Backward(kept) {
+		r.Learn(s)
+	}
+}
+
 // isLatest spares the usual case, the same secret for each call, the lock that
 // keeps readers out.
 func (r *Redactor) isLatest(secret string) bool {
