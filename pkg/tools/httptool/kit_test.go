@@ -56,6 +56,25 @@ func TestAPlainConfigurationOfEachClassConforms(t *testing.T) {
 			}},
 		},
 		{
+			"plain_key_first", "keys that are checked first",
+			"capabilities: {class: idempotency_key, retention: 24h, key_checked_first: true, max_request: 30s}",
+			toolstest.Dialect{Retention: day, KeyCheckedFirst: true},
+		},
+		{
+			"plain_search", "rules and a search, absence is proof",
+			"answers: [{pointer: /state, in: [declined], means: rejected}]\nquery: {url: 'URL/effects', found: /data/0}\n" +
+				"capabilities: {class: operation_query, absence_is_proof: true, max_request: 30s}",
+			toolstest.Dialect{
+				Recognises: toolstest.NotAtAll,
+				Found: func(w http.ResponseWriter, e toolstest.Effect) {
+					toolstest.Answer(w, http.StatusOK, map[string][]string{"data": {e.ID}})
+				},
+				Absent:      func(w http.ResponseWriter) { toolstest.Answer(w, http.StatusOK, map[string][]string{"data": {}}) },
+				FailedQuery: `{"ok":false}`, PartialList: `{"data":[],"has_more":true}`,
+				UnreadableRejection: `{"state":"declined","state":"declined"}`,
+			},
+		},
+		{
 			"plain_none", "no promise",
 			"capabilities: {class: none, max_request: 30s}",
 			toolstest.Dialect{Recognises: toolstest.NotAtAll},
@@ -63,7 +82,7 @@ func TestAPlainConfigurationOfEachClassConforms(t *testing.T) {
 	} {
 		t.Run(c.file, func(t *testing.T) {
 			t.Parallel()
-			m := toolstest.Run(t, toolstest.Suite{Start: func(testing.TB) (toolstest.Remote, tools.Tool) {
+			m := toolstest.Run(t, toolstest.Suite{Evidence: true, Start: func(testing.TB) (toolstest.Remote, tools.Tool) {
 				r := toolstest.NewHTTP(t, c.dialect)
 				return r, tool(t, withURL("url: 'URL/effects/${key}'\ntimeout: 10s\n"+c.config, r.URL))
 			}})
@@ -73,3 +92,16 @@ func TestAPlainConfigurationOfEachClassConforms(t *testing.T) {
 }
 
 func withURL(config, url string) string { return strings.ReplaceAll(config, "URL", url) }
+
+func TestKitDetectsFalseKeyCheckedFirst(t *testing.T) {
+	t.Parallel()
+	m := toolstest.Try(t, toolstest.Suite{Evidence: true, Start: func(testing.TB) (toolstest.Remote, tools.Tool) {
+		r := toolstest.NewHTTP(t, toolstest.Dialect{})
+		return r, tool(t, "capabilities: {class: idempotency_key, retention: 24h, key_checked_first: true}\nurl: "+r.URL)
+	}})
+	for _, row := range m {
+		if row.Passed() == (row.Scenario == string(toolstest.RejectedResend)) {
+			t.Errorf("%s: violations %q", row.Scenario, row.Violations)
+		}
+	}
+}

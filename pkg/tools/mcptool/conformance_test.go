@@ -37,7 +37,7 @@ func conformances() map[string]toolstest.Suite {
 				"capabilities: {class: operation_query, settle: 5s, absence_is_proof: true}\n",
 			"read only": "capabilities: {class: none, read_only: true}\n",
 		} {
-			out[transport+", "+name] = toolstest.Suite{Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {
+			out[transport+", "+name] = toolstest.Suite{Evidence: true, Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {
 				remote := newRemote(t, transport == "stdio")
 				return remote, remote.tool(t, section)
 			}}
@@ -83,6 +83,7 @@ type effect struct {
 	arrivals, effects int
 	due               time.Duration // of an effect that is on its way; 0 if none is
 	visible           time.Duration
+	page              string // if set, the response to every query
 }
 
 func newRemote(t testing.TB, piped bool) *remote {
@@ -116,9 +117,9 @@ func (r *remote) tool(t testing.TB, section string) tools.Tool {
 // working on something, and a pipe has neither redirects nor delays to ask for.
 func (r *remote) Arm(o toolstest.Order) bool {
 	switch o.Fault {
-	case toolstest.InProgress, toolstest.ForeignOwner:
+	case toolstest.InProgress, toolstest.ForeignOwner, toolstest.RejectedResend, toolstest.ReplayedRejection:
 		return false
-	case toolstest.Redirect, toolstest.ThrottleSeconds, toolstest.ThrottleDate:
+	case toolstest.Redirect, toolstest.ThrottleSeconds, toolstest.ThrottleDate, toolstest.ExpiredSession:
 		if r.piped {
 			return false
 		}
@@ -145,7 +146,7 @@ func (r *remote) Excuse(f toolstest.Fault) string {
 	case toolstest.DropAfterCommit, toolstest.CloseBeforeReading, toolstest.CachedError, toolstest.SlowCommit,
 		toolstest.LaggingQuery, toolstest.TruncatedAnswer:
 	}
-	return "the server cannot do that"
+	return ""
 }
 
 // Advance implements toolstest.Remote.
@@ -236,6 +237,9 @@ func (r *remote) all(after string) string {
 func (r *remote) find(id string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if page := r.of(id).page; page != "" {
+		return page
+	}
 	if e := r.of(id); e.effects > 0 && r.now >= e.visible {
 		return `{"item":{"id":"e1"}}`
 	}
@@ -252,6 +256,11 @@ func (r *remote) effect(w http.ResponseWriter, req *http.Request, m message) {
 	e.arrivals++
 	switch o.Fault {
 	case toolstest.CloseBeforeReading, toolstest.Redirect, toolstest.ThrottleSeconds, toolstest.ThrottleDate:
+	case toolstest.InvalidRequest, toolstest.UnreadableRejection, toolstest.NullResult, toolstest.ExpiredSession:
+	case toolstest.FailedQuery:
+		e.effects, e.page = e.effects+1, `{"ok":false}`
+	case toolstest.PartialList:
+		e.effects, e.page = e.effects+1, `{"item":null,"has_more":true}`
 	case toolstest.SlowCommit:
 		e.due = r.now + o.For
 	case toolstest.LaggingQuery:
@@ -266,6 +275,18 @@ func (r *remote) effect(w http.ResponseWriter, req *http.Request, m message) {
 	}
 	defer o.Struck()
 	switch o.Fault {
+	case toolstest.InvalidRequest:
+		answerJSON(w, failure(m, -32602))
+	case toolstest.ErrorAfterEffect:
+		answerJSON(w, rawResult(m, upstreamTimeout))
+	case toolstest.UnreadableRejection:
+		answerJSON(w, rawResult(m, `{"content":[],"isError":true,"isError":false}`))
+	case toolstest.NullResult:
+		answerJSON(w, rawResult(m, "null"))
+	case toolstest.ExpiredSession:
+		sessionNotFound(w, http.StatusNotFound)
+	case toolstest.LargeResult:
+		answerJSON(w, result(m.ID, `{"data":"`+strings.Repeat("x", toolstest.LargeResultSize)+`"}`))
 	case toolstest.CachedError:
 		answerJSON(w, failure(m, -32603))
 	case toolstest.SlowCommit:

@@ -125,6 +125,13 @@ func (r *remote) Arm(o toolstest.Order) bool {
 	defer r.mu.Unlock()
 	switch o.Fault {
 	case toolstest.DropAfterCommit, toolstest.CloseBeforeReading, toolstest.TruncatedAnswer:
+	case toolstest.InvalidRequest:
+		r.exec(r.behind, `ALTER TABLE effects ADD CHECK (operation_id::numeric > 0)`)
+		return true
+	case toolstest.LargeResult:
+		r.exec(r.behind, `ALTER FUNCTION act RENAME TO small;
+			CREATE FUNCTION act(id text) RETURNS jsonb RETURN small(id) || jsonb_build_object('data', repeat('x', 1 << 20))`)
+		return true
 	case toolstest.SlowCommit:
 		r.exec(r.behind, `UPDATE knob SET level = 'on'`)
 	case toolstest.LaggingQuery:

@@ -142,9 +142,9 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 		return Succeeded, 0, true
 	case tools.Rejected:
 		// The refusal of this attempt is one of the intent only if no earlier one
-		// can have had the effect.
+		// can have had the effect, or the remote has consulted the key.
 		f := tr.facts()
-		f.CoversAll = none
+		f.CoversAll = none || o.Replayed || tr.tool.Capabilities.KeyCheckedFirst
 		if tools.Converge(tr.tool.Capabilities, f).Do == tools.ActionConcludeFailed {
 			return Failed, 0, true
 		}

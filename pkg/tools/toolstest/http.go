@@ -23,12 +23,13 @@ type HTTP struct {
 	dialect Dialect
 	closed  chan struct{}
 
-	mu    sync.Mutex // guards all below
-	order *Order     // armed, and not yet struck
-	now   time.Duration
-	names map[string]*record
-	all   []*record
-	made  int
+	mu      sync.Mutex // guards all below
+	order   *Order     // armed, and not yet struck
+	lasting Fault      // struck, and still in effect
+	now     time.Duration
+	names   map[string]*record
+	all     []*record
+	made    int
 }
 
 // record is what the remote knows of one name.
@@ -60,6 +61,9 @@ func NewHTTP(t testing.TB, d Dialect) *HTTP {
 
 // Arm implements Remote.
 func (h *HTTP) Arm(o Order) bool {
+	if !h.dialect.supports(o.Fault) {
+		return false
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.order = &o
@@ -176,6 +180,7 @@ func (h *HTTP) call(w http.ResponseWriter, e Effect) {
 	r := h.at(e.Name)
 	d := h.dialect
 	switch {
+	case h.rejectCall(w):
 	case r.busy && d.Recognises != NotAtAll:
 		d.Busy(w, e.Name)
 	case d.Recognises == ByName && r.exists:
@@ -198,6 +203,9 @@ func (h *HTTP) ask(w http.ResponseWriter, req *http.Request) {
 	name := h.dialect.Name(req, nil)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.failQuery(w) {
+		return
+	}
 	visible := func(r *record) bool { return r.exists && h.now >= r.visible }
 	if name == "" {
 		var all []Effect

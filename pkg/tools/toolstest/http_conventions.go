@@ -27,7 +27,7 @@ func Stripe() Dialect {
 		}
 	}
 	return Dialect{
-		Retention: 24 * time.Hour, Compares: true,
+		Retention: 24 * time.Hour, Compares: true, ReplayHeader: "Idempotent-Replayed",
 		Mismatch: refuse(http.StatusBadRequest, "idempotency_error", ""),
 		Busy:     refuse(http.StatusConflict, "invalid_request_error", "idempotency_key_in_use"),
 	}
@@ -74,7 +74,8 @@ func AWS() Dialect {
 			}
 			return token
 		},
-		NameOf: short,
+		NameOf:  short,
+		Expired: expiredToken,
 		Mismatch: func(w http.ResponseWriter, _ string) {
 			xml(w, http.StatusBadRequest, "<Response><Errors><Error><Code>IdempotentParameterMismatch</Code></Error></Errors></Response>")
 		},
@@ -161,7 +162,8 @@ func S3() Dialect {
 			}
 			return path.Base(r.URL.Path)
 		},
-		NameOf: short,
+		NameOf:  short,
+		Expired: expiredToken,
 		Created: func(w http.ResponseWriter, e Effect) {
 			w.Header().Set("Etag", `"`+e.ID+`"`)
 			w.WriteHeader(http.StatusOK)
@@ -256,4 +258,8 @@ func xml(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, fmt.Sprintf("<?xml version=\"1.0\"?>%s", text))
+}
+
+func expiredToken(w http.ResponseWriter, _ string) {
+	xml(w, http.StatusBadRequest, "<Error><Code>ExpiredToken</Code></Error>")
 }

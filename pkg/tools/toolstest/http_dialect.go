@@ -44,6 +44,15 @@ type Dialect struct {
 	Compares bool
 	// ForgetsErrors: an error is not stored under its key.
 	ForgetsErrors bool
+	// KeyCheckedFirst: a known key is looked up before a call can be rejected.
+	KeyCheckedFirst bool
+	// ReplayHeader, if set, is "true" on a replayed rejection.
+	ReplayHeader string
+	// FailedQuery, PartialList and UnreadableRejection are the bodies, sent with
+	// status 200, for the faults of the same names. Empty disables the fault.
+	FailedQuery, PartialList, UnreadableRejection string
+	// Expired refuses a call whose credentials have expired. Default: 401.
+	Expired func(w http.ResponseWriter, name string)
 
 	// Asks tells questions from calls. Default: GET and HEAD ask.
 	Asks func(r *http.Request) bool
@@ -104,6 +113,9 @@ func (d Dialect) withDefaults() Dialect {
 	}
 	if d.Working == nil {
 		d.Working = func(w http.ResponseWriter, _ string) { d.Absent(w) }
+	}
+	if d.Expired == nil {
+		d.Expired = saying(http.StatusUnauthorized, "the token has expired")
 	}
 	if d.Taken == nil {
 		d.Taken = saying(http.StatusConflict, "the name is taken")

@@ -60,6 +60,26 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		_, _ = w.Write([]byte(`{"id":"remote`))
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
+	case RejectedResend, FailedQuery, PartialList:
+		h.effect(e, 0)
+		fallthrough
+	case ReplayedRejection:
+		h.persist(o.Fault)
+		panic(http.ErrAbortHandler)
+	case InvalidRequest:
+		h.persist(o.Fault)
+		return false
+	case ErrorAfterEffect:
+		h.effect(e, 0)
+		Answer(w, http.StatusGatewayTimeout, map[string]string{"error": "upstream timed out"})
+	case UnreadableRejection:
+		writeJSON(w, h.dialect.UnreadableRejection)
+	case ExpiredSession:
+		h.dialect.Expired(w, e.Name)
+	case LargeResult:
+		h.effect(e, 0)
+		writeLargeResult(w)
+	case NullResult: // Arm refuses it
 	case CloseBeforeReading: // has struck before the body was read
 	}
 	return true

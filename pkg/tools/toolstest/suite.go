@@ -25,6 +25,10 @@ type Suite struct {
 	// aside; default 10s. An adapter that needs longer does not heed its
 	// context.
 	Patience time.Duration
+	// Evidence adds the scenarios that check verdicts against misleading responses,
+	// from RejectedResend to LargeResult. Set it if Remote.Arm returns false for
+	// every fault that the remote does not implement.
+	Evidence bool
 }
 
 // Run puts the suite through every scenario. A violation fails the test, and
@@ -59,7 +63,11 @@ func Try(t testing.TB, s Suite) Matrix {
 		t.Fatalf("toolstest: Suite.Other: %v", err)
 	}
 	var m Matrix
-	for _, sc := range scenarios() {
+	list := scenarios()
+	if s.Evidence {
+		list = append(list, evidenceScenarios()...)
+	}
+	for _, sc := range list {
 		m = append(m, s.try(t, sc))
 	}
 	return m
@@ -101,7 +109,7 @@ func (s Suite) try(t testing.TB, sc scenario) Row {
 		}
 		if !remote.Arm(order) {
 			row.Why = "the remote cannot do that"
-			if x, ok := remote.(Excuser); ok {
+			if x, ok := remote.(Excuser); ok && x.Excuse(sc.fault) != "" {
 				row.Why = x.Excuse(sc.fault)
 			}
 			return row

@@ -112,6 +112,9 @@ func (tr *trial) compare(final Final, sc scenario) {
 	if arrivals > tr.attempts {
 		tr.violate("%d requests arrived for %d recorded attempts", arrivals, tr.attempts)
 	}
+	if sc.fault == LargeResult && len(tr.last.Result) < LargeResultSize {
+		tr.violate("only %d bytes of a large result were kept", len(tr.last.Result))
+	}
 	if sc.late && arrivals > 1 {
 		tr.violate("sent again after the key was forgotten")
 	}

@@ -26,6 +26,8 @@ header() { sed -n "s/^$1: *//Ip" "$work/head" | tr -d '\r'; }
 case $status in
 200) cat "$work/body"; exit 0 ;;
 202 | 409) exit 195 ;;
+400) exit 193 ;;
+401) exit 194 ;;
 422) exit 197 ;;
 429)
 	delay=$(header retry-after)

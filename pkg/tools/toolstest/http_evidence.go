@@ -1,0 +1,58 @@
+package toolstest
+
+import (
+	"io"
+	"net/http"
+	"strings"
+)
+
+// supports reports whether the dialect can express a fault.
+func (d Dialect) supports(f Fault) bool {
+	unsupported := map[Fault]bool{
+		NullResult:          true, // HTTP requires no body
+		FailedQuery:         d.FailedQuery == "",
+		PartialList:         d.PartialList == "",
+		UnreadableRejection: d.UnreadableRejection == "",
+	}
+	return !unsupported[f]
+}
+
+// persist makes a fault apply to all later requests.
+func (h *HTTP) persist(f Fault) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lasting = f
+}
+
+// rejectCall responds if a lasting fault rejects calls; mu is held.
+func (h *HTTP) rejectCall(w http.ResponseWriter) bool {
+	switch {
+	case h.lasting == ReplayedRejection:
+		if name := h.dialect.ReplayHeader; name != "" {
+			w.Header().Set(name, "true")
+		}
+	case h.lasting == InvalidRequest, h.lasting == RejectedResend && !h.dialect.KeyCheckedFirst:
+	default:
+		return false
+	}
+	Answer(w, http.StatusBadRequest, map[string]string{"error": "invalid request"})
+	return true
+}
+
+// failQuery responds if a lasting fault affects queries; mu is held.
+func (h *HTTP) failQuery(w http.ResponseWriter) bool {
+	body, ok := map[Fault]string{FailedQuery: h.dialect.FailedQuery, PartialList: h.dialect.PartialList}[h.lasting]
+	if ok {
+		writeJSON(w, body)
+	}
+	return ok
+}
+
+func writeLargeResult(w http.ResponseWriter) {
+	writeJSON(w, `{"state":"done","data":"`+strings.Repeat("x", LargeResultSize)+`"}`)
+}
+
+func writeJSON(w http.ResponseWriter, body string) {
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = io.WriteString(w, body) // the caller may be gone
+}
