@@ -37,8 +37,9 @@ quick() {
 
 full() {
 	flags+=(-tags full)
-	# test/acceptance is `make accept`.
-	step "packages, with the race detector" testcluster -- go test "${flags[@]}" -race $(packages full 'acceptance|fieldcases')
+	# test/acceptance is `make accept`. The checks of the source tree start no goroutines.
+	step "source checks" go test "${flags[@]}" . ./test/vulncheck
+	step "packages, with the race detector" testcluster -- go test "${flags[@]}" -race $(packages full 'acceptance|fieldcases|install|vulncheck' | grep -v '/leasehold$')
 	# Each case starts its own processes. With the race detector they would take longer than all above.
 	step "field cases" testcluster -- go test "${flags[@]}" -parallel 6 ./test/fieldcases
 

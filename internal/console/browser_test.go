@@ -232,7 +232,7 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("closed: nothing is written") }).says("The gate is closed: because")
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("open: everything goes on") }).says("The gate is set")
 	if got := s.Text(`SELECT string_agg(DISTINCT action, ' ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'ada' AND reason = 'because'`); got !=
-		"acknowledge approve assign authorize cancel deny gate pause_queue pause_tool query resolve resume_queue resume_tool retry settle snooze" {
+		"acknowledge approve assign authorize cancel continue deny gate pause_queue pause_tool query resolve resume_queue resume_tool retry settle snooze" {
 		t.Errorf("the audit log has %q", got)
 	}
 	p.quiet()

@@ -194,11 +194,13 @@ func (l *workload) decide(ctx context.Context) error {
 		ID       string
 		Revision int64
 	}
-	// Where a run lives and the tool knows a repeated request, the machine goes on.
+	// Where a run lives and the tool knows a repeated request, the machine goes on,
+	// unless a rejected resend has left an earlier attempt unexplained.
 	rows, err := l.probe.Query(ctx, `
 		SELECT o.operation_id, o.revision FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)
 		WHERE o.status = 'unknown' AND o.attention IS NOT NULL
-		  AND (o.tool_name = $1 OR r.status NOT IN ('pending','running'))`, string(remote.Plain))
+		  AND (o.tool_name = $1 OR r.status NOT IN ('pending','running') OR EXISTS (
+		    SELECT FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id AND j.basis = 'rejected'))`, string(remote.Plain))
 	if err != nil {
 		return err
 	}
