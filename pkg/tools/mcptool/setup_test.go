@@ -108,7 +108,9 @@ func serveStdio(mode, calls string) {
 			fmt.Println(result(m.ID, `{"for":"the second"}`))
 		case mode == "deaf":
 			fmt.Println(result(m.ID, `{"id":"e1"}`))
-			select {} // reads no more, and does not notice its end
+			// Stop reading, so that a closed stdin goes unnoticed. Without a pending
+			// timer, a build without cgo would exit with a deadlock error.
+			<-time.After(time.Hour)
 		case mode == "questions":
 			for i, method := range []string{"sampling/createMessage", "elicitation/create", "roots/list", "no/such"} {
 				fmt.Printf("{\"jsonrpc\":\"2.0\",\"id\":\"q%d\",\"method\":%q,\"params\":{\"messages\":[],\"maxTokens\":1,\"message\":\"sure?\",\"requestedSchema\":{\"type\":\"object\",\"properties\":{}}}}\n", i, method)
