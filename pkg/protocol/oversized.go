@@ -5,7 +5,13 @@ import (
 	"regexp"
 )
 
-var oversizedResult = regexp.MustCompile(`^\{"limit": ?(\d+), ?"oversized": ?true\}$`)
+// OversizedResult returns the placeholder for a response that exceeded limit bytes.
+func OversizedResult(limit int) []byte {
+	return fmt.Appendf(nil, `{"limit":%d,"oversized":true}`, limit)
+}
+
+// PostgreSQL adds the spaces. The number is bounded because data policies leave a placeholder unencrypted.
+var oversizedResult = regexp.MustCompile(`^\{"limit": ?(\d{1,10}), ?"oversized": ?true\}$`)
 
 // CheckResultSize returns an error if result is the placeholder for a response that was too large
 // to store. The error wraps ErrInvalid.

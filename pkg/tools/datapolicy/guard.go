@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // NewGuard returns the guard of a tool with policy p. Its holder calls the tool.
@@ -73,8 +72,8 @@ func (g *guard) Keep(id protocol.OperationID, o tools.Outcome) tools.Outcome {
 }
 
 func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o tools.Outcome) tools.Outcome {
-	// The marker holds no data. Sealed, a workflow would pass it on as the result.
-	if !verdict.IsMarker(o.Result) {
+	// The placeholder holds no data. Sealed, a workflow would pass it on as the result.
+	if protocol.CheckResultSize(o.Result) == nil {
 		o.Result = g.apply(g.policy.Result, id, tenant, "result", o.Result, known)
 		o.Result = known.hidden.document(o.Result)
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -107,13 +106,3 @@ func (b Body) Matches(c Condition) (bool, error) {
 	text, ok := scalar(value)
 	return len(c.In) == 0 || ok && slices.Contains(c.In, text), nil
 }
-
-func marker(limit int) json.RawMessage {
-	return fmt.Appendf(nil, `{"limit":%d,"oversized":true}`, limit)
-}
-
-var markerPattern = regexp.MustCompile(`^\{"limit":\d{1,10},"oversized":true\}$`)
-
-// IsMarker reports whether result is what [Decision.Outcome] substitutes for an
-// oversized one.
-func IsMarker(result json.RawMessage) bool { return markerPattern.Match(result) }

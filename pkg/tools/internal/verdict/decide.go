@@ -3,6 +3,7 @@ package verdict
 import (
 	"errors"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -77,7 +78,7 @@ func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
 	switch {
 	case !d.final():
 	case b.limit > 0:
-		o.Result = marker(b.limit)
+		o.Result = protocol.OversizedResult(b.limit)
 		o.Detail += "; result dropped: " + b.err.Error()
 	case f.Result == "":
 		o.Result = b.data
