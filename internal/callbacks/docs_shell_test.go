@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Somebody without Go has nothing but this example to go by.
+// This example is the only reference for callers that do not use Go.
 func TestTheShellInTheDocsCallsBack(t *testing.T) {
 	t.Parallel()
 	_, rest, found := strings.Cut(section(t), "```sh\n")

@@ -78,7 +78,7 @@ func TestALivingWorkerKeepsItsTurnAndADeadOnesEnds(t *testing.T) {
 		break
 	}
 	done(false)
-	// Somebody died while it had the turn.
+	// A worker crashed while it held the lock.
 	if got := r.command("SET " + keyOf(t, r) + " gone PX 300"); got != "OK" {
 		t.Fatalf("set: %q", got)
 	}
@@ -314,7 +314,7 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 		}))
 		f.work(runs, nil)
 		if f.sum("taken") == 0 {
-			t.Error("nobody believed it, and the test says nothing")
+			t.Error("no worker acquired the lock, so the case was not exercised")
 		}
 	})
 	for name, held := range map[string]string{"one that gives nobody the turn": "somebody", "one that says there is nothing": "drained"} {
@@ -334,7 +334,7 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 				t.Errorf("%d runs took %s", runs, took)
 			}
 			if f.sum("overruled") == 0 {
-				t.Error("nobody overruled it, and the test says nothing")
+				t.Error("no worker bypassed the lock, so the case was not exercised")
 			}
 		})
 	}

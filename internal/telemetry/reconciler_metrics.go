@@ -91,7 +91,7 @@ func NewReconciler(r prometheus.Registerer, toolNames ...string) *Reconciler {
 		oldestApproval: gauge(r, prefix+"operations_needing_approval_oldest_age_seconds",
 			"Age of the oldest operation that waits for approval, 0 if there is none. Growing: nobody looks, and its run waits."),
 		blocked: gauge(r, prefix+"runs_blocked",
-			"Runs whose workflow code does not fit their journal. They send nothing until a rollback or an operator's decision."),
+			"Runs whose workflow code does not fit their journal. They register no new call until a rollback or an operator's decision."),
 		contradictions: gauge(r, prefix+"contradictions_open",
 			"Answers and callbacks of tools that say the opposite of what the ledger has as a fact, and that nobody has acknowledged. Each is an effect that is there and should not be, or the other way round."),
 		locked: gauge(r, prefix+"leases_expired_but_locked",

@@ -122,8 +122,8 @@ func privilegeChecks() []DoctorCheck {
 		},
 		{
 			Code: "default-grant", Group: DoctorPrivileges, Severity: SeverityError,
-			Title:   "what is created next will be open to somebody",
-			Meaning: "A migration's new table or function is writable or callable before anybody looks at it.",
+			Title:   "default privileges give other roles access to new objects",
+			Meaning: "A migration's new table or function is writable or callable without an explicit grant.",
 			Action:  "ALTER DEFAULT PRIVILEGES … REVOKE; `leasehold migrate roles --apply` restores what the installation made.",
 			sql:     doctorDefaultGrantSQL,
 		},

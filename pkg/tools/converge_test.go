@@ -105,8 +105,8 @@ func situations() []situation {
 		{"proven not sent, retention over", forgotten(basis(tools.NotSent)), nil, [columns]tools.Action{resend, resend, resend, resend, resend}},
 		{"proven not sent, run ended", ended(basis(tools.NotSent)), nil, [columns]tools.Action{fail, fail, fail, fail, fail}},
 		{"proven not sent, run ended, intent completes", ended(basis(tools.NotSent)), complete, [columns]tools.Action{resend, resend, resend, resend, resend}},
-		{"second attempt not sent, first in doubt", again(basis(tools.NotSent)), nil, [columns]tools.Action{query, resend, query, query, person}},
-		{"second attempt not sent, first in doubt, run ended", ended(again(basis(tools.NotSent))), nil, [columns]tools.Action{query, person, query, query, person}},
+		{"second attempt not sent, first unknown", again(basis(tools.NotSent)), nil, [columns]tools.Action{query, resend, query, query, person}},
+		{"second attempt not sent, first unknown, run ended", ended(again(basis(tools.NotSent))), nil, [columns]tools.Action{query, person, query, query, person}},
 
 		{"remote says not executed", basis(tools.NotExecuted), nil, [columns]tools.Action{resend, resend, resend, resend, resend}},
 		{
@@ -115,7 +115,7 @@ func situations() []situation {
 			[columns]tools.Action{wait, wait, wait, wait, wait},
 		},
 		{"remote says not executed, run ended", ended(basis(tools.NotExecuted)), nil, [columns]tools.Action{fail, fail, fail, fail, fail}},
-		{"second attempt not executed, first in doubt", again(basis(tools.NotExecuted)), nil, [columns]tools.Action{query, resend, query, query, person}},
+		{"second attempt not executed, first unknown", again(basis(tools.NotExecuted)), nil, [columns]tools.Action{query, resend, query, query, person}},
 
 		{"in progress", basis(tools.InProgress), nil, [columns]tools.Action{poll, resend, poll, poll, person}},
 		{"in progress, a sender may be alive", early(basis(tools.InProgress)), nil, [columns]tools.Action{poll, wait, poll, poll, person}},
@@ -130,7 +130,7 @@ func situations() []situation {
 		{"key used for another intent", basis(tools.KeyConflict), nil, [columns]tools.Action{person, person, person, person, person}},
 		{"confirmed too late", again(basis(tools.Succeeded)), nil, [columns]tools.Action{succeed, succeed, succeed, succeed, succeed}},
 		{"refused too late", basis(tools.Rejected), nil, [columns]tools.Action{fail, fail, fail, fail, fail}},
-		{"second attempt refused, first in doubt", again(basis(tools.Rejected)), nil, [columns]tools.Action{query, person, query, query, person}},
+		{"second attempt refused, first unknown", again(basis(tools.Rejected)), nil, [columns]tools.Action{query, person, query, query, person}},
 		{"an earlier query found nothing", basis(tools.Absent), nil, [columns]tools.Action{query, resend, query, query, person}},
 
 		// What a query has answered in this round.

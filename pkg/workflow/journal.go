@@ -35,7 +35,7 @@ type callRecord struct {
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
 	// Compensate is what the database goes by when the run fails or is cancelled.
 	Compensate *Undo `json:"compensate,omitempty"`
-	// Once has the database refuse the plan if an earlier version has succeeded meanwhile.
+	// Once has the database refuse the plan if an earlier version was sent meanwhile.
 	Once bool `json:"once,omitempty"`
 }
 
