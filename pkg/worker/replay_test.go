@@ -385,3 +385,38 @@ func TestUsingAnOversizedResultIsAnError(t *testing.T) {
 		s.ends(protocol.RunFailed, "a")
 	}
 }
+
+func TestRaisedVersionIsNotSentIfTheEarlierOneSucceedsDuringTheReplay(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, store.NewTask{})
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
+		// The timeout gives the parked run a queue row, which the next deploy makes due.
+		ctx, cancel := context.WithTimeout(ctx, time.Hour)
+		defer cancel()
+		_, err := r.CallAll(ctx, workflow.Call{Step: "charge", Tool: "echo", Request: 1, Hold: workflow.HoldApproval})
+		return err
+	}).workflow())
+	s.shows("waiting for 1 operation")
+
+	paused, resume := context.WithCancel(t.Context())
+	defer resume()
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
+		if err := r.Checkpoint(ctx, "read as unsent"); err != nil {
+			return err
+		}
+		<-paused.Done()
+		_, err := r.CallAll(ctx, workflow.Call{Step: "charge", Tool: "echo", Request: 2, Version: 2})
+		return err
+	}).workflow())
+	s.shows("read as unsent")
+	approval := s.approval()
+	if err := s.operator.ApproveOperation(t.Context(), approval); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the first version to succeed", func() bool {
+		op, err := s.operator.GetOperation(t.Context(), approval.OperationID)
+		return err == nil && op.Status == protocol.OperationSucceeded
+	}, func() any { return s.log.all() })
+	resume()
+	s.ends(protocol.RunSucceeded, "charge")
+}

@@ -49,3 +49,70 @@ func TestStepsBeforeACheckpointMayBeSkipped(t *testing.T) {
 		}
 	}
 }
+
+func TestChangedCodeBlocksAndRegistersNothing(t *testing.T) {
+	t.Parallel()
+	type code func(context.Context, *workflow.Run) error
+	call := func(step protocol.StepID, version protocol.EffectVersion) code {
+		return func(ctx context.Context, r *workflow.Run) error {
+			_, err := r.CallAll(ctx, workflow.Call{Step: step, Tool: "pay", Request: step, Version: version})
+			return err
+		}
+	}
+	for name, tc := range map[string]struct {
+		before, after code
+		strict        bool
+		reason        string
+	}{
+		"rollback past a patch": {
+			before: func(ctx context.Context, r *workflow.Run) error {
+				_, err := r.Patched(ctx, "use-wallet")
+				return errors.Join(err, call("wallet", 1)(ctx, r))
+			},
+			after: call("card", 1), reason: "a recorded call was skipped",
+		},
+		"rollback past a raised version": {before: call("card", 2), after: call("card", 1), reason: "the effect version went back"},
+		"strict code fails before a recorded call": {
+			before: call("card", 1), strict: true, reason: "a recorded call was skipped",
+			after: func(context.Context, *workflow.Run) error { return workflow.Fail(errors.New("new validation")) },
+		},
+		"result type": {before: doZero[string], after: doZero[int], reason: "the recorded result does not fit its type"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLedger()
+			execute := func(c code) workflow.Outcome {
+				wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run) (bool, error) { return true, c(ctx, r) })
+				return workflow.Execute(t.Context(), workflow.WithOptions(wf, workflow.Options{Strict: tc.strict}), l.state("null"), l)
+			}
+			succeeded(t, execute(tc.before), "true")
+			registered := len(l.ops)
+			out := execute(tc.after)
+			if m, ok := errors.AsType[*workflow.MismatchError](out.Err); !ok || m.Reason != tc.reason || out.Kind != workflow.Retry {
+				t.Errorf("outcome = %+v, want a block because %s", out, tc.reason)
+			}
+			if len(l.ops) != registered {
+				t.Errorf("%d operations, want %d", len(l.ops), registered)
+			}
+		})
+	}
+}
+
+func doZero[T string | int](ctx context.Context, r *workflow.Run) error {
+	_, err := workflow.Do(ctx, r, "quote", func(context.Context) (zero T, _ error) { return zero, nil })
+	return err
+}
+
+func TestStrictCodeSeesTheSameErrorOnReplay(t *testing.T) {
+	t.Parallel()
+	l, unlisted := newLedger(), errors.New("no quote")
+	wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run) (json.RawMessage, error) {
+		_, err := workflow.Do(ctx, r, "quote", func(context.Context) (int, error) { return 0, unlisted })
+		return r.Call(ctx, "report", "pay", fmt.Sprintf("%T: %[1]v", err))
+	})
+	for range 2 {
+		if out := workflow.Execute(t.Context(), wf, l.state("null"), l); out.Kind != workflow.Succeeded {
+			t.Fatal(out.Err)
+		}
+	}
+}
