@@ -1,6 +1,6 @@
 # Few linters, each because of a fault that it has a chance of catching here.
 # What needs the whole program or another language (who may import whom, file
-# length, SQL made by Sprintf, sleeping tests) is in arch_test.go instead.
+# length, SQL made by Sprintf, sleeping tests) is in test/architecture instead.
 #
 # Cost, measured on 2 cores: see tools/README.md. Run with `make lint`.
 version: "2"
@@ -87,7 +87,7 @@ linters:
           msg: no mutable package state; pass the registry
 
     depguard:
-      # Our own packages' import rule is arch_test.go's.
+      # Our own packages' import rule is test/architecture's.
       rules:
         everywhere:
           list-mode: lax

@@ -27,7 +27,7 @@ test: ## Run the quick tests on real PostgreSQL; needs only Go
 .PHONY: test-all
 test-all: ## Run all tests: race detector, browser, MCP, PgBouncer, Redis, failover, three PostgreSQL versions
 	@.ci/setup.sh test
-	@for version in 15 16 18; do go run ./internal/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
+	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
 	@.ci/test.sh full
 
 .PHONY: compat
@@ -48,7 +48,7 @@ chaos: ## Break everything for DURATION (default 60s) and compare the ledgers; S
 .PHONY: mutants
 mutants: ## Remove each guard in turn and see the test that holds it fail
 	@.ci/setup.sh test
-	@go run ./internal/pgtest/cmd/testcluster -- go run ./test/mutants -only '$(ONLY)'
+	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/mutants -only '$(ONLY)'
 
 .PHONY: bench
 bench: ## Measure everything against its goals (SHORT=1: only that it runs; ONLY=name; REPORT=1 updates the docs)

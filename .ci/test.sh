@@ -16,7 +16,7 @@ step() {
 	"$@" || failed=1
 	echo "== $name: $((SECONDS - from))s"
 }
-testcluster() { go run ./internal/pgtest/cmd/testcluster "$@"; }
+testcluster() { go run ./internal/testutil/pgtest/cmd/testcluster "$@"; }
 
 # packages TAGS EXCLUDE lists the packages with tests. pkg/store takes longest, so it goes first.
 packages() {
@@ -38,8 +38,8 @@ quick() {
 full() {
 	flags+=(-tags full)
 	# test/acceptance is `make accept`. The checks of the source tree start no goroutines.
-	step "source checks" go test "${flags[@]}" . ./test/vulncheck
-	step "packages, with the race detector" testcluster -- go test "${flags[@]}" -race $(packages full 'acceptance|fieldcases|install|vulncheck' | grep -v '/leasehold$')
+	step "source checks" go test "${flags[@]}" ./test/architecture ./test/vulncheck
+	step "packages, with the race detector" testcluster -- go test "${flags[@]}" -race $(packages full 'acceptance|architecture|fieldcases|install|vulncheck')
 	# Each case starts its own processes. With the race detector they would take longer than all above.
 	step "field cases" testcluster -- go test "${flags[@]}" -parallel 6 ./test/fieldcases
 

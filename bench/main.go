@@ -10,16 +10,17 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/leasehold/leasehold/internal/gc"
 )
 
 func main() {
-	gc.Relax() // as the product's processes do; it is the peers' process, too
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400) // the default of Leasehold's processes; it applies to the peers too
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(os.Args) > 2 && os.Args[1] == "child" {

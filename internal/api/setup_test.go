@@ -18,8 +18,8 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/api"
-	"github.com/leasehold/leasehold/internal/ledgertest"
-	"github.com/leasehold/leasehold/internal/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/tools"
 )

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/gc"
 )
 
 // Exit codes of the processes.
@@ -27,7 +26,7 @@ func Main(role Role) int {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
 	defer signal.Stop(signals)
-	gc.Relax()
+	setGCPercent()
 	return execute(context.Background(), role, os.Args[1:], Options{
 		Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr, Signals: signals,
 	})

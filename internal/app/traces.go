@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/otlp"
 	"github.com/leasehold/leasehold/internal/telemetry"
-	"github.com/leasehold/leasehold/internal/tracing"
-	"github.com/leasehold/leasehold/internal/tracing/otlp"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // traces are what a process sends of its spans; nothing, unless it is configured.

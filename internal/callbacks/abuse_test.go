@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/callbacks"
-	"github.com/leasehold/leasehold/internal/ledgertest"
-	"github.com/leasehold/leasehold/internal/listenertest"
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 	"github.com/leasehold/leasehold/pkg/tools/callback"
 )
 

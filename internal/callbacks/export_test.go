@@ -1,6 +1,6 @@
 package callbacks
 
-import "github.com/leasehold/leasehold/internal/listenertest"
+import "github.com/leasehold/leasehold/internal/testutil/listenertest"
 
 // MaxConns is how many connections are open at once.
 const MaxConns = maxConns

@@ -3,9 +3,9 @@ package cli
 import (
 	"context"
 
-	"github.com/leasehold/leasehold/internal/tracing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // traceEnd makes the root span of a run that was just ended from here. Nothing is

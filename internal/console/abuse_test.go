@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/console"
-	"github.com/leasehold/leasehold/internal/listenertest"
+	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 
 // A person who has come in is bounded as everybody else: the browser may be anybody's.

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/leasehold/leasehold/internal/listenertest"
+	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // Config says how a dispatcher paces itself.

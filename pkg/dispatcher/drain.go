@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/sending"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 )
 
 // drain ends what is under way. Each step has a limit, so a stop takes at most

@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // send makes the one attempt of one claim and hands over what came of it.

@@ -3,10 +3,10 @@ package reconciler
 import (
 	"context"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // cancel asks the tool to give the operation up, if the database grants it. From

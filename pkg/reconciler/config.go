@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // Config says how a reconciler paces itself.

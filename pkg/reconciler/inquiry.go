@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // inquiry is one round about one doubt.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/ledgerwriter"
-	"github.com/leasehold/leasehold/internal/sending"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/sending"
-	"github.com/leasehold/leasehold/internal/tracing"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // unasked is how many of its own intervals a sweep waits at most while nobody has

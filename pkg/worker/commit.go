@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/tracing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tracing"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/contract"
 	"github.com/leasehold/leasehold/internal/localpg"
-	"github.com/leasehold/leasehold/internal/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
 func TestMain(m *testing.M) {

@@ -1,16 +1,16 @@
 package main
 
 const (
-	callGo      = "internal/sending/call.go"
-	deadlineGo  = "internal/sending/deadline.go"
-	requestGo   = "internal/sending/request.go"
+	callGo      = "pkg/internal/sending/call.go"
+	deadlineGo  = "pkg/internal/sending/deadline.go"
+	requestGo   = "pkg/internal/sending/request.go"
 	gateGo      = "pkg/tools/sendonce/gate.go"
 	exchangeGo  = "pkg/tools/sendonce/exchange.go"
 	convergeGo  = "pkg/tools/converge.go"
 	dispatcher  = "./pkg/dispatcher"
-	sendingPkg  = "./internal/sending"
+	sendingPkg  = "./pkg/internal/sending"
 	sendoncePkg = "./pkg/tools/sendonce"
-	slotsGo     = "internal/sending/slots.go"
+	slotsGo     = "pkg/internal/sending/slots.go"
 	tunnelGo    = "pkg/tools/sendonce/proxy.go"
 	identityGo  = "pkg/tools/httptool/identity.go"
 	doubtingGo  = "pkg/tools/httptool/proxy.go"

@@ -7,7 +7,7 @@ const (
 	protocolPkg = "./pkg/protocol"
 	workerPkg   = "./pkg/worker"
 	workflowPkg = "./pkg/workflow"
-	writerPkg   = "./internal/ledgerwriter"
+	writerPkg   = "./pkg/internal/ledgerwriter"
 )
 
 // workers: what a process makes of the database's answers.
@@ -33,22 +33,22 @@ func workers() []mutant {
 		},
 		{
 			"results: poisoned item", "one result that the database cannot hold holds up all others",
-			[]edit{{file: "internal/ledgerwriter/flush.go", old: "w.limit = max(1, len(batch)/2)", new: "w.limit = max(1, len(batch))"}},
+			[]edit{{file: "pkg/internal/ledgerwriter/flush.go", old: "w.limit = max(1, len(batch)/2)", new: "w.limit = max(1, len(batch))"}},
 			test{writerPkg, "TestOneResultThatTheDatabaseCannotHoldDoesNotHoldUpTheOthers"},
 		},
 		{
 			"results: unknown outcome", "a result is dropped whose write got no answer",
 			[]edit{
 				{
-					file: "internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) failed(", old: "case !final(err) && !refused(err):",
+					file: "pkg/internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) failed(", old: "case !final(err) && !refused(err):",
 					new: "case !final(err) && !refused(err) && !errors.Is(err, protocol.ErrOutcomeUnknown):",
 				},
 				{
-					file: "internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) answered(", old: "case errors.Is(err, protocol.ErrOutcomeUnknown), ",
+					file: "pkg/internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) answered(", old: "case errors.Is(err, protocol.ErrOutcomeUnknown), ",
 					new: "case ",
 				},
 				{
-					file: "internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) answered(", old: "err != nil && !final(err) && e.tries < patience",
+					file: "pkg/internal/ledgerwriter/flush.go", in: "func (w *Writer[T]) answered(", old: "err != nil && !final(err) && e.tries < patience",
 					new: "err != nil && !final(err) && !errors.Is(err, protocol.ErrOutcomeUnknown)",
 				},
 			},

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
-	"github.com/leasehold/leasehold/pkg/tools/internal/wiretest"
 )
 
 func TestWhoWeAreIsRefusedAtStartUpByTheNameOfTheSetting(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/wiretest"
 )
 
 // asClient has a test be a process that makes the tool of this section and calls

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
-	"github.com/leasehold/leasehold/pkg/tools/internal/wiretest"
 )
 
 // vault is a remote that wants to see a certificate of its authority.

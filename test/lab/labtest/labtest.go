@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/internal/localpg"
-	"github.com/leasehold/leasehold/internal/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 
 	// The programs are built when a test runs, which `go test` does not see:
 	// without these, a cached result would outlive a change of what the programs

@@ -1,7 +1,7 @@
 // Command testcluster runs a command with a PostgreSQL server for its tests, and ends with the
 // command's exit code:
 //
-//	go run ./internal/pgtest/cmd/testcluster [-version 16] -- go test ./...
+//	go run ./internal/testutil/pgtest/cmd/testcluster [-version 16] -- go test ./...
 //
 // All test binaries of the command share the server, so it is started and migrated once and not
 // once per package.
@@ -20,7 +20,7 @@ import (
 	"syscall"
 
 	"github.com/leasehold/leasehold/internal/localpg"
-	"github.com/leasehold/leasehold/internal/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
 func main() {

@@ -1,4 +1,4 @@
-package leasehold_test
+package architecture_test
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ const module = "github.com/leasehold/leasehold/"
 // testsAlso is what any package's tests may import beyond the package's own
 // list.
 var testsAlso = []string{
-	"internal/pgtest", "internal/listenertest", "internal/localpg", "migrations", "pkg/protocol", "pkg/store", "pkg/tools/toolstest",
-	"test/lab",
+	"internal/testutil/pgtest", "internal/testutil/listenertest", "internal/localpg", "migrations", "pkg/protocol", "pkg/store", "pkg/tools/toolstest",
+	"test/lab", "internal/testutil/wiretest",
 }
 
 // confined modules and packages may be imported by the listed folders only.
@@ -31,14 +31,14 @@ var confined = []struct {
 	{
 		"github.com/jackc/pgx",
 		[]string{
-			"pkg/store", "migrations", "internal/localpg", "internal/pgtest", "internal/pgtest/...", "internal/app",
-			"pkg/tools/sqltool",   // its effects are in somebody else's database, never in the ledger
-			"internal/pooling",    // asks a connection what it leads to
-			"internal/ledgertest", // takes the database away
-			"internal/telemetry",  // reads the pool's counters
-			"test/lab",            // looks at the rows from outside
-			"test/chaos",          // looks at the rows from outside, and ends their sessions
-			"examples/demo",       // compares the ledgers from outside, as an auditor would
+			"pkg/store", "migrations", "internal/localpg", "internal/testutil/pgtest", "internal/testutil/pgtest/...", "internal/app",
+			"pkg/tools/sqltool",            // its effects are in somebody else's database, never in the ledger
+			"internal/pooling",             // asks a connection what it leads to
+			"internal/testutil/ledgertest", // takes the database away
+			"internal/telemetry",           // reads the pool's counters
+			"test/lab",                     // looks at the rows from outside
+			"test/chaos",                   // looks at the rows from outside, and ends their sessions
+			"examples/demo",                // compares the ledgers from outside, as an auditor would
 		},
 		"pgx types stop in the store: only there is it known which errors mean that a write may have happened",
 	},
@@ -74,7 +74,7 @@ var confined = []struct {
 	},
 	{
 		"go.opentelemetry.io/otel",
-		[]string{"internal/tracing", "internal/tracing/otlp"},
+		[]string{"pkg/tracing", "internal/otlp"},
 		"one package decides what a span may hold; and where nothing is traced, nothing is called",
 	},
 	{
@@ -157,7 +157,7 @@ func importFaults(p listed) []string {
 
 	at, known := find(p.dir())
 	if !known {
-		fault("%s has no place in the house; add it to the list in arch_test.go, with what it may import and why no more", p.dir())
+		fault("%s has no place in the house; add it to the list in layout_test.go, with what it may import and why no more", p.dir())
 		return faults
 	}
 	for _, path := range p.Imports {

@@ -1,4 +1,4 @@
-package leasehold_test
+package architecture_test
 
 import (
 	"fmt"
@@ -50,7 +50,7 @@ func shipped(name string) bool {
 		return false
 	}
 	switch dir := path.Dir(name); {
-	case dir == "pkg/tools/toolstest", dir == "pkg/tools/internal/wiretest", strings.HasPrefix(dir, "internal/") && strings.HasSuffix(dir, "test"):
+	case dir == "pkg/tools/toolstest", dir == "internal/testutil/wiretest", strings.HasPrefix(dir, "internal/") && strings.HasSuffix(dir, "test"):
 		return false
 	default:
 		top, _, _ := strings.Cut(dir, "/")

@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
-	"github.com/leasehold/leasehold/internal/tracing"
-	"github.com/leasehold/leasehold/internal/tracing/otlp"
+	"github.com/leasehold/leasehold/internal/otlp"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

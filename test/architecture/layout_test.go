@@ -1,4 +1,4 @@
-package leasehold_test
+package architecture_test
 
 // place is where a package stands in the house.
 type place struct {
@@ -22,7 +22,7 @@ type place struct {
 var house = []place{
 	{
 		dir: "",
-		why: "the root holds documentation and these tests, no code",
+		why: "the root holds documentation only",
 	},
 	{
 		dir: "pkg/protocol",
@@ -59,7 +59,7 @@ var house = []place{
 	},
 	{
 		dir: "pkg/worker",
-		may: []string{"pkg/store", "pkg/tools", "pkg/workflow", "pkg/protocol", "pkg/backoff", "internal/tracing"},
+		may: []string{"pkg/store", "pkg/tools", "pkg/workflow", "pkg/protocol", "pkg/backoff", "pkg/tracing"},
 		// Its tests execute real plans.
 		tests: []string{"pkg/workflow/plan", "pkg/workflow/compensation"},
 		why:   "a worker holds no adapter and knows no other role: it has no path to an effect but the ledger",
@@ -67,26 +67,26 @@ var house = []place{
 	{
 		dir: "pkg/dispatcher",
 		may: []string{
-			"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "internal/sending", "internal/ledgerwriter", "internal/tracing",
+			"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "pkg/internal/sending", "pkg/internal/ledgerwriter", "pkg/tracing",
 		},
-		tests: []string{"internal/ledgertest", "pkg/tools/httptool"},
+		tests: []string{"internal/testutil/ledgertest", "pkg/tools/httptool"},
 		why:   "a dispatcher knows operations and tools; runs, workflows and the other roles are not its business",
 	},
 	{
 		dir: "pkg/reconciler",
 		may: []string{
-			"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "internal/sending", "internal/ledgerwriter", "internal/tracing",
+			"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "pkg/internal/sending", "pkg/internal/ledgerwriter", "pkg/tracing",
 		},
-		tests: []string{"internal/ledgertest", "pkg/tools/httptool"},
+		tests: []string{"internal/testutil/ledgertest", "pkg/tools/httptool"},
 		why:   "a reconciler converges facts from the ledger; it never asks another role in process",
 	},
 	{
-		dir: "internal/sending",
+		dir: "pkg/internal/sending",
 		may: []string{"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff"},
 		why: "one way to send, shared by dispatcher and reconciler; it must not depend on either",
 	},
 	{
-		dir: "internal/ledgerwriter",
+		dir: "pkg/internal/ledgerwriter",
 		may: []string{"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff"},
 		why: "one way to keep results until they are stored, shared by dispatcher and reconciler",
 	},
@@ -104,7 +104,7 @@ var house = []place{
 		dir: "internal/callbacks",
 		may: []string{"pkg/store", "pkg/tools", "pkg/tools/callback", "pkg/protocol"},
 		// Its tests converge what was called back, as the reconciler does.
-		tests: []string{"internal/ledgertest", "internal/config", "pkg/reconciler", "pkg/tools/datapolicy"},
+		tests: []string{"internal/testutil/ledgertest", "internal/config", "pkg/reconciler", "pkg/tools/datapolicy"},
 		why:   "what strangers can reach must be small: it verifies and keeps, and knows no role",
 	},
 	{
@@ -125,7 +125,7 @@ var house = []place{
 		dir: "internal/api",
 		may: []string{"internal/access", "internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/protocol"},
 		// Its tests call it as programs do.
-		tests: []string{"internal/ledgertest", "pkg/client"},
+		tests: []string{"internal/testutil/ledgertest", "pkg/client"},
 		why:   "what programs reach must be small: who may come in, and how it is started, is told to it",
 	},
 	{
@@ -138,13 +138,13 @@ var house = []place{
 		may: []string{"internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		// Its tests are looked at in a browser, with operations in doubt, and behind the
 		// login that the command puts before them.
-		tests: []string{"internal/ledgertest", "internal/cli", "pkg/runner"},
+		tests: []string{"internal/testutil/ledgertest", "internal/cli", "pkg/runner"},
 		why:   "what a browser reaches must be small: who may come in, and how it is started, is told to it",
 	},
 	{
 		dir:   "internal/prefilter",
 		may:   []string{"pkg/worker"},
-		tests: []string{"internal/pgtest", "pkg/store", "pkg/workflow", "pkg/protocol"},
+		tests: []string{"internal/testutil/pgtest", "pkg/store", "pkg/workflow", "pkg/protocol"},
 		why:   "it may save questions and must not know what they are about",
 	},
 	{
@@ -162,13 +162,13 @@ var house = []place{
 		why:   "sizes are arithmetic; what was measured is told to it",
 	},
 	{
-		dir: "internal/tracing",
+		dir: "pkg/tracing",
 		may: []string{"pkg/protocol"},
 		why: "it is the words of a trace, for all roles; who sends them is the process's business",
 	},
 	{
-		dir: "internal/tracing/otlp",
-		may: []string{"internal/tracing"},
+		dir: "internal/otlp",
+		may: []string{"pkg/tracing"},
 		why: "it sends what it is given; a role that it knew could not do without it",
 	},
 	{
@@ -177,7 +177,7 @@ var house = []place{
 	},
 	{
 		dir:   "internal/pooling",
-		tests: []string{"internal/pgtest"},
+		tests: []string{"internal/testutil/pgtest"},
 		why:   "whoever connects asks it first, so it knows a connection and nothing else",
 	},
 	{
@@ -186,19 +186,19 @@ var house = []place{
 		why: "the schema is applied before any of our code can talk to it",
 	},
 	{
-		dir: "internal/gc",
-		why: "a setting of a process is its main's; the benchmark's uses it, too",
+		dir: "internal/testutil/wiretest",
+		why: "it simulates network faults and is independent of the adapters under test",
 	},
 	{
 		dir: "internal/app",
 		may: []string{
 			"pkg/worker", "pkg/dispatcher", "pkg/reconciler", "pkg/store", "pkg/tools", "pkg/tools/...",
 			"pkg/workflow", "pkg/workflow/...", "pkg/protocol", "pkg/backoff",
-			"internal/config", "internal/telemetry", "internal/tracing", "internal/tracing/otlp",
-			"internal/callbacks", "internal/contract", "internal/gc", "internal/prefilter", "migrations",
+			"internal/config", "internal/telemetry", "pkg/tracing", "internal/otlp",
+			"internal/callbacks", "internal/contract", "internal/prefilter", "migrations",
 		},
 		// Its tests have operations to send.
-		tests: []string{"internal/ledgertest"},
+		tests: []string{"internal/testutil/ledgertest"},
 		why:   "boot order is here and only here; it is started by programs and knows none",
 	},
 	{
@@ -218,9 +218,9 @@ var house = []place{
 		may: []string{
 			"pkg/...", "internal/access", "internal/api", "internal/app", "internal/archivefile", "internal/config", "internal/console", "internal/contract",
 			"internal/desk", "internal/masking",
-			"internal/sizing", "internal/telemetry", "internal/tracing", "internal/localpg", "migrations",
+			"internal/sizing", "internal/telemetry", "pkg/tracing", "internal/localpg", "migrations",
 		},
-		tests: []string{"internal/ledgertest"},
+		tests: []string{"internal/testutil/ledgertest"},
 		why:   "the operator's tool stands on the same libraries as the processes, beside them",
 	},
 	{
@@ -232,22 +232,22 @@ var house = []place{
 		why: "the operator's tool stands on the same libraries as the processes, beside them",
 	},
 	{
-		dir: "internal/ledgertest",
-		may: []string{"internal/pgtest", "pkg/store", "pkg/tools", "pkg/tools/...", "pkg/protocol"},
+		dir: "internal/testutil/ledgertest",
+		may: []string{"internal/testutil/pgtest", "pkg/store", "pkg/tools", "pkg/tools/...", "pkg/protocol"},
 		why: "a scene for the roles that call tools; a role that it knew could not use it in its own tests",
 	},
 	{
-		dir: "internal/listenertest",
+		dir: "internal/testutil/listenertest",
 		why: "it is a stranger: it knows an address, and nothing of who listens there",
 	},
 	{
-		dir: "internal/pgtest",
+		dir: "internal/testutil/pgtest",
 		may: []string{"internal/localpg", "migrations", "pkg/protocol", "pkg/store"},
 		why: "a fixture offers a database; a role that it knew could not use it in its own tests",
 	},
 	{
-		dir: "internal/pgtest/...",
-		may: []string{"internal/pgtest", "internal/localpg", "migrations"},
+		dir: "internal/testutil/pgtest/...",
+		may: []string{"internal/testutil/pgtest", "internal/localpg", "migrations"},
 		why: "a fixture offers a database; a role that it knew could not use it in its own tests",
 	},
 	{

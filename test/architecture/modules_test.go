@@ -1,4 +1,4 @@
-package leasehold_test
+package architecture_test
 
 import (
 	"encoding/json"

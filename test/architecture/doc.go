@@ -1,0 +1,2 @@
+// Package architecture tests the repository's layout, import rules and source rules.
+package architecture
