@@ -35,13 +35,17 @@ func TestWorkStoredByTheReleaseFinishes(t *testing.T) {
 	old.archiveAll(export)
 
 	stop(t, processes[0]) // the reconciler would resolve the unknown operation
+	// One task at a time: operations of one group commit share a timestamp, and the release
+	// lists those in no fixed order.
 	finished := old.create("finished", "order", "0")
-	unknown := old.create("unknown", "plan", `{steps: [{id: lost, tool: pay, request: {task: unknown}}]}`)
-	held := old.create("held", "plan", `{steps: [{id: s, tool: pay, approval: true, request: {task: held}}]}`)
-	encrypted := old.create("encrypted", "plan", `{steps: [{id: s, tool: vault, approval: true, request: {task: encrypted, card: "`+card+`"}}]}`)
 	old.UntilRun(finished, protocol.RunSucceeded)
+	unknown := old.create("unknown", "plan", `{steps: [{id: lost, tool: pay, request: {task: unknown}}]}`)
+	old.awaitParked(unknown)
+	held := old.create("held", "plan", `{steps: [{id: s, tool: pay, approval: true, request: {task: held}}]}`)
+	old.awaitParked(held)
+	encrypted := old.create("encrypted", "plan", `{steps: [{id: s, tool: vault, approval: true, request: {task: encrypted, card: "`+card+`"}}]}`)
+	old.awaitParked(encrypted)
 	old.UntilOp(lab.OpID(unknown, "lost"), protocol.OperationUnknown)
-	old.awaitParked(unknown, held, encrypted)
 	sleeping := old.create("sleeping", "order", "8000")
 	old.Until("the run sleeps", func() bool {
 		return old.Number(`SELECT count(*) FROM leasehold.run_queue WHERE run_id = $1 AND NOT ready`, sleeping.String()) == 1
