@@ -55,7 +55,7 @@ bench: ## Measure everything against its goals (SHORT=1: only that it runs; ONLY
 	@.ci/setup.sh bench
 	@mkdir -p bin artifacts
 	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(SHORT),-short) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/performance.md -plots docs/performance -explain docs/performance,-plots artifacts/bench -explain artifacts/bench) $(BENCH)
+	@bin/bench $(if $(SHORT),-short) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md -plots docs/performance -explain docs/performance,-plots artifacts/bench -explain artifacts/bench) $(BENCH)
 
 .PHONY: fuzz
 fuzz: ## Fuzz every target for FUZZTIME each (default 20s)

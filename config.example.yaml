@@ -123,7 +123,7 @@ reconciler:
     tls_key_file: ""
 
 # What is asked of the database, and what becomes of a failover: see
-# docs/operations.md. The same for all processes.
+# docs/operations/failover.md. The same for all processes.
 contract:
   # synchronous: nothing is claimed while no synchronous standby confirms commits.
   durability: asynchronous
@@ -136,7 +136,7 @@ contract:
   reopen: manual
   fenced_command: []
 
-# What is moved out of the live tables into the archive: see docs/operations.md.
+# What is moved out of the live tables into the archive: see docs/operations/retention.md.
 retention:
   # The first rule that fits a task says how long it stays after its last run has
   # ended; without one it stays for ever. For example
@@ -198,7 +198,7 @@ log:
   level: info # debug, info, warn, error
   format: json # text for a terminal
 
-# Traces by OTLP over HTTP, one for each run: see docs/observability.md.
+# Traces by OTLP over HTTP, one for each run: see docs/operations/observability.md.
 tracing:
   # The collector, such as http://collector:4318; "" traces nothing.
   endpoint: ""

@@ -183,18 +183,18 @@ func TestPlansAreKeptOnceForEachStatementTheSlowestFirstWhileThereIsRoom(t *test
 
 func TestTheDocumentExplainsEveryFigure(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../docs/performance.md")
+	doc, err := os.ReadFile("../docs/reference/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want strings.Builder
 	printFigures(&want)
 	if !strings.Contains(string(doc), strings.TrimSpace(want.String())) {
-		t.Error("docs/performance.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
+		t.Error("docs/reference/performance.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
 	}
 	for _, mark := range []string{reportBegin, reportEnd} {
 		if strings.Count(string(doc), mark) != 1 {
-			t.Errorf("docs/performance.md must have %q once", mark)
+			t.Errorf("docs/reference/performance.md must have %q once", mark)
 		}
 	}
 }

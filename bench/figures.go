@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// printFigures writes the table of figures as markdown, for docs/performance.md.
+// printFigures writes the table of figures as markdown, for docs/reference/performance.md.
 func printFigures(out io.Writer) {
 	for _, apart := range []bool{false, true} {
 		title := "Goals"

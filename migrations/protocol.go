@@ -9,7 +9,7 @@ import (
 )
 
 // The functions of the database and the programs that call them are never renewed at one
-// moment. Both therefore say which protocol they speak; docs/release.md says when these
+// moment. Both therefore say which protocol they speak; docs/design/release.md says when these
 // two are raised.
 const (
 	// Protocol is what this program speaks, and the functions that it brings.

@@ -9,7 +9,7 @@ import (
 
 const rolesHeader = `-- The database roles of Leasehold: groups, schema, grants and logins.
 --
--- Run it as a superuser, or as the migrator that docs/deploy.md describes, in the
+-- Run it as a superuser, or as the migrator that docs/operations/deploy.md describes, in the
 -- database of Leasehold. It may be repeated. It takes nothing away that somebody
 -- else has granted: "leasehold doctor --privileges" finds that.
 `

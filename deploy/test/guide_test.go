@@ -13,7 +13,7 @@ import (
 // there.
 func TestWhatTheGuideNamesIsThere(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile(filepath.Join(rootDir, "docs", "deploy.md"))
+	raw, err := os.ReadFile(filepath.Join(rootDir, "docs", "operations", "deploy.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func (e *env) archiveRun() *cobra.Command {
 
 One pass over all runs, in small transactions. A task goes whole, with its runs,
 their steps, operations and evidence, and with the tasks that undid its effects.
-Nothing goes that is not over: docs/operations.md says what is kept, and
+Nothing goes that is not over: docs/operations/retention.md says what is kept, and
 leasehold archive show says why. A pass that is broken off is begun again at any
 time; it loses nothing and moves nothing twice.`,
 		Example: `  leasehold archive run

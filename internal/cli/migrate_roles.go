@@ -28,7 +28,7 @@ Safe to repeat; nothing that somebody else has granted is taken away
 (` + "`leasehold doctor --privileges`" + ` finds it).
 
 --print needs no database. --apply says what it changed; the role must be a
-superuser, or the migrator that docs/deploy.md describes.
+superuser, or the migrator that docs/operations/deploy.md describes.
 
 A password is never typed here: let \password in psql set it, or have --apply
 read it from a file or an environment variable. Only its SCRAM verifier is sent.

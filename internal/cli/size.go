@@ -15,7 +15,7 @@ func (e *env) sizeCommand() *cobra.Command {
 		Use:   "size",
 		Short: "Compute lease times, numbers of processes and connections",
 		Long: `Compute lease times, numbers of processes and connections from what was measured
-and what is wanted. Nothing is read or changed. docs/scaling.md says where to find
+and what is wanted. Nothing is read or changed. docs/operations/scaling.md says where to find
 each number, and how much one database carries.
 
 Times and counts are printed as keys of the configuration, the rest below them.`,

@@ -9,5 +9,5 @@
 //
 // It does not measure anything, and it does not know how fast a database is: the
 // load that it computes is to be compared with what `make bench` says about a
-// machine like yours (docs/scaling.md).
+// machine like yours (docs/operations/scaling.md).
 package sizing

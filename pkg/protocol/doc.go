@@ -1,7 +1,7 @@
 // Package protocol is the part of Leasehold that everything else agrees on: who
 // may write a run, what states there are, when two requests are the same, and
 // what an error means. It knows neither SQL nor the network, so it can be read,
-// and tested, on its own. docs/protocol.md tells the same story at length.
+// and tested, on its own. docs/design/protocol.md tells the same story at length.
 //
 // # What it promises
 //

@@ -13,7 +13,7 @@ import (
 
 func protocolDoc(t *testing.T) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../docs/protocol.md")
+	raw, err := os.ReadFile("../../docs/design/protocol.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@ package protocol
 
 import "testing"
 
-// The two tables below are written by hand from docs/protocol.md, not derived
+// The two tables below are written by hand from docs/design/protocol.md, not derived
 // from the code: row from, column to, x for allowed.
 
 func TestRunTransitionsAreExactlyTheTable(t *testing.T) {

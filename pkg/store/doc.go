@@ -13,5 +13,5 @@
 // migrations/functions do, under their row locks, with the database's clock.
 //
 // Which methods work depends on the database role of the DSN; see
-// docs/protocol.md.
+// docs/design/protocol.md.
 package store

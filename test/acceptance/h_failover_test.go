@@ -166,7 +166,7 @@ func (s *failover) judge(t *testing.T, after *lab.World) {
 // the newest ones, acknowledged or not; runs then execute again from what is
 // left and plan the same operation ids, so that tools which recognise a repeated
 // id are not made to act twice, and both ledgers are equal in the end. For a
-// tool that does not recognise it this is not promised; see docs/guarantees.md.
+// tool that does not recognise it this is not promised; see docs/design/guarantees.md.
 func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "H", "crash of the primary under load, promotion of a synchronous standby",

@@ -129,7 +129,11 @@ func toolSettings(t *testing.T, p *lab.Programs) (names []string) {
 // generates from the code. A scrape lacks the metrics that have no sample yet.
 func documentedMetrics(t *testing.T, p *lab.Programs) (names []string) {
 	t.Helper()
-	_, reference, _ := strings.Cut(readFile(t, p.Root, "docs/observability.md"), "<!-- generated")
+	page := "docs/operations/observability.md"
+	if p == released {
+		page = filepath.Join("docs", "observability.md")
+	}
+	_, reference, _ := strings.Cut(readFile(t, p.Root, page), "<!-- generated")
 	reference, _, _ = strings.Cut(reference, "<!-- end")
 	for _, metric := range matches("(?m)^\\| `(.*?)` ", reference) {
 		name, labels, _ := strings.Cut(metric, "{")

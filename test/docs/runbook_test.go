@@ -25,7 +25,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-const operationsPage = "../../docs/operations.md"
+const operationsPage = "../../docs/operations/runbooks.md"
 
 // room is where a runbook is followed: a primary with processes at work on it, a
 // way to a second server, and what a site has to give.

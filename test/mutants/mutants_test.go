@@ -59,13 +59,13 @@ func TestEveryKillingTestExists(t *testing.T) {
 
 func TestTheDocsListTheMutants(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile(filepath.Join(root, "docs", "mutants.md"))
+	raw, err := os.ReadFile(filepath.Join(root, "docs", "design", "mutants.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := markdown(table())
 	if !strings.Contains(string(raw), "\n\n"+want) {
-		t.Errorf("docs/mutants.md does not hold the table that go run ./test/mutants -list prints:\n%s", want)
+		t.Errorf("docs/design/mutants.md does not hold the table that go run ./test/mutants -list prints:\n%s", want)
 	}
 }
 

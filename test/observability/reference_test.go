@@ -18,9 +18,9 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated part of docs/observability.md")
+var update = flag.Bool("update", false, "rewrite the generated part of docs/operations/observability.md")
 
-const referencePage = "../../docs/observability.md"
+const referencePage = "../../docs/operations/observability.md"
 
 // descriptions of the metrics that register registers.
 func descriptions(t *testing.T, register func(prometheus.Registerer)) map[string]metric {
@@ -136,7 +136,7 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 		return
 	}
 	if text != string(raw) {
-		t.Error("docs/observability.md is out of date: run go test ./test/observability -run Reference -update")
+		t.Error("docs/operations/observability.md is out of date: run go test ./test/observability -run Reference -update")
 	}
 }
 
@@ -166,7 +166,7 @@ func alertsOn(t *testing.T, name string) string {
 	var out []string
 	for _, r := range rules(t) {
 		for _, used := range metricsOf(r.Expr) {
-			link := fmt.Sprintf("[%s](operations.md#%s)", strings.TrimPrefix(r.Alert, "Leasehold"), strings.ToLower(r.Alert))
+			link := fmt.Sprintf("[%s](runbooks.md#%s)", strings.TrimPrefix(r.Alert, "Leasehold"), strings.ToLower(r.Alert))
 			if (used == name || strings.TrimSuffix(strings.TrimSuffix(used, "_count"), "_bucket") == name) && !slices.Contains(out, link) {
 				out = append(out, link)
 			}

@@ -12,8 +12,8 @@ import (
 
 const (
 	rulesFile = "../../deploy/prometheus/rules.yaml"
-	runbooks  = "../../docs/operations.md"
-	runbookAt = "https://github.com/leasehold/leasehold/blob/main/docs/operations.md#"
+	runbooks  = "../../docs/operations/runbooks.md"
+	runbookAt = "https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#"
 )
 
 type rule struct {
@@ -73,7 +73,7 @@ func TestEachAlertHasItsRunbookAndEachRunbookOfAnAlertItsAlert(t *testing.T) {
 	}
 	for _, link := range regexp.MustCompile(`\]\(#([\w-]+)\)`).FindAllStringSubmatch(string(page), -1) {
 		if !anchors[link[1]] {
-			t.Errorf("docs/operations.md links to #%s, which is not there", link[1])
+			t.Errorf("docs/operations/runbooks.md links to #%s, which is not there", link[1])
 		}
 	}
 }

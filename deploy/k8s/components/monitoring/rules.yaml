@@ -15,7 +15,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: 'An operation has been in doubt for {{ $value | humanizeDuration }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholddoubtold
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholddoubtold
         - alert: LeaseholdDecisionOwed
           expr: >-
             max(leasehold_operations_needing_a_person) > 0
@@ -23,14 +23,14 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value }} operations in doubt wait for a person.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholddecisionowed
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholddecisionowed
         - alert: LeaseholdContradiction
           expr: >-
             max(leasehold_contradictions_open) > 0
           labels: {severity: page}
           annotations:
             summary: '{{ $value }} answers of tools say the opposite of what the ledger has as a fact.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdcontradiction
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdcontradiction
         - alert: LeaseholdRunsBlocked
           expr: >-
             max(leasehold_runs_blocked) > 0
@@ -38,7 +38,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: '{{ $value }} runs are blocked: their code does not fit their journal.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdrunsblocked
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsblocked
         - alert: LeaseholdApprovalOwed
           expr: >-
             max(leasehold_operations_needing_approval_oldest_age_seconds) > 3600
@@ -46,7 +46,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'An operation has waited {{ $value | humanizeDuration }} for a person to approve it.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdapprovalowed
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdapprovalowed
         - alert: LeaseholdLedgerUnmeasured
           expr: >-
             (time() - max(leasehold_ledger_measured_timestamp_seconds) > 120) or
@@ -55,14 +55,14 @@ spec:
           labels: {severity: page}
           annotations:
             summary: 'No reconciler measures the ledger: nobody settles doubts or requeues lost runs.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdledgerunmeasured
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdledgerunmeasured
         - alert: LeaseholdClaimsExpire
           expr: >-
             sum(increase(leasehold_claims_expired_total[15m])) > 10
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value | humanize }} claims ran out without a result in 15 minutes.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdclaimsexpire
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclaimsexpire
         - alert: LeaseholdToolLosesAnswers
           expr: >-
             sum by (tool) (rate(leasehold_dispatch_duration_seconds_count{outcome="unknown"}[15m])) / sum by
@@ -71,7 +71,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value | humanizePercentage }} of the calls of {{ $labels.tool }} have no answer that proves anything.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdtoollosesanswers
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoollosesanswers
     - name: leasehold-queues
       rules:
         - alert: LeaseholdRunsWait
@@ -81,7 +81,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The oldest run has waited {{ $value | humanizeDuration }} for a worker.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdrunswait
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunswait
         - alert: LeaseholdOperationsWait
           expr: >-
             max(leasehold_operations_prepared_oldest_age_seconds) > 300
@@ -89,7 +89,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The oldest prepared operation has waited {{ $value | humanizeDuration }} to be sent.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdoperationswait
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdoperationswait
         - alert: LeaseholdToolPaused
           expr: >-
             sum by (tool) (rate(leasehold_tool_pause_seconds_total[10m])) > 0.5
@@ -97,7 +97,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'Claiming of {{ $labels.tool }} is paused most of the time.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdtoolpaused
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoolpaused
         - alert: LeaseholdQueuePausedLong
           expr: >-
             max by (queue) (leasehold_queue_paused) == 1
@@ -105,7 +105,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The queue {{ $labels.queue }} has been paused by a person for four hours.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdqueuepausedlong
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdqueuepausedlong
         - alert: LeaseholdToolPausedLong
           expr: >-
             max by (tool) (leasehold_tool_paused) == 1
@@ -113,7 +113,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The tool {{ $labels.tool }} has been paused by a person for four hours.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdtoolpausedlong
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoolpausedlong
         - alert: LeaseholdClaimsFail
           expr: >-
             sum by (instance) (rate(leasehold_claim_errors_total[5m])) > 0.1
@@ -121,7 +121,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: '{{ $labels.instance }} cannot take up work.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdclaimsfail
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclaimsfail
         - alert: LeaseholdResultsUnwritten
           expr: >-
             max by (instance) (leasehold_result_backlog) > 0 and on (instance) sum by (instance)
@@ -130,7 +130,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: '{{ $labels.instance }} has answers that it cannot write to the ledger.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdresultsunwritten
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdresultsunwritten
     - name: leasehold-leases
       rules:
         - alert: LeaseholdLeasesLost
@@ -139,7 +139,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value | humanize }} leases were lost by living workers in 15 minutes.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdleaseslost
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdleaseslost
         - alert: LeaseholdRenewalsUnanswered
           expr: >-
             sum(rate(lease_renew_total{outcome="unknown"}[5m])) / sum(rate(lease_renew_total[5m])) > 0.05
@@ -147,7 +147,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value | humanizePercentage }} of the lease renewals have no answer in time.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdrenewalsunanswered
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrenewalsunanswered
         - alert: LeaseholdRowLockWait
           expr: >-
             histogram_quantile(0.99, sum by (le) (rate(lease_row_lock_wait_seconds_bucket[5m]))) > 1
@@ -155,7 +155,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'One in a hundred waits for the row of a lease takes {{ $value | humanizeDuration }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdrowlockwait
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrowlockwait
         - alert: LeaseholdExpiredButLocked
           expr: >-
             max(leasehold_leases_expired_but_locked) > 0
@@ -163,7 +163,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: '{{ $value }} leases have run out and cannot be taken over: their rows are locked.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdexpiredbutlocked
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdexpiredbutlocked
         - alert: LeaseholdWorkflowBug
           expr: >-
             sum by (reason) (increase(protected_write_rejected_total{reason=~"intent_mismatch|invalid"}[15m])) >
@@ -171,7 +171,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The database refused writes of a workflow as {{ $labels.reason }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdworkflowbug
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdworkflowbug
         - alert: LeaseholdTakeoverSlow
           expr: >-
             histogram_quantile(0.95, sum by (le) (rate(workflow_takeover_duration_seconds_bucket[15m]))) > 60
@@ -179,7 +179,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'Runs of lost workers stand still for {{ $value | humanizeDuration }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdtakeoverslow
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtakeoverslow
     - name: leasehold-processes
       rules:
         - alert: LeaseholdPoolExhausted
@@ -189,14 +189,14 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'In {{ $labels.instance }} more than one caller at a time waits for a database connection.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdpoolexhausted
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdpoolexhausted
         - alert: LeaseholdLoopStuck
           expr: >-
             max by (instance, loop) (leasehold_loop_silent_seconds) > 300
           labels: {severity: page}
           annotations:
             summary: 'The loop "{{ $labels.loop }}" of {{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdloopstuck
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdloopstuck
         - alert: LeaseholdVersionsMixed
           expr: >-
             count(count by (version) (leasehold_build_info)) > 1
@@ -204,7 +204,7 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: '{{ $value }} versions have been running side by side for an hour.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdversionsmixed
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdversionsmixed
     - name: leasehold-database
       rules:
         - alert: LeaseholdContractBroken
@@ -214,7 +214,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: 'The database contract is broken: {{ $labels.reason }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdcontractbroken
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdcontractbroken
         - alert: LeaseholdGateNotOpen
           expr: >-
             max by (state) (leasehold_gate_state{state!="open"}) == 1
@@ -222,14 +222,14 @@ spec:
           labels: {severity: ticket}
           annotations:
             summary: 'The database gate has been at {{ $labels.state }} for a quarter of an hour.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdgatenotopen
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdgatenotopen
         - alert: LeaseholdContractUnwatched
           expr: >-
             time() - min(leasehold_contract_looked_timestamp_seconds > 0) > 30
           labels: {severity: page}
           annotations:
             summary: 'A process has not looked at the database contract for {{ $value | humanizeDuration }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdcontractunwatched
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdcontractunwatched
         - alert: LeaseholdNoBeat
           expr: >-
             (time() - max(leasehold_contract_beat_timestamp_seconds) > 30) or
@@ -237,7 +237,7 @@ spec:
           labels: {severity: page}
           annotations:
             summary: 'No reconciler has made an acknowledged beat for half a minute.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdnobeat
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdnobeat
         - alert: LeaseholdTwoIncarnations
           expr: >-
             count(count_values("incarnation", leasehold_database_incarnation > 0)) > 1
@@ -245,11 +245,11 @@ spec:
           labels: {severity: page}
           annotations:
             summary: 'Processes write to {{ $value }} lives of the ledger.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdtwoincarnations
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtwoincarnations
         - alert: LeaseholdClockStepped
           expr: >-
             sum by (direction) (increase(leasehold_database_clock_steps_total[15m])) > 0
           labels: {severity: page}
           annotations:
             summary: 'The clock of the database was set {{ $labels.direction }}.'
-            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations.md#leaseholdclockstepped
+            runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclockstepped

@@ -7,7 +7,7 @@ spec:
   imageName: ghcr.io/cloudnative-pg/postgresql:17.6
 
   # An update that makes another server the primary closes the gate until a person
-  # has looked (docs/operations.md, planned switchover): so a person starts it.
+  # has looked (docs/operations/failover.md, planned switchover): so a person starts it.
   primaryUpdateStrategy: supervised
   primaryUpdateMethod: switchover
 

@@ -1,5 +1,5 @@
 # One of each process, for a cluster on a laptop, with a PostgreSQL and a service to
-# call: from an empty cluster to a first run (docs/deploy.md). The passwords below
+# call: from an empty cluster to a first run (docs/operations/deploy.md). The passwords below
 # protect nothing.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
