@@ -12,13 +12,13 @@ func TestACardIsRefusedByItsField(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, card, want string }{
 		{"a field that is not the request's", "{summary: 'to ${customer}'}", "tools[0].card: summary: placeholder ${customer} is not one of ${request}"},
-		{"no end", "{summary: 'to ${request/a'}", `summary: placeholder "${request/a" has no end`},
+		{"no end", "{summary: 'to ${request/a'}", `summary: placeholder "${request/a" has no closing brace`},
 		{"a pointer that is none", "{summary: '${request/~}'}", "summary: placeholder ${request/~}"},
 		{"in the clear", "{lookup_url: 'http://pay.example.com/${remote_id}'}", "lookup_url: must begin with https://"},
-		{"a script", "{lookup_url: 'javascript:alert(${remote_id})'}", "lookup_url: must be an address"},
-		{"somebody else's host", "{lookup_url: 'https://${request/host}/'}", "lookup_url: must name its host"},
-		{"a host that is not finished", "{lookup_url: 'https://pay.example.com${remote_id}'}", "lookup_url: must name its host"},
-		{"with a password", "{lookup_url: 'https://a:b@pay.example.com/${remote_id}'}", "lookup_url: must be an address"},
+		{"a script", "{lookup_url: 'javascript:alert(${remote_id})'}", "lookup_url: must be a URL"},
+		{"somebody else's host", "{lookup_url: 'https://${request/host}/'}", "lookup_url: must not have a placeholder in its host"},
+		{"a host that is not finished", "{lookup_url: 'https://pay.example.com${remote_id}'}", "lookup_url: must not have a placeholder in its host"},
+		{"with a password", "{lookup_url: 'https://a:b@pay.example.com/${remote_id}'}", "lookup_url: must be a URL"},
 		{"one page for all", "{lookup_url: 'https://pay.example.com/'}", "lookup_url: has none of ${operation_id}"},
 		{"no time", "{decide_within: 0s}", "decide_within: must be above zero, not 0s"},
 		{"no unit", "{decide_within: 4}", "decide_within"},

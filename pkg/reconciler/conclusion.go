@@ -14,10 +14,10 @@ import (
 
 // The reasons for a person that only arise here.
 const (
-	attentionNoAnswer   = "the tool confirmed the effect, but its answer is not in the ledger and it cannot be asked"
-	attentionUnstorable = "the tool answered, but its answer could not be stored"
+	attentionNoAnswer   = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
+	attentionUnstorable = "the response could not be stored"
 	attentionRefused    = "the ledger refused the conclusion that was drawn"
-	attentionUncovered  = "the tool rejected one attempt, but another attempt may have taken effect"
+	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
 )
 
 // The ways in which a doubt is resolved here.
@@ -78,9 +78,9 @@ func (q inquiry) succeeded(f tools.Facts, asked sending.Verdict) conclusion {
 		return c
 	}
 	c.Status, c.RemoteID, c.Result, c.ResolvedBy = asked.Status, asked.RemoteID, asked.Result, byQuery
-	c.Basis, c.Evidence = string(asked.Kind), trail("the tool was asked", asked)
+	c.Basis, c.Evidence = string(asked.Kind), trail("a query confirmed the effect", asked)
 	if f.Cancelled != "" {
-		c.ResolvedBy, c.Evidence = byCancel, trail("the tool was asked to give it up, too late", asked)
+		c.ResolvedBy, c.Evidence = byCancel, trail("the request took effect before it could be cancelled", asked)
 	}
 	return c
 }

@@ -63,7 +63,7 @@ func (c Capabilities) Validate() error {
 		refuse("on_cancel: %q is not one of %q, %q, %q", c.OnCancel, OnCancelPerson, OnCancelComplete, OnCancelCancel)
 	}
 	if c.Cancel && c.OnCancel != OnCancelCancel {
-		refuse("on_cancel: must be %q for a tool that has a way to cancel, which is used for nothing else", OnCancelCancel)
+		refuse("on_cancel: must be %q for a tool that supports cancellation", OnCancelCancel)
 	}
 
 	for _, d := range []struct {
@@ -81,7 +81,7 @@ func (c Capabilities) Validate() error {
 	}
 
 	if c.RetentionMS > 0 && c.Class != ClassIdempotencyKey {
-		refuse("retention: only a tool of class %q forgets a key", ClassIdempotencyKey)
+		refuse("retention: needs class %q", ClassIdempotencyKey)
 	}
 	if c.RetentionMS > 0 && c.RetentionMS/2 <= (c.MaxRequestMS+c.SettleMS)/2 {
 		// A key that is forgotten before the first moment at which it may be
@@ -89,7 +89,7 @@ func (c Capabilities) Validate() error {
 		refuse("retention: must be longer than max_request and settle together, or absent (unknown)")
 	}
 	if c.RejectsMismatch && c.Class != ClassIdempotencyKey {
-		refuse("rejects_mismatch: only a tool of class %q compares requests by key", ClassIdempotencyKey)
+		refuse("rejects_mismatch: needs class %q", ClassIdempotencyKey)
 	}
 	if c.KeyCheckedFirst && c.Class != ClassIdempotencyKey && c.Class != ClassDeterministicID {
 		refuse("key_checked_first: needs class %q or %q", ClassIdempotencyKey, ClassDeterministicID)

@@ -66,31 +66,31 @@ func Choices(c Capabilities, d Desk) []Choice {
 	case "prepared":
 		return beforeSend(d)
 	case "dispatching":
-		return []Choice{{Decision: DecideAmend, Why: "it is on its way"}}
+		return []Choice{{Decision: DecideAmend, Why: "the request is being sent"}}
 	case "unknown":
 		return []Choice{happened(), didNotHappen(d), query(c, d), again(c, d), settle(d)}
 	}
 	if d.Contradicted {
-		return []Choice{{Decision: DecideAcknowledge, Allowed: true, Why: "its end stays; what is to be put right at the tool is yours"}}
+		return []Choice{{Decision: DecideAcknowledge, Allowed: true, Why: "the recorded outcome does not change; make any correction at the remote service"}}
 	}
 	return nil
 }
 
 func beforeSend(d Desk) []Choice {
-	const free = "it waits for no approval"
+	const free = "the operation does not need approval"
 	approve, deny := Choice{Decision: DecideApprove, Why: free}, Choice{Decision: DecideDeny, Why: free}
 	if d.NeedsApproval {
 		approve = Choice{Decision: DecideApprove, Allowed: true}
-		deny = Choice{Decision: DecideDeny, Allowed: true, Why: "it is cancelled, and its run learns that"}
+		deny = Choice{Decision: DecideDeny, Allowed: true, Why: "cancels the operation and reports the denial to its run"}
 	}
-	return []Choice{approve, deny, {Decision: DecideAmend, Allowed: true, Why: "it is cancelled, and the new request takes its place"}}
+	return []Choice{approve, deny, {Decision: DecideAmend, Allowed: true, Why: "cancels the operation and replaces it with the new request"}}
 }
 
 func happened() Choice { return Choice{Decision: DecideHappened, Allowed: true} }
 
 func didNotHappen(d Desk) Choice {
 	if d.ResendAfter > 0 {
-		return Choice{Decision: DecideDidNotHappen, Why: "a sender may be alive, or the tool still executing", NotBefore: d.ResendAfter}
+		return Choice{Decision: DecideDidNotHappen, Why: "an attempt may still be in flight", NotBefore: d.ResendAfter}
 	}
 	return Choice{Decision: DecideDidNotHappen, Allowed: true}
 }
@@ -98,9 +98,9 @@ func didNotHappen(d Desk) Choice {
 func query(c Capabilities, d Desk) Choice {
 	switch {
 	case !c.Query:
-		return Choice{Decision: DecideQuery, Why: "the tool cannot be asked"}
+		return Choice{Decision: DecideQuery, Why: "the tool does not support queries"}
 	case d.InHand > 0:
-		return Choice{Decision: DecideQuery, Why: "a reconciler has it in hand", NotBefore: d.InHand}
+		return Choice{Decision: DecideQuery, Why: "a reconciler is processing the operation", NotBefore: d.InHand}
 	}
 	return Choice{Decision: DecideQuery, Allowed: true}
 }
@@ -109,24 +109,24 @@ func again(c Capabilities, d Desk) Choice {
 	no := func(why string) Choice { return Choice{Decision: DecideResend, Why: why} }
 	switch {
 	case d.Settled:
-		return no("it is settled")
+		return no("the operation is marked compensated")
 	case d.SeenSucceeded:
 		return no("the effect is known to exist")
 	case d.Basis == KeyConflict:
-		return no("the tool knows its key for another request")
+		return no("the key was used for a different request")
 	case d.Authorized:
-		return no("it is authorised already, and is sent as soon as it may be")
+		return no("a resend is already authorized and pending")
 	case d.InHand > 0:
-		return Choice{Decision: DecideResend, Why: "a reconciler has it in hand", NotBefore: d.InHand}
+		return Choice{Decision: DecideResend, Why: "a reconciler is processing the operation", NotBefore: d.InHand}
 	}
 	yes := Choice{Decision: DecideResend, Allowed: true, NotBefore: max(d.ResendAfter, d.Paused, 0)}
 	if yes.NotBefore > 0 {
-		yes.Why = "it is sent once no sender can be alive and the tool is not paused"
+		yes.Why = "the resend waits until no attempt is in flight and the tool is not paused"
 	}
 	notExecuted := d.CoversAll && (d.Basis == NotSent || d.Basis == NotExecuted)
 	if !notExecuted && !c.recognises(d.RetentionLeft) {
 		yes.AcceptDuplicate = true
-		yes.Why = "the tool does not recognise the repetition: there may be a second effect"
+		yes.Why = "the remote service may not deduplicate this request, so a resend can cause a second effect"
 	}
 	return yes
 }
@@ -145,7 +145,7 @@ func (c Capabilities) recognises(retentionLeft time.Duration) bool {
 
 func settle(d Desk) Choice {
 	if d.Settled {
-		return Choice{Decision: DecideSettle, Why: "it is settled"}
+		return Choice{Decision: DecideSettle, Why: "the operation is marked compensated"}
 	}
-	return Choice{Decision: DecideSettle, Allowed: true, Why: "it stays unknown, and leaves the inbox once no run waits for it"}
+	return Choice{Decision: DecideSettle, Allowed: true, Why: "the operation stays unknown and leaves the inbox once no run waits for it"}
 }

@@ -109,7 +109,7 @@ func Converge(c Capabilities, f Facts) Step {
 		// may get none again.
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
 		if f.Rounds >= RoundsBeforePerson && !working {
-			s.Attention = fmt.Sprintf("still in doubt after %d rounds: %s", f.Rounds, s.Reason)
+			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
 		}
 	}
 	return s
@@ -117,14 +117,14 @@ func Converge(c Capabilities, f Facts) Step {
 
 func decide(c Capabilities, f Facts) Step {
 	if err := c.Validate(); err != nil {
-		return person("the stored capabilities of this operation cannot be used")
+		return person("the operation's stored capabilities are invalid")
 	}
 	if f.Cancelled != "" {
 		return afterCancel(f)
 	}
 	if f.Cancelling && f.ResendAfter > 0 {
 		// Whatever is seen now may be gone in a moment.
-		return wait(f.ResendAfter, "the tool was asked to give it up, and that may still be under way")
+		return wait(f.ResendAfter, "a cancellation request may still be in flight")
 	}
 	if f.Asked != "" {
 		return afterQuery(c, f)
@@ -133,15 +133,15 @@ func decide(c Capabilities, f Facts) Step {
 	case Succeeded:
 		switch {
 		case !f.Cancelling:
-			return Step{Do: ActionConcludeSucceeded, Reason: "the tool confirmed the effect"}
+			return Step{Do: ActionConcludeSucceeded, Reason: "the remote service confirmed the effect"}
 		case !c.Query:
-			return person("the tool confirmed the effect, and was asked to give it up as well")
+			return person("the remote service confirmed the effect, but a cancellation was also requested")
 		}
 	case KeyConflict:
-		return person("the tool knows this key for another request")
+		return person("the key was used for a different request")
 	case Rejected:
 		if f.CoversAll || c.ReadOnly {
-			return failed("the tool refused the request")
+			return failed("the remote service rejected the request")
 		}
 	case NotSent, NotExecuted:
 		if f.CoversAll {
@@ -152,10 +152,10 @@ func decide(c Capabilities, f Facts) Step {
 			break
 		}
 		if c.Query || c.Polls {
-			return Step{Do: ActionPoll, Reason: "the tool has accepted the request and was not done"}
+			return Step{Do: ActionPoll, Reason: "the remote service accepted the request and has not finished"}
 		}
 		if c.CallsBack && !mayCancel(c, f) {
-			return wait(f.RetryAfter, "the tool has accepted the request and calls back")
+			return wait(f.RetryAfter, "the remote service accepted the request; waiting for its callback")
 		}
 	case Absent, Unknown, "":
 	}
@@ -163,31 +163,31 @@ func decide(c Capabilities, f Facts) Step {
 		return harmless(c, f)
 	}
 	if c.Query {
-		return Step{Do: ActionQuery, Reason: "the tool can be asked"}
+		return Step{Do: ActionQuery, Reason: "the tool supports queries"}
 	}
 	if f.Authorized {
-		return resend(f, "a person wants it to be sent again")
+		return resend(f, "an operator authorized a resend")
 	}
-	return unanswered(c, f, "the key makes a second send harmless")
+	return unanswered(c, f, "the idempotency key makes a resend safe")
 }
 
 // afterQuery decides by what a query has just answered.
 func afterQuery(c Capabilities, f Facts) Step {
 	if f.Basis == KeyConflict && f.Asked != Succeeded {
-		return person("the tool knows this key for another request")
+		return person("the key was used for a different request")
 	}
 	switch f.Asked {
 	case Succeeded:
-		return Step{Do: ActionConcludeSucceeded, Reason: "the tool was asked and confirmed the effect"}
+		return Step{Do: ActionConcludeSucceeded, Reason: "a query confirmed the effect"}
 	case Rejected:
-		return failed("the tool was asked and said that it refused the request")
+		return failed("a query showed that the request was rejected")
 	case KeyConflict:
-		return person("the tool knows this identity for another request")
+		return person("the identifier belongs to a different request")
 	case InProgress:
 		if mayCancel(c, f) {
-			return cancel(f, "the tool is working on it, and its run has ended")
+			return cancel(f, "the request is still in progress and the run has ended")
 		}
-		return wait(f.RetryAfter, "the tool is working on it")
+		return wait(f.RetryAfter, "the request is still in progress")
 	case Absent:
 		return absent(c, f)
 	case NotSent, NotExecuted, Unknown:
@@ -198,45 +198,45 @@ func afterQuery(c Capabilities, f Facts) Step {
 		return harmless(c, f)
 	}
 	if f.Authorized {
-		return resend(f, "the query gave no answer, and a person wants it to be sent again")
+		return resend(f, "the query was inconclusive and an operator authorized a resend")
 	}
 	if c.Class == ClassIdempotencyKey {
-		if s := unanswered(c, f, "the query gave no answer; the key makes a second send harmless"); s.Do == ActionResend {
+		if s := unanswered(c, f, "the query was inconclusive; the idempotency key makes a resend safe"); s.Do == ActionResend {
 			return s
 		}
 	}
 	if mayCancel(c, f) {
-		return cancel(f, "the query gave no answer, and its run has ended")
+		return cancel(f, "the query was inconclusive and the run has ended")
 	}
-	return wait(f.RetryAfter, "the query gave no answer")
+	return wait(f.RetryAfter, "the query was inconclusive")
 }
 
 // afterCancel decides by what the tool said when it was asked to give it up.
 func afterCancel(f Facts) Step {
 	switch f.Cancelled {
 	case Succeeded:
-		return Step{Do: ActionConcludeSucceeded, Reason: "the tool was asked to give it up and confirmed the effect"}
+		return Step{Do: ActionConcludeSucceeded, Reason: "the request took effect before it could be cancelled"}
 	case Rejected:
-		return failed("the tool was asked to give it up and did")
+		return failed("the remote service cancelled the request")
 	case KeyConflict:
-		return person("the tool knows this identity for another request")
+		return person("the identifier belongs to a different request")
 	case InProgress:
-		return wait(f.RetryAfter, "the tool is about to give it up")
+		return wait(f.RetryAfter, "the cancellation is in progress")
 	case Absent:
-		return wait(f.RetryAfter, "the tool does not know it, which is no proof")
+		return wait(f.RetryAfter, "the cancellation found nothing, which does not prove absence")
 	case NotSent, NotExecuted, Unknown:
 	}
-	return wait(f.RetryAfter, "asked to give it up, the tool gave no answer")
+	return wait(f.RetryAfter, "the cancellation was inconclusive")
 }
 
 // absent decides when a query has found nothing. That alone proves nothing: the
 // effect may not be visible yet, or its sender may still be on the way.
 func absent(c Capabilities, f Facts) Step {
 	if early := max(f.SettleLeft, f.ResendAfter, f.RetryAfter); early > 0 {
-		return wait(early, "too early to say: the effect may not be visible yet, or a sender may be alive")
+		return wait(early, "the query found nothing, but the effect may not be visible yet or an attempt may be in flight")
 	}
 	if f.Authorized {
-		return resend(f, "nothing was found, and a person wants it to be sent again")
+		return resend(f, "the query found nothing and an operator authorized a resend")
 	}
 	if c.ReadOnly {
 		return harmless(c, f)
@@ -246,51 +246,51 @@ func absent(c Capabilities, f Facts) Step {
 		switch c.Class {
 		case ClassIdempotencyKey:
 			if f.RetentionLeft > 0 {
-				return Step{Do: ActionResend, Reason: "nothing was found, and the key makes a second send harmless"}
+				return Step{Do: ActionResend, Reason: "the query found nothing; the idempotency key makes a resend safe"}
 			}
 		case ClassDeterministicID:
-			return Step{Do: ActionResend, Reason: "nothing was found, and the name makes a second send harmless"}
+			return Step{Do: ActionResend, Reason: "the query found nothing; the deterministic ID makes a resend safe"}
 		case ClassOperationQuery, ClassNone:
 		}
 	}
 	if c.AbsenceIsProof {
-		return failed("nothing was found, and for this tool that is proof")
+		return failed("the query found nothing, which proves absence for this tool")
 	}
 	if mayCancel(c, f) {
-		return cancel(f, "nothing was found, which is no proof for this tool, and its run has ended")
+		return cancel(f, "the query found nothing, which does not prove absence, and the run has ended")
 	}
-	return wait(0, "nothing was found, which is no proof for this tool")
+	return wait(0, "the query found nothing, which does not prove absence for this tool")
 }
 
 // notExecuted decides when every attempt is proven to have had no effect.
 func notExecuted(c Capabilities, f Facts) Step {
 	if !mayResend(c, f) {
-		return failed("not executed, and its run has ended")
+		return failed("the request was not executed and the run has ended")
 	}
-	return resend(f, "not executed so far")
+	return resend(f, "the request has not been executed")
 }
 
 // harmless decides for a tool without effects.
 func harmless(c Capabilities, f Facts) Step {
 	if !mayResend(c, f) {
-		return failed("the tool has no effect, and its run has ended")
+		return failed("the tool is read-only and the run has ended")
 	}
-	return resend(f, "the tool has no effect")
+	return resend(f, "the tool is read-only")
 }
 
 // unanswered decides without a query when the request may have been executed.
 func unanswered(c Capabilities, f Facts, reason string) Step {
 	switch {
 	case mayCancel(c, f):
-		return cancel(f, "nobody can say whether it happened, and its run has ended")
+		return cancel(f, "the outcome is unknown and the run has ended")
 	case f.Basis == Rejected:
-		return person("the tool rejected one attempt, but another attempt may have taken effect")
+		return person("the remote service rejected one attempt, but another attempt may have taken effect")
 	case c.Class != ClassIdempotencyKey:
-		return person("nobody can say whether it happened, and sending it again could do it twice")
+		return person("the outcome is unknown and a resend could duplicate the effect")
 	case !mayResend(c, f):
-		return person("nobody can say whether it happened, and its run has ended")
+		return person("the outcome is unknown and the run has ended")
 	case f.RetentionLeft <= max(f.ResendAfter, f.RetryAfter, 0):
-		return person("nobody can say whether it happened, and the tool may have forgotten the key")
+		return person("the outcome is unknown and the idempotency key may have expired")
 	}
 	return resend(f, reason)
 }
@@ -311,14 +311,14 @@ func mayCancel(c Capabilities, f Facts) bool {
 // own cancellation would be executed.
 func cancel(f Facts, reason string) Step {
 	if early := max(f.ResendAfter, f.RetryAfter); early > 0 {
-		return wait(early, "to be given up once no sender can be alive and the tool's own delay is over")
+		return wait(early, "the cancellation waits until no attempt is in flight and any retry delay has passed")
 	}
 	return Step{Do: ActionCancel, Reason: reason}
 }
 
 func resend(f Facts, reason string) Step {
 	if early := max(f.ResendAfter, f.RetryAfter); early > 0 {
-		return wait(early, "to be sent again once no sender can be alive and the tool's own delay is over")
+		return wait(early, "the resend waits until no attempt is in flight and any retry delay has passed")
 	}
 	return Step{Do: ActionResend, Reason: reason}
 }

@@ -35,7 +35,7 @@ func ExampleNewRegistry() {
 	})
 	fmt.Println(err)
 	// Output:
-	// tool "pager": declares a query, but its adapter tools_test.pager cannot ask
+	// tool "pager": declares a query, but its adapter tools_test.pager does not implement Querier
 }
 
 // A kind of tool with settings of its own; a main appends it to the Tools of

@@ -136,7 +136,7 @@ func (t Tool) validate() error {
 	// A declaration without the method behind it would be found out at the one
 	// moment when it is needed: with an effect in doubt.
 	if _, ok := t.Adapter.(Querier); (t.Capabilities.Query || t.Capabilities.Polls) && t.Adapter != nil && !ok {
-		errs = append(errs, fmt.Errorf("declares a query, but its adapter %T cannot ask", t.Adapter))
+		errs = append(errs, fmt.Errorf("declares a query, but its adapter %T does not implement Querier", t.Adapter))
 	}
 	if _, ok := t.Adapter.(Canceller); t.Capabilities.Cancel && t.Adapter != nil && !ok {
 		errs = append(errs, fmt.Errorf("declares a way to cancel, but its adapter %T has none", t.Adapter))

@@ -38,7 +38,7 @@ func TestARegistryRefusesWhatCannotBeKept(t *testing.T) {
 	}{
 		{"a query without the method", func(t *tools.Tool) {
 			t.Capabilities = tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1}
-		}, "cannot ask"},
+		}, "does not implement Querier"},
 		{"contradicting capabilities", func(t *tools.Tool) { t.Capabilities.MaxRequestMS = 0 }, "max_request"},
 		{"no slots", func(t *tools.Tool) { t.Slots = 0 }, "slots"},
 		{"negative slots", func(t *tools.Tool) { t.Slots = -3 }, "slots"},

@@ -151,18 +151,18 @@ func CheckURL(src string, plain bool, names ...string) error {
 		return err
 	}
 	if !slices.ContainsFunc(parts, func(p part) bool { return p.name != "" }) {
-		return fmt.Errorf("has none of ${%s}: it would be the same for all", strings.Join(names, "}, ${"))
+		return fmt.Errorf("must contain one of ${%s}", strings.Join(names, "}, ${"))
 	}
 	var host string
 	for _, with := range []string{"a", "b"} {
 		u, err := url.Parse(URL(src, func(string, string) string { return with }))
 		switch {
 		case err != nil || u.Host == "" || u.User != nil:
-			return errors.New("must be an address such as https://pay.example.com/${remote_id}, without user and password")
+			return errors.New("must be a URL such as https://pay.example.com/${remote_id}, without user and password")
 		case u.Scheme != "https" && (u.Scheme != "http" || !plain && !slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, u.Hostname())):
 			return errors.New("must begin with https://")
 		case host != "" && host != u.Host:
-			return errors.New("must name its host: a placeholder stands in it")
+			return errors.New("must not have a placeholder in its host")
 		}
 		host = u.Host
 	}
@@ -211,7 +211,7 @@ func parse(src string, names ...string) ([]part, error) {
 		}
 		expr, after, closed := strings.Cut(rest, "}")
 		if !closed {
-			return nil, fmt.Errorf("placeholder %q has no end", "${"+rest)
+			return nil, fmt.Errorf("placeholder %q has no closing brace", "${"+rest)
 		}
 		p := part{name: expr}
 		if name, pointer, has := strings.Cut(expr, "/"); has || name == "request" {

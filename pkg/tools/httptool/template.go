@@ -87,7 +87,7 @@ func parseTemplate(src string, place placement, allowed ...string) (template, er
 		literal(src[:i])
 		expr, rest, closed := strings.Cut(src[i+2:], "}")
 		if !closed {
-			return t, fmt.Errorf("placeholder %q has no end", src[i:])
+			return t, fmt.Errorf("placeholder %q has no closing brace", src[i:])
 		}
 		if err := checkExpr(expr, allowed); err != nil {
 			return t, err
