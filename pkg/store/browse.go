@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// The browse functions are what a console asks while people look at it: plain
-// SELECTs under the operator's or auditor's grants. None of them counts a hot table
-// or sorts it: a list walks an index from where the last page ended, counts stop at
-// [MaxCounted], and what a row needs beside itself is found by key.
+// selectRows runs a read-only query, retrying it if the connection fails.
+func selectRows[T any](ctx context.Context, s *Store, verb, sql string, args []any, scan pgx.RowToFunc[T]) ([]T, error) {
+	return query(ctx, s.pool, true, verb, func(int) (string, []any) { return sql, args }, scan)
+}
 
 // MaxCounted is where a count of the browse functions stops; it means "or more".
 const MaxCounted = 10_000
@@ -76,33 +78,10 @@ type Ledger struct {
 	NeedsPerson    int64         `json:"needs_person"`
 }
 
-// -- name: BrowseOverview
-const browseOverviewSQL = `SELECT clock_timestamp(),
-    (SELECT count(*) FROM (SELECT FROM leasehold.run_queue q WHERE NOT q.ready AND q.available_at > now() LIMIT 10000) x),
-    (SELECT count(*) FROM (SELECT FROM leasehold.run_waits LIMIT 10000) x),
-    l.leases, l.expired, l.next_ms, l.taken_over,
-    (SELECT count(*) FROM (SELECT FROM leasehold.tool_operations o WHERE o.status = 'dispatching' LIMIT 10000) x),
-    coalesce((SELECT t.n_tup_ins FROM pg_stat_user_tables t WHERE t.relid = 'leasehold.run_journal'::regclass), 0),
-    coalesce((SELECT t.n_tup_ins FROM pg_stat_user_tables t WHERE t.relid = 'leasehold.operation_journal'::regclass), 0),
-    (SELECT coalesce(jsonb_agg(jsonb_build_array(s.status, s.tool_name, s.operations, s.oldest_ms, s.attention)), '[]')
-     FROM leasehold.ledger_stats() s)
-  FROM (
-    SELECT count(*) AS leases, count(*) FILTER (WHERE h.expires_at <= clock_timestamp()) AS expired,
-      coalesce(extract(epoch FROM min(h.expires_at) FILTER (WHERE h.expires_at > clock_timestamp()) - clock_timestamp()) * 1000, 0)::bigint
-        AS next_ms,
-      count(*) FILTER (WHERE j.taken) AS taken_over
-    FROM (SELECT x.run_id, x.epoch, x.expires_at FROM leasehold.worker_leases x WHERE x.owner IS NOT NULL LIMIT 10000) h
-    LEFT JOIN LATERAL (
-      SELECT y.previous_owner IS NOT NULL AS taken FROM leasehold.lease_journal y
-      WHERE y.run_id = h.run_id AND y.epoch = h.epoch OFFSET 0) j ON true
-  ) l`
-
 // BrowseOverview reads the overview. It costs about as much as one round of the
 // reconciler's statistics: ask it every few seconds, once for all who look.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
-	rows, err := query(ctx, s.pool, true, "read the overview", func(int) (string, []any) {
-		return browseOverviewSQL, nil
-	}, func(row pgx.CollectableRow) (Overview, error) {
+	rows, err := selectRows(ctx, s, "read the overview", browse.OverviewSQL, nil, func(row pgx.CollectableRow) (Overview, error) {
 		var (
 			o     Overview
 			next  int64
@@ -168,33 +147,64 @@ type Minute struct {
 	Takeovers int64 `json:"takeovers"`
 }
 
-// -- name: BrowseThroughput
-const browseThroughputSQL = `WITH hour AS (SELECT date_trunc('minute', now()) - interval '59 min' AS at),
-  recent AS MATERIALIZED (
-    SELECT r.run_id, r.status, r.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
-    CROSS JOIN LATERAL (
-      SELECT x.run_id, x.status, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at >= (SELECT at FROM hour)
-      ORDER BY x.created_at DESC LIMIT 10000) r),
-  terms AS MATERIALIZED (
-    SELECT j.created_at FROM (SELECT * FROM recent ORDER BY created_at DESC LIMIT 2000) r
-    CROSS JOIN LATERAL (
-      SELECT y.created_at FROM leasehold.lease_journal y
-      WHERE y.run_id = r.run_id AND y.previous_owner IS NOT NULL AND y.kind = 'acquire' OFFSET 0) j)
-  SELECT m.at, coalesce(r.succeeded, 0), coalesce(r.failed, 0), coalesce(r.cancelled, 0), coalesce(r.live, 0), coalesce(t.n, 0)
-  FROM hour, generate_series(hour.at, hour.at + interval '59 min', interval '1 min') m(at)
-  LEFT JOIN (
-    SELECT date_trunc('minute', x.created_at) AS at, count(*) FILTER (WHERE x.status = 'succeeded') AS succeeded,
-      count(*) FILTER (WHERE x.status = 'failed') AS failed, count(*) FILTER (WHERE x.status = 'cancelled') AS cancelled,
-      count(*) FILTER (WHERE x.status IN ('pending','running')) AS live
-    FROM recent x GROUP BY 1) r ON r.at = m.at
-  LEFT JOIN (SELECT date_trunc('minute', x.created_at) AS at, count(*) AS n FROM terms x GROUP BY 1) t ON t.at = m.at
-  ORDER BY m.at`
-
 // BrowseThroughput reads the last 60 minutes, oldest first: at most 10,000 runs of
 // each status, and the takeovers of the newest 2,000.
 func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
-	return query(ctx, s.pool, true, "read the throughput", func(int) (string, []any) {
-		return browseThroughputSQL, nil
-	}, pgx.RowToStructByPos[Minute])
+	return selectRows(ctx, s, "read the throughput", browse.ThroughputSQL, nil, pgx.RowToStructByPos[Minute])
+}
+
+// Session is the connections of one program from one address.
+type Session struct {
+	Role        string    `json:"role"` // worker, dispatcher, …
+	Program     string    `json:"program"`
+	Address     string    `json:"address"` // "local" through a socket
+	Connections int64     `json:"connections"`
+	Busy        int64     `json:"busy"` // of them, in a statement now
+	Since       time.Time `json:"since"`
+	// LastActive is when any of them last began or ended a statement.
+	LastActive time.Time `json:"last_active"`
+}
+
+// WorkerLoad is what one worker holds.
+type WorkerLoad struct {
+	Worker  string `json:"worker"`
+	Leases  int64  `json:"leases"`
+	Expired int64  `json:"expired"`
+	// TakenOver of them had an owner that fell silent.
+	TakenOver  int64         `json:"taken_over"`
+	NextExpiry time.Duration `json:"-"`
+	NewestTerm time.Time     `json:"newest_term"`
+}
+
+// FleetSessions lists who is connected to this database under one of our roles.
+// Two processes of one role on one machine are one line.
+func (s *Store) FleetSessions(ctx context.Context) ([]Session, error) {
+	return selectRows(ctx, s, "list sessions", browse.FleetSessionsSQL, nil,
+		pgx.RowToStructByPos[Session])
+}
+
+// WorkerLoads lists the workers that hold leases, of at most MaxCounted leases.
+func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
+	return selectRows(ctx, s, "list workers", browse.WorkerLoadsSQL, nil,
+		func(row pgx.CollectableRow) (WorkerLoad, error) {
+			var (
+				w    WorkerLoad
+				next int64
+			)
+			err := row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, &next, &w.NewestTerm)
+			w.NextExpiry = millis(next)
+			return w, err
+		})
+}
+
+// ToolActivity is what became of a tool's operations of recent runs.
+type ToolActivity struct {
+	Tool                                                              string
+	Succeeded, Failed, Unknown, Cancelled, Prepared, Dispatching, All int64
+}
+
+// ToolActivity counts the operations of the newest 500 runs, by tool.
+func (s *Store) ToolActivity(ctx context.Context) ([]ToolActivity, error) {
+	return selectRows(ctx, s, "count operations of tools", browse.ToolActivitySQL, nil,
+		pgx.RowToStructByPos[ToolActivity])
 }

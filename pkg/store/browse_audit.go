@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // AuditQuery narrows the audit log; zero fields match everything.
@@ -48,16 +49,6 @@ type AuditPage struct {
 // auditWalked is how many entries one narrowed page looks at.
 const auditWalked = 20_000
 
-// -- name: BrowseAudit
-const browseAuditSQL = `WITH walked AS MATERIALIZED (
-    SELECT x.* FROM leasehold.audit_log x WHERE x.audit_id < $1 ORDER BY x.audit_id DESC LIMIT $2)
-  SELECT w.audit_id, w.actor, w.database_role, w.action, coalesce(w.task_id, ''), w.run_id, coalesce(w.operation_id, ''), w.reason,
-    w.detail, w.created_at, (SELECT CASE WHEN count(*) = $2 THEN min(e.audit_id) ELSE 0 END FROM walked e)
-  FROM walked w
-  WHERE ($3 = '' OR w.actor = $3) AND ($4 = '' OR w.action = $4) AND ($5 = '' OR w.task_id = $5)
-    AND ($6::uuid IS NULL OR w.run_id = $6) AND ($7 = '' OR w.operation_id = $7)
-  ORDER BY w.audit_id DESC LIMIT $8`
-
 // BrowseAudit reads the audit log.
 func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error) {
 	if q.Limit <= 0 || q.Limit > 200 {
@@ -76,10 +67,8 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 		walk = auditWalked
 	}
 	var edge int64
-	list, err := query(ctx, s.pool, true, "browse the audit log", func(int) (string, []any) {
-		return browseAuditSQL, []any{
-			q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit + 1,
-		}
+	list, err := selectRows(ctx, s, "browse the audit log", browse.AuditSQL, []any{
+		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit + 1,
 	}, func(row pgx.CollectableRow) (AuditEntry, error) {
 		var (
 			a   AuditEntry

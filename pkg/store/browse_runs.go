@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // RunQuery narrows a list of runs; zero fields match everything.
@@ -38,42 +39,6 @@ var (
 	allStatuses  = []string{"pending", "running", "succeeded", "failed", "cancelled"}
 )
 
-// Each status is walked in its own index, as far as a page needs at most, and the
-// walks are merged. What did not fit is not returned; edge is where the first walk
-// stopped, and nothing older is shown.
-//
-// -- name: BrowseRuns
-const browseRunsSQL = `WITH walked AS MATERIALIZED (
-    SELECT s.* FROM unnest($1::text[]) t(status) CROSS JOIN LATERAL (
-      SELECT x.run_id, x.created_at, x.workflow, x.queue, x.tenant_id,
-        row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
-      FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $2 AND (x.created_at, x.run_id) < ($2, $3::uuid)
-        AND x.created_at >= coalesce(now() - $9::bigint * interval '1 millisecond', '-infinity')
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $4) s),
-  edge AS (SELECT w.created_at, w.run_id FROM walked w WHERE w.n = $4 ORDER BY w.created_at DESC, w.run_id DESC LIMIT 1),
-  fitting AS MATERIALIZED (
-    SELECT w.run_id, w.created_at FROM walked w
-    WHERE ($5 = '' OR w.workflow = $5) AND ($6 = '' OR w.queue = $6) AND ($7 = '' OR w.tenant_id = $7)
-      AND NOT EXISTS (SELECT FROM edge e WHERE (w.created_at, w.run_id) < (e.created_at, e.run_id))
-    ORDER BY w.created_at DESC, w.run_id DESC LIMIT $8)
-  SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision, r.attempts, r.max_attempts,
-    r.deadline, r.owner, r.epoch, r.expires_at, r.why, r.created_at, r.updated_at, r.finished_at, r.blocked,
-    (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
-  FROM (VALUES (true)) always(row)
-  LEFT JOIN (
-    SELECT r.*, f.created_at AS listed_at, l.owner, coalesce(l.epoch, j.epoch, 0) AS epoch, l.expires_at,
-      ` + runActivity + ` AS why, e.payload -> 'blocked' AS blocked
-    FROM fitting f
-    CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + lastEntry + `
-    LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
-    LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
-    LEFT JOIN LATERAL (SELECT y.run_id, y.remaining FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
-    LEFT JOIN LATERAL (SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = f.run_id
-                       ORDER BY y.epoch DESC LIMIT 1) j ON true
-  ) r ON true
-  ORDER BY r.listed_at DESC, r.run_id DESC`
-
 // BrowseRuns lists runs that are not in the archive. An unknown status lists none.
 func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 	statuses := allStatuses
@@ -102,10 +67,8 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 		since = &ms
 	}
 	var edge Cursor
-	list, err := query(ctx, s.pool, true, "browse runs", func(int) (string, []any) {
-		return browseRunsSQL, []any{
-			statuses, q.After.at(), after, walk, q.Workflow, q.Queue, q.Tenant, limit + 1, since,
-		}
+	list, err := selectRows(ctx, s, "browse runs", browse.RunsSQL, []any{
+		statuses, q.After.at(), after, walk, q.Workflow, q.Queue, q.Tenant, limit + 1, since,
 	}, func(row pgx.CollectableRow) (*RunView, error) {
 		var r RunView
 		return scanBrowsed(row, &r, &edge)
@@ -184,9 +147,7 @@ const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from
 // RunEvents reads what happened to the operations of a run, at most 1,000 of them,
 // oldest first.
 func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
-	return query(ctx, s.pool, true, "read the journals of a run's operations", func(int) (string, []any) {
-		return runEventsSQL, []any{uuid.UUID(id), limit}
-	}, func(row pgx.CollectableRow) (RunEvent, error) {
+	return selectRows(ctx, s, "read the journals of a run's operations", runEventsSQL, []any{uuid.UUID(id), limit}, func(row pgx.CollectableRow) (RunEvent, error) {
 		var e RunEvent
 		err := row.Scan((*string)(&e.OperationID), (*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision,
 			&e.Basis, &e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // Hit is something that a search has found.
@@ -15,32 +17,6 @@ type Hit struct {
 	// Why says which of its names it was found by.
 	Why string
 }
-
-// -- name: Search
-const searchSQL = `SELECT 'run', r.run_id::text, 'run id or trace id' FROM leasehold.agent_runs r WHERE r.run_id = $2
-  UNION ALL
-  SELECT 'run', r.run_id::text, 'run id, archived' FROM leasehold.archived_runs r WHERE r.run_id = $2
-  UNION ALL
-  SELECT 'operation', o.operation_id, 'operation id' FROM leasehold.tool_operations o WHERE o.operation_id = $1
-  UNION ALL
-  SELECT 'operation', o.operation_id, 'operation id, archived' FROM leasehold.archived_operations o WHERE o.operation_id = $1
-  UNION ALL
-  (SELECT 'task', t.task_id, CASE WHEN t.task_id = $1 THEN 'task id' ELSE 'task id begins like this' END
-   FROM (SELECT x.task_id FROM leasehold.agent_tasks x WHERE x.task_id >= $1 ORDER BY x.task_id LIMIT 20) t
-   WHERE starts_with(t.task_id, $1))
-  UNION ALL
-  (SELECT 'run', l.run_id::text, 'lease owner' FROM (SELECT x.run_id, x.owner FROM leasehold.worker_leases x
-    WHERE x.owner IS NOT NULL LIMIT 10000) l WHERE l.owner = $1 LIMIT 20)
-  UNION ALL
-  (SELECT 'operation', o.operation_id, 'remote id, of a recent run' FROM (
-     SELECT s.run_id FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
-     CROSS JOIN LATERAL (
-       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x WHERE x.status = t.status
-       ORDER BY x.created_at DESC LIMIT 1000) s
-     ORDER BY s.created_at DESC LIMIT 2000) r
-   CROSS JOIN LATERAL (
-     SELECT x.operation_id, x.remote_id FROM leasehold.tool_operations x WHERE x.run_id = r.run_id OFFSET 0) o
-   WHERE o.remote_id = $1 LIMIT 20)`
 
 // Search finds runs, tasks and operations by any of their names: a run's id (or its
 // trace id, which is the same without dashes), a task's id or how it begins, an
@@ -55,6 +31,6 @@ func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 	if u, err := uuid.Parse(text); err == nil {
 		id = &u
 	}
-	return query(ctx, s.pool, true, "search", func(int) (string, []any) { return searchSQL, []any{text, id} },
+	return selectRows(ctx, s, "search", browse.SearchSQL, []any{text, id},
 		pgx.RowToStructByPos[Hit])
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
 // DoctorGroup is what a check looks at.
@@ -14,8 +15,8 @@ type DoctorGroup string
 
 // The groups of checks.
 const (
-	DoctorLedger     DoctorGroup = "ledger"     // the rows
-	DoctorPrivileges DoctorGroup = "privileges" // who could change them past the functions
+	DoctorLedger     DoctorGroup = doctor.Ledger     // the rows
+	DoctorPrivileges DoctorGroup = doctor.Privileges // who could change them past the functions
 )
 
 // Severity says what a finding asks for.
@@ -23,9 +24,9 @@ type Severity string
 
 // The severities.
 const (
-	SeverityError   Severity = "error"   // a promise is broken
-	SeverityWarning Severity = "warning" // something is late, or only a person can tell
-	SeverityInfo    Severity = "info"    // nothing is wrong; somebody is waited for
+	SeverityError   Severity = doctor.Error   // a promise is broken
+	SeverityWarning Severity = doctor.Warning // something is late, or only a person can tell
+	SeverityInfo    Severity = doctor.Info    // nothing is wrong; somebody is waited for
 )
 
 // DoctorCheck is one invariant as a read-only query: every row that it returns
@@ -46,12 +47,6 @@ type DoctorCheck struct {
 	// OnRequest: made only if its group is asked for. Its rows are a list and no
 	// faults: there is always somebody on it.
 	OnRequest bool `json:"on_request"`
-
-	// sql selects subject and detail, both text. $1 is not its own; $2 is
-	// DoctorOptions.Grace, $3 DoctorOptions.DoubtAge. It dates by now(): the
-	// transaction began when its snapshot was taken, and a clock read later
-	// would find expired what was not when the rows were.
-	sql string
 }
 
 // Finding is a check that returned rows.
@@ -84,15 +79,15 @@ type DoctorOptions struct {
 }
 
 // DoctorChecks lists every check, in the order in which they are made.
-func DoctorChecks() []DoctorCheck {
-	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), operationChecks(),
-		ledgerChecks(), sendChecks(), resendChecks(), factChecks(), doubtChecks(), clockChecks(), catalogueChecks(), privilegeChecks())
-}
+func DoctorChecks() []DoctorCheck { return convertAll(doctor.Checks(), publicCheck) }
 
-// Checks are those that o asks for.
-func (o DoctorOptions) Checks() []DoctorCheck {
-	return slices.DeleteFunc(DoctorChecks(), func(c DoctorCheck) bool {
-		return (o.Quick && c.Scans != "") || (c.OnRequest && len(o.Groups) == 0) || (len(o.Groups) > 0 && !slices.Contains(o.Groups, c.Group))
+// Checks returns the checks that o selects.
+func (o DoctorOptions) Checks() []DoctorCheck { return convertAll(o.selected(), publicCheck) }
+
+func (o DoctorOptions) selected() []doctor.Check {
+	return slices.DeleteFunc(doctor.Checks(), func(c doctor.Check) bool {
+		return (o.Quick && c.Scans != "") || (c.OnRequest && len(o.Groups) == 0) ||
+			(len(o.Groups) > 0 && !slices.Contains(o.Groups, DoctorGroup(c.Group)))
 	})
 }
 
@@ -117,9 +112,24 @@ func (s *Store) Doctor(ctx context.Context, o DoctorOptions) ([]Finding, error) 
 	}
 	// A connection that is left inside the transaction is closed by its pool.
 	defer conn.Release()
-	found, err := examine(conn.Conn().PgConn().StartPipeline(ctx), o)
+	found, err := doctor.Run(conn.Conn().PgConn().StartPipeline(ctx), o.selected(),
+		doctor.Options{Samples: o.Samples, Grace: o.Grace, DoubtAge: o.DoubtAge, StatementTimeout: o.StatementTimeout})
 	if err != nil {
-		return found, fmt.Errorf("examine database: %w", err)
+		err = fmt.Errorf("examine database: %w", err)
 	}
-	return found, nil
+	return convertAll(found, func(f doctor.Finding) Finding {
+		return Finding{publicCheck(f.Check), f.Total, convertAll(f.Rows, func(r doctor.Row) FindingRow { return FindingRow(r) })}
+	}), err
+}
+
+func publicCheck(c doctor.Check) DoctorCheck {
+	return DoctorCheck{c.Code, DoctorGroup(c.Group), Severity(c.Severity), c.Title, c.Meaning, c.Action, c.Scans, c.ByClock, c.OnRequest}
+}
+
+func convertAll[From, To any](list []From, convert func(From) To) []To {
+	var out []To
+	for _, v := range list {
+		out = append(out, convert(v))
+	}
+	return out
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
 func TestTheDocumentListsEveryCheck(t *testing.T) {
@@ -59,7 +60,7 @@ func TestChecksAreNamedOnceAndSayWhatToDo(t *testing.T) {
 	}
 	for _, from := range protocol.OperationStatuses() {
 		for _, to := range protocol.OperationStatuses() {
-			if from.CanBecome(to) != strings.Contains(store.DoctorArcs, fmt.Sprintf("'%s','%s')", from, to)) {
+			if from.CanBecome(to) != strings.Contains(doctor.Transitions, fmt.Sprintf("'%s','%s')", from, to)) {
 				t.Errorf("the doctor and the protocol disagree about %s to %s", from, to)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
 // plant makes a violation: as superuser, with the triggers off.
@@ -194,7 +195,7 @@ func TestTheDoctorKnowsEveryTriggerOfTheSchema(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	known := map[string]bool{}
-	for _, m := range regexp.MustCompile(`\('(\w+)','(\w+)'\)`).FindAllStringSubmatch(store.DoctorTriggers, -1) {
+	for _, m := range regexp.MustCompile(`\('(\w+)','(\w+)'\)`).FindAllStringSubmatch(doctor.Triggers, -1) {
 		known[m[1]+"."+m[2]] = true
 	}
 	there := b.column(`SELECT c.relname || '.' || t.tgname FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid

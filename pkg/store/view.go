@@ -219,25 +219,6 @@ type RunFilter struct {
 	Workflow string
 }
 
-// runActivity is RunView.Why, from a run r, its lease l, wait w, queue row q and lastEntry e.
-const runActivity = `CASE
-      WHEN r.status NOT IN ('pending','running') THEN ''
-      WHEN e.payload ? 'blocked' THEN format('blocked: %s (recorded: %s; requested: %s)',
-        e.payload #>> '{blocked,reason}', e.payload #>> '{blocked,recorded}', e.payload #>> '{blocked,requested}')
-      WHEN l.owner IS NOT NULL AND l.expires_at > clock_timestamp() THEN 'executing'
-      WHEN w.run_id IS NOT NULL THEN 'waiting for ' || w.remaining || ' operation(s)'
-      WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = r.queue) THEN 'queued, and its queue is paused'
-      WHEN e.payload ? 'missing_tool' THEN 'waiting for a worker with tool ' || (e.payload ->> 'missing_tool')
-      WHEN q.ready OR q.available_at <= now() THEN format('queued for a worker with workflow %s on queue %s', r.workflow, r.queue)
-      WHEN q.run_id IS NOT NULL THEN CASE e.kind WHEN 'retry' THEN 'attempt failed; retrying at ' ELSE 'sleeping until ' END
-        || to_char(q.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
-      WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
-      ELSE 'nothing will wake it'
-    END`
-
-const lastEntry = `
-  LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true`
-
 // -- name: ListRuns
 const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
     r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,

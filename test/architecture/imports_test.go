@@ -32,6 +32,7 @@ var confined = []struct {
 		"github.com/jackc/pgx",
 		[]string{
 			"pkg/store", "migrations", "internal/localpg", "internal/testutil/pgtest", "internal/testutil/pgtest/...", "internal/app",
+			"pkg/store/internal/doctor",    // pipelines its checks
 			"pkg/tools/sqltool",            // its effects are in somebody else's database, never in the ledger
 			"internal/pooling",             // asks a connection what it leads to
 			"internal/testutil/ledgertest", // takes the database away

@@ -34,8 +34,12 @@ var house = []place{
 	},
 	{
 		dir: "pkg/store",
-		may: []string{"pkg/protocol", "pkg/backoff", "internal/pooling"},
+		may: []string{"pkg/protocol", "pkg/backoff", "pkg/store/internal/...", "internal/pooling"},
 		why: "the store knows no tool, workflow or role: what they promise reaches it as data, so the database alone decides",
+	},
+	{
+		dir: "pkg/store/internal/...",
+		why: "doctor checks and console queries only read, and must not depend on the write path",
 	},
 	{
 		dir: "pkg/tools",

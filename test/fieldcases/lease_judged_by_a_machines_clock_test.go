@@ -193,7 +193,8 @@ func TestTheStoreHandsTheDatabaseNoTimeOfThisMachine(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("find the store: %d files, %v", len(files), err)
 	}
-	for _, name := range files {
+	nested, _ := filepath.Glob("../../pkg/store/internal/*/*.go") // the pattern is valid
+	for _, name := range append(files, nested...) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}

@@ -1,7 +1,7 @@
-package store
+package doctor
 
 // -- name: DoctorSuccessWithoutEvidence
-const doctorSuccessWithoutEvidenceSQL = `
+const successWithoutEvidenceSQL = `
   SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, 'nobody')
       || CASE WHEN o.result IS NULL THEN ', without a result' ELSE ', without a journaled answer that says so' END
   FROM leasehold.tool_operations o
@@ -16,7 +16,7 @@ const doctorSuccessWithoutEvidenceSQL = `
 // no effect.
 //
 // -- name: DoctorFailureWithoutFact
-const doctorFailureWithoutFactSQL = `
+const failureWithoutFactSQL = `
   SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, 'nobody') || ', on the basis of '
       || coalesce((SELECT coalesce(j.basis, 'nothing') || ' at ' || j.created_at FROM leasehold.operation_journal j
                    WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' LIMIT 1), 'nothing')
@@ -48,7 +48,7 @@ const doctorFailureWithoutFactSQL = `
 // judges verdicts stored without that function.
 //
 // -- name: DoctorUnexplainedAttempt
-const doctorUnexplainedAttemptSQL = `
+const unexplainedAttemptSQL = `
   WITH failures AS (
     SELECT o.operation_id, o.capabilities, o.attempts, o.resolved_by,
            CASE o.resolved_by WHEN 'query' THEN coalesce(j.evidence ->> 'asked', 'rejected') END AS queried,
@@ -88,14 +88,14 @@ const doctorUnexplainedAttemptSQL = `
 // platform's own, is more: failed_final was not a fact.
 //
 // -- name: DoctorFailureAgainstEvidence
-const doctorFailureAgainstEvidenceSQL = `
+const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, 'nobody')
   FROM leasehold.operation_journal e JOIN leasehold.tool_operations o USING (operation_id)
   WHERE e.trusted AND e.to_status = 'succeeded' AND o.status = 'failed_final'
     AND (e.kind <> 'contradiction' OR o.resolved_by IS DISTINCT FROM 'operator')`
 
 // -- name: DoctorTrustedWithoutClaim
-const doctorTrustedWithoutClaimSQL = `
+const trustedWithoutClaimSQL = `
   SELECT j.operation_id, j.kind || ' at ' || j.created_at || ', for a claim of revision ' || coalesce(j.claim_revision::text, 'none')
   FROM leasehold.operation_journal j
   WHERE j.trusted AND j.message IS NULL AND j.kind IN ('result','expire','evidence','contradiction') AND NOT EXISTS (
@@ -108,7 +108,7 @@ const doctorTrustedWithoutClaimSQL = `
       AND c.kind IN ('claim','resend','ask_cancel'))`
 
 // -- name: DoctorCallbackWithoutMessage
-const doctorCallbackWithoutMessageSQL = `
+const callbackWithoutMessageSQL = `
   SELECT o.operation_id, 'is ' || o.status || ' by a callback, and no trusted message says so'
   FROM leasehold.tool_operations o
   WHERE o.resolved_by = 'callback' AND NOT EXISTS (
@@ -116,49 +116,49 @@ const doctorCallbackWithoutMessageSQL = `
     WHERE j.operation_id = o.operation_id AND j.entry > 0 AND j.message IS NOT NULL AND j.trusted AND j.to_status = o.status)`
 
 // factChecks are about what an operation's end rests on.
-func factChecks() []DoctorCheck {
-	return []DoctorCheck{
+func factChecks() []Check {
+	return []Check{
 		{
-			Code: "success-without-evidence", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations",
+			Code: "success-without-evidence", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an operation succeeded without an answer that says so",
 			Meaning: "The run goes on as if the effect existed, and nothing on record shows that it does.",
 			Action:  "Look at the remote under this id; if the effect is not there, it has to be made under a new version.",
-			sql:     doctorSuccessWithoutEvidenceSQL,
+			sql:     successWithoutEvidenceSQL,
 		},
 		{
-			Code: "failure-without-fact", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations",
+			Code: "failure-without-fact", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an operation failed for good without a verified fact",
 			Meaning: "Patience ran out somewhere, or absence was concluded too early: the effect may exist, and be asked for once more.",
 			Action:  "Look at the remote under this id before the task is retried.",
-			sql:     doctorFailureWithoutFactSQL,
+			sql:     failureWithoutFactSQL,
 		},
 		{
-			Code: "failure-with-unexplained-attempt", Group: DoctorLedger, Severity: SeverityWarning, Scans: "tool_operations",
+			Code: "failure-with-unexplained-attempt", Group: Ledger, Severity: Warning, Scans: "tool_operations",
 			Title:   "an operation failed on a rejection that does not cover all of its attempts",
 			Meaning: "The outcome of another attempt is unknown, so the effect may exist and a task retry would repeat it.",
 			Action:  "Check the remote for this operation id before retrying the task. If it was already retried, check for a duplicate.",
-			sql:     doctorUnexplainedAttemptSQL,
+			sql:     unexplainedAttemptSQL,
 		},
 		{
-			Code: "failure-against-evidence", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "failure-against-evidence", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "an operation failed for good although there is trusted evidence of its success",
 			Meaning: "The effect exists and the ledger says that it never will.",
 			Action:  "Compensate the effect or adopt it by hand; a retry of the task would cause it again.",
-			sql:     doctorFailureAgainstEvidenceSQL,
+			sql:     failureAgainstEvidenceSQL,
 		},
 		{
-			Code: "trusted-without-claim", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "trusted-without-claim", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "an answer is trusted that belongs to no journaled claim",
 			Meaning: "Somebody who did not send the request could have said how it ended.",
 			Action:  "Look at the remote under this id, and check keep_evidence and who may record evidence.",
-			sql:     doctorTrustedWithoutClaimSQL,
+			sql:     trustedWithoutClaimSQL,
 		},
 		{
-			Code: "callback-without-message", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations",
+			Code: "callback-without-message", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an operation ended by a callback of which there is no message",
 			Meaning: "Nothing that its tool signed says how it ended; somebody concluded it past the check of resolve_operations.",
 			Action:  "Look at the remote under this id, and check resolve_operations and who may call it.",
-			sql:     doctorCallbackWithoutMessageSQL,
+			sql:     callbackWithoutMessageSQL,
 		},
 	}
 }

@@ -1,7 +1,7 @@
-package store
+package doctor
 
 // -- name: DoctorActiveRun
-const doctorActiveRunSQL = `
+const activeRunSQL = `
   SELECT t.task_id, CASE WHEN t.active_run_id IS NULL THEN 'has no active run'
       WHEN r.run_id IS NULL THEN 'active run ' || t.active_run_id || ' does not exist'
       ELSE 'active run ' || r.run_id || ' is of task ' || r.task_id END
@@ -17,12 +17,12 @@ const doctorActiveRunSQL = `
                     WHERE x.task_id = r.task_id AND x.run_id <> r.run_id AND x.status IN ('pending','running'))`
 
 // -- name: DoctorTwoLiveRuns
-const doctorTwoLiveRunsSQL = `
+const twoLiveRunsSQL = `
   SELECT r.task_id, 'live runs: ' || string_agg(r.run_id::text, ', ' ORDER BY r.run_id)
   FROM leasehold.agent_runs r WHERE r.status IN ('pending','running') GROUP BY r.task_id HAVING count(*) > 1`
 
 // -- name: DoctorRunState
-const doctorRunStateSQL = `
+const runStateSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', its journal ends in ' || coalesce(j.kind, 'nothing')
       || CASE WHEN r.finished_at IS NULL THEN '' ELSE ', finished at ' || r.finished_at END
       || CASE WHEN r.result IS NULL THEN '' ELSE ', has a result' END
@@ -40,7 +40,7 @@ const doctorRunStateSQL = `
 // a count that equals the last revision leaves no room for a gap.
 //
 // -- name: DoctorRunRevision
-const doctorRunRevisionSQL = `
+const runRevisionSQL = `
   SELECT r.run_id::text, 'is at revision ' || r.revision || ', its journal has ' || coalesce(j.n, 0)
       || ' rows, the last of revision ' || coalesce(j.last, 0)
   FROM leasehold.agent_runs r
@@ -49,7 +49,7 @@ const doctorRunRevisionSQL = `
   WHERE r.revision <> coalesce(j.last, 0) OR r.revision <> coalesce(j.n, 0) OR coalesce(j.first, 1) <> 1`
 
 // -- name: DoctorRowWithoutRun
-const doctorRowWithoutRunSQL = `
+const rowWithoutRunSQL = `
   SELECT o.operation_id, 'in tool_operations, of run ' || o.run_id FROM leasehold.tool_operations o
   WHERE NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = o.run_id)
   UNION ALL
@@ -75,7 +75,7 @@ const doctorRowWithoutRunSQL = `
 // failed one cannot have come about: its compensation forbids the retry.
 //
 // -- name: DoctorNotCompensated
-const doctorNotCompensatedSQL = `
+const notCompensatedSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', and ' || o.operation_id || ' is ' || o.status
   FROM leasehold.run_journal j
   JOIN leasehold.agent_runs r USING (run_id)
@@ -92,7 +92,7 @@ const doctorNotCompensatedSQL = `
 // second time, as a new version, under a new step id, or after a task retry.
 //
 // -- name: DoctorSkippedEffect
-const doctorSkippedEffectSQL = `
+const skippedEffectSQL = `
   SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
   FROM leasehold.run_journal j WHERE j.kind = 'note' AND j.payload -> 'note' ? 'skipped'
   UNION
@@ -125,56 +125,56 @@ const doctorSkippedEffectSQL = `
       WHERE j.run_id = x.run_id AND j.epoch = x.registered_epoch ORDER BY j.revision LIMIT 1))))`
 
 // runChecks are about tasks and the state of their runs.
-func runChecks() []DoctorCheck {
-	return []DoctorCheck{
+func runChecks() []Check {
+	return []Check{
 		{
-			Code: "run-two-live", Group: DoctorLedger, Severity: SeverityError,
+			Code: "run-two-live", Group: Ledger, Severity: Error,
 			Title:   "a task has two live runs",
 			Meaning: "Two executions of one piece of work may cause its effects twice; the unique index that forbids it is gone or was bypassed.",
 			Action:  "Cancel the run that is not the task's active one, then restore the index.",
-			sql:     doctorTwoLiveRunsSQL,
+			sql:     twoLiveRunsSQL,
 		},
 		{
-			Code: "run-not-active", Group: DoctorLedger, Severity: SeverityError, Scans: "agent_tasks",
+			Code: "run-not-active", Group: Ledger, Severity: Error, Scans: "agent_tasks",
 			Title:   "a task's active run is missing, another task's, or not the live one",
 			Meaning: "A retry looks at the active run to see whether the task is still being executed, and would look at the wrong one.",
 			Action:  "Do not retry the task; find out who wrote agent_tasks past the functions, and set active_run_id to the task's newest run.",
-			sql:     doctorActiveRunSQL,
+			sql:     activeRunSQL,
 		},
 		{
-			Code: "run-state", Group: DoctorLedger, Severity: SeverityError, Scans: "agent_runs",
+			Code: "run-state", Group: Ledger, Severity: Error, Scans: "agent_runs",
 			Title:   "a run's state is not the one that its journal ends in",
 			Meaning: "The run's row or its journal was changed past the functions, or part of one transaction is missing.",
 			Action:  "Believe the journal; restore the row from it, and look for what else that hand or that failover touched.",
-			sql:     doctorRunStateSQL,
+			sql:     runStateSQL,
 		},
 		{
-			Code: "run-revision", Group: DoctorLedger, Severity: SeverityError, Scans: "agent_runs, run_journal",
+			Code: "run-revision", Group: Ledger, Severity: Error, Scans: "agent_runs, run_journal",
 			Title:   "a run's journal does not count from 1 to its revision without a gap",
 			Meaning: "An accepted write is missing, or one was made that no journal row stands for.",
 			Action:  "Cancel the run if it is live; compare with a backup or the old primary, since a gap is what a failover that lost commits leaves.",
-			sql:     doctorRunRevisionSQL,
+			sql:     runRevisionSQL,
 		},
 		{
-			Code: "row-without-run", Group: DoctorLedger, Severity: SeverityError, Scans: "every table",
+			Code: "row-without-run", Group: Ledger, Severity: Error, Scans: "every table",
 			Title:   "a row belongs to a run or an operation that does not exist",
 			Meaning: "Runs and operations leave only for the archive, and with all that is theirs, so somebody deleted one, or a restore was partial; an effect may have lost its record.",
 			Action:  "Stop dispatching (`set_gate('no_dispatch', who, why)`) until the missing rows are restored.",
-			sql:     doctorRowWithoutRunSQL,
+			sql:     rowWithoutRunSQL,
 		},
 		{
-			Code: "not-compensated", Group: DoctorLedger, Severity: SeverityError, Scans: "run_journal",
+			Code: "not-compensated", Group: Ledger, Severity: Error, Scans: "run_journal",
 			Title:   "a failed or cancelled run has effects to undo, and nothing undoes them",
 			Meaning: "Its workflow registered how to undo them, and the run that does so is created with the end of the run, or not at all.",
 			Action:  "Undo them by hand, the last one first, and find out how the run was ended.",
-			sql:     doctorNotCompensatedSQL,
+			sql:     notCompensatedSQL,
 		},
 		{
-			Code: "skipped-effect", Group: DoctorLedger, Severity: SeverityWarning, Scans: "run_journal, tool_operations",
+			Code: "skipped-effect", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations",
 			Title:   "a run ended without reaching an effect that it had caused",
 			Meaning: "The code changed or took another path on replay, so the effect may exist twice or be unused. For runs from before protocol 2, the check lists candidates only.",
 			Action:  "Compare the run's operations with the workflow's code, and undo an unwanted effect at the provider.",
-			sql:     doctorSkippedEffectSQL,
+			sql:     skippedEffectSQL,
 		},
 	}
 }

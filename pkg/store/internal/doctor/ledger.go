@@ -1,9 +1,9 @@
-package store
+package doctor
 
 // A CHECK refuses some of these shapes, and only the functions keep the others.
 //
 // -- name: DoctorOperationShape
-const doctorOperationShapeSQL = `
+const operationShapeSQL = `
   SELECT x.operation_id, x.fault FROM (
     SELECT o.operation_id, CASE
       WHEN (o.status = 'dispatching') <> (o.dispatch_until IS NOT NULL) THEN o.status || ', end of claim: ' || coalesce(o.dispatch_until::text, 'none')
@@ -22,8 +22,8 @@ const doctorOperationShapeSQL = `
   WHERE x.fault IS NOT NULL`
 
 // -- name: DoctorOperationArc
-const doctorOperationArcSQL = `
-  WITH arc(kind, was, became) AS (VALUES ` + doctorArcs + `)
+const operationArcSQL = `
+  WITH arc(kind, was, became) AS (VALUES ` + Transitions + `)
   SELECT j.operation_id, 'revision ' || j.revision || ': ' || j.kind || ' from ' || coalesce(j.from_status, 'nothing')
       || ' to ' || coalesce(j.to_status, 'nothing') || ', as number ' || j.nth || ', after ' || j.was
   FROM (SELECT e.operation_id, e.revision, e.kind, e.from_status, e.to_status,
@@ -33,9 +33,9 @@ const doctorOperationArcSQL = `
   WHERE j.revision <> j.nth OR j.from_status IS DISTINCT FROM j.was
      OR NOT EXISTS (SELECT FROM arc a WHERE a.kind = j.kind AND a.was = j.from_status AND a.became = j.to_status)`
 
-// doctorArcs are the transitions of an operation, each with the kinds of journal
+// Transitions are the transitions of an operation, each with the kinds of journal
 // row that may make it.
-const doctorArcs = `
+const Transitions = `
     ('claim','prepared','dispatching'), ('cancel','prepared','cancelled'),
     ('result','dispatching','succeeded'), ('result','dispatching','failed_final'), ('result','dispatching','unknown'),
     ('expire','dispatching','unknown'), ('resend','unknown','unknown'),
@@ -44,7 +44,7 @@ const doctorArcs = `
     ('decide','unknown','succeeded'), ('decide','unknown','failed_final')`
 
 // -- name: DoctorOperationState
-const doctorOperationStateSQL = `
+const operationStateSQL = `
   SELECT o.operation_id, 'is ' || o.status || ' at revision ' || o.revision || ', its journal ends in '
       || coalesce(j.to_status, 'nothing') || ' at ' || coalesce(j.revision, 0)
   FROM leasehold.tool_operations o
@@ -53,7 +53,7 @@ const doctorOperationStateSQL = `
   WHERE o.status IS DISTINCT FROM coalesce(j.to_status, 'prepared') OR o.revision <> coalesce(j.revision, 0)`
 
 // -- name: DoctorSendCount
-const doctorSendCountSQL = `
+const sendCountSQL = `
   SELECT o.operation_id, 'counts ' || o.attempts || ' sends, its journal has ' || coalesce(j.n, 0)
   FROM leasehold.tool_operations o
   LEFT JOIN (SELECT e.operation_id, count(*) AS n FROM leasehold.operation_journal e
@@ -61,35 +61,35 @@ const doctorSendCountSQL = `
   WHERE o.attempts <> coalesce(j.n, 0)`
 
 // ledgerChecks hold operations against their own history.
-func ledgerChecks() []DoctorCheck {
-	return []DoctorCheck{
+func ledgerChecks() []Check {
+	return []Check{
 		{
-			Code: "operation-shape", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations",
+			Code: "operation-shape", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an operation's columns contradict its state",
 			Meaning: "A claim without an end or a holder, a doubt without a date, a send that was not counted: whoever acts on such a row acts on nonsense.",
 			Action:  "Restore the columns from operation_journal, as leasehold_owner, and find who wrote the row past the functions.",
-			sql:     doctorOperationShapeSQL,
+			sql:     operationShapeSQL,
 		},
 		{
-			Code: "operation-arc", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "operation-arc", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "an operation's journal has an illegal transition or a gap",
 			Meaning: "What may have been sent was put back, a final state was left, or a transition is missing.",
 			Action:  "Look at the remote under this id before anything is sent or concluded; compare with a backup or the old primary.",
-			sql:     doctorOperationArcSQL,
+			sql:     operationArcSQL,
 		},
 		{
-			Code: "operation-state", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations",
+			Code: "operation-state", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an operation's state is not the one that its journal ends in",
 			Meaning: "The row or its journal was changed past the functions, or part of one transaction is missing.",
 			Action:  "Believe the journal, and look at the remote under this id.",
-			sql:     doctorOperationStateSQL,
+			sql:     operationStateSQL,
 		},
 		{
-			Code: "send-count", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations, operation_journal",
+			Code: "send-count", Group: Ledger, Severity: Error, Scans: "tool_operations, operation_journal",
 			Title:   "an operation counts another number of sends than its journal",
 			Meaning: "There was a claim or a re-send that is not recorded, or the record of one is lost.",
 			Action:  "Look at the remote under this id for more arrivals than the journal has rows.",
-			sql:     doctorSendCountSQL,
+			sql:     sendCountSQL,
 		},
 	}
 }

@@ -1,12 +1,12 @@
-package store
+package doctor
 
 // -- name: DoctorClaimNotExpired
-const doctorClaimNotExpiredSQL = `
+const claimNotExpiredSQL = `
   SELECT o.operation_id, 'its claim ended at ' || o.dispatch_until FROM leasehold.tool_operations o
   WHERE o.status = 'dispatching' AND o.dispatch_until < now() - $2`
 
 // -- name: DoctorSendBeforeRow
-const doctorSendBeforeRowSQL = `
+const sendBeforeRowSQL = `
   SELECT o.operation_id, 'sent at ' || o.first_send_at || ', registered at ' || o.created_at
   FROM leasehold.tool_operations o WHERE o.first_send_at < o.created_at`
 
@@ -14,7 +14,7 @@ const doctorSendBeforeRowSQL = `
 // of the last send is bounded by the ceiling that every claim has.
 //
 // -- name: DoctorSendWindow
-const doctorSendWindowSQL = `
+const sendWindowSQL = `
   SELECT o.operation_id, 'sent from ' || o.first_send_at || ' until ' || o.last_send_until
       || coalesce(', claimed until ' || o.dispatch_until, '') || '; its journal has a claim at '
       || coalesce(j.first::text, 'no time') || ' and the last send at ' || j.last
@@ -32,7 +32,7 @@ const doctorSendWindowSQL = `
 // claim of the old run with a later date saw a finished run and went on.
 //
 // -- name: DoctorClaimAfterRetry
-const doctorClaimAfterRetrySQL = `
+const claimAfterRetrySQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; its task was retried at '
       || min(n.created_at)
   FROM leasehold.agent_runs n
@@ -52,7 +52,7 @@ const doctorClaimAfterRetrySQL = `
 // takes on a healthy system.
 //
 // -- name: DoctorClaimAfterEnd
-const doctorClaimAfterEndSQL = `
+const claimAfterEndSQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; ' || e.kind
       || ' of its run at ' || e.created_at
   FROM leasehold.run_journal e
@@ -66,42 +66,42 @@ const doctorClaimAfterEndSQL = `
                     WHERE r.run_id = e.run_id AND n.created_at > r.created_at AND n.created_at < c.created_at)`
 
 // sendChecks are about claims: the first time that something may leave.
-func sendChecks() []DoctorCheck {
-	return []DoctorCheck{
+func sendChecks() []Check {
+	return []Check{
 		{
-			Code: "claim-not-expired", Group: DoctorLedger, Severity: SeverityWarning,
+			Code: "claim-not-expired", Group: Ledger, Severity: Warning,
 			Title:   "a claim ran out and its operation was not turned into a doubt",
 			Meaning: "No reconciler has swept for that long; nobody asks the remote what became of the request.",
 			Action:  "See whether a reconciler runs and whether its sweeps fail (`/readyz`, its log).",
-			sql:     doctorClaimNotExpiredSQL,
+			sql:     claimNotExpiredSQL,
 		},
 		{
-			Code: "send-before-row", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations", ByClock: true,
+			Code: "send-before-row", Group: Ledger, Severity: Error, Scans: "tool_operations", ByClock: true,
 			Title:   "an operation was sent before it was in the ledger",
 			Meaning: "The request could have left without a record of it, or the database's clock was set back between plan and claim.",
 			Action:  "If the clock did not go back, look at the remote for arrivals before the row, and find who sends past the ledger.",
-			sql:     doctorSendBeforeRowSQL,
+			sql:     sendBeforeRowSQL,
 		},
 		{
-			Code: "send-window", Group: DoctorLedger, Severity: SeverityError, Scans: "tool_operations, operation_journal",
+			Code: "send-window", Group: Ledger, Severity: Error, Scans: "tool_operations, operation_journal",
 			Title:   "an operation's times of sending are not those of its journaled claims",
 			Meaning: "A claim was moved or lengthened past the functions; what waits for the last sender's end would wait too short.",
 			Action:  "Do not conclude absence for this operation by query; restore the times from the journal, as leasehold_owner.",
-			sql:     doctorSendWindowSQL,
+			sql:     sendWindowSQL,
 		},
 		{
-			Code: "claim-after-retry", Group: DoctorLedger, Severity: SeverityError, Scans: "agent_runs", ByClock: true,
+			Code: "claim-after-retry", Group: Ledger, Severity: Error, Scans: "agent_runs", ByClock: true,
 			Title:   "an operation was claimed although its run had been seen as finished",
 			Meaning: "A cancelled run's effect may have been sent after the cancellation was acknowledged.",
 			Action:  "Look at the remote under this id; check that claim_operations reads the run after it locked the operation.",
-			sql:     doctorClaimAfterRetrySQL,
+			sql:     claimAfterRetrySQL,
 		},
 		{
-			Code: "claim-after-end", Group: DoctorLedger, Severity: SeverityWarning, Scans: "run_journal, tool_operations", ByClock: true,
+			Code: "claim-after-end", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations", ByClock: true,
 			Title:   "a claim or a re-send is dated over a second after its run's end",
 			Meaning: "Either the end's commit was slow and the claim came before it was visible, which is allowed, or the claim ignored it; the dates alone cannot tell.",
 			Action:  "Compare with when the cancellation was answered, and with the server's log of slow commits and standby waits at that time.",
-			sql:     doctorClaimAfterEndSQL,
+			sql:     claimAfterEndSQL,
 		},
 	}
 }

@@ -1,14 +1,14 @@
-package store
+package doctor
 
 // -- name: DoctorWriteAfterEnd
-const doctorWriteAfterEndSQL = `
+const writeAfterEndSQL = `
   SELECT e.run_id::text, 'revision ' || l.revision || ' (' || l.kind || ') follows revision ' || e.revision
       || ' (' || e.kind || ')'
   FROM leasehold.run_journal e JOIN leasehold.run_journal l ON l.run_id = e.run_id AND l.revision > e.revision
   WHERE e.kind IN ('complete','fail','cancel')`
 
 // -- name: DoctorWriteWithoutTerm
-const doctorWriteWithoutTermSQL = `
+const writeWithoutTermSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' (' || j.kind || ') under epoch ' || coalesce(j.epoch::text, 'none')
       || CASE WHEN t.epoch IS NULL THEN ', which nobody was given' ELSE ', by another than its owner' END
   FROM leasehold.run_journal j
@@ -16,7 +16,7 @@ const doctorWriteWithoutTermSQL = `
   WHERE CASE WHEN j.owner IS NULL THEN j.kind <> 'cancel' ELSE t.owner IS DISTINCT FROM j.owner END`
 
 // -- name: DoctorWriteOfOldTerm
-const doctorWriteOfOldTermSQL = `
+const writeOfOldTermSQL = `
   SELECT w.run_id::text, 'revision ' || w.revision || ' is of epoch ' || w.epoch || ', after one of epoch ' || w.newest
   FROM (SELECT j.run_id, j.revision, j.epoch, max(j.epoch) OVER (
           PARTITION BY j.run_id ORDER BY j.revision ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS newest
@@ -28,7 +28,7 @@ const doctorWriteOfOldTermSQL = `
 // new owner's first one, which the revisions do not show.
 //
 // -- name: DoctorWriteAfterTakeover
-const doctorWriteAfterTakeoverSQL = `
+const writeAfterTakeoverSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' of epoch ' || j.epoch || ' at ' || j.created_at
       || '; the next epoch began at ' || t.over
   FROM leasehold.run_journal j
@@ -37,13 +37,13 @@ const doctorWriteAfterTakeoverSQL = `
   WHERE j.created_at > t.over`
 
 // -- name: DoctorLeaseTakenEarly
-const doctorLeaseTakenEarlySQL = `
+const leaseTakenEarlySQL = `
   SELECT t.run_id::text, 'epoch ' || t.epoch || ' began at ' || t.created_at || ', the one before ran until ' || t.previous_expires_at
   FROM leasehold.lease_journal t
   WHERE t.kind = 'acquire' AND t.previous_expires_at > t.created_at`
 
 // -- name: DoctorTermGap
-const doctorTermGapSQL = `
+const termGapSQL = `
   SELECT t.run_id::text, 'epoch ' || t.epoch || ' follows ' || t.previous
   FROM (SELECT l.run_id, l.epoch, l.kind, lag(l.epoch, 1, 0::bigint) OVER (PARTITION BY l.run_id ORDER BY l.epoch) AS previous
         FROM leasehold.lease_journal l) t
@@ -53,7 +53,7 @@ const doctorTermGapSQL = `
 // transaction.
 //
 // -- name: DoctorUnaudited
-const doctorUnauditedSQL = `
+const unauditedSQL = `
   SELECT j.operation_id, 'decided at ' || j.created_at FROM leasehold.operation_journal j
   WHERE j.kind = 'decide' AND NOT EXISTS (
     SELECT FROM leasehold.audit_log a WHERE a.operation_id = j.operation_id AND a.action = 'resolve')
@@ -67,56 +67,56 @@ const doctorUnauditedSQL = `
     SELECT FROM leasehold.audit_log a WHERE a.run_id = j.run_id AND a.action = 'cancel')`
 
 // historyChecks are about who wrote what, and in which order.
-func historyChecks() []DoctorCheck {
-	return []DoctorCheck{
+func historyChecks() []Check {
+	return []Check{
 		{
-			Code: "write-after-end", Group: DoctorLedger, Severity: SeverityError, Scans: "run_journal",
+			Code: "write-after-end", Group: Ledger, Severity: Error, Scans: "run_journal",
 			Title:   "a run was written after its final state",
 			Meaning: "A final state is not final: whoever acted on it was misled.",
 			Action:  "Take the first final row as the truth; find the writer by the later row's owner and epoch.",
-			sql:     doctorWriteAfterEndSQL,
+			sql:     writeAfterEndSQL,
 		},
 		{
-			Code: "write-without-term", Group: DoctorLedger, Severity: SeverityError, Scans: "run_journal, lease_journal",
+			Code: "write-without-term", Group: Ledger, Severity: Error, Scans: "run_journal, lease_journal",
 			Title:   "a run was written by somebody who did not own that epoch",
 			Meaning: "A write was accepted without the lease, or the journal of leases lost a term.",
 			Action:  "Treat the run's state from that revision on as unproven; check the fencing of commit_runs and who else can write.",
-			sql:     doctorWriteWithoutTermSQL,
+			sql:     writeWithoutTermSQL,
 		},
 		{
-			Code: "write-of-old-term", Group: DoctorLedger, Severity: SeverityError, Scans: "run_journal",
+			Code: "write-of-old-term", Group: Ledger, Severity: Error, Scans: "run_journal",
 			Title:   "an older epoch wrote after a newer one",
 			Meaning: "A stale worker got through: the one thing that a lease is for.",
 			Action:  "Treat the run's state from that revision on as unproven, stop the workers, and check commit_runs and its triggers.",
-			sql:     doctorWriteOfOldTermSQL,
+			sql:     writeOfOldTermSQL,
 		},
 		{
-			Code: "write-after-takeover", Group: DoctorLedger, Severity: SeverityError, Scans: "run_journal, lease_journal", ByClock: true,
+			Code: "write-after-takeover", Group: Ledger, Severity: Error, Scans: "run_journal, lease_journal", ByClock: true,
 			Title:   "an older epoch wrote after a newer one had begun",
 			Meaning: "A stale worker got through before the new owner's first write, or the database's clock was set back in between.",
 			Action:  "If the clock did not go back, treat the run's state from that revision on as unproven, stop the workers, and check commit_runs.",
-			sql:     doctorWriteAfterTakeoverSQL,
+			sql:     writeAfterTakeoverSQL,
 		},
 		{
-			Code: "lease-taken-early", Group: DoctorLedger, Severity: SeverityError, Scans: "lease_journal",
+			Code: "lease-taken-early", Group: Ledger, Severity: Error, Scans: "lease_journal",
 			Title:   "a lease was taken while another owner held it",
 			Meaning: "Two workers could believe in the same run at the same time; the later one wrote over the earlier one's right.",
 			Action:  "Stop the workers and check acquire_runs and acquire_lease; the terms after that one are in order again.",
-			sql:     doctorLeaseTakenEarlySQL,
+			sql:     leaseTakenEarlySQL,
 		},
 		{
-			Code: "lease-term-gap", Group: DoctorLedger, Severity: SeverityError, Scans: "lease_journal",
+			Code: "lease-term-gap", Group: Ledger, Severity: Error, Scans: "lease_journal",
 			Title:   "a run's epochs are not consecutive",
 			Meaning: "A term of ownership is missing, and was not skipped by a journaled raise; it may have been lost in a failover.",
 			Action:  "Compare with a backup or the old primary; what the missing owner wrote may be missing too.",
-			sql:     doctorTermGapSQL,
+			sql:     termGapSQL,
 		},
 		{
-			Code: "person-unaudited", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal, run_journal, audit_log",
+			Code: "person-unaudited", Group: Ledger, Severity: Error, Scans: "operation_journal, run_journal, audit_log",
 			Title:   "a decision or a cancellation is not in the audit log",
 			Meaning: "A person's act has no name and no reason: it was made past the functions, or its audit row was removed.",
 			Action:  "Find the session in the server's log by the time shown, and record by hand who it was and why.",
-			sql:     doctorUnauditedSQL,
+			sql:     unauditedSQL,
 		},
 	}
 }

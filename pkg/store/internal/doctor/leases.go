@@ -1,7 +1,7 @@
-package store
+package doctor
 
 // -- name: DoctorLeaseEpoch
-const doctorLeaseEpochSQL = `
+const leaseEpochSQL = `
   SELECT l.run_id::text, 'lease is at epoch ' || l.epoch || ', its journal ends at ' || coalesce(j.epoch, 0)
       || CASE WHEN l.owner IS NOT NULL AND l.owner IS DISTINCT FROM j.owner THEN ', with another owner' ELSE '' END
   FROM leasehold.worker_leases l
@@ -11,7 +11,7 @@ const doctorLeaseEpochSQL = `
      OR (l.owner IS NOT NULL AND l.owner IS DISTINCT FROM j.owner AND j.kind IS DISTINCT FROM 'raise')`
 
 // -- name: DoctorLeaseOfEndedRun
-const doctorLeaseOfEndedRunSQL = `
+const leaseOfEndedRunSQL = `
   SELECT l.run_id::text, 'is ' || r.status || ' and has a lease row' || CASE WHEN l.owner IS NULL THEN '' ELSE ', owned' END
   FROM leasehold.worker_leases l JOIN leasehold.agent_runs r USING (run_id) WHERE r.status NOT IN ('pending','running')
   UNION ALL
@@ -19,7 +19,7 @@ const doctorLeaseOfEndedRunSQL = `
   FROM leasehold.run_waits w JOIN leasehold.agent_runs r USING (run_id) WHERE r.status NOT IN ('pending','running')`
 
 // -- name: DoctorRunWithoutLease
-const doctorRunWithoutLeaseSQL = `
+const runWithoutLeaseSQL = `
   SELECT r.run_id::text, 'is ' || r.status FROM leasehold.agent_runs r
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id)`
@@ -27,7 +27,7 @@ const doctorRunWithoutLeaseSQL = `
 // The ceiling is that of checked_ttl, for leases and claims alike.
 //
 // -- name: DoctorBeyondCeiling
-const doctorBeyondCeilingSQL = `
+const beyondCeilingSQL = `
   SELECT l.run_id::text, 'lease expires at ' || l.expires_at FROM leasehold.worker_leases l
   WHERE l.owner IS NOT NULL AND l.expires_at > now() + interval '1 hour'
   UNION ALL
@@ -35,48 +35,48 @@ const doctorBeyondCeilingSQL = `
   WHERE o.status = 'dispatching' AND o.dispatch_until > now() + interval '1 hour'`
 
 // -- name: DoctorLeaseNotRequeued
-const doctorLeaseNotRequeuedSQL = `
+const leaseNotRequeuedSQL = `
   SELECT l.run_id::text, 'expired at ' || l.expires_at FROM leasehold.worker_leases l
   WHERE l.owner IS NOT NULL AND l.expires_at < now() - $2
     AND NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = l.run_id)`
 
 // leaseChecks are about the right to write.
-func leaseChecks() []DoctorCheck {
-	return []DoctorCheck{
+func leaseChecks() []Check {
+	return []Check{
 		{
-			Code: "lease-epoch", Group: DoctorLedger, Severity: SeverityError,
+			Code: "lease-epoch", Group: Ledger, Severity: Error,
 			Title:   "a lease's epoch or owner is not the one that its journal ends in",
 			Meaning: "An epoch went back or was given out unrecorded: a stale owner could pass for the present one.",
 			Action:  "Cancel the run, or raise the lease's epoch past every journaled one, before any worker goes on.",
-			sql:     doctorLeaseEpochSQL,
+			sql:     leaseEpochSQL,
 		},
 		{
-			Code: "lease-of-ended-run", Group: DoctorLedger, Severity: SeverityError,
+			Code: "lease-of-ended-run", Group: Ledger, Severity: Error,
 			Title:   "a finished run still has a lease or a wait",
 			Meaning: "The transaction that ended the run did not end the right to write it.",
 			Action:  "Delete the row as leasehold_owner, and check the function that ended the run.",
-			sql:     doctorLeaseOfEndedRunSQL,
+			sql:     leaseOfEndedRunSQL,
 		},
 		{
-			Code: "lease-missing", Group: DoctorLedger, Severity: SeverityError,
+			Code: "lease-missing", Group: Ledger, Severity: Error,
 			Title:   "a live run has no lease row",
 			Meaning: "No worker can acquire the run, now or later.",
 			Action:  "Cancel the run and retry its task.",
-			sql:     doctorRunWithoutLeaseSQL,
+			sql:     runWithoutLeaseSQL,
 		},
 		{
-			Code: "expiry-beyond-ceiling", Group: DoctorLedger, Severity: SeverityError, ByClock: true,
+			Code: "expiry-beyond-ceiling", Group: Ledger, Severity: Error, ByClock: true,
 			Title:   "a lease or a claim expires later than any may",
 			Meaning: "The database's clock was set back after it was given; until that time nobody takes the run over or the doubt up.",
 			Action:  "Correct the clock; cancel runs that cannot wait so long.",
-			sql:     doctorBeyondCeilingSQL,
+			sql:     beyondCeilingSQL,
 		},
 		{
-			Code: "lease-not-requeued", Group: DoctorLedger, Severity: SeverityWarning,
+			Code: "lease-not-requeued", Group: Ledger, Severity: Warning,
 			Title:   "a lease ran out and its run was not put back into the queue",
 			Meaning: "No reconciler and no idle worker has swept for that long.",
 			Action:  "See whether a reconciler runs and whether its sweeps fail (`/readyz`, its log).",
-			sql:     doctorLeaseNotRequeuedSQL,
+			sql:     leaseNotRequeuedSQL,
 		},
 	}
 }

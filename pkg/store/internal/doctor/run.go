@@ -1,6 +1,7 @@
-package store
+package doctor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -16,7 +17,7 @@ import (
 // for. This is also the statement that takes the snapshot.
 //
 // -- name: DoctorSettings
-const doctorSettingsSQL = `SELECT set_config('statement_timeout', $1, true), set_config('lock_timeout', '2s', true),
+const settingsSQL = `SELECT set_config('statement_timeout', $1, true), set_config('lock_timeout', '2s', true),
   set_config('search_path', 'pg_catalog', true), set_config('TimeZone', 'UTC', true), set_config('DateStyle', 'ISO', true)`
 
 // A check that reads whole tables joins them by hash, which is linear. Left to
@@ -25,21 +26,20 @@ const doctorSettingsSQL = `SELECT set_config('statement_timeout', $1, true), set
 // is all there is, it stays one.
 //
 // -- name: DoctorScanSettings
-const doctorScanSettingsSQL = `SELECT set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
+const scanSettingsSQL = `SELECT set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
   set_config('jit', 'off', true)`
 
 // Each check's own query goes between these two.
 const (
-	doctorHead = `SELECT f.subject, f.detail, count(*) OVER () FROM (`
-	doctorTail = `) AS f(subject, detail) ORDER BY f.subject, f.detail LIMIT $1`
+	head = `SELECT f.subject, f.detail, count(*) OVER () FROM (`
+	tail = `) AS f(subject, detail) ORDER BY f.subject, f.detail LIMIT $1`
 )
 
-// examine sends everything at once and then reads the answers. Asked one by
+// Run sends everything at once and then reads the answers. Asked one by
 // one, the backend would wait for us inside its transaction between two checks,
 // and that is what the reconciler's watchdog ends.
-func examine(p *pgconn.Pipeline, o DoctorOptions) (found []Finding, err error) {
+func Run(p *pgconn.Pipeline, checks []Check, o Options) (found []Finding, err error) {
 	defer func() { err = errors.Join(err, p.Close()) }()
-	checks := o.Checks()
 	if err := ask(p, checks, o); err != nil {
 		return nil, err
 	}
@@ -71,25 +71,25 @@ func examine(p *pgconn.Pipeline, o DoctorOptions) (found []Finding, err error) {
 
 // ask sends the whole transaction. Each synchronisation ends a unit: what fails
 // takes the rest of its own unit with it, and no more.
-func ask(p *pgconn.Pipeline, checks []DoctorCheck, o DoctorOptions) error {
-	timeout := strconv.FormatInt(orDefault(o.StatementTimeout, 30*time.Second).Milliseconds(), 10)
+func ask(p *pgconn.Pipeline, checks []Check, o Options) error {
+	timeout := strconv.FormatInt(cmp.Or(o.StatementTimeout, 30*time.Second).Milliseconds(), 10)
 	p.SendQueryParams(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY`, nil, nil, nil, nil)
-	p.SendQueryParams(doctorSettingsSQL, [][]byte{[]byte(timeout)}, []uint32{pgtype.TextOID}, nil, nil)
+	p.SendQueryParams(settingsSQL, [][]byte{[]byte(timeout)}, []uint32{pgtype.TextOID}, nil, nil)
 	p.SendQueryParams(`SAVEPOINT examination`, nil, nil, nil, nil)
 	p.SendPipelineSync()
 
 	values := [][]byte{
-		strconv.AppendInt(nil, int64(orDefault(o.Samples, 20)), 10),
-		intervalText(orDefault(o.Grace, time.Minute)),
-		intervalText(orDefault(o.DoubtAge, 15*time.Minute)),
+		strconv.AppendInt(nil, int64(cmp.Or(o.Samples, 20)), 10),
+		intervalText(cmp.Or(o.Grace, time.Minute)),
+		intervalText(cmp.Or(o.DoubtAge, 15*time.Minute)),
 	}
 	// The types are given, since most checks use only some of the values.
 	types := []uint32{pgtype.Int8OID, pgtype.IntervalOID, pgtype.IntervalOID}
 	for _, c := range checks {
 		if c.Scans != "" {
-			p.SendQueryParams(doctorScanSettingsSQL, nil, nil, nil, nil)
+			p.SendQueryParams(scanSettingsSQL, nil, nil, nil, nil)
 		}
-		p.SendQueryParams(doctorHead+c.sql+doctorTail, values, types, nil, nil)
+		p.SendQueryParams(head+c.sql+tail, values, types, nil, nil)
 		p.SendPipelineSync()
 		p.SendQueryParams(`ROLLBACK TO SAVEPOINT examination`, nil, nil, nil, nil)
 		p.SendPipelineSync()
@@ -114,7 +114,7 @@ func answer(p *pgconn.Pipeline) (rows [][][]byte, err error) {
 		var refused *pgconn.PgError
 		switch {
 		case e == nil:
-			return nil, errors.New("the answer ended early")
+			return nil, errors.New("incomplete response from the database")
 		case !errors.As(e, &refused) || refused.SeverityUnlocalized != "ERROR":
 			return nil, errors.Join(err, e) // the connection is gone, and with it the end of the unit
 		}
@@ -129,27 +129,19 @@ func neverWill(err error) bool {
 	return errors.As(err, &refused) && strings.HasPrefix(refused.Code, "42")
 }
 
-func findingOf(c DoctorCheck, rows [][][]byte) (Finding, error) {
-	f := Finding{DoctorCheck: c}
+func findingOf(c Check, rows [][][]byte) (Finding, error) {
+	f := Finding{Check: c}
 	for _, row := range rows {
 		total, err := strconv.ParseInt(string(row[2]), 10, 64)
 		if err != nil {
 			return Finding{}, fmt.Errorf("read total: %w", err)
 		}
 		f.Total = total
-		f.Rows = append(f.Rows, FindingRow{Subject: string(row[0]), Detail: string(row[1])})
+		f.Rows = append(f.Rows, Row{Subject: string(row[0]), Detail: string(row[1])})
 	}
 	return f, nil
 }
 
 func intervalText(d time.Duration) []byte {
 	return append(strconv.AppendInt(nil, d.Microseconds(), 10), " microseconds"...)
-}
-
-func orDefault[T comparable](v, otherwise T) T {
-	var zero T
-	if v == zero {
-		return otherwise
-	}
-	return v
 }

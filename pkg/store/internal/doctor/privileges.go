@@ -1,12 +1,12 @@
-package store
+package doctor
 
-// doctorReach is who can act as whom, over memberships of memberships, with the
+// reach is who can act as whom, over memberships of memberships, with the
 // way. A membership counts if it inherits, allows SET ROLE, or may be passed on:
 // who may grant a role may grant it to himself. Before PostgreSQL 16 a membership
 // has no options of its own (to_jsonb reads them where they are), and whoever may
 // create roles may grant himself any but a superuser's. Superusers are left out:
 // they can be anybody.
-const doctorReach = `
+const reach = `
   WITH RECURSIVE edge(member, role, way) AS (
     SELECT m.member, m.roleid, CASE
         WHEN coalesce((to_jsonb(m) ->> 'inherit_option')::boolean, r.rolinherit) THEN 'inherits'
@@ -29,24 +29,24 @@ const doctorReach = `
     FROM reach r JOIN edge e ON e.member = r.role WHERE NOT e.role = ANY (r.seen)
   )`
 
-// doctorMembers is who else has what the role of a row (column) has.
-func doctorMembers(column string) string {
+// members is who else has what the role of a row (column) has.
+func members(column string) string {
 	return `coalesce(', and so to ' || (SELECT string_agg(DISTINCT r.member::regrole::text, ', ') FROM reach r WHERE r.role = ` + column + `), '')`
 }
 
-const doctorApplicationRoles = `('leasehold_worker','leasehold_dispatcher','leasehold_reconciler','leasehold_operator',
+const applicationRoles = `('leasehold_worker','leasehold_dispatcher','leasehold_reconciler','leasehold_operator',
       'leasehold_callback','leasehold_auditor')`
 
 // The migrator is whoever owns the database and may become the owner of the
 // schema; a process logs in as somebody else.
-const doctorMigrator = `(SELECT d.datdba FROM pg_database d WHERE d.datname = current_database())`
+const migrator = `(SELECT d.datdba FROM pg_database d WHERE d.datname = current_database())`
 
 // -- name: DoctorActsAsOwner
-const doctorActsAsOwnerSQL = doctorReach + `
+const actsAsOwnerSQL = reach + `
   SELECT r.member::regrole::text, min(r.way) FROM reach r
   WHERE r.role = 'leasehold_owner'::regrole
-    AND (r.member <> ` + doctorMigrator + ` OR EXISTS (
-      SELECT FROM reach a WHERE a.member = r.member AND a.role::regrole::text IN ` + doctorApplicationRoles + `
+    AND (r.member <> ` + migrator + ` OR EXISTS (
+      SELECT FROM reach a WHERE a.member = r.member AND a.role::regrole::text IN ` + applicationRoles + `
         AND a.way NOT LIKE '%may grant itself%'))
   GROUP BY r.member
   UNION ALL
@@ -55,10 +55,10 @@ const doctorActsAsOwnerSQL = doctorReach + `
 // The last two reach every file of the server, and so its tables and its logins.
 //
 // -- name: DoctorWritesAllData
-const doctorWritesAllDataSQL = doctorReach + `
+const writesAllDataSQL = reach + `
   SELECT r.member::regrole::text, min(r.way) FROM reach r
   WHERE r.role::regrole::text IN ('pg_write_all_data','pg_write_server_files','pg_execute_server_program')
-    AND NOT (r.member = ` + doctorMigrator + ` AND r.way LIKE 'may grant itself%')
+    AND NOT (r.member = ` + migrator + ` AND r.way LIKE 'may grant itself%')
     AND r.member::regrole::text NOT LIKE 'pg\_%'
   GROUP BY r.member`
 
@@ -66,7 +66,7 @@ const doctorWritesAllDataSQL = doctorReach + `
 // roles.sql makes; without any entry, PUBLIC may execute every new function.
 //
 // -- name: DoctorDefaultGrant
-const doctorDefaultGrantSQL = `
+const defaultGrantSQL = `
   SELECT 'default privileges of ' || d.defaclrole::regrole || coalesce(' in ' || n.nspname, ''),
     a.privilege_type || ' on new ' || CASE d.defaclobjtype WHEN 'r' THEN 'tables' WHEN 'S' THEN 'sequences' WHEN 'f' THEN 'functions'
       WHEN 'T' THEN 'types' ELSE 'schemas' END || ' to ' || CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
@@ -79,74 +79,74 @@ const doctorDefaultGrantSQL = `
                     WHERE d.defaclrole = 'leasehold_owner'::regrole AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
 // -- name: DoctorTwoRoles
-const doctorTwoRolesSQL = doctorReach + `
+const twoRolesSQL = reach + `
   SELECT r.member::regrole::text, string_agg(DISTINCT r.way, '; ') FROM reach r
-  WHERE r.role::regrole::text IN ` + doctorApplicationRoles + `
-    AND r.member <> ` + doctorMigrator + `
+  WHERE r.role::regrole::text IN ` + applicationRoles + `
+    AND r.member <> ` + migrator + `
   GROUP BY r.member HAVING count(DISTINCT r.role) > 1
   UNION ALL
   SELECT g.rolname::text, 'is an application role, and ' || CASE WHEN g.rolcanlogin THEN 'may log in' WHEN g.rolcreaterole THEN 'may create roles'
       WHEN g.rolbypassrls THEN 'is above row security' WHEN g.rolreplication THEN 'may copy the whole server' ELSE 'is a superuser' END
   FROM pg_roles g
-  WHERE g.rolname IN ` + doctorApplicationRoles + `
+  WHERE g.rolname IN ` + applicationRoles + `
     AND (g.rolsuper OR g.rolcreaterole OR g.rolbypassrls OR g.rolreplication OR g.rolcanlogin)`
 
 // -- name: DoctorActsAs
-const doctorActsAsSQL = doctorReach + `
+const actsAsSQL = reach + `
   SELECT r.member::regrole::text, string_agg(DISTINCT r.way, '; ') FROM reach r
-  WHERE r.role::regrole::text IN ` + doctorApplicationRoles + ` GROUP BY r.member`
+  WHERE r.role::regrole::text IN ` + applicationRoles + ` GROUP BY r.member`
 
 // -- name: DoctorAboveTheWalls
-const doctorAboveTheWallsSQL = doctorReach + `
+const aboveTheWallsSQL = reach + `
   SELECT s.rolname::text, 'is a superuser' || CASE WHEN s.rolcanlogin THEN '' ELSE ' that cannot log in' END FROM pg_roles s WHERE s.rolsuper
   UNION ALL
   SELECT r.member::regrole::text, 'owns the database and ' || min(r.way) FROM reach r
-  WHERE r.role = 'leasehold_owner'::regrole AND r.member = ` + doctorMigrator + ` GROUP BY r.member`
+  WHERE r.role = 'leasehold_owner'::regrole AND r.member = ` + migrator + ` GROUP BY r.member`
 
 // privilegeChecks are about who could become somebody else.
-func privilegeChecks() []DoctorCheck {
-	return []DoctorCheck{
+func privilegeChecks() []Check {
+	return []Check{
 		{
-			Code: "acts-as-owner", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "acts-as-owner", Group: Privileges, Severity: Error,
 			Title:   "a role has the rights of leasehold_owner, or can take them",
 			Meaning: "It can write every table, replace every function and drop every trigger.",
 			Action:  "REVOKE the membership that is named; only the migrator, who owns the database and is no process's login, has it.",
-			sql:     doctorActsAsOwnerSQL,
+			sql:     actsAsOwnerSQL,
 		},
 		{
-			Code: "writes-all-data", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "writes-all-data", Group: Privileges, Severity: Error,
 			Title:   "a role may write every table or file of the server",
 			Meaning: "Neither grants nor functions bind it; with files it can make itself a superuser.",
 			Action:  "REVOKE the membership that is named.",
-			sql:     doctorWritesAllDataSQL,
+			sql:     writesAllDataSQL,
 		},
 		{
-			Code: "default-grant", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "default-grant", Group: Privileges, Severity: Error,
 			Title:   "default privileges give other roles access to new objects",
 			Meaning: "A migration's new table or function is writable or callable without an explicit grant.",
 			Action:  "ALTER DEFAULT PRIVILEGES … REVOKE; `leasehold migrate roles --apply` restores what the installation made.",
-			sql:     doctorDefaultGrantSQL,
+			sql:     defaultGrantSQL,
 		},
 		{
-			Code: "two-roles", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "two-roles", Group: Privileges, Severity: Error,
 			Title:   "a role can act as more than one application role, or one of these is more than a group",
 			Meaning: "Whoever has that one credential may do what is kept apart, such as to plan an effect and to say how it ended.",
 			Action:  "Give each process a login that is a member of exactly one application role; REVOKE the other memberships.",
-			sql:     doctorTwoRolesSQL,
+			sql:     twoRolesSQL,
 		},
 		{
-			Code: "acts-as", Group: DoctorPrivileges, Severity: SeverityInfo, OnRequest: true,
+			Code: "acts-as", Group: Privileges, Severity: Info, OnRequest: true,
 			Title:   "a role can act as an application role",
 			Meaning: "Its credential may call that role's functions.",
 			Action:  "Compare with the logins that you have given out.",
-			sql:     doctorActsAsSQL,
+			sql:     actsAsSQL,
 		},
 		{
-			Code: "above-the-walls", Group: DoctorPrivileges, Severity: SeverityInfo, OnRequest: true,
+			Code: "above-the-walls", Group: Privileges, Severity: Info, OnRequest: true,
 			Title:   "a role is trusted with everything",
 			Meaning: "No grant and no trigger binds it; what it does is seen in the server's log only.",
 			Action:  "Keep its credential out of every process, and its sessions in the log.",
-			sql:     doctorAboveTheWallsSQL,
+			sql:     aboveTheWallsSQL,
 		},
 	}
 }

@@ -1,4 +1,4 @@
-package store
+package doctor
 
 // The journal does not keep the end of every grant, so this uses what it has:
 // the time of each send, and the end of each claim that ran out. A clock that was
@@ -6,7 +6,7 @@ package store
 // sender recorded as unexecuted is not waited for.
 //
 // -- name: DoctorResendTooEarly
-const doctorResendTooEarlySQL = `
+const resendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier sender may have been alive until '
       || s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
@@ -28,7 +28,7 @@ const doctorResendTooEarlySQL = `
 // made it, to have had no effect, or if a person has accepted a second effect.
 //
 // -- name: DoctorResendNotAllowed
-const doctorResendNotAllowedSQL = `
+const resendNotAllowedSQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || ', of class '
       || coalesce(o.capabilities ->> 'class', 'none') || ', first sent at ' || coalesce(o.first_send_at::text, 'no time')
   FROM leasehold.operation_journal s JOIN leasehold.tool_operations o USING (operation_id)
@@ -56,7 +56,7 @@ const doctorResendNotAllowedSQL = `
 // was asked to give an operation up, only the tool's own word says that it stays.
 //
 // -- name: DoctorCancelNotAllowed
-const doctorCancelNotAllowedSQL = `
+const cancelNotAllowedSQL = `
   SELECT c.operation_id, 'revision ' || c.revision || ' at ' || c.created_at || '; its run is ' || r.status
       || ', and it is ' || o.status || coalesce(' by ' || o.resolved_by, '')
   FROM leasehold.operation_journal c
@@ -67,28 +67,28 @@ const doctorCancelNotAllowedSQL = `
          OR (o.status = 'succeeded' AND o.resolved_by NOT IN ('cancel','query','operator')))`
 
 // resendChecks are about the second time that something may leave.
-func resendChecks() []DoctorCheck {
-	return []DoctorCheck{
+func resendChecks() []Check {
+	return []Check{
 		{
-			Code: "resend-too-early", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "resend-too-early", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "an operation was sent again while an earlier sender could be alive",
 			Meaning: "Two requests under one id may have been under way at once, which not every tool that recognises a repetition survives.",
 			Action:  "Look at the remote under this id for two effects; check sender_dead_at and the tool's max_request.",
-			sql:     doctorResendTooEarlySQL,
+			sql:     resendTooEarlySQL,
 		},
 		{
-			Code: "resend-not-allowed", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "resend-not-allowed", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "an operation was sent again to a tool that could not recognise it",
 			Meaning: "The effect may have happened twice: the tool has no key or id, or had forgotten it, and the attempts before are not proven harmless.",
 			Action:  "Look at the remote for two effects and compensate one; check grant_resend before anything else is sent.",
-			sql:     doctorResendNotAllowedSQL,
+			sql:     resendNotAllowedSQL,
 		},
 		{
-			Code: "cancel-not-allowed", Group: DoctorLedger, Severity: SeverityError, Scans: "operation_journal",
+			Code: "cancel-not-allowed", Group: Ledger, Severity: Error, Scans: "operation_journal",
 			Title:   "a tool was asked to give up an operation that it should have kept, or that is called done without its word",
 			Meaning: "The effect may be gone although the run or the ledger counts on it.",
 			Action:  "Look at the remote under this id; if the effect is gone, make it again under a new version.",
-			sql:     doctorCancelNotAllowedSQL,
+			sql:     cancelNotAllowedSQL,
 		},
 	}
 }

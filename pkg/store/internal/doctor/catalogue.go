@@ -1,7 +1,7 @@
-package store
+package doctor
 
 // -- name: DoctorFunctionOpen
-const doctorFunctionOpenSQL = `
+const functionOpenSQL = `
   SELECT p.oid::regprocedure::text, 'PUBLIC may execute it'
   FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
   WHERE n.nspname = 'leasehold' AND has_function_privilege('public', p.oid, 'EXECUTE')`
@@ -9,7 +9,7 @@ const doctorFunctionOpenSQL = `
 // pg_temp must be named, and last: left out, it comes first.
 //
 // -- name: DoctorFunctionUnpinned
-const doctorFunctionUnpinnedSQL = `
+const functionUnpinnedSQL = `
   SELECT p.oid::regprocedure::text,
     coalesce((SELECT c FROM unnest(p.proconfig) AS c WHERE c LIKE 'search_path=%'), 'no search_path')
   FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
@@ -17,9 +17,9 @@ const doctorFunctionUnpinnedSQL = `
     AND NOT coalesce(p.proconfig, '{}') @> ARRAY['search_path=pg_catalog, leasehold, pg_temp']`
 
 // -- name: DoctorWriteGrant
-var doctorWriteGrantSQL = doctorReach + `
+var writeGrantSQL = reach + `
   SELECT x.object, x.privilege || ' to ' || CASE x.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(x.grantee)::text END
-    || ` + doctorMembers("x.grantee") + `
+    || ` + members("x.grantee") + `
   FROM (
     SELECT c.oid::regclass::text AS object, c.relowner AS owner, a.grantee, a.privilege_type AS privilege
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace CROSS JOIN aclexplode(c.relacl) a
@@ -37,8 +37,8 @@ var doctorWriteGrantSQL = doctorReach + `
 // An owner may do everything, and disable the triggers first.
 //
 // -- name: DoctorForeignOwner
-var doctorForeignOwnerSQL = doctorReach + `
-  SELECT x.object, 'belongs to ' || pg_get_userbyid(x.owner) || ` + doctorMembers("x.owner") + `
+var foreignOwnerSQL = reach + `
+  SELECT x.object, 'belongs to ' || pg_get_userbyid(x.owner) || ` + members("x.owner") + `
   FROM (
     SELECT c.oid::regclass::text AS object, c.relowner AS owner
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -50,8 +50,8 @@ var doctorForeignOwnerSQL = doctorReach + `
     SELECT 'schema ' || n.nspname, n.nspowner FROM pg_namespace n WHERE n.nspname = 'leasehold') x
   WHERE pg_get_userbyid(x.owner) <> 'leasehold_owner'`
 
-// doctorTriggers are the triggers in migrations/functions; a test compares the two.
-const doctorTriggers = `
+// Triggers are the triggers in migrations/functions; a test compares the two.
+const Triggers = `
     ('agent_tasks','agent_tasks_identity'), ('agent_tasks','agent_tasks_kept'), ('agent_tasks','agent_tasks_untruncated'),
     ('agent_runs','agent_runs_identity'), ('agent_runs','agent_runs_transition'), ('agent_runs','agent_runs_birth'),
     ('agent_runs','agent_runs_kept'), ('agent_runs','agent_runs_untruncated'),
@@ -87,8 +87,8 @@ const doctorTriggers = `
 // the triggers behind foreign keys.
 //
 // -- name: DoctorTriggerOff
-const doctorTriggerOffSQL = `
-  SELECT w.place || '.' || w.name, 'missing' FROM (VALUES ` + doctorTriggers + `) AS w(place, name)
+const triggerOffSQL = `
+  SELECT w.place || '.' || w.name, 'missing' FROM (VALUES ` + Triggers + `) AS w(place, name)
   WHERE NOT EXISTS (SELECT FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace
                     WHERE n.nspname = 'leasehold' AND c.relname = w.place AND t.tgname = w.name)
   UNION ALL
@@ -102,42 +102,42 @@ const doctorTriggerOffSQL = `
     AND d.setdatabase IN (0, (SELECT b.oid FROM pg_database b WHERE b.datname = current_database()))`
 
 // catalogueChecks are about who could change rows past the functions.
-func catalogueChecks() []DoctorCheck {
-	return []DoctorCheck{
+func catalogueChecks() []Check {
+	return []Check{
 		{
-			Code: "function-open", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "function-open", Group: Privileges, Severity: Error,
 			Title:   "PUBLIC may execute a function",
 			Meaning: "Every login of this database may call it, whatever its role.",
 			Action:  "REVOKE EXECUTE … FROM PUBLIC; `leasehold migrate up` creates functions without that grant.",
-			sql:     doctorFunctionOpenSQL,
+			sql:     functionOpenSQL,
 		},
 		{
-			Code: "function-unpinned", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "function-unpinned", Group: Privileges, Severity: Error,
 			Title:   "a function that runs as the owner has no pinned search path",
 			Meaning: "Its caller may have it use tables or operators of the caller's own making, with the owner's rights.",
 			Action:  "Recreate it with `leasehold migrate up`, or drop it if it is none of ours.",
-			sql:     doctorFunctionUnpinnedSQL,
+			sql:     functionUnpinnedSQL,
 		},
 		{
-			Code: "write-grant", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "write-grant", Group: Privileges, Severity: Error,
 			Title:   "somebody besides the owner may write a table or create objects",
 			Meaning: "That role can change the ledger past the functions, and past every check that they make.",
 			Action:  "Revoke the privilege, then find out whether it was used.",
-			sql:     doctorWriteGrantSQL,
+			sql:     writeGrantSQL,
 		},
 		{
-			Code: "foreign-owner", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "foreign-owner", Group: Privileges, Severity: Error,
 			Title:   "an object belongs to another role than leasehold_owner",
 			Meaning: "That role can change it and everything in it, its triggers first.",
 			Action:  "ALTER … OWNER TO leasehold_owner, or drop it if it is none of ours.",
-			sql:     doctorForeignOwnerSQL,
+			sql:     foreignOwnerSQL,
 		},
 		{
-			Code: "trigger-off", Group: DoctorPrivileges, Severity: SeverityError,
+			Code: "trigger-off", Group: Privileges, Severity: Error,
 			Title:   "a trigger of the second wall is missing or does not fire",
 			Meaning: "What the functions would refuse is not refused to whoever writes the tables directly.",
 			Action:  "ALTER TABLE … ENABLE TRIGGER, or `leasehold migrate up` for a missing one; then run all checks of the ledger.",
-			sql:     doctorTriggerOffSQL,
+			sql:     triggerOffSQL,
 		},
 	}
 }

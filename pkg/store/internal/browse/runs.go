@@ -1,0 +1,58 @@
+package browse
+
+// RunActivity is RunView.Why, from a run r, its lease l, wait w, queue row q and LastEntry e.
+const RunActivity = `CASE
+      WHEN r.status NOT IN ('pending','running') THEN ''
+      WHEN e.payload ? 'blocked' THEN format('blocked: %s (recorded: %s; requested: %s)',
+        e.payload #>> '{blocked,reason}', e.payload #>> '{blocked,recorded}', e.payload #>> '{blocked,requested}')
+      WHEN l.owner IS NOT NULL AND l.expires_at > clock_timestamp() THEN 'executing'
+      WHEN w.run_id IS NOT NULL THEN 'waiting for ' || w.remaining || ' operation(s)'
+      WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = r.queue) THEN 'queued, and its queue is paused'
+      WHEN e.payload ? 'missing_tool' THEN 'waiting for a worker with tool ' || (e.payload ->> 'missing_tool')
+      WHEN q.ready OR q.available_at <= now() THEN format('queued for a worker with workflow %s on queue %s', r.workflow, r.queue)
+      WHEN q.run_id IS NOT NULL THEN CASE e.kind WHEN 'retry' THEN 'attempt failed; retrying at ' ELSE 'sleeping until ' END
+        || to_char(q.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
+      WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
+      ELSE 'nothing will wake it'
+    END`
+
+// LastEntry joins the latest journal entry of a running run r as e.
+const LastEntry = `
+  LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true`
+
+// RunsSQL reads a page of runs.
+// Each status is walked in its own index, as far as a page needs at most, and the
+// walks are merged. What did not fit is not returned; edge is where the first walk
+// stopped, and nothing older is shown.
+//
+// -- name: BrowseRuns
+const RunsSQL = `WITH walked AS MATERIALIZED (
+    SELECT s.* FROM unnest($1::text[]) t(status) CROSS JOIN LATERAL (
+      SELECT x.run_id, x.created_at, x.workflow, x.queue, x.tenant_id,
+        row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
+      FROM leasehold.agent_runs x
+      WHERE x.status = t.status AND x.created_at <= $2 AND (x.created_at, x.run_id) < ($2, $3::uuid)
+        AND x.created_at >= coalesce(now() - $9::bigint * interval '1 millisecond', '-infinity')
+      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $4) s),
+  edge AS (SELECT w.created_at, w.run_id FROM walked w WHERE w.n = $4 ORDER BY w.created_at DESC, w.run_id DESC LIMIT 1),
+  fitting AS MATERIALIZED (
+    SELECT w.run_id, w.created_at FROM walked w
+    WHERE ($5 = '' OR w.workflow = $5) AND ($6 = '' OR w.queue = $6) AND ($7 = '' OR w.tenant_id = $7)
+      AND NOT EXISTS (SELECT FROM edge e WHERE (w.created_at, w.run_id) < (e.created_at, e.run_id))
+    ORDER BY w.created_at DESC, w.run_id DESC LIMIT $8)
+  SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision, r.attempts, r.max_attempts,
+    r.deadline, r.owner, r.epoch, r.expires_at, r.why, r.created_at, r.updated_at, r.finished_at, r.blocked,
+    (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
+  FROM (VALUES (true)) always(row)
+  LEFT JOIN (
+    SELECT r.*, f.created_at AS listed_at, l.owner, coalesce(l.epoch, j.epoch, 0) AS epoch, l.expires_at,
+      ` + RunActivity + ` AS why, e.payload -> 'blocked' AS blocked
+    FROM fitting f
+    CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + LastEntry + `
+    LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
+    LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
+    LEFT JOIN LATERAL (SELECT y.run_id, y.remaining FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
+    LEFT JOIN LATERAL (SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = f.run_id
+                       ORDER BY y.epoch DESC LIMIT 1) j ON true
+  ) r ON true
+  ORDER BY r.listed_at DESC, r.run_id DESC`

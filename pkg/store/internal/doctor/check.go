@@ -1,0 +1,52 @@
+// Package doctor checks the protocol's invariants with read-only queries on one snapshot.
+// It cannot detect a change that left the tables and their journals consistent.
+package doctor
+
+import (
+	"slices"
+	"time"
+)
+
+// Groups and severities of checks.
+const (
+	Ledger     = "ledger"
+	Privileges = "privileges"
+
+	Error   = "error"
+	Warning = "warning"
+	Info    = "info"
+)
+
+// Check is one invariant. See store.DoctorCheck for the exported fields.
+type Check struct {
+	Code, Group, Severity         string
+	Title, Meaning, Action, Scans string
+	ByClock, OnRequest            bool
+
+	// sql selects a subject and a detail for each violation. $2 is Options.Grace and $3 is
+	// Options.DoubtAge. It must use now(), the time of the snapshot: a later clock reading
+	// would report leases as expired that were valid in the snapshot.
+	sql string
+}
+
+// Options are the limits and thresholds of store.DoctorOptions.
+type Options struct {
+	Samples                           int
+	Grace, DoubtAge, StatementTimeout time.Duration
+}
+
+// Finding is a check that returned rows.
+type Finding struct {
+	Check Check
+	Total int64
+	Rows  []Row
+}
+
+// Row is one violation.
+type Row struct{ Subject, Detail string }
+
+// Checks returns all checks in the order in which they run.
+func Checks() []Check {
+	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), operationChecks(),
+		ledgerChecks(), sendChecks(), resendChecks(), factChecks(), doubtChecks(), clockChecks(), catalogueChecks(), privilegeChecks())
+}
