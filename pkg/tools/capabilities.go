@@ -132,3 +132,41 @@ func ParseCapabilities(snapshot json.RawMessage) (Capabilities, error) {
 	}
 	return c, nil
 }
+
+// CapabilityConfig is the YAML form of [Capabilities], for use in an adapter's
+// settings. Each field corresponds to the Capabilities field of the same name.
+type CapabilityConfig struct {
+	Class           string        `yaml:"class"`
+	ReadOnly        bool          `yaml:"read_only"`
+	Retention       time.Duration `yaml:"retention"`
+	MaxRequest      time.Duration `yaml:"max_request"`
+	Settle          time.Duration `yaml:"settle"`
+	AbsenceIsProof  bool          `yaml:"absence_is_proof"`
+	ResourceKey     string        `yaml:"resource_key"`
+	IntentKey       string        `yaml:"intent_key"`
+	Approval        bool          `yaml:"approval"`
+	SecondPerson    bool          `yaml:"second_person"`
+	RejectsMismatch bool          `yaml:"rejects_mismatch"`
+	OnCancel        string        `yaml:"on_cancel"`
+	KeyCheckedFirst bool          `yaml:"key_checked_first"`
+}
+
+// Capabilities converts c. query reports whether the tool supports queries.
+func (c CapabilityConfig) Capabilities(query bool) Capabilities {
+	return Capabilities{
+		Class:           Class(c.Class),
+		Query:           query,
+		ReadOnly:        c.ReadOnly,
+		RetentionMS:     c.Retention.Milliseconds(),
+		MaxRequestMS:    c.MaxRequest.Milliseconds(),
+		SettleMS:        c.Settle.Milliseconds(),
+		AbsenceIsProof:  c.AbsenceIsProof,
+		ResourceKey:     c.ResourceKey,
+		IntentKey:       c.IntentKey,
+		Approval:        c.Approval,
+		SecondPerson:    c.SecondPerson,
+		RejectsMismatch: c.RejectsMismatch,
+		OnCancel:        c.OnCancel,
+		KeyCheckedFirst: c.KeyCheckedFirst,
+	}
+}

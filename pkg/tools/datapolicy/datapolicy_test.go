@@ -285,3 +285,17 @@ func TestGuardSealsLargeResultButNotOversizedMarker(t *testing.T) {
 		t.Errorf("the marker became %s", got)
 	}
 }
+
+func TestKeysetsAcceptBOM(t *testing.T) {
+	t.Parallel()
+	k := setup(t).first
+	for _, text := range []*[]byte{&k.Seal, &k.Open, &k.Digest} {
+		*text = append([]byte("\uFEFF"), *text...)
+	}
+	if !keysOf(t, k).Opens() {
+		t.Error("the keys cannot decrypt")
+	}
+	if _, err := datapolicy.Rotate(k.Open); err != nil {
+		t.Error(err)
+	}
+}

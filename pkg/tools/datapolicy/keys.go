@@ -57,7 +57,7 @@ func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 		errs []error
 	)
 	if from.Seal != "" {
-		h, err := keyset.ReadWithNoSecrets(keyset.NewJSONReader(strings.NewReader(from.Seal)))
+		h, err := keyset.ReadWithNoSecrets(keysetReader(from.Seal))
 		if err == nil {
 			k.seal, err = hybrid.NewHybridEncrypt(h)
 		}
@@ -66,7 +66,7 @@ func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 		}
 	}
 	if from.Digest != "" {
-		h, err := insecurecleartextkeyset.Read(keyset.NewJSONReader(strings.NewReader(from.Digest)))
+		h, err := insecurecleartextkeyset.Read(keysetReader(from.Digest))
 		if err == nil {
 			k.digest, err = prf.NewPRFSet(h)
 		}
@@ -87,7 +87,7 @@ func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 }
 
 func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
-	read := keyset.NewJSONReader(strings.NewReader(s.Open))
+	read := keysetReader(s.Open)
 	if s.KMSURI == "" {
 		h, err := insecurecleartextkeyset.Read(read)
 		if err != nil {

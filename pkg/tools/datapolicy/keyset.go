@@ -9,6 +9,8 @@ import (
 	"github.com/tink-crypto/tink-go/v2/insecurecleartextkeyset"
 	"github.com/tink-crypto/tink-go/v2/keyset"
 	"github.com/tink-crypto/tink-go/v2/prf"
+
+	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // Keysets are the texts of a source: Tink keysets in JSON, in plain. Whoever keeps
@@ -37,7 +39,7 @@ func NewKeysets() (Keysets, error) {
 // with the new seal keyset needs it, and the old keys still open the rest. The
 // digest keyset stays as it is.
 func Rotate(openKeyset []byte) (Keysets, error) {
-	h, err := insecurecleartextkeyset.Read(keyset.NewJSONReader(bytes.NewReader(openKeyset)))
+	h, err := insecurecleartextkeyset.Read(keysetReader(string(openKeyset)))
 	if err != nil {
 		return Keysets{}, errors.New("is no Tink keyset of private keys in JSON, or is encrypted")
 	}
@@ -76,4 +78,8 @@ func plainText(h *keyset.Handle) ([]byte, error) {
 		return nil, fmt.Errorf("write keyset: %w", err)
 	}
 	return b.Bytes(), nil
+}
+
+func keysetReader(text string) *keyset.JSONReader {
+	return keyset.NewJSONReader(bytes.NewReader(secret.Decode([]byte(text))))
 }

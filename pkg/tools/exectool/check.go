@@ -30,7 +30,7 @@ type checked struct {
 // check opens no secret and looks at no file: a worker, which only plans, has
 // neither.
 func check(cfg *Config) (*checked, error) {
-	c := &checked{Config: cfg, caps: cfg.Capabilities.capabilities(len(cfg.Query) > 0)}
+	c := &checked{Config: cfg, caps: tools.CapabilityConfig(cfg.Capabilities).Capabilities(len(cfg.Query) > 0)}
 	var errs []error
 	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 

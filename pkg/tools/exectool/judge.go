@@ -3,23 +3,18 @@ package exectool
 import (
 	"bytes"
 	"encoding/json"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-const (
-	kept          = 4 << 10 // bytes of the output in the evidence
-	longestDetail = 300
-)
+const kept = 4 << 10 // bytes of the output in the evidence
 
 // judge says what an execution tells about the effect.
 func (a *adapter) judge(mode string, x execution) tools.Outcome {
 	if x.unstarted != nil {
-		return tools.Outcome{Kind: tools.NotSent, Detail: a.line("not started: " + x.unstarted.Error())}
+		return tools.Outcome{Kind: tools.NotSent, Detail: a.known.Line("not started: " + x.unstarted.Error())}
 	}
 	body := verdict.Complete(bytes.TrimSpace(x.stdout.bytes))
 	d := verdict.Decision{Kind: meaning(mode, x.code), Reason: x.state}
@@ -39,17 +34,13 @@ func (a *adapter) judge(mode string, x execution) tools.Outcome {
 		body = verdict.Body{}
 	}
 	o := d.Outcome(body, verdict.Fields{RemoteID: a.RemoteID})
-	if len(o.Result) > 0 && !x.stdout.more {
-		if o.Result = a.known.Bytes(o.Result); !json.Valid(o.Result) { // a secret that stood there as a number, say
-			o.Result = []byte(`{"redacted": true}`)
-		}
+	if !x.stdout.more {
+		o.Result = a.known.JSON(o.Result)
 	}
-	o.RemoteID, o.Detail = a.known.Text(o.RemoteID), a.line(o.Detail)
+	o.RemoteID, o.Detail = a.known.Text(o.RemoteID), a.known.Line(o.Detail)
 	o.RetryAfter, o.Answer = delay(o.Kind, raw), a.evidence(x)
 	return o
 }
-
-const longestDelay = 24 * time.Hour
 
 // delay is for how long the command wants to be left alone: the member
 // retry_after of its output, in seconds, where it says that nothing was done or
@@ -64,7 +55,7 @@ func delay(kind tools.Kind, raw []byte) time.Duration {
 	if json.Unmarshal(raw, &said) != nil || !(said.RetryAfter > 0) {
 		return 0
 	}
-	return time.Duration(min(said.RetryAfter, longestDelay.Seconds()) * float64(time.Second))
+	return time.Duration(min(said.RetryAfter, verdict.MaxDelay.Seconds()) * float64(time.Second))
 }
 
 // evidence is what a person would want to see.
@@ -97,18 +88,4 @@ func (a *adapter) evidence(x execution) json.RawMessage {
 		return nil
 	}
 	return answer
-}
-
-// line is s as one line without secrets.
-func (a *adapter) line(s string) string {
-	s = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, strings.ToValidUTF8(a.known.Text(s), "?"))
-	if len(s) > longestDetail {
-		s = strings.ToValidUTF8(s[:longestDetail], "") + "…"
-	}
-	return strings.Join(strings.Fields(s), " ")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/listing"
+	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
 
 const (
@@ -44,24 +45,12 @@ var (
 func (l lists) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	a := l.of
 	// Constants: there is nothing to refuse.
-	reader := listing.New(listing.Config{OperationID: "/operation_id", RemoteID: "/remote_id", At: "/at", Whole: true}, false,
+	reader := listing.New(paging.Config{OperationID: "/operation_id", RemoteID: "/remote_id", At: "/at", Whole: true}, false,
 		func(string, string, ...any) {})
-	var stop error // the caller's
-	err := reader.Walk(since, func(json.RawMessage) (listing.Page, error) {
+	return reader.Walk(since, a.known, func(json.RawMessage) (listing.Page, error) {
 		doc, err := a.listed(ctx, tool, since)
 		return listing.Page{Doc: doc}, err
-	}, func(e tools.Effect) error {
-		e.RemoteID = a.known.Text(e.RemoteID)
-		stop = found(e)
-		return stop
-	})
-	switch {
-	case stop != nil:
-		return stop
-	case err != nil:
-		return errors.New(a.line("list: " + err.Error()))
-	}
-	return nil
+	}, found)
 }
 
 // listed runs the command.

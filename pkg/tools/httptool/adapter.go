@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -143,7 +144,7 @@ func unsendable(err error, attempt int) tools.Outcome {
 }
 
 func (a *adapter) redact(o tools.Outcome) tools.Outcome {
-	o.Detail = oneLine(a.known.Text(o.Detail))
+	o.Detail = a.known.Line(o.Detail)
 	o.RemoteID = a.known.Text(o.RemoteID)
 	return o
 }
@@ -162,7 +163,7 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 		return byHTTP(status, a.caps.Class, attempt)
 	}))
 	o.Replayed = replayed
-	o.RetryAfter = retryAfter(x.Header, x.Began.Add(x.Took))
+	o.RetryAfter = verdict.RetryAfter(x.Header, x.Began.Add(x.Took))
 	return o
 }
 
@@ -170,7 +171,7 @@ func (e endpoint) judgeAsked(x response, v values, http func(int) (tools.Kind, s
 	o, over := unanswered(x)
 	if !over {
 		o = e.judge(x, v, doubting(x, http))
-		o.RetryAfter = retryAfter(x.Header, x.Began.Add(x.Took))
+		o.RetryAfter = verdict.RetryAfter(x.Header, x.Began.Add(x.Took))
 	}
 	// A question that was not sent, or not executed, leaves the operation where
 	// it was.

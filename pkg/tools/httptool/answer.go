@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"mime"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -39,28 +38,6 @@ func wrapped(x response) json.RawMessage {
 
 func quoteObject(name, value string) json.RawMessage {
 	return json.RawMessage(`{"` + name + `":` + string(quote(value)) + `}`)
-}
-
-// longestDelay keeps a remote's mistake (a date in another century) from
-// parking an operation for good.
-const longestDelay = 24 * time.Hour
-
-// retryAfter reads Retry-After, in seconds or as a date. A date is taken
-// relative to the remote's own clock where it sent the time: two machines'
-// clocks are never compared.
-func retryAfter(h http.Header, now time.Time) time.Duration {
-	value := h.Get("Retry-After")
-	if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {
-		return time.Duration(min(max(seconds, 0), int64(longestDelay/time.Second))) * time.Second
-	}
-	until, err := http.ParseTime(value)
-	if err != nil {
-		return 0
-	}
-	if sent, err := http.ParseTime(h.Get("Date")); err == nil {
-		now = sent
-	}
-	return min(max(until.Sub(now), 0), longestDelay)
 }
 
 // usualHeaders are kept with the evidence. None of them carries a credential.
@@ -106,7 +83,7 @@ func (a *adapter) answer(req sendonce.Request, x response) json.RawMessage {
 		Began: x.Began.UTC(), First: ms(x.FirstByte), Answered: ms(x.Headers), Took: ms(x.Took),
 	}
 	if x.Err != nil {
-		e.Error = oneLine(a.known.Text(x.Err.Error()))
+		e.Error = a.known.Line(x.Err.Error())
 	}
 	e.Body = printable(x.Body[:min(len(x.Body), keptBody)])
 	raw, err := json.Marshal(e)
@@ -121,15 +98,4 @@ func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 // printable makes text of any bytes; a rune cut in half by the limit goes too.
 func printable(b []byte) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(string(b), "\uFFFD"), "\x00", "\uFFFD")
-}
-
-const longestDetail = 500
-
-// oneLine is s on one line and not too long for a list.
-func oneLine(s string) string {
-	s = strings.Join(strings.Fields(printable([]byte(s))), " ")
-	if len(s) > longestDetail {
-		s = strings.ToValidUTF8(s[:longestDetail], "") + "…"
-	}
-	return s
 }

@@ -164,6 +164,7 @@ func TestTheResultIsTheAnswerByteForByte(t *testing.T) {
 		{"text", "", "queued\n", "", `{"text":"queued\n"}`},
 		{"half a JSON text", "", `{"id":`, "", `{"text":"{\"id\":"}`},
 		{"bytes", "", "\xff\x00\x01", "", `{"base64":"/wAB"}`},
+		{"BOM", "remote_id: /id", "\uFEFF" + `{"id":"a"}`, "a", `{"id":"a"}`},
 		{"too much", "max_answer: 10", `{"id":"0123456789"}`, "", `{"limit":10,"oversized":true}`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/listing"
+	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
 
 // List is how to ask what the tool has done, page by page.
@@ -26,7 +27,7 @@ type List struct {
 	Body        string  `yaml:"body"`
 	ContentType string  `yaml:"content_type"`
 
-	listing.Config `yaml:",inline"`
+	paging.Config `yaml:",inline"`
 
 	// Page is where what names the next page goes. Nowhere: it is that page's address.
 	Page Place `yaml:"page"`
@@ -132,23 +133,11 @@ func (l lists) List(ctx context.Context, tool string, since time.Time, found fun
 		exprUntil: until.UTC().Format(time.RFC3339), exprUntilUnix: strconv.FormatInt(until.Unix(), 10),
 	}}
 	var at *url.URL // of the page before
-	var stop error  // the caller's
-	err := a.list.reader.Walk(since, func(token json.RawMessage) (listing.Page, error) {
+	return a.list.reader.Walk(since, a.known, func(token json.RawMessage) (listing.Page, error) {
 		page, from, err := a.listed(ctx, v, token, at)
 		at = from
 		return page, err
-	}, func(e tools.Effect) error {
-		e.RemoteID = a.known.Text(e.RemoteID)
-		stop = found(e)
-		return stop
-	})
-	switch {
-	case stop != nil:
-		return stop
-	case err != nil:
-		return errors.New("list: " + oneLine(a.known.Text(err.Error())))
-	}
-	return nil
+	}, found)
 }
 
 // listed fetches one page.

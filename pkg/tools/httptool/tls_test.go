@@ -173,3 +173,14 @@ func TestFilesThatAreNoCertificatesAreFoundOutAtStartUp(t *testing.T) {
 		}
 	}
 }
+
+func TestPEMFilesAcceptBOM(t *testing.T) {
+	t.Parallel()
+	v := newVault(t, nil)
+	p := v.ca.Issue(t, "client", time.Now().Add(time.Hour))
+	m := v.visitor(t, p, "")
+	for file, text := range map[string][]byte{m.ca: v.ca.PEM, m.cert: p.Cert, m.key: p.Key} {
+		wiretest.Replace(t, file, append([]byte("\uFEFF"), text...))
+	}
+	mustBe(t, call(t, m.Tool, request(`{}`)), tools.Succeeded)
+}

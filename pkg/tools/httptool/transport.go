@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -204,6 +205,7 @@ func (l *link) read() ([][]byte, error) {
 		if out[i], err = os.ReadFile(f.path); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", f.key, err))
 		}
+		out[i] = secret.Decode(out[i])
 	}
 	return out, errors.Join(errs...)
 }

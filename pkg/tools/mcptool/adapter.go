@@ -73,7 +73,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := fill(a.cfg.Query.Arguments, req)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: line(a.server.known, "not asked: "+err.Error())}
+		return tools.Outcome{Kind: tools.Unknown, Detail: a.server.known.Line("not asked: " + err.Error())}
 	}
 	x := a.exchange(ctx, a.cfg.Query.Tool, args, req)
 	return a.finish(x, a.judgeQuery(x))
@@ -156,6 +156,9 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 		// For the next call. What became of this one is not to be found out by
 		// sending it again.
 		a.server.drop(it)
+	}
+	if x.err != nil && f.full.Load() {
+		x.err = errTooLong // the SDK drops read errors of an event stream
 	}
 	if x.err == nil && !x.result.NeedsInput() {
 		if err := f.reply.check(); !x.result.IsError || !errors.Is(err, errNoResult) {

@@ -50,7 +50,7 @@ func check(cfg *Config) (tools.Capabilities, error) {
 	if cfg.List != nil {
 		cfg.checkList(refuse)
 	}
-	caps := cfg.Capabilities.capabilities(cfg.Query != nil)
+	caps := tools.CapabilityConfig(cfg.Capabilities).Capabilities(cfg.Query != nil)
 	if err := caps.Validate(); err != nil {
 		refuse("capabilities: %w", err)
 	}

@@ -96,46 +96,13 @@ type Query struct {
 	MissingIsAbsent bool `yaml:"missing_is_absent"`
 }
 
-// Promise is tools.Capabilities as it is written in YAML.
-type Promise struct {
-	Class           string        `yaml:"class"`
-	ReadOnly        bool          `yaml:"read_only"`
-	Retention       time.Duration `yaml:"retention"`
-	MaxRequest      time.Duration `yaml:"max_request"`
-	Settle          time.Duration `yaml:"settle"`
-	AbsenceIsProof  bool          `yaml:"absence_is_proof"`
-	ResourceKey     string        `yaml:"resource_key"`
-	IntentKey       string        `yaml:"intent_key"`
-	Approval        bool          `yaml:"approval"`
-	SecondPerson    bool          `yaml:"second_person"`
-	RejectsMismatch bool          `yaml:"rejects_mismatch"`
-	OnCancel        string        `yaml:"on_cancel"`
-	KeyCheckedFirst bool          `yaml:"key_checked_first"`
-}
+// Promise is the capabilities section of the configuration.
+type Promise tools.CapabilityConfig
 
 func defaults() *Config {
 	return &Config{
 		Server:       Server{MaxAnswer: verdict.DefaultMaxAnswer},
 		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: time.Minute},
 		Timeout:      30 * time.Second,
-	}
-}
-
-func (p Promise) capabilities(query bool) tools.Capabilities {
-	return tools.Capabilities{
-		Class:           tools.Class(p.Class),
-		Query:           query,
-		ReadOnly:        p.ReadOnly,
-		RetentionMS:     p.Retention.Milliseconds(),
-		MaxRequestMS:    p.MaxRequest.Milliseconds(),
-		SettleMS:        p.Settle.Milliseconds(),
-		AbsenceIsProof:  p.AbsenceIsProof,
-		ResourceKey:     p.ResourceKey,
-		IntentKey:       p.IntentKey,
-		Approval:        p.Approval,
-		SecondPerson:    p.SecondPerson,
-		RejectsMismatch: p.RejectsMismatch,
-		OnCancel:        p.OnCancel,
-		KeyCheckedFirst: p.KeyCheckedFirst,
 	}
 }

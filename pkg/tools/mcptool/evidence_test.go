@@ -1,10 +1,13 @@
 package mcptool_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
@@ -81,6 +84,49 @@ func TestInvalidErrorRulesAreRefused(t *testing.T) {
 	for _, section := range []string{"error_means: succeeded", "errors: [{means: rejected}]", "errors: [{pointer: x, means: rejected}]", "errors: [{pointer: /x}]"} {
 		if _, err := mcptool.Factory().Describe(decode(t, "server: {command: x}\n"+section)); err == nil {
 			t.Errorf("accepted %s", section)
+		}
+	}
+}
+
+func TestResultTextAcceptsBOM(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) {
+		answerJSON(w, rawResult(m, `{"content":[{"type":"text","text":"\ufeff{\"id\":4}"}]}`))
+	})
+	if o := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}").Call(within(t), request()); string(o.Result) != `{"id":4}` {
+		t.Errorf("result %s", o.Result)
+	}
+}
+
+func TestOversizedResponseNamesMaxAnswer(t *testing.T) {
+	t.Parallel()
+	for _, transport := range []string{"json", "events", "stdio"} {
+		s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) {
+			body := result(m.ID, `{"text":"`+strings.Repeat("x", 4<<20)+`"}`)
+			if transport != "events" {
+				answerJSON(w, body)
+				return
+			}
+			w.Header().Set("Content-Type", "text/event-stream")
+			fmt.Fprintf(w, "data: %s\n\n", body)
+		})
+		o := (&remote{url: s.URL, piped: transport == "stdio"}).tool(t, "").Adapter.Call(within(t), request())
+		if o.Kind != tools.Unknown || !strings.Contains(o.Detail, "max_answer") {
+			t.Errorf("%s: %s, %s", transport, o.Kind, o.Detail)
+		}
+	}
+}
+
+func TestRedactedNumberLeavesValidJSON(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) {
+		answerJSON(w, result(m.ID, `{"pin":482913}`))
+	})
+	header := "{name: X-Pin, value_file: " + wiretest.File(t, "pin", []byte("482913")) + "}"
+	o := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"', headers: ["+header+"]}").Call(within(t), request())
+	for _, doc := range []json.RawMessage{o.Result, o.Answer} {
+		if !json.Valid(doc) || strings.Contains(string(doc), `:482913}`) {
+			t.Errorf("stored %q", doc)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,6 +17,7 @@ type flight struct {
 	ctx context.Context //nolint:containedctx // it is asked at the last moment, beneath the SDK
 
 	reply reply
+	full  atomic.Bool // the HTTP response reached max_answer
 
 	mu      sync.Mutex
 	asked   bool          // guarded by mu; a tools/call was let through

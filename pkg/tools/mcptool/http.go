@@ -15,6 +15,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // remote is the transport to a server behind a URL.
@@ -102,7 +103,7 @@ type gate struct {
 	next   http.RoundTripper
 }
 
-var errTooLong = errors.New("the server's answer is longer than max_answer")
+var errTooLong = errors.New("the response exceeds max_answer")
 
 func (g *gate) RoundTrip(req *http.Request) (*http.Response, error) {
 	var body []byte
@@ -147,7 +148,7 @@ func (g *gate) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if f != nil {
-		f.answered(resp.StatusCode, retryAfter(resp.Header, time.Now()))
+		f.answered(resp.StatusCode, verdict.RetryAfter(resp.Header, time.Now()))
 	}
 	resp.Body = &bounded{ReadCloser: resp.Body, left: g.server.MaxAnswer, flight: f}
 	return resp, nil
@@ -168,6 +169,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 	b.left -= n
 	if b.flight != nil {
 		b.flight.reply.record(p[:n])
+		b.flight.full.Store(b.left == 0)
 	}
 	return n, err
 }

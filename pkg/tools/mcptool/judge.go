@@ -111,8 +111,10 @@ func document(r *mcp.CallToolResult) json.RawMessage {
 		}
 	}
 	if len(r.Content) == 1 {
-		if t, ok := r.Content[0].(*mcp.TextContent); ok && json.Valid([]byte(t.Text)) {
-			return json.RawMessage(t.Text)
+		if t, ok := r.Content[0].(*mcp.TextContent); ok {
+			if doc := []byte(strings.TrimPrefix(t.Text, "\uFEFF")); json.Valid(doc) {
+				return doc
+			}
 		}
 	}
 	raw, err := json.Marshal(map[string]any{"content": r.Content})
@@ -170,21 +172,19 @@ func (a *adapter) finish(x exchange, o tools.Outcome) tools.Outcome {
 		e.Server = a.cfg.Server.Command
 	}
 	if x.err != nil {
-		e.Error = line(known, x.err.Error())
+		e.Error = known.Line(x.err.Error())
 	}
 	if x.result != nil {
 		e.IsError = x.result.IsError
 		if doc := document(x.result); len(doc) <= keptResult {
-			e.Result = known.Bytes(doc)
+			e.Result = known.JSON(doc)
 		} else {
 			e.Cut = true
 		}
 	}
 	o.RetryAfter = x.after
 	o.Answer, _ = json.Marshal(e) // plain values: nothing can fail
-	o.Detail, o.RemoteID = line(known, o.Detail), known.Text(o.RemoteID)
-	if o.Result != nil {
-		o.Result = known.Bytes(o.Result)
-	}
+	o.Detail, o.RemoteID = known.Line(o.Detail), known.Text(o.RemoteID)
+	o.Result = known.JSON(o.Result)
 	return o
 }

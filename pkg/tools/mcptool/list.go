@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/listing"
+	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
 
 // List is how to ask what the tool has done, page by page: another tool of the same
@@ -25,7 +26,7 @@ type List struct {
 	// for without it.
 	Page string `yaml:"page_argument"`
 
-	listing.Config `yaml:",inline"`
+	paging.Config `yaml:",inline"`
 }
 
 func (cfg *Config) checkList(refuse func(string, ...any)) {
@@ -106,8 +107,7 @@ func (l lists) List(ctx context.Context, tool string, since time.Time, found fun
 	// It was checked with the rest.
 	reader := listing.New(config, false, func(string, string, ...any) {})
 	given := dated(tool, since, time.Now().Add(listing.Ahead))
-	var stop error // the caller's
-	err := reader.Walk(since, func(token json.RawMessage) (listing.Page, error) {
+	return reader.Walk(since, a.server.known, func(token json.RawMessage) (listing.Page, error) {
 		args := map[string]any{}
 		for name, value := range of.Arguments {
 			made, err := replace(value, given)
@@ -127,16 +127,5 @@ func (l lists) List(ctx context.Context, tool string, since time.Time, found fun
 			return listing.Page{}, errors.New("tool " + of.Tool + " reports an error: " + text(x.result))
 		}
 		return listing.Page{Doc: document(x.result)}, nil
-	}, func(e tools.Effect) error {
-		e.RemoteID = a.server.known.Text(e.RemoteID)
-		stop = found(e)
-		return stop
-	})
-	switch {
-	case stop != nil:
-		return stop
-	case err != nil:
-		return errors.New(line(a.server.known, "list: "+err.Error()))
-	}
-	return nil
+	}, found)
 }

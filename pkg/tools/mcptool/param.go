@@ -28,15 +28,3 @@ func (p Param) read(known *secret.Redactor) (string, error) {
 	}
 	return p.Prefix + value, nil
 }
-
-const longestLine = 500
-
-// line is s without secrets, on one line and not too long for a list.
-func line(known *secret.Redactor, s string) string {
-	s = strings.Join(strings.Fields(strings.ToValidUTF8(known.Text(s), "\uFFFD")), " ")
-	s = strings.ReplaceAll(s, "\x00", "\uFFFD")
-	if len(s) > longestLine {
-		s = strings.ToValidUTF8(s[:longestLine], "") + "…"
-	}
-	return s
-}

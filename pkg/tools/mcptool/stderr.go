@@ -33,7 +33,7 @@ func (s *stderr) Write(b []byte) (int, error) {
 	}
 	if s.lines < maxStderrLines && s.log != nil {
 		s.lines++
-		s.log.Info("mcp server wrote to stderr", "text", line(s.known, string(b[:min(len(b), 2000)])))
+		s.log.Info("mcp server wrote to stderr", "text", s.known.Line(string(b[:min(len(b), 2000)])))
 	}
 	return len(b), nil
 }

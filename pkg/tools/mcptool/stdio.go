@@ -190,7 +190,9 @@ func (p *process) Read(context.Context) (jsonrpc.Message, error) {
 		}
 		return msg, nil
 	}
-	if err := p.lines.Err(); err != nil {
+	if err := p.lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		return nil, errTooLong
+	} else if err != nil {
 		return nil, fmt.Errorf("read from the server: %w", err)
 	}
 	return nil, io.EOF

@@ -2,45 +2,10 @@ package listing
 
 import (
 	"regexp"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
-
-// Config says how to read a page. Its keys are part of an adapter's list section.
-type Config struct {
-	// Items is where a page holds its entries, an array; "" is the whole page.
-	Items string `yaml:"items"`
-	// OperationID, RemoteID and At are JSON Pointers into an entry: the operation
-	// that it was made for, the remote's own name for it, and when it was made
-	// (RFC 3339, or a number: seconds since 1970, milliseconds if above 10^11).
-	OperationID string `yaml:"operation_id"`
-	RemoteID    string `yaml:"remote_id"`
-	At          string `yaml:"at"`
-	// Pattern finds the operation id in a longer text: a regular expression with one
-	// group. Without it the text is the id.
-	Pattern string `yaml:"pattern"`
-	// Kept is how far back the list goes; 0: as far as anybody asks.
-	Kept time.Duration `yaml:"kept"`
-	// Whole: the remote puts all of it into one answer. If not, one of the below says
-	// where the next page is.
-	Whole bool `yaml:"whole"`
-	Next  Next `yaml:"next"`
-}
-
-// Next says where a list goes on.
-type Next struct {
-	// Token is where a page holds what names the next one; nothing, null, false or
-	// "" there is the end.
-	Token string `yaml:"token"`
-	// Last is where the last entry of a page holds that. The end is an empty page,
-	// or one that says false at More.
-	Last string `yaml:"last"`
-	More string `yaml:"more"`
-	// Count is pages (1, 2, 3, and so on) or items (how many there were before). The
-	// end is an empty page.
-	Count string `yaml:"count"`
-}
 
 // The values of Next.Count.
 const (
@@ -50,13 +15,13 @@ const (
 
 // Reader is a Config that was checked.
 type Reader struct {
-	cfg     Config
+	cfg     paging.Config
 	pattern *regexp.Regexp
 }
 
 // New checks cfg and reports each mistake with its key. elsewhere: the adapter's own
 // settings say where the next page is.
-func New(cfg Config, elsewhere bool, refuse func(key, format string, args ...any)) *Reader {
+func New(cfg paging.Config, elsewhere bool, refuse func(key, format string, args ...any)) *Reader {
 	r := &Reader{cfg: cfg}
 	for _, p := range []struct{ key, pointer string }{
 		{"items", cfg.Items},
@@ -109,7 +74,7 @@ func (r *Reader) checkNext(elsewhere bool, refuse func(key, format string, args 
 }
 
 // Asks reports whether a page is asked for by a token that the request has to carry.
-func (r *Reader) Asks() bool { return r.cfg.Next != Next{} }
+func (r *Reader) Asks() bool { return r.cfg.Next != paging.Next{} }
 
 // Addressed reports whether a token may be an address, and not only a value.
 func (r *Reader) Addressed() bool { return r.cfg.Next.Token != "" }

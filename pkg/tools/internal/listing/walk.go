@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
@@ -30,8 +31,21 @@ type Page struct {
 
 // Walk reads page after page and hands on each entry that has an operation id of
 // ours. fetch is given what names the page, a JSON string or number; nil is the
-// first. The error is fetch's, found's, or one of the list itself.
-func (r *Reader) Walk(since time.Time, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
+// first. It returns found's error unchanged, and redacts remote IDs and other errors.
+func (r *Reader) Walk(since time.Time, known *secret.Redactor, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
+	var stop error
+	err := r.read(since, fetch, func(e tools.Effect) error {
+		e.RemoteID = known.Text(e.RemoteID)
+		stop = found(e)
+		return stop
+	})
+	if err == nil || stop != nil {
+		return stop
+	}
+	return errors.New("list: " + known.Line(err.Error()))
+}
+
+func (r *Reader) read(since time.Time, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
 	if kept := time.Now().Add(-r.cfg.Kept); r.cfg.Kept > 0 && since.Before(kept) {
 		return fmt.Errorf("the list goes back to %s only (list.kept is %s): list from a later date",
 			kept.UTC().Format(time.RFC3339), r.cfg.Kept)

@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
+	"unicode"
 )
 
 const (
@@ -137,4 +139,25 @@ func (r *Redactor) Tail(b []byte) []byte {
 	}
 	r.mu.RUnlock()
 	return r.Bytes(b)
+}
+
+// JSON is Bytes for a JSON document. If redaction makes the document invalid, as it
+// does for a secret that appears as a number, the whole document is replaced.
+func (r *Redactor) JSON(doc []byte) []byte {
+	out := r.Bytes(doc)
+	if !bytes.Equal(out, doc) && !json.Valid(out) {
+		return []byte(`{"redacted": true}`)
+	}
+	return out
+}
+
+// Line is Text for an outcome's detail: one short line without control characters.
+func (r *Redactor) Line(s string) string {
+	const limit = 500
+	blank := func(c rune) bool { return unicode.IsSpace(c) || unicode.IsControl(c) }
+	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(r.Text(s), "\uFFFD"), blank), " ")
+	if len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit], "") + "…"
+	}
+	return s
 }

@@ -15,6 +15,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Source yields a secret each time that it is asked. It is safe for concurrent
@@ -50,9 +53,16 @@ func fromFile(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read secret: %w", err)
 	}
-	value := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	value := strings.TrimSuffix(strings.TrimSuffix(string(Decode(b)), "\n"), "\r")
 	if value == "" {
 		return "", fmt.Errorf("read secret: %s is empty", path)
 	}
 	return value, nil
+}
+
+// Decode drops a file's byte order mark, and converts UTF-16 that has one to UTF-8.
+func Decode(content []byte) []byte {
+	// The decoders replace invalid input and never fail.
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
+	return text
 }

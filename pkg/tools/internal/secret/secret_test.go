@@ -110,3 +110,20 @@ func TestASourceSaysByWhichKeysItIsSet(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSecretFileAcceptsBOM(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{"\uFEFFab\r\n", "\xff\xfea\x00b\x00\n\x00", "\xfe\xff\x00a\x00b"} {
+		file := filepath.Join(t.TempDir(), "token")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		read, err := secret.From("", file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := read(); got != "ab" {
+			t.Errorf("%q: got %q, %v", content, got, err)
+		}
+	}
+}
