@@ -276,7 +276,7 @@ tools: []
 #     config:
 #       url: https://warehouse.example.com/orders
 #       capabilities: {class: none}
-#   - name: open_issue # a convention that many share; docs/tools.md lists them
+#   - name: open_issue # a convention that many share; docs/reference/tools/http-presets.md lists them
 #     kind: http
 #     config:
 #       preset: issue-tracker

@@ -32,7 +32,7 @@ CREATE TABLE high_water (
     run_id      uuid NOT NULL,
     incarnation bigint NOT NULL,
     epoch       bigint NOT NULL,
-    retired     boolean NOT NULL DEFAULT false,  -- another run has followed
+    retired     boolean NOT NULL DEFAULT false,  -- superseded by another run
     changed_at  timestamptz NOT NULL DEFAULT clock_timestamp(),
     PRIMARY KEY (resource, run_id)
 );
@@ -40,8 +40,7 @@ CREATE TABLE high_water (
 CREATE FUNCTION advance_high_water(r text, i bigint, run uuid, e bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    -- One sender at a time for each resource, until its transaction ends. What it
-    -- left is seen by the statements below, which begin once it has ended.
+    -- Serialize per resource. Later statements see the previous holder's commit.
     PERFORM pg_advisory_xact_lock(hashtextextended('high_water ' || r, 0));
     IF EXISTS (SELECT FROM high_water h WHERE h.resource = r AND h.incarnation > i) THEN
         RAISE EXCEPTION 'late: incarnation % of the ledger is over', i;
@@ -51,7 +50,7 @@ BEGIN
     ELSIF EXISTS (SELECT FROM high_water h WHERE h.resource = r AND h.run_id = run AND h.retired) THEN
         RAISE EXCEPTION 'late: run % was followed by another', run;
     END IF;
-    -- A resource that several tasks share has no such order: leave this out then.
+    -- Omit this UPDATE if several tasks share the resource.
     UPDATE high_water h SET retired = true WHERE h.resource = r AND h.run_id <> run AND NOT h.retired;
     INSERT INTO high_water AS h (resource, run_id, incarnation, epoch) VALUES (r, run, i, e)
     ON CONFLICT (resource, run_id) DO UPDATE SET incarnation = i, epoch = e, changed_at = clock_timestamp();

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
@@ -302,17 +303,13 @@ func TestAFrozenDispatcherThatWasOvertakenIsRefused(t *testing.T) {
 }
 
 func TestTheReceiverIsTheOneOfTheDocs(t *testing.T) {
-	docs, err := os.ReadFile("../../docs/tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	docs := doctest.Read(t, "../../docs/reference/tools/sql.md", "../../docs/guides/fencing.md")
 	schema, err := os.ReadFile("receiver.sql")
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := strings.Split(string(docs), "```sql\n")[1:]
+	blocks := doctest.Blocks(docs, "sql")
 	for _, block := range blocks {
-		block, _, _ = strings.Cut(block, "```")
 		if !strings.Contains(string(schema), block) {
 			t.Errorf("receiver.sql lacks\n%s", block)
 		}

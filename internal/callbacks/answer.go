@@ -29,7 +29,7 @@ type answer struct {
 	detail string
 }
 
-// answers is every answer there is; docs/tools.md lists them.
+// answers is every answer there is; docs/guides/callbacks.md lists them.
 func answers() map[string]answer {
 	return map[string]answer{
 		string(store.CallbackRecorded):      {status: http.StatusAccepted, detail: "kept as evidence"},

@@ -2,27 +2,17 @@ package callbacks_test
 
 import (
 	"fmt"
-	"os"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/callbacks"
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
-// section is what docs/tools.md says about callbacks.
+// section returns the guide to callbacks.
 func section(t *testing.T) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../docs/tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, found := strings.Cut(string(raw), "\n## Tools that call back\n")
-	if !found {
-		t.Fatal("docs/tools.md has no section on callbacks")
-	}
-	text, _, _ := strings.Cut(rest, "\n## ")
-	return text
+	return doctest.Read(t, "../../docs/guides/callbacks.md")
 }
 
 func TestTheDocsListEveryAnswer(t *testing.T) {

@@ -51,7 +51,7 @@ its credentials; it changes nothing.
   happened     held since the failover, and the remote did it: deny it
   not listed   held since the failover, and not on the remote's list: if the list
                goes far enough back, it may be approved
-  unauditable  the tool has no list (docs/tools.md), or is not configured here:
+  unauditable  the tool has no list (docs/guides/tools.md), or is not configured here:
                compare by hand
 
 Exit code 1 if a tool that can list could not be asked.`,

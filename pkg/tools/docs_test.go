@@ -3,17 +3,17 @@ package tools_test
 import (
 	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-var update = flag.Bool("update", false, "write the tables of this package into docs/tools.md")
+var update = flag.Bool("update", false, "write the tables of this package into docs/reference/tools/reconciliation.md")
 
-const docs = "../../docs/tools.md"
+const docs = "../../docs/reference/tools/reconciliation.md"
 
 // The table that people decide by is the one that the reconciler decides by.
 func TestDocsDecisionTableIsWhatConvergeDecides(t *testing.T) {
@@ -28,30 +28,12 @@ func holdDocs(t *testing.T, part, table string) {
 	t.Helper()
 	writing.Lock()
 	defer writing.Unlock()
-	begin, end := "<!-- "+part+": go test ./pkg/tools -run Docs -update -->\n", "<!-- /"+part+" -->"
-	raw, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(raw), begin)
-	old, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the table of %s", docs, part)
-	}
-	if table == old {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what the code decides; run this test with -update. It should be\n%s", docs, table)
-	}
-	if err := os.WriteFile(docs, []byte(before+begin+table+end+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	doctest.Generated(t, docs, part, table, *update)
 }
 
 func decisionTable() string {
 	var b strings.Builder
-	b.WriteString("| evidence | idempotency key, can be asked | idempotency key | deterministic id | operation query | none |\n")
+	b.WriteString("| Evidence | `idempotency_key` with query | `idempotency_key` | `deterministic_id` | `operation_query` | `none` |\n")
 	b.WriteString("|---|---|---|---|---|---|\n")
 	for _, s := range situations() {
 		fmt.Fprintf(&b, "| %s |", s.name)
@@ -70,17 +52,17 @@ func decisionTable() string {
 func inWords(a tools.Action) string {
 	switch a {
 	case tools.ActionQuery:
-		return "ask"
+		return "query"
 	case tools.ActionPoll:
-		return "ask again"
+		return "poll"
 	case tools.ActionResend:
-		return "send again, same id"
+		return "resend"
 	case tools.ActionCancel:
-		return "have it given up"
+		return "cancel"
 	case tools.ActionWait:
 		return "wait"
 	case tools.ActionPerson:
-		return "**person**"
+		return "**review**"
 	case tools.ActionConcludeSucceeded:
 		return "succeeded"
 	case tools.ActionConcludeFailed:

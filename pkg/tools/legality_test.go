@@ -34,16 +34,16 @@ func promises() []struct {
 		caps tools.Capabilities
 		want tools.Legality
 	}{
-		{"key, remembered for a day", column(keyOnly), tools.Legality{Resend: kept, Deadline: kept}},
-		{"key, nobody knows for how long", with(keyOnly, func(c *tools.Capabilities) { c.RetentionMS = 0 }), tools.Legality{}},
-		{"key, and it can be asked", column(keyQuery), tools.Legality{Resend: kept, Deadline: tools.Always}},
-		{"key, it can be asked, absence is proof", with(keyQuery, proof), tools.Legality{Resend: kept, AutoFail: true, Deadline: tools.Always}},
+		{"key, 24h retention", column(keyOnly), tools.Legality{Resend: kept, Deadline: kept}},
+		{"key, unknown retention", with(keyOnly, func(c *tools.Capabilities) { c.RetentionMS = 0 }), tools.Legality{}},
+		{"key, query", column(keyQuery), tools.Legality{Resend: kept, Deadline: tools.Always}},
+		{"key, query, absence is proof", with(keyQuery, proof), tools.Legality{Resend: kept, AutoFail: true, Deadline: tools.Always}},
 		{"deterministic id", column(nameID), tools.Legality{Resend: tools.Always, Deadline: tools.Always}},
 		{"deterministic id, absence is proof", with(nameID, proof), tools.Legality{Resend: tools.Always, AutoFail: true, Deadline: tools.Always}},
 		{"operation query", column(byQuery), tools.Legality{Deadline: tools.Always}},
 		{"operation query, absence is proof", with(byQuery, proof), tools.Legality{AutoFail: true, Deadline: tools.Always}},
 		{"none", column(nothing), tools.Legality{}},
-		{"none, but no effect", with(nothing, readOnly), tools.Legality{Resend: tools.Always, Deadline: tools.Always}},
+		{"none, read-only", with(nothing, readOnly), tools.Legality{Resend: tools.Always, Deadline: tools.Always}},
 	}
 }
 
@@ -94,14 +94,14 @@ func TestConvergeStaysWithinWhatIsLegal(t *testing.T) {
 func TestDocsLegalityTableIsWhatFollowsFromThePromise(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
-	b.WriteString("| promise | may be sent again | \"failed\" without a refusal | goes on by itself |\n|---|---|---|---|\n")
+	b.WriteString("| Capabilities | Resend | Fails without a rejection | Automatic recovery |\n|---|---|---|---|\n")
 	for _, p := range promises() {
 		l := tools.Legal(p.caps)
 		fail := "never"
 		if l.AutoFail {
 			fail = "when nothing is found"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.name, window(l.Resend, "never", "always"), fail, window(l.Deadline, "no: a person", "until it is known"))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.name, window(l.Resend, "never", "always"), fail, window(l.Deadline, "none: manual review", "until resolved"))
 	}
 	holdDocs(t, "legality", b.String())
 }

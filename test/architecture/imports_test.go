@@ -18,7 +18,7 @@ const module = "github.com/leasehold/leasehold/"
 // list.
 var testsAlso = []string{
 	"internal/testutil/pgtest", "internal/testutil/listenertest", "internal/localpg", "migrations", "pkg/protocol", "pkg/store", "pkg/tools/toolstest",
-	"test/lab", "internal/testutil/wiretest",
+	"test/lab", "internal/testutil/wiretest", "internal/testutil/doctest",
 }
 
 // confined modules and packages may be imported by the listed folders only.

@@ -190,6 +190,10 @@ var house = []place{
 		why: "the schema is applied before any of our code can talk to it",
 	},
 	{
+		dir: "internal/testutil/doctest",
+why: "it only reads Markdown, so any package's tests can use it",
+},
+{
 		dir: "internal/testutil/wiretest",
 		why: "it simulates network faults and is independent of the adapters under test",
 	},

@@ -1,45 +1,27 @@
 package conformance_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-var update = flag.Bool("update", false, "write the conformance matrix into docs/tools.md")
+var update = flag.Bool("update", false, "write the conformance matrix into docs/reference/tools/conformance.md")
 
 // The files are written by the adapters' own tests (toolstest.Golden), each of
 // which fails when its adapter comes to something else. So the table is what was
 // run, and no adapter has to be run a second time for it.
 func TestTheDocsConformanceMatrixIsWhatTheAdaptersCameTo(t *testing.T) {
-	const docs = "../../docs/tools.md"
-	const begin, end = "<!-- conformance: go test ./test/conformance -update -->\n", "<!-- /conformance -->"
-	raw, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, found := strings.Cut(string(raw), begin)
-	old, after, closed := strings.Cut(rest, end)
-	if !found || !closed {
-		t.Fatalf("%s has no place for the matrix", docs)
-	}
-	table := matrix(t)
-	if table == old {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what the adapters came to; run this test with -update. It should be\n%s", docs, table)
-	}
-	if err := os.WriteFile(docs, []byte(before+begin+table+end+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	const docs = "../../docs/reference/tools/conformance.md"
+	doctest.Generated(t, docs, "conformance", matrix(t), *update)
 }
 
 // matrix has a row for each tool and a column for each scenario.
@@ -48,6 +30,7 @@ func matrix(t *testing.T) string {
 	var b, legend, reasons strings.Builder
 	var scenarios []string
 	var whys []string
+	letters := map[string]string{"succeeded": "S", "failed": "F", "person": "R", "listed": "L"}
 	row := func(kind string, r toolstest.Record) {
 		fmt.Fprintf(&b, "| `%s` | %s |", kind, r.Title)
 		for i, e := range r.Ends {
@@ -59,14 +42,14 @@ func matrix(t *testing.T) string {
 				t.Fatalf("%s %s: scenario %d is %s, elsewhere %s: run its test with -update", kind, r.Title, i+1, e.Scenario, scenarios[i])
 			}
 			if e.End != toolstest.NotApplicable {
-				fmt.Fprintf(&b, " %s |", e.End)
+				fmt.Fprintf(&b, " **%s** |", cmp.Or(letters[e.End], e.End))
 				continue
 			}
 			if !slices.Contains(whys, e.Why) {
 				whys = append(whys, e.Why)
 				fmt.Fprintf(&reasons, "- %s: %s\n", mark(len(whys)-1), e.Why)
 			}
-			fmt.Fprintf(&b, " n/a (%s) |", mark(slices.Index(whys, e.Why)))
+			fmt.Fprintf(&b, " %s |", mark(slices.Index(whys, e.Why)))
 		}
 		if len(r.Ends) != len(scenarios) {
 			t.Fatalf("%s %s has %d scenarios, others %d: run its test with -update", kind, r.Title, len(r.Ends), len(scenarios))
@@ -90,7 +73,7 @@ func matrix(t *testing.T) string {
 			fmt.Fprintf(&b, "| `%s` | not through the kit yet |\n", f.Kind)
 		}
 	}
-	head := "| kind | tool |"
+	head := "| Kind | Tool |"
 	for i := range scenarios {
 		head += fmt.Sprintf(" %d |", i+1)
 	}

@@ -12,28 +12,29 @@ import (
 	"time"
 
 	// What is built below, and `go test` does not see.
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	_ "github.com/leasehold/leasehold/pkg/command"
 	_ "github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-var update = flag.Bool("update", false, "write the example's files into docs/tools.md")
+var update = flag.Bool("update", false, "write the example's files into docs/guides/writing-an-adapter.md")
 
 const (
-	toolsPage = "../../docs/tools.md"
+	toolsPage = "../../docs/guides/writing-an-adapter.md"
 	example   = "../../examples/customadapter"
 )
 
 func TestTheFilesInTheSectionOnAdaptersAreTheExamples(t *testing.T) {
 	t.Parallel()
-	s := readSection(t, toolsPage, "An adapter of your own")
-	want := withFiles(t, s.text, example)
-	if s.text == want {
+	text := doctest.Read(t, toolsPage)
+	want := withFiles(t, text, example)
+	if text == want {
 		return
 	}
 	if !*update {
-		t.Fatal("docs/tools.md shows other files than examples/customadapter has: go test ./test/docs -run Files -update")
+		t.Fatal("docs/guides/writing-an-adapter.md shows other files than examples/customadapter has: go test ./test/docs -run Files -update")
 	}
-	if err := os.WriteFile(toolsPage, []byte(s.before+want+s.after), 0o644); err != nil {
+	if err := os.WriteFile(toolsPage, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -46,14 +47,14 @@ func TestTheSectionOnAdaptersLeadsFromAnEmptyFolderToATicket(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The files that it copies: a test's result depends on what it has opened.
-	for _, file := range []string{"ticket/desk_test.go", "desk/main.go"} {
+	for _, file := range []string{"ticket/desk_test.go", "ticket/ticket_test.go", "desk/main.go"} {
 		if _, err := os.ReadFile(filepath.Join(example, file)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
-	text := readSection(t, toolsPage, "An adapter of your own").text
+	text := doctest.Read(t, toolsPage)
 	cmd := exec.CommandContext(ctx, "bash", "--norc", "-c", script(t, text))
 	// A group of its own, to be ended with all that was started in it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

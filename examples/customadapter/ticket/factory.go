@@ -9,15 +9,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Settings is the config section of a tool of kind ticket. Keys that are not
-// here are refused.
+// Settings is the config section of a tool of kind ticket.
 type Settings struct {
-	// Address is the desk's, as host:port.
+	// Address is the service's host:port.
 	Address string `yaml:"address"`
 	// Timeout is how long one exchange may take.
 	Timeout time.Duration `yaml:"timeout"`
-	// MaxRequest is how long the desk may still act on a line after we stopped
-	// waiting for its answer.
+	// MaxRequest is how long a request can still execute after a timeout.
 	MaxRequest time.Duration `yaml:"max_request"`
 }
 
@@ -26,7 +24,7 @@ func Factory() tools.Factory {
 	return tools.Factory{
 		Kind:   "ticket",
 		Config: func() any { return &Settings{Timeout: 5 * time.Second, MaxRequest: 30 * time.Second} },
-		// A worker plans calls and makes none: it asks only what they promise.
+		// Workers need only the capabilities.
 		Describe: func(cfg any) (tools.Capabilities, error) { return cfg.(*Settings).check() },
 		New: func(_ string, cfg any, _ tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 			settings := cfg.(*Settings)
@@ -39,7 +37,7 @@ func Factory() tools.Factory {
 	}
 }
 
-// check names every mistake by its key and says what the tool promises.
+// check validates s and returns the capabilities.
 func (s *Settings) check() (tools.Capabilities, error) {
 	var errs []error
 	if _, _, err := net.SplitHostPort(s.Address); err != nil {

@@ -1,13 +1,11 @@
-// Package ticket opens tickets at a desk that is spoken to in lines over TCP.
+// Package ticket opens help desk tickets over a line-based TCP protocol.
 //
-// A ticket is created under a name that we choose, the operation id, and bears
-// the digest of its request: a ticket of our name with another digest is not
-// ours. What the desk says:
+// A ticket is named after its operation ID and stores the request digest:
 //
 //	OPEN name digest request  ->  DONE id digest | TAKEN id digest | BUSY | LATER seconds | NO reason
 //	FIND name                 ->  DONE id digest | BUSY | NONE
 //
-// NO is final, and is never said of a name that has a ticket.
+// NO is final, and is never returned for an existing ticket.
 package ticket
 
 import (
@@ -24,7 +22,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// longestAnswer bounds an answer, in bytes.
+// longestAnswer limits a response, in bytes.
 const longestAnswer = 4 << 10
 
 type adapter struct{ settings Settings }
@@ -44,7 +42,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	switch {
 	case err != nil && !sent:
 		return tools.Outcome{Kind: tools.NotSent, Detail: err.Error()}
-	case err != nil: // it may have arrived: saying "failed" would be a lie
+	case err != nil: // the request may have arrived
 		return tools.Outcome{Kind: tools.Unknown, Detail: err.Error()}
 	}
 	word, rest, _ := strings.Cut(answer, " ")
@@ -55,7 +53,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return tools.Outcome{Kind: tools.InProgress, Detail: answer}
 	case "NO":
 		return tools.Outcome{Kind: tools.Rejected, Detail: answer}
-	case "LATER": // the desk promises that it has done nothing
+	case "LATER": // the service guarantees that it did nothing
 		if seconds, err := strconv.ParseUint(rest, 10, 16); err == nil {
 			return tools.Outcome{Kind: tools.NotExecuted, RetryAfter: time.Duration(seconds) * time.Second, Detail: answer}
 		}
@@ -63,8 +61,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Unknown, Detail: answer}
 }
 
-// Query implements tools.Querier. What went wrong with the question is no news
-// of the ticket: it is Unknown and nothing else.
+// Query implements tools.Querier. A failed query is always Unknown.
 func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	answer, _, err := a.exchange(ctx, fmt.Sprintf("FIND %s\n", req.OperationID))
 	if err != nil {
@@ -82,7 +79,7 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Unknown, Detail: answer}
 }
 
-// owned reads "id digest": a ticket that has our name is there, but is it ours?
+// owned parses "id digest" and checks that the ticket belongs to req.
 func owned(req tools.Request, answer, rest string) tools.Outcome {
 	id, digest, ok := strings.Cut(rest, " ")
 	switch {
@@ -92,13 +89,13 @@ func owned(req tools.Request, answer, rest string) tools.Outcome {
 		return tools.Outcome{Kind: tools.KeyConflict, Detail: answer}
 	}
 	result, err := json.Marshal(map[string]string{"ticket": id})
-	if err != nil { // a map of strings has nothing that can fail
+	if err != nil {
 		return tools.Outcome{Kind: tools.Unknown, Detail: err.Error()}
 	}
 	return tools.Outcome{Kind: tools.Succeeded, RemoteID: id, Result: result, Detail: answer}
 }
 
-// exchange sends one line on a connection of its own and reads one line. sent is
+// exchange sends one line on a new connection and reads one line. sent is
 // false only if no byte of it was handed to the operating system.
 func (a *adapter) exchange(ctx context.Context, line string) (answer string, sent bool, err error) {
 	limit, cancel := context.WithTimeout(ctx, a.settings.Timeout)
@@ -112,8 +109,7 @@ func (a *adapter) exchange(ctx context.Context, line string) (answer string, sen
 	stop := context.AfterFunc(limit, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 
-	// The last look, right before the first byte, and at the context that was
-	// given: it also knows of time in which the machine was suspended.
+	// Check the original context last: it also accounts for system suspend.
 	if err := ctx.Err(); err != nil {
 		return "", false, err
 	}
@@ -121,7 +117,7 @@ func (a *adapter) exchange(ctx context.Context, line string) (answer string, sen
 		return "", n > 0, err
 	}
 	answer, err = bufio.NewReader(io.LimitReader(conn, longestAnswer)).ReadString('\n')
-	if err != nil { // half an answer is none
+	if err != nil { // includes a truncated response
 		return "", true, fmt.Errorf("read answer: %w", err)
 	}
 	return strings.TrimSuffix(answer, "\n"), true, nil

@@ -22,7 +22,7 @@ func secret() []byte    { return []byte("0123456789abcdef0123456789abcdef") }
 func signed() time.Time { return time.Unix(1796115650, 0) }
 
 // Frozen: tools in other languages are written against it. The value was made
-// with openssl, by the lines in docs/tools.md.
+// with openssl, by the lines in docs/guides/callbacks.md.
 func TestTheSignatureIsTheOneThatOtherLanguagesMake(t *testing.T) {
 	t.Parallel()
 	const want = "v1=971523f8438b35015e4fe299498578c5fc91dfe0b08e31aa9cba46049eeb9195"

@@ -116,7 +116,7 @@ func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
 	if len(have) == 0 {
 		have = []string{"none"}
 	}
-	return nil, fmt.Errorf("data.kms_uri: no client for %q is linked into this program, which has %s; see docs/tools.md", s.KMSURI, strings.Join(have, ", "))
+	return nil, fmt.Errorf("data.kms_uri: no client for %q is linked into this program, which has %s; see docs/guides/data-policy.md", s.KMSURI, strings.Join(have, ", "))
 }
 
 // Seals reports whether values can be sealed, Opens whether they can be opened

@@ -14,7 +14,7 @@ import (
 )
 
 // Keysets are the texts of a source: Tink keysets in JSON, in plain. Whoever keeps
-// Open in a key management service encrypts it there (see docs/tools.md).
+// Open in a key management service encrypts it there (see docs/guides/data-policy.md).
 type Keysets struct{ Seal, Open, Digest []byte }
 
 // NewKeysets makes keys.

@@ -3,23 +3,20 @@ package httptool_test
 import (
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// recipe builds a tool from docs/tools.md, without credentials and against base.
+// recipe builds a tool from the docs, without credentials and against base.
 func recipe(t *testing.T, name, base string) tools.Tool {
 	t.Helper()
-	raw, err := os.ReadFile("../../../docs/tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, block, found := strings.Cut(string(raw), "  - name: "+name+"\n")
+	pages := doctest.Read(t, "../../../docs/reference/tools/http*.md")
+	_, block, found := strings.Cut(pages, "  - name: "+name+"\n")
 	block, _, _ = strings.Cut(block, "```")
 	block, _, _ = strings.Cut(block, "  - name: ")
 	var entry struct{ Config map[string]yaml.Node }

@@ -4,53 +4,27 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-var update = flag.Bool("update", false, "write the table of answers into docs/tools.md")
+var update = flag.Bool("update", false, "write the table of answers into docs/reference/tools/")
 
-const docs = "../../../docs/tools.md"
+const docs = "../../../docs/reference/tools/"
 
 func TestDocsTablesAreWhatTheAdapterReadsAndWhatPresetsAre(t *testing.T) {
 	t.Parallel()
-	holds(t, "answers", answerTable())
-	holds(t, "presets", presetTable())
-}
-
-// holds compares a part of the docs that is made from the code, and writes it on
-// request.
-func holds(t *testing.T, part, table string) {
-	t.Helper()
-	begin := "<!-- " + part + ": go test ./pkg/tools/httptool -run Docs -update -->\n"
-	end := "<!-- /" + part + " -->"
-	raw, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(raw), begin)
-	old, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the table of %s", docs, part)
-	}
-	if table == old {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s is not what the adapter reads; run this test with -update. It should be\n%s", docs, table)
-	}
-	if err := os.WriteFile(docs, []byte(before+begin+table+end+after), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	doctest.Generated(t, docs+"http.md", "answers", answerTable(), *update)
+	doctest.Generated(t, docs+"http-presets.md", "presets", presetTable(), *update)
 }
 
 func presetTable() string {
 	var b strings.Builder
-	b.WriteString("| preset | class | key | in progress | used for another request | query | promised |\n|---|---|---|---|---|---|---|\n")
+	b.WriteString("| Preset | Class | Key | In progress | Key conflict | Query | Capabilities |\n|---|---|---|---|---|---|---|\n")
 	for _, p := range presets() {
 		c := p.config
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s | %s |\n", p.name, c.Capabilities.Class, keyCell(c.Key),
@@ -119,11 +93,11 @@ func answerTable() string {
 		of[row] = append(of[row], fmt.Sprint(status))
 	}
 	var b strings.Builder
-	b.WriteString("| status | first attempt | repetition | query |\n|---|---|---|---|\n")
+	b.WriteString("| Status | First attempt | Resend | Query |\n|---|---|---|---|\n")
 	for _, row := range rows {
 		label := strings.Join(of[row], ", ")
 		if row == answerRow(299) {
-			label = "2xx but 202"
+			label = "2xx except 202"
 		}
 		fmt.Fprintf(&b, "| %s %s\n", label, row)
 	}

@@ -1,12 +1,10 @@
 package mcptool_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
@@ -63,37 +61,13 @@ func TestAToolIsOfClassNoneUnlessTheOperatorSaysOtherwise(t *testing.T) {
 
 func TestEveryMCPToolInTheDocsIsOneThatWorks(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../../docs/tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := 0
-	for i, block := range strings.Split(string(raw), "```yaml\n")[1:] {
-		block, _, _ = strings.Cut(block, "```")
-		var file struct {
-			Tools []struct {
-				Name, Kind string
-				Config     yaml.Node
-			}
-		}
-		if err := yaml.Unmarshal([]byte(block), &file); err != nil {
-			t.Fatalf("block %d: %v", i, err)
-		}
-		for _, made := range file.Tools {
-			if made.Kind != mcptool.Kind {
-				continue
-			}
-			section, err := yaml.Marshal(&made.Config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := mcptool.Factory().Describe(decode(t, string(section))); err != nil {
-				t.Errorf("tool %s: %v", made.Name, err)
-			}
-			seen++
+	examples := doctest.Tools(t, doctest.Read(t, "../../../docs/reference/tools/mcp.md"), mcptool.Kind)
+	for _, made := range examples {
+		if _, err := mcptool.Factory().Describe(decode(t, made.Config)); err != nil {
+			t.Errorf("tool %s: %v", made.Name, err)
 		}
 	}
-	if seen < 2 {
-		t.Errorf("found %d MCP tools in the docs", seen)
+	if len(examples) < 2 {
+		t.Errorf("found %d tools in the docs", len(examples))
 	}
 }

@@ -1,75 +1,43 @@
 package sqltool_test
 
 import (
-	"os"
-	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-func blocks(t *testing.T, language string) (list []string) {
+func pages(t *testing.T) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../../docs/tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range strings.Split(string(raw), "```"+language+"\n")[1:] {
-		block, _, _ = strings.Cut(block, "```")
-		list = append(list, block)
-	}
-	return list
+	return doctest.Read(t, "../../../docs/reference/tools/sql.md", "../../../docs/guides/fencing.md")
 }
 
 func TestTheDocsStatementAndTablesWork(t *testing.T) {
 	t.Parallel()
-	sql := blocks(t, "sql")
+	sql := doctest.Blocks(pages(t), "sql")
 	if len(sql) != 2 || sql[0] != sqltool.DDL {
 		t.Fatalf("the docs have %d blocks of SQL, the first of which must be the table of records", len(sql))
 	}
 	db := newDatabase(t)
-	seen := 0
-	for i, block := range blocks(t, "yaml") {
-		var file struct {
-			Tools []struct {
-				Name, Kind string
-				Slots      int
-				Config     yaml.Node
-			}
+	for _, made := range doctest.Tools(t, pages(t), sqltool.Kind) {
+		cfg := decode(t, made.Config)
+		if _, err := sqltool.Factory().Describe(cfg); err != nil {
+			t.Errorf("tool %s: %v", made.Name, err)
 		}
-		if err := yaml.Unmarshal([]byte(block), &file); err != nil {
-			t.Fatalf("block %d: %v", i, err)
-		}
-		for _, made := range file.Tools {
-			if made.Kind != sqltool.Kind {
-				continue
-			}
-			section, err := yaml.Marshal(&made.Config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			cfg := decode(t, string(section))
-			if _, err := sqltool.Factory().Describe(cfg); err != nil {
-				t.Errorf("tool %s: %v", made.Name, err)
-			}
-			tool := db.tool(t, cfg.Statement, func(c *sqltool.Config) { c.RequireRow = cfg.RequireRow })
-			mustBe(t, tool.Call(t.Context(), request(`{"account":"nobody","amount":1}`)), tools.Rejected)
-			mustBe(t, tool.Call(t.Context(), request(one)), tools.Succeeded)
-			seen++
-		}
+		tool := db.tool(t, cfg.Statement, func(c *sqltool.Config) { c.RequireRow = cfg.RequireRow })
+		mustBe(t, tool.Call(t.Context(), request(`{"account":"nobody","amount":1}`)), tools.Rejected)
+		mustBe(t, tool.Call(t.Context(), request(one)), tools.Succeeded)
 	}
-	if seen == 0 || db.number(t, debits) != 1 {
-		t.Errorf("%d tools in the docs, debited %d", seen, db.number(t, debits))
+	if n := db.number(t, debits); n != 1 {
+		t.Errorf("debited %d", n)
 	}
 }
 
 func TestTheDocsHighWaterRefusesWhatIsOlder(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	db.do(t, blocks(t, "sql")[1])
+	db.do(t, doctest.Blocks(pages(t), "sql")[1])
 	const first, second = "'00000000-0000-4000-8000-00000000000a'", "'00000000-0000-4000-8000-00000000000b'"
 	for _, step := range []struct {
 		name, args string
