@@ -38,14 +38,14 @@ type Client struct {
 	agent string
 }
 
-// Option changes a client.
+// Option configures a [Client].
 type Option func(*Client)
 
-// WithToken sends a token of the server's configuration.
+// WithToken sets the API token.
 func WithToken(token string) Option { return func(c *Client) { c.token = token } }
 
-// WithHTTPClient uses another transport, for example with a private authority. No
-// redirect is followed, whatever it says: it would lead the token elsewhere.
+// WithHTTPClient sets the HTTP client, for example to trust a private CA.
+// Redirects are never followed, to protect the token.
 func WithHTTPClient(h *http.Client) Option {
 	return func(c *Client) {
 		own := *h
@@ -54,7 +54,7 @@ func WithHTTPClient(h *http.Client) Option {
 	}
 }
 
-// WithUserAgent names the program.
+// WithUserAgent sets the User-Agent header.
 func WithUserAgent(agent string) Option { return func(c *Client) { c.agent = agent } }
 
 // New returns a client of the server at address, such as https://console.example.org.

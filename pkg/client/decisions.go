@@ -15,8 +15,8 @@ func (c *Client) act(ctx context.Context, body any, path ...string) error {
 	return err
 }
 
-// DecideOperation is store.Store.DecideOperation; the revision that it returns is the
-// one after what was seen.
+// DecideOperation records an operator's decision on an unknown operation and
+// returns the revision after the expected one. See [store.Store.DecideOperation].
 func (c *Client) DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error) {
 	body := map[string]any{
 		"reason": d.Actor.Reason, "revision": d.Revision, "happened": d.Status == protocol.OperationSucceeded, "remote_id": d.RemoteID,
@@ -27,33 +27,36 @@ func (c *Client) DecideOperation(ctx context.Context, d store.Decision) (protoco
 	return d.Revision + 1, c.act(ctx, body, "operations", string(d.OperationID), "resolve")
 }
 
-// AuthorizeResend is store.Store.AuthorizeResend.
+// AuthorizeResend allows one resend of an unknown operation at revision seen.
+// acceptDuplicate is required if the resend could cause a second effect.
 func (c *Client) AuthorizeResend(
 	ctx context.Context, id protocol.OperationID, seen protocol.Revision, acceptDuplicate bool, by store.Actor,
 ) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason, "revision": seen, "accept_duplicate": acceptDuplicate}, "operations", string(id), "resend")
 }
 
-// SettleOperation is store.Store.SettleOperation.
+// SettleOperation marks an unknown operation as compensated. Its status stays
+// unknown.
 func (c *Client) SettleOperation(ctx context.Context, s store.Settlement) error {
 	return c.act(ctx, map[string]any{
 		"reason": s.Actor.Reason, "revision": s.Revision, "compensated_by": s.CompensatedBy, "external": s.External,
 	}, "operations", string(s.OperationID), "settle")
 }
 
-// ApproveOperation is store.Store.ApproveOperation.
+// ApproveOperation allows an operation that awaits approval to be sent.
 func (c *Client) ApproveOperation(ctx context.Context, a store.Approval) error {
 	return c.act(ctx, map[string]any{
 		"reason": a.Actor.Reason, "request_digest": a.Digest, "valid_for": a.ValidFor.String(),
 	}, "operations", string(a.OperationID), "approve")
 }
 
-// DenyOperation is store.Store.DenyOperation.
+// DenyOperation cancels an operation that awaits approval.
 func (c *Client) DenyOperation(ctx context.Context, a store.Approval) error {
 	return c.act(ctx, map[string]any{"reason": a.Actor.Reason, "request_digest": a.Digest}, "operations", string(a.OperationID), "deny")
 }
 
-// AcknowledgeContradiction is store.Store.AcknowledgeContradiction.
+// AcknowledgeContradiction marks an operation's contradictions as reviewed and
+// returns their number.
 func (c *Client) AcknowledgeContradiction(ctx context.Context, id protocol.OperationID, by store.Actor) (int, error) {
 	got, err := do[struct {
 		Contradictions int `json:"contradictions"`
@@ -61,8 +64,8 @@ func (c *Client) AcknowledgeContradiction(ctx context.Context, id protocol.Opera
 	return got.Contradictions, err
 }
 
-// QueryDoubts is store.Store.QueryDoubts: about operations, else about all of a tool, or
-// of every tool.
+// QueryDoubts schedules immediate queries for the given unknown operations.
+// Without ids it selects all of the tool's, or of every tool if tool is empty.
 func (c *Client) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error) {
 	if len(ids) == 0 {
 		return do[store.Queried](ctx, c, post(map[string]any{"reason": by.Reason, "tool": tool}, "doubts", "query"))
@@ -81,12 +84,13 @@ func (c *Client) QueryDoubts(ctx context.Context, ids []protocol.OperationID, to
 	return sum, nil
 }
 
-// AssignOperation is store.Store.AssignOperation.
+// AssignOperation sets or clears an operation's assignee.
 func (c *Client) AssignOperation(ctx context.Context, a store.Assignment) error {
 	return c.act(ctx, map[string]any{"reason": a.Actor.Reason, "revision": a.Revision, "from": a.From, "to": a.To}, "operations", string(a.OperationID), "assign")
 }
 
-// SnoozeOperation is store.Store.SnoozeOperation.
+// SnoozeOperation hides an operation from the inbox and returns when the snooze
+// ends.
 func (c *Client) SnoozeOperation(ctx context.Context, z store.Snooze) (time.Time, error) {
 	body := map[string]any{"reason": z.Actor.Reason, "revision": z.Revision}
 	if z.Until.IsZero() {
@@ -104,7 +108,7 @@ func (c *Client) until(ctx context.Context, body any, path ...string) (time.Time
 	return got.Until, err
 }
 
-// ListQueues is store.Store.ListQueues.
+// ListQueues returns the queues and their state.
 func (c *Client) ListQueues(ctx context.Context) ([]store.QueueView, error) {
 	type queue struct {
 		store.QueueView
@@ -119,7 +123,8 @@ func (c *Client) ListQueues(ctx context.Context) ([]store.QueueView, error) {
 	return out, err
 }
 
-// PauseQueue is store.Store.PauseQueue.
+// PauseQueue stops workers from taking runs from a queue and returns when the
+// pause began.
 func (c *Client) PauseQueue(ctx context.Context, queue string, by store.Actor) (time.Time, error) {
 	got, err := do[struct {
 		Since time.Time `json:"since"`
@@ -127,17 +132,17 @@ func (c *Client) PauseQueue(ctx context.Context, queue string, by store.Actor) (
 	return got.Since, err
 }
 
-// ResumeQueue is store.Store.ResumeQueue.
+// ResumeQueue resumes a paused queue.
 func (c *Client) ResumeQueue(ctx context.Context, queue string, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "queues", queue, "resume")
 }
 
-// HoldTool is store.Store.HoldTool.
+// HoldTool pauses a tool and returns when the pause ends.
 func (c *Client) HoldTool(ctx context.Context, h store.ToolHold) (time.Time, error) {
 	return c.until(ctx, map[string]any{"reason": h.Actor.Reason, "for": h.For.String()}, "tools", h.Tool, "pause")
 }
 
-// ReleaseTool is store.Store.ReleaseTool.
+// ReleaseTool resumes a paused tool.
 func (c *Client) ReleaseTool(ctx context.Context, tool string, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "tools", tool, "resume")
 }
@@ -158,7 +163,8 @@ func (c *Client) ListTools(ctx context.Context) ([]Tool, error) {
 	return collect[Tool](ctx, c, get("tools"), 0)
 }
 
-// BrowseOverview is store.Store.BrowseOverview, without the ages of single tools.
+// BrowseOverview returns the summary of runs and operations, without per-tool
+// ages.
 func (c *Client) BrowseOverview(ctx context.Context) (store.Overview, error) {
 	got, err := do[struct {
 		store.Overview
@@ -191,24 +197,24 @@ func (c *Client) fleet(ctx context.Context) (workers []store.WorkerLoad, session
 	return workers, got.Processes, err
 }
 
-// WorkerLoads is store.Store.WorkerLoads.
+// WorkerLoads returns the load of each worker that holds leases.
 func (c *Client) WorkerLoads(ctx context.Context) ([]store.WorkerLoad, error) {
 	workers, _, err := c.fleet(ctx)
 	return workers, err
 }
 
-// FleetSessions is store.Store.FleetSessions.
+// FleetSessions returns the database sessions of Leasehold's processes.
 func (c *Client) FleetSessions(ctx context.Context) ([]store.Session, error) {
 	_, sessions, err := c.fleet(ctx)
 	return sessions, err
 }
 
-// Contract is store.Store.Contract.
+// Contract returns the state of the database contract, including the gate.
 func (c *Client) Contract(ctx context.Context) (store.Contract, error) {
 	return do[store.Contract](ctx, c, get("gate"))
 }
 
-// SetGate is store.Store.SetGate. It takes the role admin.
+// SetGate sets the state of the gate. It requires the admin role.
 func (c *Client) SetGate(ctx context.Context, state string, by store.Actor) error {
 	_, err := do[struct{}](ctx, c, call{
 		method: http.MethodPut, path: []string{"gate"}, body: map[string]any{"reason": by.Reason, "state": state},
@@ -216,8 +222,8 @@ func (c *Client) SetGate(ctx context.Context, state string, by store.Actor) erro
 	return err
 }
 
-// ListAudit reads the newest entries of the audit log, without their details, at most
-// limit of them (0: all).
+// ListAudit returns up to limit of the newest audit log entries, without details.
+// Zero means all.
 func (c *Client) ListAudit(ctx context.Context, q store.AuditQuery, limit int) ([]store.AuditEntry, error) {
 	ask := get("audit")
 	ask.query = values("actor", q.Actor, "action", q.Action, "task_id", string(q.TaskID), "operation_id", string(q.OperationID))

@@ -60,14 +60,14 @@ func collect[T any](ctx context.Context, c *Client, one call, limit int) ([]T, e
 	return out, nil
 }
 
-// Me is who the token is, and the server's version.
+// Me holds the token's identity and the server's version.
 type Me struct {
 	Name    string `json:"name"`
 	Role    string `json:"role"`
 	Version string `json:"version"`
 }
 
-// Me asks who the token is.
+// Me returns the identity of the client's token.
 func (c *Client) Me(ctx context.Context) (Me, error) { return do[Me](ctx, c, get("me")) }
 
 type newTask struct {
@@ -86,8 +86,8 @@ type newTask struct {
 // batch is how many tasks one call creates.
 const batch = 500
 
-// CreateTasks is store.Store.CreateTasks. Safe to repeat; this client does so itself.
-// An error is about those that have no entry in what it returns.
+// CreateTasks creates tasks. It is idempotent and retries automatically. An error
+// applies to the tasks that are missing from the result.
 func (c *Client) CreateTasks(ctx context.Context, _ store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error) {
 	out := make([]store.CreatedTask, 0, len(tasks))
 	for len(tasks) > 0 {
@@ -136,19 +136,20 @@ func (c *Client) CreateTasks(ctx context.Context, _ store.Actor, tasks []store.N
 	return out, nil
 }
 
-// ListTasks is store.Store.ListTasks: newest first, at most p.Limit.
+// ListTasks returns up to p.Limit tasks, newest first.
 func (c *Client) ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error) {
 	ask := get("tasks")
 	ask.query = url.Values{}
 	return collect[store.TaskView](ctx, c, ask, paged(ask.query, p))
 }
 
-// GetTask is store.Store.GetTask.
+// GetTask returns a task.
 func (c *Client) GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error) {
 	return do[store.TaskView](ctx, c, get("tasks", string(id)))
 }
 
-// RetryTask is store.Store.RetryTask.
+// RetryTask starts a new run of a finished task and returns its ID. See
+// [store.Store.RetryTask].
 func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.RunID, error) {
 	got, err := do[struct {
 		RunID protocol.RunID `json:"run_id"`
@@ -164,14 +165,14 @@ func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Run
 	return got.RunID, err
 }
 
-// ListRuns is store.Store.ListRuns: newest first, at most p.Limit.
+// ListRuns returns up to p.Limit matching runs, newest first.
 func (c *Client) ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error) {
 	ask := get("runs")
 	ask.query = values("status", string(f.Status), "task_id", string(f.TaskID), "workflow", f.Workflow)
 	return collect[store.RunView](ctx, c, ask, paged(ask.query, p))
 }
 
-// Runs goes through runs, newest first, as many as there are.
+// Runs iterates over all matching runs, newest first.
 func (c *Client) Runs(ctx context.Context, q store.RunQuery) iter.Seq2[store.RunView, error] {
 	ask := get("runs")
 	ask.query = values("status", q.Status, "workflow", q.Workflow, "queue", q.Queue, "tenant", q.Tenant)
@@ -184,17 +185,18 @@ func (c *Client) Runs(ctx context.Context, q store.RunQuery) iter.Seq2[store.Run
 	return all[store.RunView](ctx, c, ask)
 }
 
-// GetRun is store.Store.GetRun.
+// GetRun returns a run.
 func (c *Client) GetRun(ctx context.Context, id protocol.RunID) (store.RunView, error) {
 	return do[store.RunView](ctx, c, get("runs", id.String()))
 }
 
-// LeaseTerms is store.Store.LeaseTerms.
+// LeaseTerms returns a run's lease history.
 func (c *Client) LeaseTerms(ctx context.Context, id protocol.RunID) ([]store.LeaseTerm, error) {
 	return collect[store.LeaseTerm](ctx, c, get("runs", id.String(), "terms"), 0)
 }
 
-// RunJournal is store.Store.RunJournal, without payloads.
+// RunJournal returns up to limit journal entries after a revision, without
+// payloads.
 func (c *Client) RunJournal(ctx context.Context, id protocol.RunID, after protocol.Revision, limit int) ([]store.JournalEntry, error) {
 	type entry struct {
 		Revision  protocol.Revision `json:"revision"`
@@ -222,13 +224,13 @@ func (c *Client) RunJournal(ctx context.Context, id protocol.RunID, after protoc
 	return out, nil
 }
 
-// RunEvents is store.Store.RunEvents.
+// RunEvents returns up to limit events of a run's operations.
 func (c *Client) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]store.RunEvent, error) {
 	return collect[store.RunEvent](ctx, c, get("runs", id.String(), "events"), limit)
 }
 
-// BrowseRuns is store.Store.BrowseRuns for the first page; [Client.Runs] goes through
-// all.
+// BrowseRuns returns the first page of matching runs. Use [Client.Runs] for all
+// pages.
 func (c *Client) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error) {
 	q.Limit = limitOf(q.Limit)
 	var out store.RunPage
@@ -243,22 +245,24 @@ func (c *Client) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPag
 	return out, nil
 }
 
-// CancelRun is store.Store.CancelRun.
+// CancelRun cancels a run and its unsent operations. Operations already sent may
+// still take effect.
 func (c *Client) CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "runs", id.String(), "cancel")
 }
 
-// ListBlockedRuns is store.Store.ListBlockedRuns.
+// ListBlockedRuns returns the runs whose code no longer matches their journal.
 func (c *Client) ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error) {
 	return collect[store.BlockedRun](ctx, c, get("inbox", "runs"), 0)
 }
 
-// ContinueRun is store.Store.ContinueRun.
+// ContinueRun lets a blocked run continue past the mismatch seen. See
+// [store.Store.ContinueRun].
 func (c *Client) ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason, "blocked": seen}, "runs", id.String(), "continue")
 }
 
-// ListOperations is store.Store.ListOperations: newest first, at most p.Limit.
+// ListOperations returns up to p.Limit matching operations, newest first.
 func (c *Client) ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error) {
 	ask := get("operations")
 	ask.query = values("status", string(f.Status), "tool", f.Tool, "assigned_to", f.AssignedTo)
@@ -276,31 +280,33 @@ func (c *Client) ListOperations(ctx context.Context, f store.OperationFilter, p 
 	return collect[store.OperationView](ctx, c, ask, paged(ask.query, p))
 }
 
-// Operations goes through operations, of the newest runs first, as many as there are.
+// Operations iterates over all matching operations, newest runs first.
 func (c *Client) Operations(ctx context.Context, q store.OperationQuery) iter.Seq2[store.OperationView, error] {
 	ask := get("operations")
 	ask.query = values("status", string(q.Status), "tool", q.Tool)
 	return all[store.OperationView](ctx, c, ask)
 }
 
-// BrowseInbox is store.Store.BrowseInbox: what needs a person, what has waited longest first.
+// BrowseInbox returns the items that need an operator, oldest first. If asleep is
+// set, it includes snoozed items.
 func (c *Client) BrowseInbox(ctx context.Context, asleep bool) ([]store.InboxItem, error) {
 	ask := get("inbox")
 	ask.query = values("snoozed", strconv.FormatBool(asleep))
 	return collect[store.InboxItem](ctx, c, ask, 0)
 }
 
-// GetOperation is store.Store.GetOperation.
+// GetOperation returns an operation.
 func (c *Client) GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error) {
 	return do[store.OperationView](ctx, c, get("operations", string(id)))
 }
 
-// OperationEvents is store.Store.OperationEvents.
+// OperationEvents returns an operation's transitions and evidence.
 func (c *Client) OperationEvents(ctx context.Context, id protocol.OperationID) ([]store.OperationEvent, error) {
 	return collect[store.OperationEvent](ctx, c, get("operations", string(id), "events"), 0)
 }
 
-// Choices says what a person may do about an operation now, and why not the rest.
+// Choices returns the decisions that apply to an operation, and whether each is
+// allowed.
 func (c *Client) Choices(ctx context.Context, id protocol.OperationID) ([]tools.Choice, error) {
 	type choice struct {
 		tools.Choice

@@ -9,25 +9,25 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Problem is an error that the server answered with (RFC 9457). errors.Is finds the
-// error of package protocol that it stands for.
+// Problem is an error response (RFC 9457). It wraps the corresponding protocol
+// error.
 type Problem struct {
 	Type   string `json:"type"`
 	Title  string `json:"title"`
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
-	// Errors blame parts of the request.
+	// Errors lists the invalid parts of the request.
 	Errors []Fault `json:"errors,omitempty"`
 
 	after time.Duration
 }
 
-// ErrDenied: the token is none of the server's, or its role may not do this.
+// ErrDenied means that the token is invalid or its role lacks permission.
 var ErrDenied = errors.New("denied by the server")
 
-// Fault blames a part of a request.
+// Fault describes an invalid part of a request.
 type Fault struct {
-	// Location is its place, such as body.reason or query.cursor.
+	// Location names the part, such as body.reason or query.cursor.
 	Location string `json:"location"`
 	Message  string `json:"message"`
 }
@@ -66,7 +66,7 @@ var stands = map[string]error{
 	"outcome-unknown": protocol.ErrOutcomeUnknown,
 }
 
-// Unwrap implements errors.Is and errors.As.
+// Unwrap returns the error that corresponds to the problem.
 func (p *Problem) Unwrap() error {
 	if err, ok := stands[strings.TrimPrefix(p.Type, problemType)]; ok {
 		return err

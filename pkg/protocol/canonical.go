@@ -8,19 +8,14 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Canonical returns the one way to write raw's value: equal values give equal
-// bytes, different values different bytes. It is RFC 8785 (members ordered by
-// their names' UTF-16 units, shortest escapes, no white space) with one stated
-// deviation: a number keeps its exact decimal value. RFC 8785 writes the
-// nearest double, which turns the 64-bit id 9007199254740993 into
-// 9007199254740992: another customer. A number equal to some double's shortest
-// form comes out as RFC 8785 has it; any other is laid out by the same rule
-// with its own digits (1.0, 1 and 10e-1 are 1; 50000.0000000000000001 stays).
+// Canonical returns the canonical encoding of a JSON value. It follows RFC 8785,
+// except that numbers keep their exact decimal value instead of rounding to a
+// double. For example, 1.0 and 10e-1 become 1, while 9007199254740993 is
+// unchanged.
 //
-// It refuses what has no single meaning or no place in the database: duplicate
-// names, invalid UTF-8, lone surrogates, U+0000, numbers wider than
-// MaxNumberDigits, nesting deeper than MaxDepth, anything after the value.
-// Errors wrap ErrInvalid and name the place as a JSON Pointer.
+// It rejects duplicate keys, invalid UTF-8, lone surrogates, U+0000, trailing
+// data, and values beyond [MaxNumberDigits] or [MaxDepth]. Errors wrap
+// [ErrInvalid] and give the location as a JSON Pointer.
 func Canonical(raw []byte) ([]byte, error) {
 	s := newScanner(raw)
 	out := splice{raw: raw}

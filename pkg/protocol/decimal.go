@@ -6,11 +6,9 @@ import (
 	"strings"
 )
 
-// MaxNumberDigits bounds a number written out without an exponent: at most so
-// many digits before the point, and so many after it. Every double fits even
-// when its exact value is written out (309 before, 1,074 after), and the
-// database's numeric can hold far more; without a bound, seven bytes
-// ("1e99999") would be printed as a hundred thousand digits.
+// MaxNumberDigits limits the digits on each side of the decimal point when a
+// number is written without an exponent. Every double fits. The limit keeps input
+// such as 1e99999 from expanding in the database.
 const MaxNumberDigits = 1100
 
 // decimal is the exact value of a JSON number: 0.digits * 10^point, negated if

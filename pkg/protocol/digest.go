@@ -5,17 +5,15 @@ import (
 	"encoding/hex"
 )
 
-// Digest is the digest of a canonical request: lower-case hex of SHA-256. It
-// says whether two requests are the same intent; it keeps nothing secret. Of a
-// sealed value it covers all but the ciphertext, which is another one each time.
+// Digest returns the SHA-256 of a canonical request in lower-case hex. It excludes
+// the ciphertext of [Sealed] values, which changes with each encryption.
 func Digest(canonical []byte) string {
 	sum := sha256.Sum256(digestForm(canonical))
 	return hex.EncodeToString(sum[:])
 }
 
-// DigestRequest brings a request into canonical form and digests that. What is
-// stored and sent is the canonical form, so the digest can be checked later
-// against what is on record.
+// DigestRequest returns the canonical form of raw and its digest. The canonical
+// form is what is stored and sent.
 func DigestRequest(raw []byte) (canonical []byte, digest string, err error) {
 	canonical, err = Canonical(raw)
 	if err != nil {

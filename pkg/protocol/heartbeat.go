@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// LeaseTiming holds the durations of a lease. They must fit each other.
+// LeaseTiming holds the durations that govern a lease.
 type LeaseTiming struct {
-	// TTL is what each renewal asks for.
+	// TTL is the lease duration requested by each renewal.
 	TTL time.Duration
-	// Interval is the time between two confirmations.
+	// Interval is the time between heartbeats.
 	Interval time.Duration
 	// Timeout bounds one attempt to renew or to confirm.
 	Timeout time.Duration
-	// Margin is what the local trust leaves unused of the TTL: it covers the
-	// difference in speed of two clocks, and a step that was just let through.
+	// Margin is subtracted from TTL locally, to allow for clock drift and for a step
+	// that is just starting.
 	Margin time.Duration
 }
 
-// Validate reports the first relation that does not hold, naming the field.
+// Validate reports the first invalid or inconsistent duration.
 func (t LeaseTiming) Validate() error {
 	switch {
 	case t.TTL <= 0:
@@ -43,21 +43,20 @@ func (t LeaseTiming) Validate() error {
 	return nil
 }
 
-// HeartbeatConfig is what Heartbeat needs for one lease.
+// HeartbeatConfig configures [Heartbeat] for one lease.
 type HeartbeatConfig struct {
 	LeaseTiming
-	// Trust is extended by every confirmation, Heartbeat's and others'.
+	// Trust is extended by heartbeats and by other confirmed writes.
 	Trust *Trust
-	// Renew asks the database for TTL from now on. It returns nil if that was
-	// granted, and an error that wraps ErrLeaseLost, ErrTerminal or ErrNotFound
-	// if the lease is definitely over. Any other error means: no answer.
+	// Renew extends the lease to TTL from now. An error wrapping ErrLeaseLost,
+	// ErrTerminal or ErrNotFound means that the lease has ended. Any other error
+	// leaves it unconfirmed.
 	Renew func(context.Context) error
-	// Confirm does the same for the same owner and epoch by another connection,
-	// so that one broken connection cannot look like a lost database.
+	// Confirm is like Renew but uses a second connection, in case the first is broken.
 	Confirm func(context.Context) error
 }
 
-// Validate reports what is missing or does not fit, naming the field.
+// Validate reports a missing or inconsistent field.
 func (c HeartbeatConfig) Validate() error {
 	if err := c.LeaseTiming.Validate(); err != nil {
 		return err
@@ -73,32 +72,21 @@ func (c HeartbeatConfig) Validate() error {
 	return nil
 }
 
-// Heartbeat keeps one lease alive. It blocks until ctx ends, which it brings
-// about itself, through cancel, when the lease is over or can no longer be
-// confirmed; the cause says which, and Heartbeat returns it. It returns nil if
-// ctx ended for another reason. cancel must be ctx's.
+// Heartbeat renews a lease until ctx ends. If the lease is lost or cannot be
+// confirmed, it calls cancel, which must belong to ctx, and returns the cause.
+// Otherwise it returns nil.
 //
-// A beat is due Interval after the last confirmed attempt began. An accepted
-// write renews the lease as well, so a busy run rarely needs one.
+// A renewal is due Interval after the last confirmed renewal or write began. It
+// has three possible results:
 //
-// A renewal ends in one of three ways:
+//   - Success extends the [Trust].
+//   - [ErrLeaseLost], [ErrTerminal] or [ErrNotFound] cancels ctx immediately.
+//   - Any other error blocks new steps. Confirm is retried for the rest of the
+//     trust window, so that runs survive a database restart. Then ctx is cancelled
+//     with [ErrRenewalUnconfirmed].
 //
-//   - Granted: trust is extended.
-//   - Definitely over (ErrLeaseLost, ErrTerminal, ErrNotFound): ctx is cancelled
-//     at once, with that as the cause.
-//   - No answer (timeout, broken connection, busy row): perhaps granted, perhaps
-//     not. Trust is in doubt, so no step starts; Confirm asks again at once, and
-//     again until there is an answer or the trust ends. Then ctx is cancelled,
-//     the cause wrapping ErrRenewalUnconfirmed.
-//
-// The budget of a doubt is the trust that is left, not one timeout: a database
-// that restarts refuses two connections within a millisecond, and cancelling
-// every healthy run for that protects nothing. No step starts meanwhile, and
-// the database refuses stale writes anyway.
-//
-// A beat that comes after the trust has ended (the process was stopped) still
-// asks, twice at most: if nobody took the run over, the lease is renewed and the
-// work goes on; if somebody did, it is the database that says so.
+// A process that resumes after its trust window still makes up to two attempts,
+// and continues if the database renews the lease.
 func Heartbeat(ctx context.Context, cancel context.CancelCauseFunc, c HeartbeatConfig) error {
 	if err := c.Validate(); err != nil {
 		err = fmt.Errorf("start heartbeat: %w", err)

@@ -6,41 +6,37 @@ import (
 	"github.com/google/uuid"
 )
 
-// TaskID is the caller's name for one piece of logical work. It is stable
-// across retries and is never used to decide who may write.
+// TaskID is the caller's ID for a unit of work. It is stable across retries and
+// grants no write access.
 type TaskID string
 
-// RunID names one execution of a task. The platform mints it and never reuses
-// it, so a message that bears an old run's id can only reach that old run.
+// RunID identifies one run of a task. Leasehold generates it and never reuses it.
 type RunID uuid.UUID
 
-// Owner is one acquisition of one lease: a new random UUID each time, never a
-// host name or a process id. (Owner, Epoch) stays unique even if a failover
-// that lost commits hands out an epoch twice.
+// Owner is a random UUID that identifies one acquisition of a lease. Owner and
+// [Epoch] together stay unique even if a lossy failover repeats an epoch.
 type Owner uuid.UUID
 
-// CallID names one call of a journaled write, so that a writer who lost the
-// reply can ask again and be told the outcome of its own write.
+// CallID identifies a journaled write, so that repeating it after a lost response
+// returns the original outcome.
 type CallID uuid.UUID
 
-// Epoch is the ownership term of a run: a fencing token.
+// Epoch is a lease's fencing token.
 //
-// Invariant: it only grows, and it is comparable within one run only.
+// Invariant: it only increases, and is comparable only within one run.
 type Epoch int64
 
-// Incarnation counts the lives of the database that is the ledger, from 1: a
-// failover that may have lost commits, or a restore, begins a new one.
+// Incarnation is the generation of the database, starting at 1. A restore, or a
+// failover that may have lost commits, starts a new one.
 //
-// Invariant: it only grows.
+// Invariant: it only increases.
 type Incarnation int64
 
-// Fence is the place of a protected write in history: under which term of its
-// run it was accepted, and by which life of the database. An operation keeps the
-// fence of the write that registered it, through every attempt and takeover.
+// Fence is the incarnation and epoch of the write that registered an operation. It
+// is the same on every attempt.
 //
-// It is for receivers that keep a high-water: of a lower incarnation, or of the
-// same run and a lower epoch, than what they have seen is late. Epochs of two
-// runs say nothing about each other.
+// A receiver can reject an operation as stale if it has seen a higher incarnation,
+// or a higher epoch of the same run.
 type Fence struct {
 	Incarnation Incarnation
 	Epoch       Epoch
@@ -51,20 +47,20 @@ type Fence struct {
 // Invariant: every accepted write of a run moves it by exactly one.
 type Revision int64
 
-// StepID names a step within a run. It is chosen by the workflow's author (or
-// by a plan) and must be the same when the workflow is executed again.
+// StepID identifies a step within a run. The workflow chooses it and must use the
+// same ID on replay.
 type StepID string
 
-// EffectVersion counts the versions of one planned effect, from 1. Changing a
-// planned effect raises it; retrying never does.
+// EffectVersion is the version of a step's effect, starting at 1. It increases
+// when the request changes, never on a retry.
 type EffectVersion int32
 
-// OperationID names one business side-effect intent for ever: retry, takeover
-// and reconciliation never mint another. See NewOperationID.
+// OperationID identifies an operation across resends, takeovers and
+// reconciliation. See [NewOperationID].
 type OperationID string
 
-// Lease is the right to write one run's state: who holds it, in which term. It
-// is passed by value; whether it still holds is only the database's to say.
+// Lease identifies the right to write a run's state. Only the database knows
+// whether it is still valid.
 type Lease struct {
 	RunID RunID
 	Owner Owner
@@ -89,9 +85,8 @@ func NewOwner() Owner { return Owner(uuid.New()) }
 // NewCallID returns an id for one journaled call.
 func NewCallID() CallID { return CallID(uuid.New()) }
 
-// ParseRunID parses the canonical text form of a run id: lower case, with
-// hyphens. Other spellings of a UUID are refused, since an operation id contains
-// this one letter by letter.
+// ParseRunID parses a lower-case, hyphenated UUID. It rejects other spellings,
+// because operation IDs embed the exact text.
 func ParseRunID(s string) (RunID, error) {
 	u, err := parseUUID("run id", s)
 	return RunID(u), err
@@ -115,10 +110,10 @@ func (id RunID) String() string  { return uuid.UUID(id).String() }
 func (o Owner) String() string   { return uuid.UUID(o).String() }
 func (id CallID) String() string { return uuid.UUID(id).String() }
 
-// IsZero reports whether id is the zero value, which names no run.
+// IsZero reports whether id is the zero value.
 func (id RunID) IsZero() bool { return id == RunID{} }
 
-// IsZero reports whether o is the zero value, which owns nothing.
+// IsZero reports whether o is the zero value.
 func (o Owner) IsZero() bool { return o == Owner{} }
 
 // MarshalText implements encoding.TextMarshaler.

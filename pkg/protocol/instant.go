@@ -2,21 +2,19 @@ package protocol
 
 import "time"
 
-// Instant is a moment on this machine, kept to measure how long ago it was. Two
-// machines' instants are never compared.
+// Instant is a local clock reading for measuring elapsed time. It is meaningless
+// on another machine.
 type Instant struct {
 	mono time.Time
 	boot time.Duration
 }
 
-// Now returns the present instant.
+// Now returns the current instant.
 func Now() Instant { return Instant{mono: time.Now(), boot: sinceBoot()} }
 
-// Elapsed is how long ago i was: the larger of what two clocks say. Go's
-// monotonic clock stops while a laptop or a virtual machine is suspended, so by
-// it a lease taken before a night's suspend would be seconds old; Linux's
-// CLOCK_BOOTTIME goes on. A pause that the hypervisor hides from the guest stops
-// both, which is why the database has the last word on every write.
+// Elapsed returns the time since i, using the larger of the monotonic clock and,
+// on Linux, CLOCK_BOOTTIME, which includes system suspend. Neither counts a pause
+// that a hypervisor hides.
 func (i Instant) Elapsed() time.Duration { return i.elapsed(Now()) }
 
 // elapsed is how long before now i was. To ask the clock once for several instants is

@@ -18,7 +18,7 @@ import (
 // They are frozen: an operation in doubt is asked about, or sent again, under
 // the key of its first attempt, possibly by a later release.
 
-// Bounds of the derived keys. 26 letters of base 32 are 130 bits.
+// Length limits of derived keys. 26 base-32 characters hold 130 bits.
 const (
 	MinShortKey      = 26
 	MaxShortKey      = 52

@@ -8,9 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds of the identities, in bytes. An operation id is as long as its longest
-// parts allow, which stays below the 255 bytes that providers take as an
-// idempotency key.
+// Length limits of identifiers, in bytes. They keep operation IDs below the common
+// limit of 255 bytes for idempotency keys.
 const (
 	MaxTenant      = 63
 	MaxStepID      = 128
@@ -18,12 +17,12 @@ const (
 	MaxOperationID = MaxTenant + MaxStepID + len("//00000000-0000-0000-0000-000000000000/2147483647")
 )
 
-// NewOperationID names the effect of one step of one run:
+// NewOperationID returns an ID of the form
 //
 //	tenant/run/step/version
 //
-// It is made of nothing that a retry changes: no worker, epoch, attempt, time
-// or model output. Errors wrap ErrInvalid and name the field.
+// No part of it changes between attempts. Errors wrap [ErrInvalid] and name the
+// field.
 func NewOperationID(tenant string, run RunID, step StepID, version EffectVersion) (OperationID, error) {
 	if err := ValidateTenant(tenant); err != nil {
 		return "", err
@@ -40,7 +39,7 @@ func NewOperationID(tenant string, run RunID, step StepID, version EffectVersion
 	return OperationID(tenant + "/" + run.String() + "/" + string(step) + "/" + strconv.FormatInt(int64(version), 10)), nil
 }
 
-// OperationParts is what an operation id is made of.
+// OperationParts holds the components of an [OperationID].
 type OperationParts struct {
 	Tenant        string
 	RunID         RunID
@@ -48,8 +47,8 @@ type OperationParts struct {
 	EffectVersion EffectVersion
 }
 
-// ParseOperationID is the inverse of NewOperationID: it takes exactly what that
-// returns, letter by letter.
+// ParseOperationID is the inverse of [NewOperationID] and accepts only its exact
+// output.
 func ParseOperationID(id OperationID) (OperationParts, error) {
 	parts, err := parseOperationID(id)
 	if err != nil {
@@ -83,17 +82,17 @@ func parseOperationID(id OperationID) (OperationParts, error) {
 	return p, nil
 }
 
-// ValidateTenant reports whether s can name a tenant: 1 to MaxTenant of the
-// characters A-Z a-z 0-9 . _ : -
+// ValidateTenant returns an error unless s has 1 to [MaxTenant] characters from
+// "A-Za-z0-9._:-".
 func ValidateTenant(s string) error { return validateName("tenant", s, MaxTenant) }
 
-// ValidateStepID reports whether s can name a step: 1 to MaxStepID of the
-// characters A-Z a-z 0-9 . _ : -
+// ValidateStepID returns an error unless s has 1 to [MaxStepID] characters from
+// "A-Za-z0-9._:-".
 func ValidateStepID(s StepID) error { return validateName("step id", string(s), MaxStepID) }
 
-// ValidateTaskID reports whether s can name a task: 1 to MaxTaskID bytes of
-// printable text. Control and invisible characters are refused, since two ids
-// that look alike to a person must not be two tasks.
+// ValidateTaskID returns an error unless s is 1 to [MaxTaskID] bytes of printable
+// text. Control and invisible characters are rejected, because they make different
+// IDs look the same.
 func ValidateTaskID(s TaskID) error {
 	if err := validateLength("task id", string(s), MaxTaskID); err != nil {
 		return err

@@ -10,17 +10,15 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// ValidatePointer reports whether pointer is a JSON Pointer (RFC 6901).
+// ValidatePointer returns an error unless pointer is a JSON Pointer (RFC 6901).
 func ValidatePointer(pointer string) error {
 	_, err := splitPointer(pointer)
 	return err
 }
 
-// Lookup copies the value at a JSON Pointer (RFC 6901) out of doc, byte for
-// byte: a number keeps its digits, a string its escapes. The pointer "" is the
-// whole document. It answers ErrNotFound if there is no such value, and
-// ErrInvalid if the pointer or the document is broken or if a name on the way
-// is there twice.
+// Lookup returns a copy of the exact bytes at a JSON Pointer in doc. The empty
+// pointer selects the whole document. The error wraps [ErrNotFound] if the value
+// is missing, and [ErrInvalid] for malformed input or a duplicate key on the path.
 func Lookup(doc []byte, pointer string) (json.RawMessage, error) {
 	value, err := find(doc, pointer)
 	if err != nil {
@@ -29,8 +27,8 @@ func Lookup(doc []byte, pointer string) (json.RawMessage, error) {
 	return bytes.Clone(value), nil
 }
 
-// Replace puts what f makes of the value at a JSON Pointer in its place and
-// leaves every other byte of doc as it is. Errors are those of Lookup and f.
+// Replace replaces the value at a JSON Pointer with the result of f, leaving other
+// bytes unchanged. It returns the errors of [Lookup] and f.
 func Replace(doc []byte, pointer string, f func(value json.RawMessage) (json.RawMessage, error)) (json.RawMessage, error) {
 	value, err := find(doc, pointer)
 	if err != nil {
@@ -65,8 +63,8 @@ func find(doc []byte, pointer string) ([]byte, error) {
 	return value, nil
 }
 
-// PointersOverlap reports whether one of two valid pointers names a part of what
-// the other names, or the same.
+// PointersOverlap reports whether two valid pointers are equal or one contains the
+// other.
 func PointersOverlap(a, b string) bool {
 	return a == b || strings.HasPrefix(a, b+"/") || strings.HasPrefix(b, a+"/")
 }

@@ -11,17 +11,13 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Substitute replaces every reference in a template by the value that resolve
-// returns for it, byte for byte. A reference is an object with one member,
-// {"$ref": "text"}; what the text means is the caller's affair.
+// Substitute replaces each {"$ref": "text"} in template with the exact bytes that
+// resolve returns for text. Inserted values are not scanned, so a tool's result
+// cannot inject references.
 //
-// To write a member that is really called "$ref", double the dollar: a member
-// "$$ref" comes out as "$ref", "$$$ref" as "$$ref", and so on, in any object. A
-// member "$ref" beside others, or with anything but a string, is refused: it is
-// far more likely a slip than something a tool should get.
-//
-// Inserted values are not searched for references: a tool's answer cannot make
-// the next request read something else.
+// A "$ref" member must be a string and its object's only member. To write a
+// literal key, add a dollar sign: "$$ref" becomes "$ref", "$$$ref" becomes
+// "$$ref", and so on.
 func Substitute(template []byte, resolve func(ref string) (json.RawMessage, error)) ([]byte, error) {
 	s := newScanner(template)
 	out := splice{raw: template}

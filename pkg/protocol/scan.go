@@ -11,9 +11,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// MaxDepth is how deeply arrays and objects may be nested. The database parses
-// JSON recursively on a small stack; this is far below what it can take, and
-// far above what a tool's request needs.
+// MaxDepth is the maximum nesting of arrays and objects. It is well within the
+// stack limit of PostgreSQL's JSON parser.
 const MaxDepth = 512
 
 // jsonToken is one token and where it stands in the text.

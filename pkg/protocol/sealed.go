@@ -11,22 +11,19 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Sealed is a value that stands in a document and that only a holder of the
-// decryption key can read. In JSON it is an object with one member:
+// Sealed is an encrypted value in a JSON document:
 //
 //	{"$sealed": {"box": "...", "for": "...", "mac": "...", "v": 1}}
 //
-// It is opaque to whoever passes it on. Two sealings of one value for one
-// purpose have the same mac and different boxes, so the digest of a document
-// leaves the boxes out (see [Digest]): the same intent, sealed again with a
-// newer key, has the digest that it always had, and nobody who lacks the digest
-// key can try values out on it.
+// Encrypting a value again for the same purpose changes Box but not MAC. [Digest]
+// excludes Box, so it is stable across encryption keys and cannot be brute-forced
+// without the digest key.
 type Sealed struct {
 	// Box is the ciphertext, in unpadded base64url.
 	Box string `json:"box"`
-	// For is what it was sealed for: an operation or a task, and the place in it.
+	// For is the purpose: an operation or task, and a location in it.
 	For string `json:"for"`
-	// MAC commits to the value under a key of its own: "KEY.HEX".
+	// MAC authenticates the value under the digest key, as "KEY.HEX".
 	MAC string `json:"mac"`
 	// Version is 1.
 	Version int `json:"v"`
@@ -53,12 +50,12 @@ var (
 	canonicalBox = regexp.MustCompile(`(\{"\$sealed":\{)"box":"` + boxText + `",("for":"` + forText + `","mac":"` + macText + `","v":1\}\})`)
 )
 
-// Encode returns s as it stands in a document, in canonical form.
+// Encode returns s as canonical JSON.
 func (s Sealed) Encode() json.RawMessage {
 	return json.RawMessage(fmt.Sprintf(`{"$sealed":{"box":"%s","for":"%s","mac":"%s","v":%d}}`, s.Box, s.For, s.MAC, s.Version))
 }
 
-// NewSealed puts a sealed value together. The error wraps ErrInvalid.
+// NewSealed builds a Sealed from its parts. Errors wrap [ErrInvalid].
 func NewSealed(box, purpose, mac string) (Sealed, error) {
 	s := Sealed{Box: box, For: purpose, MAC: mac, Version: sealedVersion}
 	if !validBox.MatchString(box) || !validFor.MatchString(purpose) || !validMAC.MatchString(mac) {
@@ -67,7 +64,7 @@ func NewSealed(box, purpose, mac string) (Sealed, error) {
 	return s, nil
 }
 
-// ParseSealed reports whether value is a sealed value, and what it is made of.
+// ParseSealed decodes value and reports whether it is an encrypted value.
 func ParseSealed(value []byte) (Sealed, bool) {
 	if !bytes.Contains(value, sealedName) {
 		return Sealed{}, false
@@ -86,8 +83,8 @@ func ParseSealed(value []byte) (Sealed, bool) {
 	return s, err == nil
 }
 
-// HoldsSealed reports whether a sealed value may stand in a JSON text. It is
-// cheap, and may be wrong about a text that has a member called "$sealed".
+// HoldsSealed quickly reports whether doc may contain an encrypted value. Any
+// member named "$sealed" can cause a false positive.
 func HoldsSealed(doc []byte) bool { return bytes.Contains(doc, sealedName) }
 
 // digestForm is what is digested of a canonical document.
@@ -98,18 +95,17 @@ func digestForm(canonical []byte) []byte {
 	return canonicalBox.ReplaceAll(canonical, []byte("$1$2"))
 }
 
-// Sealing is how the values of a request were sealed when it was registered. It is
-// kept with the intent, so that an execution that comes to it again computes the
-// digest that it has, whatever the policy and the primary key have become.
+// Sealing records how a request was encrypted at registration, so that replay
+// computes the same digest after the policy or primary key changes.
 type Sealing struct {
 	// Fields are JSON Pointers into the request.
 	Fields []string `json:"fields"`
-	// Key is the digest key that committed to them.
+	// Key is the ID of the digest key.
 	Key uint32 `json:"key"`
 }
 
-// ReplaceSealed puts what f returns in the place of each sealed value of doc. It
-// takes any JSON text, and leaves every other byte as it is.
+// ReplaceSealed replaces each encrypted value in doc with the result of f, leaving
+// other bytes unchanged.
 func ReplaceSealed(doc []byte, f func(Sealed) (json.RawMessage, error)) (json.RawMessage, error) {
 	if !HoldsSealed(doc) {
 		return doc, nil
@@ -123,9 +119,9 @@ func ReplaceSealed(doc []byte, f func(Sealed) (json.RawMessage, error)) (json.Ra
 	})
 }
 
-// ReplaceEach offers each value of doc to f, with the JSON Pointer to it, from
-// the outside in, and puts what f returns in its place; nil leaves it, and offers
-// its parts. Every other byte stays as it is.
+// ReplaceEach calls f with each value in doc and its JSON Pointer, outermost
+// first. A non-nil result replaces the value; nil keeps it and visits its
+// children. Other bytes are unchanged.
 func ReplaceEach(doc []byte, f func(pointer string, value json.RawMessage) (json.RawMessage, error)) (json.RawMessage, error) {
 	value, err := checkText(doc)
 	if err != nil {

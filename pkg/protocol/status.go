@@ -1,6 +1,6 @@
 package protocol
 
-// RunStatus is the state of a run. Its transitions are RunTransitions.
+// RunStatus is the state of a run. See [RunStatus.CanBecome] for its transitions.
 type RunStatus string
 
 // The states of a run.
@@ -17,14 +17,13 @@ func RunStatuses() []RunStatus {
 	return []RunStatus{RunPending, RunRunning, RunSucceeded, RunFailed, RunCancelled}
 }
 
-// Terminal reports whether s is final: no write of any kind leaves it.
+// Terminal reports whether s is a final state.
 func (s RunStatus) Terminal() bool {
 	return s == RunSucceeded || s == RunFailed || s == RunCancelled
 }
 
-// CanBecome reports whether a run in state s may be written into state to. A
-// running run may be written again as running: that is a step, a plan, a
-// checkpoint or a park.
+// CanBecome reports whether a run may change from s to the given state. Running to
+// running is allowed, for steps, plans, checkpoints and parking.
 func (s RunStatus) CanBecome(to RunStatus) bool {
 	switch s {
 	case RunPending:
@@ -37,7 +36,7 @@ func (s RunStatus) CanBecome(to RunStatus) bool {
 	return false
 }
 
-// OperationStatus is the state of a side-effect intent in the ledger.
+// OperationStatus is the state of an operation.
 type OperationStatus string
 
 // The states of an operation.
@@ -58,15 +57,14 @@ func OperationStatuses() []OperationStatus {
 	}
 }
 
-// Final reports whether s is final. `unknown` is not: it is a doubt that must
-// still be converged.
+// Final reports whether s is a final state. [OperationUnknown] is not final.
 func (s OperationStatus) Final() bool {
 	return s == OperationSucceeded || s == OperationFailedFinal || s == OperationCancelled
 }
 
-// CanBecome reports whether an operation in state s may be written into state
-// to. Nothing ever becomes prepared, and a doubt ends only in a fact: a
-// re-send is a granted attempt on an operation that stays unknown.
+// CanBecome reports whether an operation may change from s to the given state. No
+// state returns to prepared. An unknown operation stays unknown during a resend
+// and can only move to a final state.
 func (s OperationStatus) CanBecome(to OperationStatus) bool {
 	switch s {
 	case OperationPrepared:

@@ -29,16 +29,13 @@ const (
 	substituteNumber = `"\u001a#`
 )
 
-// ToStorable encodes a tool's result so that jsonb can hold it. A result that
-// it can hold anyway, which is nearly every one, is returned byte for byte and
-// changed is false. FromStorable undoes it, also after jsonb has re-ordered the
-// members. Names are encoded like other strings.
+// ToStorable encodes keys and values that jsonb cannot store. If there are none,
+// it returns raw unchanged and changed is false. [FromStorable] reverses the
+// encoding. jsonb itself does not preserve member order, duplicate keys or the
+// spelling of numbers.
 //
-// Not preserved, because jsonb does not: the order of members, the first of
-// duplicate names, and how a number is spelt (its value is).
-//
-// It refuses, with ErrInvalid, what is no JSON text (invalid UTF-8 included) or
-// is nested deeper than MaxDepth: the caller carries such an answer as a string.
+// The error wraps [ErrInvalid] for invalid JSON or UTF-8, or nesting beyond
+// [MaxDepth]. Store such a response as a string instead.
 func ToStorable(raw []byte) (storable json.RawMessage, changed bool, err error) {
 	return recode(raw, func(s *scanner, t jsonToken) ([]byte, error) {
 		switch t.kind {
@@ -53,8 +50,8 @@ func ToStorable(raw []byte) (storable json.RawMessage, changed bool, err error) 
 	})
 }
 
-// FromStorable undoes ToStorable. It refuses, with ErrInvalid, a broken
-// encoding, which ToStorable cannot have written.
+// FromStorable reverses [ToStorable]. The error wraps [ErrInvalid] if the encoding
+// is malformed.
 func FromStorable(storable []byte) (json.RawMessage, error) {
 	raw, _, err := recode(storable, func(s *scanner, t jsonToken) ([]byte, error) {
 		if t.kind != jsontext.KindString {

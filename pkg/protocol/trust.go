@@ -7,19 +7,15 @@ import (
 	"time"
 )
 
-// Trust is a worker's own opinion on how long its lease certainly holds. It
-// ends at
+// Trust tracks how long a worker can assume that its lease is valid. The trust
+// window ends at
 //
 //	attempt began + TTL - margin
 //
-// where the attempt is the last acquire, renewal or accepted write that the
-// database confirmed. The time it began is used because the database set the
-// expiry at some moment after that.
+// where the attempt is the last confirmed acquisition, renewal or write.
 //
-// Trust gates new steps and effects only. It never keeps a finished result from
-// being offered to the database, which knows better.
-//
-// It is safe for concurrent use.
+// Trust only gates new steps and effects. A finished result is always submitted to
+// the database. A Trust is safe for concurrent use.
 type Trust struct {
 	margin time.Duration
 
@@ -30,15 +26,13 @@ type Trust struct {
 	changed   chan struct{} // closed and replaced whenever trust is renewed
 }
 
-// NewTrust returns a trust that has ended; Extend begins it.
+// NewTrust returns an expired Trust. Call [Trust.Extend] to start it.
 func NewTrust(margin time.Duration) *Trust {
 	return &Trust{margin: margin, changed: make(chan struct{})}
 }
 
-// Extend tells of an attempt that began at began and was confirmed by the
-// database: the lease expires no earlier than began + ttl. Confirmations may
-// come in any order. All attempts of one lease must ask for the same ttl, since
-// a later and shorter one would take back what an earlier one promised.
+// Extend records that the lease is confirmed until began + ttl. Calls may come in
+// any order, but must all use the same ttl.
 func (t *Trust) Extend(began Instant, ttl time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -55,8 +49,8 @@ func (t *Trust) Extend(began Instant, ttl time.Duration) {
 	t.changed = make(chan struct{})
 }
 
-// Doubt tells of a renewal that began at began and got no answer. Until a later
-// attempt is confirmed, no step may start.
+// Doubt records that the renewal started at began got no response. No step may
+// start until a later attempt is confirmed.
 func (t *Trust) Doubt(began Instant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,40 +59,41 @@ func (t *Trust) Doubt(began Instant) {
 	}
 }
 
-// Left is how long the trust lasts; it is negative once it has ended.
+// Left returns the time left in the trust window, which is negative after it ends.
 func (t *Trust) Left() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.left()
 }
 
-// Fresh reports whether an attempt that began less than within ago was confirmed, and
-// nothing is without an answer since.
+// Fresh reports whether a confirmed attempt began within the given duration and no
+// later renewal is unconfirmed.
 func (t *Trust) Fresh(within time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.doubt == nil && t.ttl > 0 && t.confirmed.Elapsed() < within
 }
 
-// Expired reports whether the trust has ended.
+// Expired reports whether the trust window has ended.
 func (t *Trust) Expired() bool { return t.Left() <= 0 }
 
-// Unconfirmed reports whether a renewal is without an answer.
+// Unconfirmed reports whether a renewal got no response and none has been
+// confirmed since.
 func (t *Trust) Unconfirmed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.doubt != nil
 }
 
-// Check answers whether a step or an effect may start now: nil, or an error
-// that wraps ErrRenewalUnconfirmed.
+// Check returns nil if a step or effect may start, and otherwise an error wrapping
+// [ErrRenewalUnconfirmed].
 func (t *Trust) Check() error {
 	_, err := t.check()
 	return err
 }
 
-// Wait blocks until a step may start, or until ctx ends, whose cause it then
-// returns. It relies on a Heartbeat to settle doubts and to end ctx.
+// Wait blocks until a step may start. If ctx ends first, it returns the cause. It
+// requires a running [Heartbeat].
 func (t *Trust) Wait(ctx context.Context) error {
 	for {
 		if ctx.Err() != nil {

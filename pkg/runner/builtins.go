@@ -11,10 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-// Builtins is the Program of the stock processes: the plan workflow, which
-// executes a list of tool calls without a line of Go, the one that undoes what
-// an ended run leaves, and the adapters that
-// come with Leasehold.
+// Builtins returns the stock program: the plan and compensation workflows and the
+// built-in adapters.
 func Builtins() Program {
 	return Program{
 		Workflows: []workflow.Workflow{plan.New(), compensation.New()},

@@ -1,19 +1,18 @@
-// Package runner makes a program of workflows and tools: the three processes of
-// Leasehold, with what you have written linked in.
+// Package runner runs a worker, dispatcher or reconciler with your own workflows
+// and adapters.
 //
-//	func main() { // cmd/dispatcher/main.go of your own module
+//	func main() {
 //		p := runner.Builtins()
 //		p.Tools = append(p.Tools, jira.Factory())
 //		os.Exit(runner.Dispatcher(p))
 //	}
 //
-// It promises that such a program takes the same configuration, flags, signals
-// and exit codes as the stock one. Give all three processes the same Program:
-// a worker must know what a tool promises to plan a call of it, and a
-// reconciler must be able to ask the tool that a dispatcher has called.
+// The program has the same configuration, flags, signals and exit codes as the
+// stock one. Give all three roles the same [Program]: workers need each tool's
+// capabilities, and reconcilers need its adapter.
 //
-// It does not promise to be called twice in one program: it reads the
-// arguments and owns the signals.
+// Run only one role per process, once. It reads the command line and handles
+// signals.
 package runner
 
 import (
@@ -23,23 +22,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Program is what is linked into the processes.
+// Program lists the workflows and extensions available to a process.
 type Program struct {
-	// Workflows are those that a worker can execute.
+	// Workflows are the workflows that a worker can execute.
 	Workflows []workflow.Workflow
-	// Tools are the kinds of adapter that the `tools` of the configuration may
-	// name.
+	// Tools are the adapter kinds that the configuration can use.
 	Tools []tools.Factory
 	// KMS are the key management services that `data.kms_uri` may name.
 	KMS []datapolicy.KMS
 }
 
-// Worker runs a worker until it is told to stop and returns the program's exit
-// code.
+// Worker runs a worker until it is signalled to stop, and returns the exit code.
 func Worker(p Program) int { return app.Main(app.Worker(p.Workflows, p.Tools)) }
 
-// Dispatcher runs a dispatcher; see Worker.
+// Dispatcher is like [Worker] but runs a dispatcher.
 func Dispatcher(p Program) int { return app.Main(app.Dispatcher(p.Tools, p.KMS...)) }
 
-// Reconciler runs a reconciler; see Worker.
+// Reconciler is like [Worker] but runs a reconciler.
 func Reconciler(p Program) int { return app.Main(app.Reconciler(p.Tools, p.KMS...)) }

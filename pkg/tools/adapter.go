@@ -8,187 +8,174 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Request is one operation as an adapter sees it. Everything in it but
-// Attempt, FirstSentAt, RemoteID and TraceParent is the same on every attempt.
+// Request is one attempt of an operation. Only Attempt, FirstSentAt, RemoteID and
+// TraceParent change between attempts.
 type Request struct {
 	OperationID protocol.OperationID
 	RunID       protocol.RunID
 	StepID      protocol.StepID
-	// Fence, together with RunID, orders operations for a receiver that refuses
-	// late ones: see protocol.Fence.
+	// Fence and RunID let a receiver reject stale operations. See [protocol.Fence].
 	Fence protocol.Fence
 	Tool  string
 	// Body is the request in canonical JSON; Digest is its digest.
 	Body   json.RawMessage
 	Digest string
-	// Attempt counts the sends of this operation, this one included, from 1.
+	// Attempt is the number of this attempt, starting at 1.
 	Attempt int
-	// FirstSentAt is when the first attempt was claimed (database clock); zero
-	// before that.
+	// FirstSentAt is the database time of the first claim, or zero if there was none.
 	FirstSentAt time.Time
-	// RemoteID is what an earlier answer called the effect; empty if none did.
+	// RemoteID is the effect's ID from an earlier response, if any.
 	RemoteID string
-	// TraceParent is the W3C traceparent of this attempt, for a remote that takes
-	// part in traces; empty if the run is not traced. It identifies nothing.
+	// TraceParent is this attempt's W3C traceparent, or empty if the run is not
+	// traced.
 	TraceParent string
 }
 
-// Adapter calls one tool. Call makes at most one attempt: no retry, no
-// redirect, no replay below it. ctx ends at the send deadline; an adapter asks
-// ctx.Err itself, last, immediately before the first byte leaves. It asks the
-// ctx it was given and not one derived from it: that one also knows of time in
-// which the machine was suspended, and timers do not.
+// Adapter calls one tool. It must be safe for concurrent use.
 //
-// Call never returns an error: what it learnt, doubt included, is the Outcome.
-// It must be safe for concurrent use.
+// Call makes at most one attempt, without retries, redirects or transport-level
+// replay, and reports every failure as an [Outcome]. Its context ends at the send
+// deadline. Call must check ctx.Err immediately before sending the first byte. It
+// must check the original context, because derived contexts do not account for
+// system suspend.
 //
-// An adapter that holds connections or processes also has a method Close() error,
-// which the role calls when its last call has ended.
+// An adapter that implements [io.Closer] is closed after its last call.
 type Adapter interface {
 	Call(ctx context.Context, req Request) Outcome
 }
 
-// Querier is the optional half of an adapter that can ask the remote what
-// became of an operation, without causing anything.
+// Querier is implemented by adapters that can look up an operation without causing
+// an effect.
 //
-// Its Outcome is about the operation, never about the question: a query that
-// could not be sent, was throttled or timed out is Unknown. NotSent and
-// NotExecuted from a query would read as proof that the operation was not.
+// The outcome describes the operation, not the query. A query that is unsent,
+// throttled or timed out must return [Unknown], never [NotSent] or [NotExecuted].
 type Querier interface {
 	Query(ctx context.Context, req Request) Outcome
 }
 
-// Canceller is the optional part of an adapter that can ask the remote to give
-// an operation up. It is used where a tool declares on_cancel: cancel, for an
-// operation in doubt whose run has ended, once no sender can be alive.
+// Canceller is implemented by adapters that can cancel an operation. With
+// [OnCancelCancel], the reconciler uses it for an unknown operation whose run has
+// ended, once no attempt is in flight. Cancel must be idempotent.
 //
-// Its Outcome is about the operation, and not about the request to cancel it:
-// Rejected is the remote's word that there is no effect and will be none,
-// Succeeded that the effect exists and stays, InProgress that the remote has not
-// decided, Absent that it does not know the operation; anything else is Unknown.
-// To cancel one operation any number of times must be as good as once.
+// The outcome describes the operation, not the cancellation:
+//
+//   - [Rejected]: there is no effect and never will be.
+//   - [Succeeded]: the effect exists and remains.
+//   - [InProgress]: the remote service has not decided.
+//   - [Absent]: the remote service does not know the operation.
+//   - [Unknown]: anything else.
 type Canceller interface {
 	Cancel(ctx context.Context, req Request) Outcome
 }
 
-// Lister is the optional part of an adapter whose remote can say what it has done.
-// After a failover that lost rows of the ledger, or a restore, a person compares
-// that with what is left: `leasehold failover audit`. No machine acts on it.
+// Lister is implemented by adapters that can list past effects. After a lossy
+// failover or a restore, "leasehold failover audit" compares the list with the
+// ledger. Nothing acts on the list automatically.
 type Lister interface {
-	// List calls found for each effect of the tool that was made at since or later,
-	// by the remote's clock, in any order, and stops at its first error. Earlier ones,
-	// and another tool's, do no harm. A list that may lack some is an error, since what
-	// is not on it looks as if it had not happened.
+	// List calls found, in any order, for each effect created at or after since by the
+	// remote clock, and stops at the first error. It may include older effects and
+	// those of other tools. It must return an error if the list may be incomplete.
 	List(ctx context.Context, tool string, since time.Time, found func(Effect) error) error
 }
 
-// Effect is one thing that a remote says it has done.
+// Effect is an effect reported by a [Lister].
 type Effect struct {
-	// OperationID it was asked for under; one that is not ours is passed over by the
-	// adapter.
+	// OperationID identifies the operation. Adapters skip entries without a Leasehold
+	// operation ID.
 	OperationID protocol.OperationID
-	RemoteID    string    // what the remote calls it; "" if it does not say
-	At          time.Time // by the remote's clock; zero if it does not say
+	RemoteID    string    // empty if not reported
+	At          time.Time // remote clock; zero if not reported
 }
 
-// Bounded is the optional half of an adapter that knows how long one call or
-// query may take at most. Have it: a process whose claims are shorter than that
-// is refused at start-up, and a call for which too little time is left is not
-// begun. Without it both are found out by calls that are cut off, each a doubt.
-//
-// An adapter that holds something open may also be an io.Closer: it is closed
-// when the process ends.
+// Bounded is implemented by adapters whose calls and queries have a timeout. It is
+// recommended: a claim TTL that is too short is then rejected at start-up, and
+// calls do not start without enough time left. Otherwise such calls are
+// interrupted and become unknown.
 type Bounded interface {
-	// RequestTimeout is above zero and the same for as long as the adapter lives.
+	// RequestTimeout returns the timeout, which must be positive and constant.
 	RequestTimeout() time.Duration
 }
 
-// Class is the strongest promise a tool makes about repeated requests.
+// Class is a tool's strongest protection against duplicate effects.
 type Class string
 
 // The capability classes.
 const (
-	// ClassIdempotencyKey: the remote deduplicates by a key that we send.
+	// ClassIdempotencyKey means that the remote service deduplicates by a request key.
 	ClassIdempotencyKey Class = "idempotency_key"
-	// ClassDeterministicID: the effect has a name that we choose.
+	// ClassDeterministicID means that the caller chooses the effect's unique name.
 	ClassDeterministicID Class = "deterministic_id"
-	// ClassOperationQuery: the remote can be asked by operation id.
+	// ClassOperationQuery means that effects can be looked up by operation ID.
 	ClassOperationQuery Class = "operation_query"
-	// ClassNone: none of these. Never sent twice by the platform.
+	// ClassNone offers no protection. A request that may have had an effect is never
+	// resent automatically.
 	ClassNone Class = "none"
 )
 
-// Capabilities is what one tool (not one provider) declares. A snapshot is
-// stored with each operation when it is planned; the database enforces the
-// snapshot, so a later edit of the configuration cannot widen what an old
-// intent may do.
+// Capabilities declares how a tool behaves. Each operation stores a snapshot when
+// it is planned. The database enforces that snapshot, so configuration changes
+// cannot widen what an existing operation may do.
 type Capabilities struct {
 	Class Class `json:"class"`
-	// Query: the adapter implements Querier for this tool.
+	// Query reports whether the adapter implements [Querier] for this tool.
 	Query bool `json:"query"`
-	// Cancel: the adapter implements Canceller for this tool.
+	// Cancel reports whether the adapter implements [Canceller] for this tool.
 	Cancel bool `json:"cancel,omitempty"`
-	// ReadOnly: the tool has no effect, so it may be sent again freely.
+	// ReadOnly declares that the tool has no effect and is always safe to resend.
 	ReadOnly bool `json:"read_only,omitempty"`
-	// RetentionMS is how long the remote remembers a key after the first send,
-	// in milliseconds; 0 means unknown, which allows no same-key re-send at
-	// all beyond MaxRequestMS.
+	// RetentionMS is how long the remote service remembers a key after the first send,
+	// in milliseconds. Zero means unknown, which prevents resending a request that may
+	// have executed.
 	RetentionMS int64 `json:"retention_ms,omitempty"`
-	// MaxRequestMS bounds how long a request may still be executed remotely
-	// after we stopped waiting, in milliseconds.
+	// MaxRequestMS is how long a request can still execute after the caller stops
+	// waiting, in milliseconds.
 	MaxRequestMS int64 `json:"max_request_ms"`
-	// SettleMS is how long after a send a query may still miss the effect.
+	// SettleMS is how long after a send a query can miss the effect, in milliseconds.
 	SettleMS int64 `json:"settle_ms,omitempty"`
-	// AbsenceIsProof: a query that finds nothing after SettleMS, with no
-	// sender alive, proves that the effect does not exist.
+	// AbsenceIsProof declares that [Absent] proves failure, once SettleMS has passed
+	// and no attempt is in flight.
 	AbsenceIsProof bool `json:"absence_is_proof,omitempty"`
-	// RejectsMismatch: the remote refuses a key that comes with other content.
+	// RejectsMismatch declares that a key reused with a different request is rejected.
 	RejectsMismatch bool `json:"rejects_mismatch,omitempty"`
-	// KeyCheckedFirst: the remote looks up the key before anything else can
-	// reject the request, including authentication and validation. A rejected
-	// resend then proves that no earlier attempt took effect.
+	// KeyCheckedFirst declares that the key is looked up before anything can reject
+	// the request, including authentication and validation. A rejected resend then
+	// proves that no earlier attempt took effect.
 	KeyCheckedFirst bool `json:"key_checked_first,omitempty"`
-	// ResourceKey is a JSON Pointer into the request that names the real thing
-	// it acts on, such as "/account": of the operations of one tool on one
-	// thing, at most one is in flight at a time, a doubt included. "": as many
-	// as there are.
+	// ResourceKey is an optional JSON Pointer into the request, such as "/account". At
+	// most one of the tool's operations per value is in flight or unknown at a time.
 	ResourceKey string `json:"resource_key,omitempty"`
-	// IntentKey is a JSON Pointer into the request that names what it is meant to
-	// achieve, such as "/invoice": while an operation of a task is open, another
-	// one of the same tool and intent waits for a person. "": every request is
-	// an intent of its own.
+	// IntentKey is an optional JSON Pointer into the request, such as "/invoice".
+	// While an operation is open, another with the same task, tool and value needs
+	// approval.
 	IntentKey string `json:"intent_key,omitempty"`
-	// Approval: a person must allow each operation before it is sent.
+	// Approval requires an operator to approve each operation before it is sent.
 	Approval bool `json:"approval,omitempty"`
-	// SecondPerson: what a person decides about a doubt takes effect only when
-	// another person decides the same.
+	// SecondPerson requires two operators to agree on an unknown operation's outcome.
 	SecondPerson bool `json:"second_person,omitempty"`
-	// CallsBack: the tool says by itself, later, what became of a request that it
-	// has accepted. It is not declared; it follows from the tool's callback
-	// section.
+	// CallsBack reports whether the remote service sends callbacks. It is derived from
+	// the tool's callback section.
 	CallsBack bool `json:"calls_back,omitempty"`
-	// Polls: the adapter implements Querier for what the tool has accepted, and
-	// for nothing else: an answer in progress says where to ask. It is not
-	// declared either; it follows from how the tool is configured.
+	// Polls reports whether the adapter's [Querier] can poll requests that returned
+	// [InProgress]. It is derived from the tool's configuration.
 	Polls bool `json:"polls,omitempty"`
-	// OnCancel says what becomes of an operation in doubt when its run has ended:
-	// "person" (default; query, then a person), "complete" (it stays authorized
-	// to be re-sent) or "cancel" (the tool is asked to give it up).
+	// OnCancel selects the handling of an unknown operation after its run ends:
+	// "person" (the default) queries and then requires manual review, "complete" keeps
+	// resends allowed, and "cancel" requests cancellation.
 	OnCancel string `json:"on_cancel,omitempty"`
-	// Hidden is what no person is shown of an operation, although it is stored as
-	// it is. It is no promise of the tool's; it follows from its data policy.
+	// Hidden lists fields that are stored but not displayed. It is derived from the
+	// tool's data policy.
 	Hidden *Hidden `json:"hidden,omitempty"`
 }
 
-// Hidden lists what faces leave out, as JSON Pointers: into the request, into the
-// result, and into the adapter's answer.
+// Hidden lists the fields to hide from operators, as JSON Pointers into the
+// request, the result and the evidence.
 type Hidden struct {
 	Request  []string `json:"request,omitempty"`
 	Result   []string `json:"result,omitempty"`
 	Evidence []string `json:"evidence,omitempty"`
 }
 
-// MaxRequest is MaxRequestMS as a duration.
+// MaxRequest returns MaxRequestMS as a duration.
 func (c Capabilities) MaxRequest() time.Duration {
 	return time.Duration(c.MaxRequestMS) * time.Millisecond
 }

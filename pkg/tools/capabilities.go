@@ -20,20 +20,17 @@ const (
 // longest is the longest duration in milliseconds that a time.Duration holds.
 const longest = math.MaxInt64 / int64(time.Millisecond)
 
-// Retention is RetentionMS as a duration; 0 means unknown.
+// Retention returns RetentionMS as a duration. Zero means unknown.
 func (c Capabilities) Retention() time.Duration {
 	return time.Duration(c.RetentionMS) * time.Millisecond
 }
 
-// Settle is SettleMS as a duration.
+// Settle returns SettleMS as a duration.
 func (c Capabilities) Settle() time.Duration {
 	return time.Duration(c.SettleMS) * time.Millisecond
 }
 
-// Validate reports every contradiction in c, named by its key in the
-// configuration. A contradiction is a promise that cannot be kept or one that
-// could never be used; both are found at start-up rather than in the one night
-// when an answer is lost.
+// Validate reports every invalid or inconsistent setting by its configuration key.
 func (c Capabilities) Validate() error {
 	var errs []error
 	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -109,7 +106,7 @@ func (c Capabilities) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Snapshot is c as it is stored with an operation.
+// Snapshot returns the JSON that is stored with an operation.
 func (c Capabilities) Snapshot() json.RawMessage {
 	b, err := json.Marshal(c)
 	if err != nil {
@@ -119,9 +116,8 @@ func (c Capabilities) Snapshot() json.RawMessage {
 	return b
 }
 
-// ParseCapabilities reads a stored snapshot. Keys that it does not know are
-// left alone: a newer release may have written them, and what it added can only
-// be a promise that this release makes no use of.
+// ParseCapabilities decodes and validates a snapshot. It ignores unknown keys,
+// which a newer release may have written.
 func ParseCapabilities(snapshot json.RawMessage) (Capabilities, error) {
 	var c Capabilities
 	if err := json.Unmarshal(snapshot, &c); err != nil {

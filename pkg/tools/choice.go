@@ -2,65 +2,65 @@ package tools
 
 import "time"
 
-// Decision is something that a person may do about an operation.
+// Decision is an operator action on an operation.
 type Decision string
 
 // The decisions.
 const (
-	// DecideHappened: the effect exists; it succeeded.
+	// DecideHappened resolves the operation as succeeded.
 	DecideHappened Decision = "happened"
-	// DecideDidNotHappen: there is no effect and will be none; it failed.
+	// DecideDidNotHappen resolves the operation as failed, with no effect.
 	DecideDidNotHappen Decision = "did_not_happen"
-	// DecideQuery: ask the tool now.
+	// DecideQuery requests an immediate query.
 	DecideQuery Decision = "query"
-	// DecideResend: send it once more under its own id.
+	// DecideResend authorizes one resend with the same operation ID.
 	DecideResend Decision = "resend"
-	// DecideSettle: note that what it may have done was made good.
+	// DecideSettle marks any effect of the operation as compensated.
 	DecideSettle Decision = "settle"
-	// DecideApprove and DecideDeny: let it be sent, or never.
+	// DecideApprove and DecideDeny release or cancel an operation that needs approval.
 	DecideApprove Decision = "approve"
 	DecideDeny    Decision = "deny"
-	// DecideAmend: replace its request before it is sent.
+	// DecideAmend replaces the request of an unsent operation.
 	DecideAmend Decision = "amend"
-	// DecideAcknowledge: note that an answer which contradicts its end was looked
-	// at.
+	// DecideAcknowledge marks a contradiction as reviewed.
 	DecideAcknowledge Decision = "acknowledge"
 )
 
-// Choice is one decision and whether it is a person's to make now.
+// Choice describes whether a decision is currently allowed.
 type Choice struct {
 	Decision Decision `json:"decision"`
 	Allowed  bool     `json:"allowed"`
-	// Why says why not, or what follows from it.
+	// Why explains why the decision is unavailable, or what it does.
 	Why string `json:"why,omitempty"`
-	// NotBefore is how long until it may be made, or takes effect; 0 means now.
+	// NotBefore is the time until the decision is allowed or takes effect.
 	NotBefore time.Duration `json:"-"`
-	// AcceptDuplicate: a second effect must be accepted with it.
+	// AcceptDuplicate reports whether the operator must accept the risk of a second
+	// effect.
 	AcceptDuplicate bool `json:"accept_duplicate,omitempty"`
 }
 
-// Desk is what a person's choices about one operation depend on.
+// Desk is the state of an operation as [Choices] needs it.
 type Desk struct {
-	// Status as in the ledger.
+	// Status is the operation's status in the ledger.
 	Status string
 	Facts
-	// SeenSucceeded: somebody under a real claim saw the effect.
+	// SeenSucceeded reports whether trusted evidence shows the effect.
 	SeenSucceeded bool
-	// Settled: a person noted that it was made good.
+	// Settled reports whether the operation is marked compensated.
 	Settled bool
-	// InHand is for how long a reconciler has it at most.
+	// InHand is the time left on a reconciler's claim.
 	InHand time.Duration
-	// Paused is for how long the tool is left alone.
+	// Paused is the time left on the tool's pause.
 	Paused time.Duration
-	// NeedsApproval: it is not sent before a person allows it.
+	// NeedsApproval reports whether the operation awaits approval.
 	NeedsApproval bool
-	// Contradicted: an answer contradicts its end, and nobody has looked at it.
+	// Contradicted reports whether there is an unacknowledged contradiction.
 	Contradicted bool
 }
 
-// Choices says what a person may do about an operation now, and why not the rest.
-// The database decides again when it is done; this is what to show. Choices that
-// make no sense in the operation's state are left out.
+// Choices returns the decisions that apply to an operation's status, and whether
+// each is allowed. The result is for display: the database checks again when a
+// decision is made.
 func Choices(c Capabilities, d Desk) []Choice {
 	switch d.Status {
 	case "prepared":

@@ -5,98 +5,87 @@ import (
 	"time"
 )
 
-// Action is the next thing to do about an operation in doubt.
+// Action is the reconciler's next action on an unknown operation.
 type Action string
 
 // The actions.
 const (
-	// ActionQuery: ask the tool what became of it (Querier).
+	// ActionQuery looks up the operation with [Querier].
 	ActionQuery Action = "query"
-	// ActionPoll: the tool has accepted it and was not done; ask again (Querier).
+	// ActionPoll checks an accepted, unfinished request with [Querier].
 	ActionPoll Action = "poll"
-	// ActionResend: send it again under the same operation id, after a journaled
-	// grant. The grant is the database's to give; it may refuse.
+	// ActionResend resends with the same operation ID, if the database grants it.
 	ActionResend Action = "resend"
-	// ActionCancel: ask the tool to give it up (Canceller), after a journaled
-	// grant.
+	// ActionCancel requests cancellation with [Canceller], if the database grants it.
 	ActionCancel Action = "cancel"
-	// ActionWait: nothing can be done now. Take it up again later.
+	// ActionWait defers the operation to a later round.
 	ActionWait Action = "wait"
-	// ActionPerson: nothing can be done without a person. It stays unknown.
+	// ActionPerson leaves the operation unknown for manual review.
 	ActionPerson Action = "person"
-	// ActionConcludeSucceeded: the effect exists, verified.
+	// ActionConcludeSucceeded records that the effect exists.
 	ActionConcludeSucceeded Action = "conclude_succeeded"
-	// ActionConcludeFailed: the effect does not exist and will not, verified.
+	// ActionConcludeFailed records that the effect does not and will not exist.
 	ActionConcludeFailed Action = "conclude_failed"
 )
 
-// RoundsBeforePerson is how often a doubt is taken up before a person is told
-// of it. The machine goes on trying: a number of attempts proves nothing.
+// RoundsBeforePerson is the number of reconciliation rounds after which an unknown
+// operation enters the inbox. Reconciliation continues afterwards.
 const RoundsBeforePerson = 12
 
-// Facts is what is known about one operation in doubt. Its zero value is the
-// most cautious reading of each field.
+// Facts is the evidence and timing of an unknown operation.
 type Facts struct {
-	// Basis is the newest trusted evidence about the operation; "" if nobody
-	// ever heard anything. NotSent and NotExecuted count only if the sender
-	// recorded them under its live claim or grant.
+	// Basis is the latest trusted evidence, or empty. NotSent and NotExecuted count
+	// only if the sender recorded them under a live claim or grant.
 	Basis Kind
-	// CoversAll: Basis speaks for every attempt, since there was only one or
-	// all others are proven not to have been executed. A second attempt that
-	// was refused at the door says nothing about the first.
+	// CoversAll reports whether Basis covers every attempt, for example because all
+	// other attempts are proven unexecuted.
 	CoversAll bool
-	// Asked is what a query has answered in this round; "" if none was made.
+	// Asked is the outcome of this round's query, or empty.
 	Asked Kind
-	// Cancelled is what the tool has answered in this round when it was asked to
-	// give the operation up; "" if it was not.
+	// Cancelled is the outcome of this round's cancellation request, or empty.
 	Cancelled Kind
-	// Cancelling: the tool was asked to in an earlier round. What anybody heard
-	// before then is no longer proof that the effect exists.
+	// Cancelling reports whether an earlier round requested cancellation. Older
+	// evidence then no longer proves that the effect exists.
 	Cancelling bool
-	// Authorized: a person wants it to be sent once more, as it is now. Whether a
-	// second effect was accepted is for the database to hold against the tool's
-	// promises when it grants the send.
+	// Authorized reports whether an operator authorized a resend. When granting it,
+	// the database checks that any risk of a duplicate was accepted.
 	Authorized bool
-	// RunLive: the run is pending or running.
+	// RunLive reports whether the run is pending or running.
 	RunLive bool
-	// ResendAfter is how long until no sender (or canceller) can be alive: the
-	// end of the last claim or grant and the longest a request may take. <= 0
-	// means now.
+	// ResendAfter is the time until no attempt or cancellation can be in flight: the
+	// end of the last claim or grant plus the maximum request time. Zero or less means
+	// now.
 	ResendAfter time.Duration
-	// RetentionLeft is how long the remote still knows the key; <= 0 means no
-	// longer, or nobody knows.
+	// RetentionLeft is the time until the key expires. Zero or less means expired or
+	// unknown.
 	RetentionLeft time.Duration
-	// SettleLeft is how long a query may still miss the effect; <= 0 means it
-	// cannot.
+	// SettleLeft is the time until queries must show the effect. Zero or less means
+	// now.
 	SettleLeft time.Duration
-	// RetryAfter is how long the remote asked to be left alone.
+	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
-	// Rounds counts how often this doubt was taken up before.
+	// Rounds is the number of earlier reconciliation rounds.
 	Rounds int
 }
 
-// Step is what Converge decided.
+// Step is the result of [Converge].
 type Step struct {
 	Do Action
-	// Wait is the least time before the operation is taken up again (ActionWait
-	// only). The caller waits for its own back-off if that is longer.
+	// Wait is the minimum delay for ActionWait. The caller's backoff may be longer.
 	Wait time.Duration
-	// Reason says in one constant line why.
+	// Reason is a constant one-line explanation for operators.
 	Reason string
-	// Attention, if not empty, tells a person of it although the machine goes
-	// on (or, with ActionPerson, because it does not).
+	// Attention is the reason to show the operation in the inbox, or empty.
+	// Reconciliation continues unless Do is ActionPerson.
 	Attention string
 }
 
-// Converge decides the next step for an operation in doubt.
+// Converge returns the next step for an unknown operation. It never concludes
+// failure from elapsed time or the number of attempts alone.
 //
-// It is called at the beginning of a round, and again with Facts.Asked set once
-// a query has been made, or Facts.Cancelled once the tool was asked to give the
-// operation up. After a re-send its outcome is the new Basis and the round is
-// over.
-//
-// Waiting too long, asking too often and being refused too many times never
-// become failure here.
+// Call it at the start of a round, and again with f.Asked or f.Cancelled set after
+// a query or cancellation. A resend ends the round, and its outcome becomes the
+// next Basis.
 func Converge(c Capabilities, f Facts) Step {
 	s := decide(c, f)
 	switch s.Do {

@@ -1,15 +1,12 @@
-// Package tools is the boundary between the ledger and the world: what a tool
-// promises (Capabilities), what one call of it told us (Outcome), how it is
-// called (Adapter, Querier), and what its promise allows us to do while we do
-// not know whether an effect exists (Converge).
+// Package tools defines the interface between Leasehold and remote services.
 //
-// It promises that a process knows each of its tools under one name and with
-// the methods its capabilities speak of (Registry), and that Converge never
-// turns doubt into failure: only a verified fact concludes an operation.
+// An [Adapter] makes one call and returns an [Outcome]. A tool's [Capabilities]
+// declare what is safe when the outcome is unknown, and [Converge] uses them to
+// choose the next step. Only evidence resolves an operation; timeouts and
+// exhausted retries never do. To add a kind of adapter, write a [Factory].
 //
-// It does not promise that a tool keeps its word. A tool that is declared to
-// deduplicate and does not will be sent the same operation twice; declare less
-// when unsure.
+// Capabilities are trusted, not verified. Declaring deduplication for a service
+// that lacks it can duplicate effects.
 //
-// It knows nothing of the database and nothing of how outcomes are stored.
+// The package does not access the database.
 package tools

@@ -7,23 +7,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Guard is a tool's data policy where it bears on a call: what the ledger holds
-// encrypted is opened for the tool, and what the tool answers is made fit for the
-// ledger. Only the processes that call tools can open.
+// Guard applies a tool's data policy to calls. It decrypts requests, and encrypts
+// or masks outcomes before they are stored. Only dispatchers and reconcilers can
+// decrypt.
 type Guard interface {
-	// Open returns req as the tool is to get it, and keep, through which the
-	// outcome of this call must pass before anybody looks at it. The error says
-	// why the tool cannot be called now, and holds nothing secret.
+	// Open returns the decrypted request and a function, keep, that must be applied to
+	// the outcome before any other use. Errors contain no secrets.
 	Open(req Request) (opened Request, keep func(Outcome) Outcome, err error)
-	// Keep does for an outcome that nobody asked for (a callback) what Open's keep
-	// does.
+	// Keep applies the policy to an outcome from a callback.
 	Keep(id protocol.OperationID, o Outcome) Outcome
 }
 
 // errSealed keeps ciphertext away from a tool that could take it for a value.
 var errSealed = errors.New("the request holds a sealed value in a field that this process does not open: the tool's data.request says nothing of it, or the process has no policy for the tool")
 
-// RefuseSealed is the error of sending a request in which a sealed value is left.
+// RefuseSealed returns an error if body still contains an encrypted value.
 func RefuseSealed(body json.RawMessage) error {
 	if !protocol.HoldsSealed(body) {
 		return nil

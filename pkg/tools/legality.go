@@ -2,26 +2,23 @@ package tools
 
 import "time"
 
-// Always is a window that does not close.
+// Always is an unlimited duration in a [Legality].
 const Always = time.Duration(1<<63 - 1)
 
-// Legality is what a tool's promises allow for a request that may have been
-// executed, while its run is live and no person has said more. [Converge] decides
-// each step within it.
+// Legality summarizes the automatic recovery allowed for a request that may have
+// executed, while its run is live. [Converge] stays within these limits.
 type Legality struct {
-	// Resend is for how long after the first send the request may be sent again:
-	// 0 is never, Always without end. A tenth of the retention is kept as margin.
+	// Resend is how long after the first send a resend is allowed. Zero means never. A
+	// tenth of the key's retention is kept as a margin.
 	Resend time.Duration
-	// AutoFail: it may be concluded, without a refusal of the tool, that there is
-	// no effect and will be none.
+	// AutoFail reports whether the operation can fail without a rejection.
 	AutoFail bool
-	// Deadline is how long after the first send the doubt may go on by itself before
-	// only a person can end it: 0 is at once, Always never. Whatever it is, a person
-	// is told of a doubt that stays one for [RoundsBeforePerson] rounds.
+	// Deadline is how long after the first send automatic recovery continues. Zero
+	// means immediate manual review. See also [RoundsBeforePerson].
 	Deadline time.Duration
 }
 
-// Legal says what c allows.
+// Legal returns the automatic recovery that c allows.
 func Legal(c Capabilities) Legality {
 	l := Legality{AutoFail: c.AbsenceIsProof}
 	switch {

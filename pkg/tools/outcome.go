@@ -5,50 +5,47 @@ import (
 	"time"
 )
 
-// Kind says what a call to a tool told us. It is a statement about evidence,
-// not about success: only Succeeded and Rejected are facts about the effect.
+// Kind classifies the evidence from a call or query. Only [Succeeded] and
+// [Rejected] are final statements about the effect.
 type Kind string
 
 // The kinds of outcome.
 const (
-	// Succeeded: the remote confirmed the effect.
+	// Succeeded means that the remote service confirmed the effect.
 	Succeeded Kind = "succeeded"
-	// Rejected: the remote confirmed that it refuses the intent, finally, and
-	// did nothing. From a call, it covers only that attempt; see Outcome.Replayed.
+	// Rejected means that the remote service permanently refused the request and did
+	// nothing. From a call, it covers only that attempt; see Outcome.Replayed.
 	Rejected Kind = "rejected"
-	// NotSent: no byte of the request can have left this machine.
+	// NotSent means that no byte of the request left this machine.
 	NotSent Kind = "not_sent"
-	// NotExecuted: the remote answered, and its contract says that this answer
-	// means the request was not executed (429, or 503 where declared).
+	// NotExecuted means that the response, such as HTTP 429, guarantees that the
+	// request was not executed.
 	NotExecuted Kind = "not_executed"
-	// InProgress: the remote has accepted the intent and is not done.
+	// InProgress means that the request was accepted and has not finished.
 	InProgress Kind = "in_progress"
-	// KeyConflict: the remote knows this key for another intent.
+	// KeyConflict means that the key was used for a different request.
 	KeyConflict Kind = "key_conflict"
-	// Absent: a query found nothing under this operation id. Whether that
-	// proves anything is for the tool's capabilities and the clock to say.
+	// Absent means that a query found nothing. See Capabilities.AbsenceIsProof.
 	Absent Kind = "absent"
-	// Unknown: no usable answer. The effect may exist.
+	// Unknown means that there was no usable response. The effect may exist.
 	Unknown Kind = "unknown"
 )
 
-// Outcome is what one call or one query told us.
+// Outcome is the result of one call or query.
 type Outcome struct {
 	Kind Kind
-	// RemoteID is the remote's own name for the effect, where it gave one.
+	// RemoteID is the remote service's ID for the effect, if any.
 	RemoteID string
-	// Result is the remote's answer as JSON, or nil. Any JSON: whoever stores it
-	// sees to what a jsonb column cannot hold, once.
+	// Result is the value for the workflow: any JSON, or nil. Adapters must not encode
+	// it for jsonb; the caller does that.
 	Result json.RawMessage
-	// RetryAfter is the remote's wish for how long to leave it alone; 0 if none.
+	// RetryAfter is the delay that the remote service requested, or zero.
 	RetryAfter time.Duration
-	// Detail is one line for a person: the status, the error, the rule that
-	// decided. It never holds a secret.
+	// Detail is a one-line explanation for operators. It must not contain secrets.
 	Detail string
-	// Answer is the raw material behind the decision (status, headers, a
-	// truncated body), kept in the ledger as evidence. JSON, or nil. An adapter
-	// that uses HTTP puts the status code in the member "status", which helps to
-	// decide whether a NotExecuted outcome pauses the whole tool.
+	// Answer is the evidence to store, such as status, headers and a truncated body,
+	// as JSON or nil. HTTP adapters should set its "status" member, which helps decide
+	// whether NotExecuted pauses the whole tool.
 	Answer json.RawMessage
 	// Replayed reports that the remote marked this response as a replay of the
 	// result it stored for the key. A replayed rejection covers every attempt of

@@ -5,13 +5,11 @@ import (
 	"math"
 )
 
-// Rate bounds how many calls of a tool one process may start. The zero value
-// bounds nothing.
+// Rate limits how often one process calls a tool. The zero value is unlimited.
 type Rate struct {
-	// PerSecond is how many on average; it may be a fraction.
+	// PerSecond is the average number of calls per second.
 	PerSecond float64 `yaml:"per_second"`
-	// Burst is how many at once, after a quiet time; 0 means as many as a second
-	// has, at least one.
+	// Burst is the maximum burst size. Zero means PerSecond, rounded up.
 	Burst int `yaml:"burst"`
 }
 
@@ -21,10 +19,10 @@ const (
 	maxBurst     = 10_000
 )
 
-// Limited reports whether r bounds anything.
+// Limited reports whether r sets a limit.
 func (r Rate) Limited() bool { return r != Rate{} }
 
-// WithDefaults returns r with a burst.
+// WithDefaults returns r with the default Burst filled in.
 func (r Rate) WithDefaults() Rate {
 	if r.Limited() && r.Burst == 0 {
 		r.Burst = min(maxBurst, max(1, int(math.Ceil(r.PerSecond))))
@@ -32,7 +30,7 @@ func (r Rate) WithDefaults() Rate {
 	return r
 }
 
-// Validate returns an error that names the setting.
+// Validate returns an error if a setting is out of range.
 func (r Rate) Validate() error {
 	switch {
 	case !r.Limited():

@@ -10,29 +10,27 @@ import (
 	"sync"
 )
 
-// Deps is what the platform hands to an adapter's constructor.
+// Deps holds the dependencies passed to an adapter's constructor.
 type Deps struct {
 	Logger *slog.Logger
 }
 
-// Factory makes the adapters of one kind ("http", "jira", ...). A user's own
-// main passes its factories beside the built-in ones; nothing registers itself.
+// Factory creates adapters of one kind, such as "http". Add it to
+// runner.Program.Tools to use it.
 type Factory struct {
 	// Kind is the value of `kind:` in the tool's configuration.
 	Kind string
-	// Config returns a pointer to this kind's settings with their defaults, a
-	// struct with yaml tags; the tool's `config:` section is decoded into it
-	// strictly: unknown keys are refused, and a time.Duration needs its unit.
+	// Config returns a pointer to a struct with yaml tags and default values. The
+	// tool's config section is decoded into it. Unknown keys and durations without a
+	// unit are errors.
 	Config func() any
-	// Describe checks cfg and says what the tool promises, without opening a
-	// secret or a connection: the processes that only plan operations have no
-	// credentials. nil if only New can tell.
+	// Describe validates cfg and returns the capabilities. It must not read secrets or
+	// connect, because workers have no credentials. It may be nil if only New can
+	// determine the capabilities.
 	Describe func(cfg any) (Capabilities, error)
-	// New makes the adapter of one configured tool and says what it promises: the
-	// same as Describe, if there is one. cfg is the pointer that Config returned,
-	// name is the tool's and not the kind's. Its error names the mistakes by their
-	// keys below `config:`; it connects to nothing, so that a remote which is down
-	// does not keep the process from starting.
+	// New returns the adapter for the named tool, and the same capabilities as
+	// Describe. cfg is the pointer from Config. Errors should name the key within the
+	// config section. New must not connect, so that an outage cannot prevent start-up.
 	New func(name string, cfg any, deps Deps) (Adapter, Capabilities, error)
 }
 
@@ -42,12 +40,12 @@ type Tool struct {
 	Kind         string
 	Adapter      Adapter
 	Capabilities Capabilities
-	// Slots is how many calls one process may have in flight for this tool;
-	// above zero.
+	// Slots is the maximum number of concurrent calls per process. It must be
+	// positive.
 	Slots int
-	// Rate bounds how many one dispatcher may start; it may be left out.
+	// Rate is an optional limit per dispatcher.
 	Rate Rate
-	// Guard stands between the tool and the ledger; nil: nothing is hidden.
+	// Guard applies the data policy. Nil means no policy.
 	Guard Guard
 }
 
@@ -58,9 +56,9 @@ type Registry struct {
 	names []string
 }
 
-// NewRegistry returns the registry of the given tools. A duplicate name, or a
-// declared capability without the method behind it, is an error that names the
-// tool.
+// NewRegistry validates the tools and returns their registry. Names must be
+// unique, and each adapter must implement the interfaces that its capabilities
+// require.
 func NewRegistry(list ...Tool) (*Registry, error) {
 	r := &Registry{tools: make(map[string]Tool, len(list))}
 	for _, t := range list {
@@ -77,13 +75,13 @@ func NewRegistry(list ...Tool) (*Registry, error) {
 	return r, nil
 }
 
-// Get returns the tool of that name.
+// Get returns the named tool and reports whether it exists.
 func (r *Registry) Get(name string) (Tool, bool) {
 	t, ok := r.tools[name]
 	return t, ok
 }
 
-// Guarded returns the registry with guards for the named tools.
+// Guarded returns a copy of r that uses the given guards, keyed by tool name.
 func (r *Registry) Guarded(guards map[string]Guard) *Registry {
 	out := &Registry{tools: make(map[string]Tool, len(r.tools)), names: r.names}
 	for name, t := range r.tools {
@@ -93,10 +91,8 @@ func (r *Registry) Guarded(guards map[string]Guard) *Registry {
 	return out
 }
 
-// Close gives back what the adapters hold: connections, and processes that they
-// started. Those with a method Close() error are closed, at once, each within its
-// own limits; calls that are still in flight end as their adapter says. It is
-// called once, when no call will be made any more.
+// Close concurrently closes the adapters that implement [io.Closer]. Call it once,
+// after the last call has started. Each adapter decides how calls in flight end.
 func (r *Registry) Close() error {
 	errs := make([]error, len(r.names))
 	var closing sync.WaitGroup

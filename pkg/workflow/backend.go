@@ -8,28 +8,26 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Backend is what a handle needs of the worker that executes the run. Every
-// method may answer with a *[Stopped]: the execution is over for this worker,
-// and the handle answers every later call with the same error.
+// Backend is the worker's side of a [Run]. Any method may return a [*Stopped],
+// which the Run then returns from all later calls.
 type Backend interface {
-	// Ready returns when a step may start: at once while the lease is trusted,
-	// after the next confirmed renewal otherwise, and with a *Stopped when the
-	// execution is over or the worker hands its runs back.
+	// Ready blocks until the lease is confirmed and a step may start. It returns a
+	// *Stopped if the execution has ended or the worker is draining.
 	Ready(ctx context.Context) error
-	// Commit makes one protected write. It is offered to the database even if
-	// ctx has ended: a finished step's result is never thrown away unasked.
+	// Commit writes a record under the lease. It tries even if ctx has ended, so that
+	// a finished step's result is not lost.
 	Commit(ctx context.Context, rec Record) error
 	// Wait returns the named operations of this run once all are final, in any
 	// order. Wait and Pause end at the deadline of ctx, even if they park the run.
 	Wait(ctx context.Context, ids []protocol.OperationID) ([]Operation, error)
 	// Pause returns after d; a long pause parks the run instead.
 	Pause(ctx context.Context, d time.Duration) error
-	// Compensated returns, of a run that compensates another one, the operations
-	// that its input names, as they are now; of any other run, none.
+	// Compensated returns the current state of the operations that this run
+	// compensates, if any.
 	Compensated(ctx context.Context) ([]Operation, error)
 }
 
-// RecordKind says what a [Record] is.
+// RecordKind is the type of a [Record].
 type RecordKind int
 
 // The kinds of record.
@@ -39,17 +37,17 @@ const (
 	RecordCheckpoint
 )
 
-// Record is one protected write of a workflow. Payload is JSON that jsonb can
-// hold.
+// Record is a journal write. Payload must be JSON that jsonb can store.
 type Record struct {
 	Kind    RecordKind
 	Step    protocol.StepID // step and plan
 	Payload json.RawMessage
 	Intents []Intent // plan
-	// Note marks a step record that is no progress, such as a handled error. Only workers of
-	// journal format 2 can replay it.
+	// Note marks a step record that does not count as progress, such as a handled
+	// error. Replaying it requires journal format 2.
 	Note bool
-	// Repeated marks a checkpoint that an earlier execution wrote too. It is no progress.
+	// Repeated marks a checkpoint that an earlier execution also wrote. It does not
+	// count as progress.
 	Repeated bool
 }
 
@@ -62,20 +60,20 @@ type Intent struct {
 	Digest  string
 	Body    json.RawMessage
 	Hold    string
-	// Sealed says which of its values are encrypted in Body; nil: none.
+	// Sealed describes the encrypted fields of Body, or is nil.
 	Sealed *protocol.Sealing
-	// Compensate is nil if nothing undoes it.
+	// Compensate is the operation's compensation, or nil.
 	Compensate *Undo
 }
 
-// Seal encrypts what the data policy of a tool hides in a request, which belongs
-// to an operation or, as a template with references, to what undoes it. as is how
-// the same request was sealed when it was registered, which then decides; nil: it
-// was not registered yet. It answers how it has sealed it; nil: not at all.
+// Seal applies a tool's data policy to a request or a compensation template. If
+// the request is already registered, as is its original encryption and overrides
+// the policy. Seal returns the request and the encryption used, which is nil if
+// there was none.
 type Seal func(tool, document, tenant string, request json.RawMessage, as *protocol.Sealing, template bool) (
 	json.RawMessage, *protocol.Sealing, error)
 
-// State is what a handle starts from: all of it was read under the run's lease.
+// State is the stored state from which an execution starts, read under the lease.
 type State struct {
 	RunID      protocol.RunID
 	TaskID     protocol.TaskID
@@ -83,17 +81,16 @@ type State struct {
 	Attempt    int
 	Input      json.RawMessage
 	Checkpoint json.RawMessage
-	// Now is the database's clock when the state was read. Durable sleeps are
-	// measured against it, never against this machine's clock.
+	// Now is the database time of the read. Durable sleeps are measured against it.
 	Now time.Time
-	// Age is how old the run was then.
+	// Age is the run's age at Now.
 	Age time.Duration
-	// Journal has the steps of the runs that this one resumes, oldest first,
-	// then its own.
+	// Journal holds the steps of the runs that this run resumes, then its own, oldest
+	// first.
 	Journal []Entry
-	// Operations are those of the same runs.
+	// Operations holds the operations of the same runs.
 	Operations []Operation
-	// Seal is nil where nothing is encrypted.
+	// Seal encrypts requests. It is nil if no tool needs encryption.
 	Seal Seal
 	// Checkpoints are all checkpoints of this run that were not repeated, oldest first.
 	Checkpoints []CheckpointEntry
@@ -116,7 +113,7 @@ type Entry struct {
 	RunID     protocol.RunID // the run that wrote it
 }
 
-// Operation is what the ledger says about one operation.
+// Operation is an operation's state in the ledger.
 type Operation struct {
 	ID       protocol.OperationID
 	RunID    protocol.RunID
@@ -127,8 +124,7 @@ type Operation struct {
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
-	// Amended is the effect version that took this one's place before it was
-	// sent; 0 if none did.
+	// Amended is the effect version that replaced this unsent operation, or zero.
 	Amended protocol.EffectVersion
 	// CreatedAt equals that of the entry that registered the operation.
 	CreatedAt time.Time

@@ -8,34 +8,33 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Call is one operation that a workflow asks for.
+// Call describes an operation for [Run.CallAll].
 type Call struct {
 	Step protocol.StepID
 	Tool string
-	// Request is marshalled to JSON; a json.RawMessage is taken as it is.
+	// Request is marshalled to JSON. A json.RawMessage is used unchanged.
 	Request any
 	// Version is the effect's version; 0 means 1. Raise it when you change the request of a
 	// step that live runs may have registered. An earlier version that is unsent is cancelled
 	// and replaced. One that was sent is awaited, and if it succeeded, its result is returned.
 	Version protocol.EffectVersion
-	// Hold, if not empty, keeps the operation from being sent until a person
-	// lifts it: HoldApproval.
+	// Hold is empty, or [HoldApproval] to require approval.
 	Hold string
-	// Compensate, if not nil, is the call that undoes the effect if the run fails or
-	// is cancelled. It is registered with the operation, for good.
+	// Compensate optionally undoes the effect if the run fails or is cancelled. It
+	// cannot change once the operation is registered.
 	Compensate *Compensation
 	// Repeat sends this version even if an earlier one has succeeded: a second effect.
 	Repeat bool
 }
 
-// HoldApproval keeps an operation from being sent until a person has allowed it.
-// One that is denied ends as cancelled.
+// HoldApproval holds an operation until an operator approves it. A denied
+// operation is cancelled.
 const HoldApproval = "approval"
 
-// Result is what became of one [Call].
+// Result is the outcome of one [Call].
 type Result struct {
 	Step protocol.StepID
-	// Value is the tool's answer, as JSON.
+	// Value is the tool's result, as JSON.
 	Value json.RawMessage
 	// Err is nil or a *CallError.
 	Err error
@@ -44,12 +43,13 @@ type Result struct {
 	Oversized json.RawMessage
 }
 
-// Call registers the operation and waits for its outcome. An operation that
-// is in the ledger already is not registered again: its stored outcome is the
-// answer. Without its effect the outcome is a *[CallError].
+// Call registers an operation and waits for its result. On replay it uses the
+// existing operation. It returns a [*CallError] if the operation failed or was
+// cancelled.
 //
-// A deadline of ctx is durable: it runs on while the run is parked. If ctx ends after the
-// operation was registered, Call returns ctx's error, and the operation may still take effect.
+// A deadline on ctx is durable and keeps running while the run is parked. If ctx
+// ends after registration, Call returns the context's error and the operation may
+// still take effect.
 func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request any) (json.RawMessage, error) {
 	results, err := r.CallAll(ctx, Call{Step: id, Tool: tool, Request: request})
 	if err != nil {
@@ -58,10 +58,9 @@ func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request
 	return results[0].Value, results[0].Err
 }
 
-// CallAll registers all operations before it waits for any, and waits for all
-// of them, also when one has failed: an effect that was asked for is looked
-// after to its end. Results come in the order of calls. Up to 100 operations
-// are registered in one write, all or none; more go in several.
+// CallAll registers all calls and then waits for all of them, even if some fail.
+// Results are in the order of calls. Registration is atomic for up to 100 calls;
+// more take several writes.
 func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {
 	if err := r.enter(ctx); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// RawInput is the run's input as JSON.
+// RawInput returns the run's input as JSON.
 func (r *Run) RawInput() json.RawMessage {
 	if len(r.state.Input) == 0 {
 		return json.RawMessage("null")
@@ -27,9 +27,8 @@ func (r *Run) Input(v any) error {
 	return nil
 }
 
-// Checkpoint replaces the run's checkpoint: a small value for people and for
-// the next execution to start from. Unlike a step it has no id; what was
-// stored before is gone.
+// Checkpoint replaces the run's checkpoint, a small value that operators can see
+// and later executions can read with [Run.LastCheckpoint].
 func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	if err := r.enter(ctx); err != nil {
 		return err

@@ -10,24 +10,22 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Compensation is the call that undoes an effect. It is made by a run of its
-// own, after the run that caused the effect has failed or was cancelled, and
-// only if the effect exists.
+// Compensation is a call that undoes an effect. A separate run makes it after the
+// original run fails or is cancelled, and only if the effect exists.
 type Compensation struct {
 	Tool string
-	// Request is marshalled to JSON; a json.RawMessage is taken as it is. In it,
-	// {"$ref": "result#/pointer"} stands for the value at that JSON Pointer in
-	// the result of the call that is undone.
+	// Request is marshalled to JSON. A json.RawMessage is used unchanged. {"$ref":
+	// "result#/pointer"} refers to a value in the original call's result.
 	Request any
 }
 
-// Undo is a compensation as it is registered. Digest is that of tool and
+// Undo is the stored form of a [Compensation]. Digest covers the tool and the
 // request.
 type Undo struct {
 	Tool    string          `json:"tool"`
 	Digest  string          `json:"digest"`
 	Request json.RawMessage `json:"request"`
-	// Sealed says which values of Request are encrypted; nil: none.
+	// Sealed describes the encrypted fields of Request, or is nil.
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
 }
 
@@ -42,8 +40,8 @@ const (
 	longestPause  = 10 * time.Minute
 )
 
-// Validate says what is wrong with a compensation. The error wraps
-// protocol.ErrInvalid.
+// Validate returns an error wrapping [protocol.ErrInvalid] if the compensation is
+// invalid.
 func (c *Compensation) Validate() error {
 	_, err := c.register()
 	return err
@@ -104,9 +102,8 @@ func resultPointer(ref string) (string, error) {
 	return pointer, nil
 }
 
-// FillCompensation replaces the references of a compensation's request by what
-// they mean in result. The error wraps protocol.ErrInvalid, or
-// protocol.ErrNotFound if the result lacks what is referred to.
+// FillCompensation resolves the references in request against result. Errors wrap
+// [protocol.ErrNotFound] for a missing value, and otherwise [protocol.ErrInvalid].
 func FillCompensation(request, result json.RawMessage) (json.RawMessage, error) {
 	return protocol.Substitute(request, func(ref string) (json.RawMessage, error) {
 		pointer, err := resultPointer(ref)
@@ -136,10 +133,9 @@ func (in Intent) size() int {
 	return n
 }
 
-// Original waits until an operation that this run is there to compensate is
-// final, and returns it. The error wraps protocol.ErrNotFound if this run
-// compensates no such operation. A doubt takes as long as it takes: nothing is
-// undone before it is known whether it was done.
+// Original waits until an operation that this run compensates is final, and
+// returns it. It keeps waiting while the operation is unknown. The error wraps
+// [protocol.ErrNotFound] if this run does not compensate id.
 func (r *Run) Original(ctx context.Context, id protocol.OperationID) (Operation, error) {
 	if err := r.enter(ctx); err != nil {
 		return Operation{}, err

@@ -10,12 +10,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Do runs fn as a step and stores its result: a model call, a computation,
-// anything without an effect of its own that must not be repeated or come out
-// differently. If the step is in the journal, fn is not called.
+// Do runs fn as a step and journals its result. On replay it returns the stored
+// result without calling fn. Use it for expensive or nondeterministic work without
+// external effects, such as a model call. T must round-trip through JSON.
 //
-// If the workflow returns an error of fn, the step runs again in the next attempt. If it handles
-// the error and goes on, the error is journaled and replayed. T must survive JSON.
+// If the workflow returns fn's error, the step runs again in the next attempt. If
+// the workflow handles the error and continues, the error is journaled and
+// replayed.
 func Do[T any](ctx context.Context, run *Run, id protocol.StepID, fn func(context.Context) (T, error)) (T, error) {
 	var zero T
 	raw, err := run.Do(ctx, id, func(ctx context.Context) (any, error) { return fn(ctx) })

@@ -9,29 +9,25 @@ import (
 )
 
 var (
-	// ErrStepRepeated: the code used a step id twice in one execution. Which of
-	// the two a stored result belongs to could not be told after a restart.
+	// ErrStepRepeated means that a step ID was used twice in one execution.
 	ErrStepRepeated = errors.New("step id is used twice")
 
-	// ErrConcurrentUse: a handle method was called while another was running,
-	// or from inside a step. The order of steps must not depend on scheduling.
+	// ErrConcurrentUse means that a [Run] was used concurrently or inside a step.
 	ErrConcurrentUse = errors.New("run handle is in use")
 
-	// ErrHandleClosed: the handle was used after the workflow's function had
-	// returned.
+	// ErrHandleClosed means that a [Run] was used after the workflow returned.
 	ErrHandleClosed = errors.New("run handle is closed")
 
-	// ErrUnknownTool: no worker that took the run during a grace period had the tool of a
-	// call. Nothing was registered.
+	// ErrUnknownTool means that no worker that took the run during a grace period had
+	// the tool. The operation was not registered.
 	ErrUnknownTool = errors.New("tool is not configured")
 )
 
-// Stopped is the answer of every handle call once the execution is over for
-// this worker: the lease is lost or unconfirmed, the run was parked or handed
-// back. It is never an outcome of the run. Return it as it is; whatever a
-// workflow returns instead is not looked at.
+// Stopped is the error returned by a [Run] once this execution has ended: the
+// lease is lost or unconfirmed, or the run was parked or released. It does not
+// fail the run. Return it unchanged; any other return value is ignored.
 type Stopped struct {
-	// Cause says why; match it with errors.Is on the Stopped itself.
+	// Cause is the reason, which [errors.Is] also matches.
 	Cause error
 }
 
@@ -40,17 +36,18 @@ func (s *Stopped) Error() string { return "execution stopped: " + s.Cause.Error(
 // Unwrap returns the cause.
 func (s *Stopped) Unwrap() error { return s.Cause }
 
-// CallError says that an operation ended without its effect: the remote
-// refused it for good (failed_final) or it was cancelled before it was sent.
+// CallError reports that an operation ended without an effect, because it failed
+// permanently or was cancelled before it was sent.
 type CallError struct {
 	Step        protocol.StepID
 	Tool        string
 	OperationID protocol.OperationID
 	Status      protocol.OperationStatus
 	RemoteID    string
-	// Result is the remote's answer, if it gave one.
+	// Result is the remote service's response, if any.
 	Result json.RawMessage
-	// Reason says why the tool or an operator refused the operation, as text for people.
+	// Reason explains the refusal by the remote service or an operator. It is for
+	// display only.
 	Reason string
 }
 
@@ -62,8 +59,7 @@ func (e *CallError) Error() string {
 	return text
 }
 
-// Fail marks err as a deterministic business failure: the run becomes failed,
-// now, and is not retried.
+// Fail marks err as permanent. Returning it fails the run without a retry.
 func Fail(err error) error {
 	if err == nil {
 		err = errors.New("failed without a reason")
@@ -84,8 +80,8 @@ func final(err error) bool {
 	return errors.As(err, &f) || errors.As(err, &c)
 }
 
-// PanicError is a panic of user code. It is retried like any other error: the
-// next deployment may have fixed it.
+// PanicError reports a panic in workflow code. The run is retried as for any other
+// error.
 type PanicError struct {
 	Value any
 	Stack []byte

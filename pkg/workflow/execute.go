@@ -10,23 +10,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// OutcomeKind says what an execution has come to.
+// OutcomeKind classifies how an execution ended.
 type OutcomeKind int
 
 // The kinds of outcome.
 const (
-	// Succeeded: Result is the run's result.
+	// Succeeded means that the workflow returned a result.
 	Succeeded OutcomeKind = iota + 1
-	// Failed: a deterministic business failure, for good.
+	// Failed means that the workflow failed permanently.
 	Failed
-	// Retry: an error that another attempt may not meet. If it is a *[MismatchError],
-	// the run is blocked and uses no attempt.
+	// Retry means that another attempt may succeed. A [*MismatchError] blocks the run
+	// without using an attempt.
 	Retry
-	// Over: the execution ended without saying anything about the run.
+	// Over means that the execution stopped without deciding the run's outcome.
 	Over
 )
 
-// Outcome is what a worker has to tell the database about an execution.
+// Outcome is the result of [Execute], for the worker to record.
 type Outcome struct {
 	Kind   OutcomeKind
 	Result json.RawMessage // succeeded; JSON that jsonb can hold
@@ -37,12 +37,11 @@ type Outcome struct {
 
 var errGoexit = errors.New("workflow called runtime.Goexit")
 
-// Execute runs wf once and says what came of it. ctx ends when the lease is no
-// longer trusted, with the reason as its cause. Panics are caught.
+// Execute runs wf once and recovers panics. ctx must be cancelled, with a cause,
+// when the lease is no longer trusted.
 //
-// The order of the cases is the point: an execution that was stopped says
-// nothing about the run, whatever the code made of the error; then come the
-// rules of replay; only then the code's own word.
+// A stopped execution takes precedence over a replay violation, and both take
+// precedence over the workflow's return value.
 func Execute(ctx context.Context, wf Workflow, state State, backend Backend) Outcome {
 	run, err := newRun(ctx, state, backend)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// MismatchError reports that the code no longer fits the run's journal. Every later call of the
-// handle returns it too. The worker blocks the run until fitting code runs or an operator decides.
-// It wraps protocol.ErrIntentMismatch.
+// MismatchError reports that the code no longer matches the run's journal. All
+// later calls on the [Run] return it too. The run is blocked until matching code
+// is deployed or an operator decides. It wraps [protocol.ErrIntentMismatch].
 type MismatchError struct{ protocol.Mismatch }
 
 func (e *MismatchError) Error() string { return "code does not fit the journal: " + e.String() }

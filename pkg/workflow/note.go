@@ -121,9 +121,10 @@ func (r *Run) stepsToRetry(returned error) []protocol.StepID {
 	return nil
 }
 
-// Patched reports whether the run takes the changed code that id marks. It is false for a run
-// that had already passed this point, and true for all others. The answer is journaled, and the
-// same for every call with this id. Remove the old branch when no run can replay it any more.
+// Patched reports whether the run should take the new code path marked by id. It
+// is false only for runs that had already passed this point. The result is
+// journaled and is the same for every call with this id. Remove the old path once
+// no run can replay it.
 func (r *Run) Patched(ctx context.Context, id string) (bool, error) {
 	if err := r.enter(ctx); err != nil {
 		return false, err

@@ -13,9 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Run is the durable handle of one execution of one run. It belongs to the
-// goroutine that the workflow runs in; use from another, or from inside a
-// step, is refused with [ErrConcurrentUse].
+// Run is a workflow's handle for one execution. Use it only from the workflow's
+// goroutine and outside steps; see [ErrConcurrentUse].
 type Run struct {
 	state   State
 	backend Backend
@@ -72,13 +71,13 @@ func newRun(ctx context.Context, state State, backend Backend) (*Run, error) {
 	}, nil
 }
 
-// RunID is the id of this execution's run.
+// RunID returns the ID of the run.
 func (r *Run) RunID() protocol.RunID { return r.state.RunID }
 
-// TaskID is the caller's name for the work.
+// TaskID returns the ID of the run's task.
 func (r *Run) TaskID() protocol.TaskID { return r.state.TaskID }
 
-// Attempt counts the executions of this run since its last finished step.
+// Attempt returns the number of executions since the run's last finished step.
 // Steps must not depend on it.
 func (r *Run) Attempt() int { return r.state.Attempt }
 

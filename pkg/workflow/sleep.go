@@ -7,14 +7,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Sleep ends d after the step was journaled, by the database's clock, whoever
-// executes the run by then: a worker that takes the run over in mid-sleep
-// sleeps only for the rest, and one that comes later does not sleep at all. A
-// d that the code has changed in the meantime does not count; the journaled
-// one does.
-//
-// The one case that starts over: a worker that dies before the step's record
-// was accepted leaves no beginning to measure from.
+// Sleep waits until d after the step was journaled, by the database clock. On
+// replay it waits only for the remainder of the journaled duration, even if d has
+// changed. The sleep restarts only if the worker dies before journaling it.
 func (r *Run) Sleep(ctx context.Context, id protocol.StepID, d time.Duration) error {
 	if err := r.enter(ctx); err != nil {
 		return err

@@ -1,38 +1,37 @@
-// Package workflow is what a user of Leasehold writes against: ordinary Go
-// over a durable handle.
+// Package workflow provides durable workflows written as ordinary Go functions.
 //
-// It promises: a step that is in the run's journal returns its stored result
-// and is never executed again; an operation is registered, with its request,
-// before anything can be sent for it, and is registered once however often
-// the code runs; an execution that lost its lease, was parked or drained
-// cannot turn that into an outcome of the run, even if user code swallows the
-// error.
+// Create a workflow with [Define]. Use [Run.Call] for external effects, [Do] for
+// local steps such as model calls, and [Run.Sleep] to wait.
 //
-// It does not promise that code between steps runs once (after a crash, a
-// park or a takeover a workflow starts again from its first line, and its
-// finished steps answer from the journal), nor that a step's own function
-// runs at most once: a worker that dies inside [Do] before the result is
-// stored leaves the next one to do it again. An effect on the outside world
-// therefore belongs in [Run.Call], not in [Do].
+// # Replay
+//
+// After a crash, a takeover or a long wait, the function runs again from the
+// start. Journaled steps return their stored results without executing. Each
+// operation is registered once, before it can be sent. An execution that lost its
+// lease, was parked or was drained cannot finish the run, even if the code ignores
+// the error.
+//
+// Code between steps can run many times. A function passed to [Do] also runs again
+// if the worker dies before storing its result, so it must not have external
+// effects.
 package workflow
 
 import "context"
 
-// Workflow is one kind of run. Run may be executed many times for one run id,
-// by different workers, and must take the same steps when their results are
-// the same: anything that may differ from one execution to the next (a clock,
-// a random number, a model's answer) belongs inside a step.
+// Workflow is the code of a run. Different workers may call Run many times for one
+// run, and it must take the same steps given the same results. Put clocks, random
+// numbers and model calls inside steps.
 //
-// Run's result is stored as JSON. An error marked with [Fail], or one that
-// holds a [CallError], fails the run for good; any other error gives the
-// attempt up, to be retried later, until the run's attempts are used up.
+// The result is stored as JSON. An error marked with [Fail] or wrapping a
+// [CallError] fails the run. Other errors are retried until the run's attempts are
+// exhausted.
 type Workflow interface {
 	Name() string
 	Run(ctx context.Context, run *Run) (any, error)
 }
 
-// New returns the workflow of that name made of one function. Its steps may replay in any order;
-// use [Define] for new code.
+// New returns a workflow whose steps may replay in any order. Use [Define] for new
+// code.
 func New(name string, fn func(ctx context.Context, run *Run) (any, error)) Workflow {
 	return function{name: name, fn: fn}
 }

@@ -1,15 +1,13 @@
-// Package compensation is the workflow that undoes what a failed or cancelled
-// run has left: its runs are created by the database in the same commit that
-// ends the other run, with the calls to make as their input, the last
-// registered effect first.
+// Package compensation provides the workflow that undoes the effects of a failed
+// or cancelled run. The database creates its run in the transaction that ends the
+// original run.
 //
-// It promises that a call is made only after the effect it undoes is known to
-// exist, one after the other, and each at most once: it is an operation like
-// any other. An effect that turns out never to have happened is skipped.
+// Compensations are ordinary operations, made one at a time in reverse order of
+// registration. Each waits until the original effect is confirmed, and is skipped
+// if there was none.
 //
-// It does not promise that undoing succeeds. A call that is refused fails the
-// run, the rest stays undone, and `leasehold task retry` on the compensation's
-// own task goes on from there.
+// A rejected compensation fails the run and leaves the remaining effects in place.
+// Resume with "leasehold task retry" on the compensation's task.
 package compensation
 
 import (

@@ -1,5 +1,4 @@
-// Package plan is a workflow without code: a run's input is the list of tool
-// calls to make.
+// Package plan provides a workflow whose input is a list of tool calls.
 //
 //	{
 //	  "order": 41,
@@ -11,23 +10,20 @@
 //	  ]
 //	}
 //
-// A reference {"$ref": "input#/pointer"} or {"$ref": "steps.ID#/pointer"} is
-// replaced by the value at that JSON Pointer, token by token, so that a 64-bit
-// id or a long decimal arrives as it was. A reference to a step needs that
-// step. Steps whose needs are met are registered together, in the order of the
-// list. The run's result is {"steps": {ID: result}}.
+// A reference to "input#/pointer" or "steps.ID#/pointer" is replaced by the value
+// at that JSON Pointer, without rounding numbers. Referring to a step makes it a
+// dependency.
 //
-// A step with "approval": true is not sent before a person has allowed it, and one
-// with "effect_version": 2 asks on purpose for another effect than version 1.
+// The whole plan is validated first. Steps whose dependencies have succeeded are
+// registered together, in list order. If one fails, the run waits for the rest of
+// that group and then fails, naming the step. The run's result is {"steps": {ID:
+// result}}.
 //
-// It promises that a plan is checked whole before anything of it runs, and
-// that the first step which ends without its effect fails the run with a
-// reason that names it, after the operations that were registered beside it
-// have come to their end.
+// # Step options
 //
-// A step with "compensate": {"tool": "payments.refund", "request": {"payment":
-// {"$ref": "result#/id"}}} says how its effect is undone if the run fails or is
-// cancelled later; the request may refer to the step's own result, and to
-// nothing else. It is undone by a run of its own, never by this one
-// (package compensation).
+//   - "approval": true holds the step until an operator approves it.
+//   - "effect_version" sets the effect version (default 1).
+//   - "compensate" has a "tool" and a "request" that undo the step, in a separate
+//     run, if this run fails or is cancelled. The request may refer only to the
+//     step's own result, as {"$ref": "result#/id"}.
 package plan

@@ -43,9 +43,8 @@ type stepInput struct {
 	} `json:"compensate"`
 }
 
-// Validate reports all that is wrong with a plan, each problem with its place.
-// If tools are given, a step that names another one is a problem too; without
-// them that is left to whoever knows the tools.
+// Validate reports every problem in a plan, with its location. If tools are given,
+// steps must use only those tools.
 func Validate(input []byte, tools ...string) error {
 	s, err := parse(input)
 	if err != nil {

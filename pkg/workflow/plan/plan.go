@@ -13,7 +13,7 @@ import (
 // Name is the workflow's name.
 const Name = "plan"
 
-// New returns the workflow.
+// New returns the plan workflow.
 func New() workflow.Workflow { return workflow.New(Name, run) }
 
 type result struct {
