@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/callbacks"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -16,7 +17,7 @@ import (
 // receiver is the reconciler's listener for callbacks, with a way to the database
 // of its own: a login that may keep messages and do nothing else.
 type receiver struct {
-	server   *callbacks.Server
+	server   *httpserver.Server
 	database *database
 }
 

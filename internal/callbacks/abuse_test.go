@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/callbacks"
+	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 	"github.com/leasehold/leasehold/pkg/tools/callback"
@@ -42,7 +43,7 @@ func certificate(t *testing.T) (string, *tls.Config) {
 }
 
 // stranger is a server whose ledger is never reached.
-func stranger(t *testing.T, o callbacks.Options) *callbacks.Server {
+func stranger(t *testing.T, o callbacks.Options) *httpserver.Server {
 	t.Helper()
 	o.Address, o.Logger = "127.0.0.1:0", quiet()
 	o.Tools = map[string]callbacks.Tool{tool: {Secrets: func() ([][]byte, error) { return [][]byte{secret()}, nil }, Window: time.Minute}}
@@ -60,7 +61,7 @@ func TestStrangersWhoAreSlowOrLongAreCutOff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := stranger(t, o)
-			callbacks.Hurry(s)
+			listenertest.Hurry(s.HTTP)
 			ledgertest.Run(t, s)
 			l := listenertest.Listener{
 				Address: s.Address(), Get: "/",

@@ -16,7 +16,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/console"
 )
 
 // accessConfig is who may come in, as the console section has it. Its errors name
@@ -86,15 +85,8 @@ func guarded(a *access.Access, pages http.Handler) http.Handler {
 }
 
 // signedIn is the person whom the guard let in.
-func signedIn(r *http.Request) (console.Person, bool) {
-	p, ok := access.PersonFrom(r.Context())
-	if !ok {
-		return console.Person{}, false
-	}
-	role, ok := map[access.Role]console.Role{
-		access.Viewer: console.Viewer, access.Operator: console.Operator, access.Admin: console.Admin,
-	}[p.Role]
-	return console.Person{Name: p.Name, Role: role}, ok
+func signedIn(r *http.Request) (access.Person, bool) {
+	return access.PersonFrom(r.Context())
 }
 
 func (e *env) hashPasswordCommand() *cobra.Command {

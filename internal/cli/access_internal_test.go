@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/console"
 )
 
 // The configuration's tokens become persons of the console, each in its own role, and
@@ -27,7 +26,7 @@ func TestTheConsoleKnowsWhomTheConfigurationNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got console.Person
+	var got access.Person
 	pages := guarded(a, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		p, ok := signedIn(r)
 		if !ok {
@@ -36,7 +35,7 @@ func TestTheConsoleKnowsWhomTheConfigurationNames(t *testing.T) {
 		got = p
 	}))
 	ask := func(token string) int {
-		got = console.Person{}
+		got = access.Person{}
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/inbox", nil)
 		if token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
@@ -45,8 +44,8 @@ func TestTheConsoleKnowsWhomTheConfigurationNames(t *testing.T) {
 		pages.ServeHTTP(w, r)
 		return w.Code
 	}
-	for role, want := range map[string]console.Role{"viewer": console.Viewer, "operator": console.Operator, "admin": console.Admin} {
-		if code := ask(tokens[role]); code != http.StatusOK || got != (console.Person{Name: role + "s", Role: want}) {
+	for role, want := range map[string]access.Role{"viewer": access.Viewer, "operator": access.Operator, "admin": access.Admin} {
+		if code := ask(tokens[role]); code != http.StatusOK || got != (access.Person{Name: role + "s", Role: want}) {
 			t.Errorf("%s: %d, %+v", role, code, got)
 		}
 	}

@@ -8,13 +8,16 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -71,7 +74,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		return usageError{err}
 	}
 	switch {
-	case f.alone && !console.OnLoopback(f.listen):
+	case f.alone && !httpserver.IsLoopback(f.listen):
 		return usageError{fmt.Errorf("--listen %q: with --alone it must be on loopback, such as 127.0.0.1:8088", f.listen)}
 	case f.alone && !ofDev(dsn.Reveal()):
 		return usageError{errors.New("--alone: this is not the database of leasehold dev; " +
@@ -90,7 +93,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	}
 	wrap, note := func(h http.Handler) http.Handler { return h }, fmt.Sprintf("loopback, no login, as %s", e.actor)
 	if f.alone {
-		o.Who = console.Alone(console.Person{Name: e.actor, Role: console.Admin})
+		o.Who = console.Alone(access.Person{Name: e.actor, Role: access.Admin})
 	} else {
 		a, err := e.access(ctx, cfg, log)
 		if err != nil {
@@ -130,14 +133,15 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	all := http.NewServeMux()
 	all.Handle("/", c)
 	all.Handle("/api/", programs)
-	at, scheme := console.ServerOptions{Address: f.listen, Handler: wrap(all), Logger: log}, "http"
+	at, scheme := httpserver.Options{Name: "the console", Address: f.listen, Handler: wrap(all), Logger: log}, "http"
 	if !f.alone && cfg.Console.TLSCertFile != "" { // alone, nobody is between it and the browser
 		at.CertFile, at.KeyFile, scheme = cfg.Console.TLSCertFile, cfg.Console.TLSKeyFile, "https"
 	}
-	server, err := console.Listen(ctx, at)
+	server, err := httpserver.Listen(ctx, at)
 	if err != nil {
 		return err
 	}
+	server.HTTP.ReadTimeout = 20 * time.Second // task batches are large
 	var admin func(context.Context) error
 	if !f.alone {
 		if admin, err = consoleAdmin(ctx, cfg, o.Store, registry, log); err != nil {
@@ -159,7 +163,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 func ofDev(dsn string) bool {
 	u, err := url.Parse(dsn)
 	// Parameters may name another host or user than the address does.
-	return err == nil && u.User.Username() == devLogin+"operator" && console.OnLoopback(u.Host) &&
+	return err == nil && u.User.Username() == devLogin+"operator" && httpserver.IsLoopback(u.Host) &&
 		u.RawQuery == "sslmode=disable"
 }
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"net/http"
 
-	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/api"
 	"github.com/leasehold/leasehold/internal/console"
 )
@@ -18,13 +17,7 @@ func (e *env) consoleAPI(o console.Options) (http.Handler, error) {
 	a, err := api.New(api.Options{
 		Store: o.Store, Tools: list, Private: o.Private, KeepResult: o.KeepResult, Prepare: e.prepare, Cancelled: o.Cancelled,
 		ReadOnly: o.ReadOnly, Version: o.Version, Logger: o.Logger,
-		Who: func(r *http.Request) (access.Person, bool) {
-			p, ok := o.Who(r)
-			role, known := map[console.Role]access.Role{
-				console.Viewer: access.Viewer, console.Operator: access.Operator, console.Admin: access.Admin,
-			}[p.Role]
-			return access.Person{Name: p.Name, Role: role}, ok && known
-		},
+		Who: o.Who,
 	})
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 
@@ -15,11 +15,11 @@ import (
 func TestWhoIsSlowOrLongIsCutOff(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
-	server, err := console.Listen(t.Context(), console.ServerOptions{Address: "127.0.0.1:0", Handler: s.console, Logger: slog.New(slog.DiscardHandler)})
+	server, err := httpserver.Listen(t.Context(), httpserver.Options{Name: "the console", Address: "127.0.0.1:0", Handler: s.console, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	console.Hurry(server)
+	listenertest.Hurry(server.HTTP)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan error, 1)
 	go func() { done <- server.Run(ctx) }()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -17,27 +18,6 @@ import (
 
 //go:embed static
 var static embed.FS
-
-// Role is what a person may do.
-type Role int
-
-// The roles; each may do what those before it may.
-const (
-	// Viewer reads.
-	Viewer Role = iota
-	// Operator decides, cancels, retries, and pauses queues and tools.
-	Operator
-	// Admin opens and closes the gate, too.
-	Admin
-)
-
-func (r Role) String() string { return [...]string{"viewer", "operator", "admin"}[r] }
-
-// Person is who asks. Name goes to the audit log with each act.
-type Person struct {
-	Name string
-	Role Role
-}
 
 // Tool is a configured tool and what it promises.
 type Tool struct {
@@ -57,7 +37,7 @@ type Options struct {
 	Store *store.Store
 	// Who says who asks; false is answered with 401. Whatever it goes by has been
 	// verified before. A page that is kept fresh asks again with each tick.
-	Who func(*http.Request) (Person, bool)
+	Who func(*http.Request) (access.Person, bool)
 	// SignOut is the path that a form is sent to for signing out; "" is none.
 	SignOut string
 	// Tools are the configured ones, Private the names of those that keep fields from
@@ -135,20 +115,20 @@ func (c *Console) routes() {
 	if c.ReadOnly {
 		return
 	}
-	post := func(pattern string, least Role, f func(*request) (string, error)) {
+	post := func(pattern string, least access.Role, f func(*request) (string, error)) {
 		c.mux.Handle("POST "+pattern, c.serve(func(q *request) error { return q.act(least, f) }))
 	}
-	post("/runs/{id}/cancel", Operator, c.cancelRun)
-	post("/runs/{id}/continue", Operator, c.continueRun)
-	post("/retry", Operator, c.retryTask)
-	post("/decide", Operator, c.decide)
-	post("/care", Operator, c.careForMany)
-	post("/query", Operator, c.queryTool)
-	post("/tools/pause", Operator, c.pauseTool)
-	post("/tools/resume", Operator, c.resumeTool)
-	post("/queues/pause", Operator, c.pauseQueue)
-	post("/queues/resume", Operator, c.resumeQueue)
-	post("/gate", Admin, c.setGate)
+	post("/runs/{id}/cancel", access.Operator, c.cancelRun)
+	post("/runs/{id}/continue", access.Operator, c.continueRun)
+	post("/retry", access.Operator, c.retryTask)
+	post("/decide", access.Operator, c.decide)
+	post("/care", access.Operator, c.careForMany)
+	post("/query", access.Operator, c.queryTool)
+	post("/tools/pause", access.Operator, c.pauseTool)
+	post("/tools/resume", access.Operator, c.resumeTool)
+	post("/queues/pause", access.Operator, c.pauseQueue)
+	post("/queues/resume", access.Operator, c.resumeQueue)
+	post("/gate", access.Admin, c.setGate)
 }
 
 // ServeHTTP implements http.Handler.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -20,7 +21,7 @@ type request struct {
 	*http.Request
 
 	console *Console
-	person  Person
+	person  access.Person
 	w       http.ResponseWriter
 }
 
@@ -65,7 +66,7 @@ func (q *request) by() store.Actor {
 }
 
 // act does something that the person may do, and shows where it led.
-func (q *request) act(least Role, f func(*request) (string, error)) error {
+func (q *request) act(least access.Role, f func(*request) (string, error)) error {
 	if q.person.Role < least {
 		return errNotYou
 	}
@@ -187,7 +188,7 @@ func (q *request) show(status int, name string, data any) {
 type frame struct {
 	Title    string
 	Nav      string
-	Person   Person
+	Person   access.Person
 	SignOut  string
 	Version  string
 	ReadOnly bool
@@ -235,10 +236,10 @@ func (q *request) frame(title, nav string) frame {
 }
 
 // MayAct reports whether the page offers acts of an operator.
-func (f frame) MayAct() bool { return !f.ReadOnly && f.Person.Role >= Operator }
+func (f frame) MayAct() bool { return !f.ReadOnly && f.Person.Role >= access.Operator }
 
 // MayGate reports whether the page offers the gate's switch.
-func (f frame) MayGate() bool { return !f.ReadOnly && f.Person.Role >= Admin }
+func (f frame) MayGate() bool { return !f.ReadOnly && f.Person.Role >= access.Admin }
 
 // cursor is where the page begins.
 func (q *request) cursor() (store.Cursor, error) {

@@ -8,13 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/httpserver"
 )
 
 // A site can have its name resolve to 127.0.0.1 and then be of the same origin.
 func TestAloneAnswersOnlyWhatIsAddressedToLoopback(t *testing.T) {
 	t.Parallel()
-	alone := console.Alone(console.Person{Name: "dev", Role: console.Admin})
+	alone := console.Alone(access.Person{Name: "dev", Role: access.Admin})
 	for _, c := range []struct {
 		host, remote string
 		want         bool
@@ -35,7 +37,7 @@ func TestAloneAnswersOnlyWhatIsAddressedToLoopback(t *testing.T) {
 		}
 	}
 	for address, want := range map[string]bool{"127.0.0.1:0": true, "localhost:1": true, "[::1]:1": true, ":8088": false, "0.0.0.0:1": false, "x": false} {
-		if got := console.OnLoopback(address); got != want {
+		if got := httpserver.IsLoopback(address); got != want {
 			t.Errorf("%q: %t", address, got)
 		}
 	}
@@ -46,11 +48,11 @@ func TestAServerAnswersUntilItsEnd(t *testing.T) {
 	s := setup(t)
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()
-	server, err := console.Listen(ctx, console.ServerOptions{Address: "127.0.0.1:0", Handler: s.console, Logger: slog.New(slog.DiscardHandler)})
+	server, err := httpserver.Listen(ctx, httpserver.Options{Name: "the console", Address: "127.0.0.1:0", Handler: s.console, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := console.Listen(ctx, console.ServerOptions{Address: server.Address(), Handler: s.console, Logger: slog.New(slog.DiscardHandler)}); err == nil {
+	if _, err := httpserver.Listen(ctx, httpserver.Options{Name: "the console", Address: server.Address(), Handler: s.console, Logger: slog.New(slog.DiscardHandler)}); err == nil {
 		t.Error("a port that is in use was taken")
 	}
 	done := make(chan error, 1)

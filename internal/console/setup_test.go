@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/console"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
@@ -33,17 +34,17 @@ var (
 const hidden = "4242-4242-4242-4242"
 
 // people are who may come in, by the cookie that they bring.
-var people = map[string]console.Person{
-	"vera": {Name: "vera", Role: console.Viewer},
-	"otto": {Name: "otto", Role: console.Operator},
-	"olga": {Name: "olga", Role: console.Operator},
-	"ada":  {Name: "ada", Role: console.Admin},
+var people = map[string]access.Person{
+	"vera": {Name: "vera", Role: access.Viewer},
+	"otto": {Name: "otto", Role: access.Operator},
+	"olga": {Name: "olga", Role: access.Operator},
+	"ada":  {Name: "ada", Role: access.Admin},
 }
 
-func who(r *http.Request) (console.Person, bool) {
+func who(r *http.Request) (access.Person, bool) {
 	c, err := r.Cookie("person")
 	if err != nil {
-		return console.Person{}, false
+		return access.Person{}, false
 	}
 	p, ok := people[c.Value]
 	return p, ok

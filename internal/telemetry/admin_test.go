@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 
@@ -32,7 +33,7 @@ func serve(t *testing.T, o AdminOptions) string {
 	return "http://" + a.Address()
 }
 
-func run(t *testing.T, a *Admin) {
+func run(t *testing.T, a *httpserver.Server) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
@@ -159,7 +160,7 @@ func TestTheAdminServerCutsOffWhoIsSlowOrLong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listenertest.Hurry(a.server)
+	listenertest.Hurry(a.HTTP)
 	run(t, a)
 	listenertest.CutsOff(t, listenertest.Listener{Address: a.Address(), Get: "/livez", Post: "/readyz"})
 }

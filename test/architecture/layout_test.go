@@ -106,7 +106,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/callbacks",
-		may: []string{"pkg/store", "pkg/tools", "pkg/tools/callback", "pkg/protocol"},
+		may: []string{"internal/httpserver", "pkg/store", "pkg/tools", "pkg/tools/callback", "pkg/protocol"},
 		// Its tests converge what was called back, as the reconciler does.
 		tests: []string{"internal/testutil/ledgertest", "internal/config", "pkg/reconciler", "pkg/tools/datapolicy"},
 		why:   "what strangers can reach must be small: it verifies and keeps, and knows no role",
@@ -120,6 +120,10 @@ var house = []place{
 		dir: "internal/desk",
 		may: []string{"pkg/store", "pkg/tools", "pkg/protocol"},
 		why: "what a person may do is derived once, for every face, and by none of them",
+	},
+	{
+		dir: "internal/httpserver",
+		why: "it serves any handler, so it depends on none",
 	},
 	{
 		dir: "internal/access",
@@ -139,7 +143,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/console",
-		may: []string{"internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		may: []string{"internal/access", "internal/httpserver", "internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		// Its tests are looked at in a browser, with operations in doubt, and behind the
 		// login that the command puts before them.
 		tests: []string{"internal/testutil/ledgertest", "internal/cli", "pkg/runner"},
@@ -153,7 +157,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/telemetry",
-		may: []string{"pkg/protocol"},
+		may: []string{"internal/httpserver", "pkg/protocol"},
 		why: "what observes must be removable: nothing observed is imported here",
 	},
 	{
@@ -200,7 +204,7 @@ why: "it only reads Markdown, so any package's tests can use it",
 	{
 		dir: "internal/app",
 		may: []string{
-			"pkg/worker", "pkg/dispatcher", "pkg/reconciler", "pkg/store", "pkg/tools", "pkg/tools/...",
+			"internal/httpserver", "pkg/worker", "pkg/dispatcher", "pkg/reconciler", "pkg/store", "pkg/tools", "pkg/tools/...",
 			"pkg/workflow", "pkg/workflow/...", "pkg/protocol", "pkg/backoff",
 			"internal/config", "internal/telemetry", "pkg/tracing", "internal/otlp",
 			"internal/callbacks", "internal/contract", "internal/prefilter", "migrations",
@@ -224,7 +228,7 @@ why: "it only reads Markdown, so any package's tests can use it",
 	{
 		dir: "internal/cli",
 		may: []string{
-			"pkg/...", "internal/access", "internal/api", "internal/app", "internal/archivefile", "internal/config", "internal/console", "internal/contract",
+			"internal/httpserver", "pkg/...", "internal/access", "internal/api", "internal/app", "internal/archivefile", "internal/config", "internal/console", "internal/contract",
 			"internal/desk", "internal/masking",
 			"internal/sizing", "internal/telemetry", "pkg/tracing", "internal/localpg", "migrations",
 		},

@@ -17,9 +17,7 @@ import (
 // listeners are the files that may open a port, each with its need. A port that
 // nobody needs is one that somebody finds.
 var listeners = map[string]string{
-	"internal/telemetry/admin.go":         "probes and metrics; on loopback unless configured",
-	"internal/callbacks/server.go":        "tools that answer later; off unless configured",
-	"internal/console/server.go":          "the people on call; on loopback unless configured",
+	"internal/httpserver/httpserver.go":   "probes, metrics, console and callbacks; on loopback or off unless configured",
 	"internal/localpg/cluster.go":         "finds a free port for a local PostgreSQL, and closes it",
 	"internal/cli/dev.go":                 "finds free ports for the processes of leasehold dev, and closes them",
 	"examples/payments/main.go":           "plays somebody else's service",
@@ -207,7 +205,7 @@ func TestNetworkRuleCatchesEachKindOfFault(t *testing.T) {
 		{"a server that listens by itself", "pkg/p/a.go", "s.ListenAndServe()", "by itself"},
 		{"a listener without a need", "pkg/p/a.go", `net.Listen("tcp", a)`, "name the need"},
 		{"a listener's settings without a need", "pkg/p/a.go", "var lc net.ListenConfig", "name the need"},
-		{"good ones", "internal/callbacks/server.go", "_ = &http.Server{Handler: h, " + limits + "}; net.Listen(a, b); _ = &http.Client{Transport: t, CheckRedirect: c}", ""},
+		{"good ones", "internal/httpserver/httpserver.go", "_ = &http.Server{Handler: h, " + limits + "}; net.Listen(a, b); _ = &http.Client{Transport: t, CheckRedirect: c}", ""},
 		{"an example's client", "examples/x/a.go", "_ = &http.Client{Timeout: s}", ""},
 	}
 	for _, tt := range tests {
