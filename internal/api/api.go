@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -13,9 +12,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // Prefix begins every path.
@@ -27,34 +25,14 @@ const (
 	callTimeout = 15 * time.Second
 )
 
-// Tool is a configured tool and what it promises.
-type Tool struct {
-	Name         string             `json:"name"`
-	Kind         string             `json:"kind"`
-	Slots        int                `json:"slots"`
-	Capabilities tools.Capabilities `json:"capabilities"`
-	// Doubt says in words what is done about an operation of which nobody heard.
-	Doubt string `json:"in_doubt"`
-}
-
 // Options is what an API stands on.
 type Options struct {
-	// Store is opened as the operator.
-	Store *store.Store
+	Control *control.Service
 	// Who says who asks; false is answered with 401.
 	Who func(*http.Request) (access.Person, bool)
-	// Tools are the configured ones, Private the names of those that keep fields from
-	// people.
-	Tools   []Tool
-	Private []string
-	// KeepResult is a person's result as the tool's data policy has it kept; nil
-	// keeps it as it is.
-	KeepResult func(context.Context, store.OperationView, json.RawMessage) (json.RawMessage, error)
 	// Prepare checks tasks before they are created, and encrypts what is to be hidden in
 	// them; nil takes them as they are.
 	Prepare func(context.Context, []store.NewTask) error
-	// Cancelled hears of each run that was cancelled here; nil: nobody does.
-	Cancelled func(context.Context, protocol.RunID)
 	// ReadOnly refuses every act.
 	ReadOnly bool
 	Version  string
@@ -71,7 +49,7 @@ type API struct {
 
 // New makes an API.
 func New(o Options) (*API, error) {
-	if o.Store == nil || o.Who == nil {
+	if o.Control == nil || o.Who == nil {
 		return nil, errors.New("an API needs a store and a way to know who asks")
 	}
 	if o.Logger == nil {
@@ -192,6 +170,12 @@ func register[I, O any](a *API, least access.Role, o huma.Operation, f func(cont
 	}
 	huma.Register(a.huma, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := f(ctx, in)
+		if field, ok := errors.AsType[control.FieldError](err); ok {
+			if o.Method == http.MethodGet {
+				return nil, wrong("query."+field.Field, field.Problem)
+			}
+			return nil, wrong("body."+field.Field, field.Problem)
+		}
 		if err != nil {
 			return nil, a.problem(ctx, o.OperationID, err)
 		}
@@ -216,7 +200,8 @@ type Because struct {
 
 // done is the answer of an act that has nothing to tell.
 type done struct {
-	Done bool `json:"done"`
+	Done    bool   `json:"done"`
+	Warning string `json:"warning,omitempty"`
 }
 
-func told(err error) (*body[done], error) { return answer(done{true}, err) }
+func told(err error) (*body[done], error) { return answer(done{Done: true}, err) }

@@ -22,7 +22,7 @@ func (a *API) blockedRunRoutes() {
 		OperationID: "list-blocked-runs", Method: http.MethodGet, Path: "/inbox/runs", Tags: []string{"runs"},
 		Summary: "List up to 1,000 blocked runs, the longest blocked first",
 	}, func(ctx context.Context, _ *struct{}) (*body[list[store.BlockedRun]], error) {
-		runs, err := a.Store.ListBlockedRuns(ctx)
+		runs, err := a.Control.ListBlockedRuns(ctx)
 		return answer(list[store.BlockedRun]{Items: filled(runs)}, err)
 	})
 	register(a, access.Operator, huma.Operation{
@@ -38,6 +38,6 @@ func (a *API) blockedRunRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		return told(a.Store.ContinueRun(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
+		return told(a.Control.ContinueRun(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
 	})
 }

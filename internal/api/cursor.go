@@ -6,36 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // Cursors are opaque to clients. The first letter is their version.
 const cursorVersion = "1"
-
-func encodeCursor(c store.Cursor) string {
-	if c.IsZero() {
-		return ""
-	}
-	return cursorVersion + base64.RawURLEncoding.EncodeToString([]byte(c.At.UTC().Format(time.RFC3339Nano)+" "+c.ID))
-}
-
-func decodeCursor(text string) (store.Cursor, error) {
-	bad := wrong("query.cursor", "is not one that this API gave; leave it out for the first page")
-	if text == "" {
-		return store.Cursor{}, nil
-	}
-	raw, ok := strings.CutPrefix(text, cursorVersion)
-	b, err := base64.RawURLEncoding.DecodeString(raw)
-	if !ok || err != nil {
-		return store.Cursor{}, bad
-	}
-	at, id, ok := strings.Cut(string(b), " ")
-	t, err := time.Parse(time.RFC3339Nano, at)
-	if !ok || err != nil || id == "" {
-		return store.Cursor{}, bad
-	}
-	return store.Cursor{At: t, ID: id}, nil
-}
 
 func encodeNumber(n int64) string {
 	if n == 0 {
@@ -52,7 +28,7 @@ func decodeNumber(text string) (int64, error) {
 	b, err := base64.RawURLEncoding.DecodeString(raw)
 	n, bad := strconv.ParseInt(string(b), 10, 64)
 	if !ok || err != nil || bad != nil || n <= 0 {
-		return 0, wrong("query.cursor", "is not one that this API gave; leave it out for the first page")
+		return 0, control.ErrCursor
 	}
 	return n, nil
 }
@@ -80,10 +56,20 @@ type Paging struct {
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"50" doc:"entries of a page; some lists give at most 200"`
 }
 
-// browsed is as much as the store browses at once.
-func (p Paging) browsed() int { return min(p.Limit, 200) }
-
 // Earlier narrows a list to what was created before a time.
 type Earlier struct {
 	Before time.Time `query:"before" doc:"created before this time"`
+}
+
+func (p Paging) page(before time.Time) (store.Page, error) {
+	return control.ParsePage(p.Limit, before, p.Cursor)
+}
+
+func paged[T any](p control.Page[T], err error) (*body[list[T]], error) {
+	return answer(list[T]{filled(p.Items), store.FormatCursor(p.Next), p.Partial}, err)
+}
+
+// whole returns a list that has a single page.
+func whole[T any](items []T, err error) (*body[list[T]], error) {
+	return answer(list[T]{Items: filled(items)}, err)
 }

@@ -1,11 +1,6 @@
-// Package api is the JSON API under /api/v1: what a person may look at and do in the
-// console, for programs.
+// Package api serves the JSON API under /api/v1. It parses requests, checks the caller's role,
+// calls package control and renders the result. The OpenAPI document is generated from the
+// route definitions. An error's type (RFC 9457) says whether anything may have changed.
 //
-// It promises that each act goes through the same functions of the store as the
-// console's and the command's, with the person in the audit log; that what a data
-// policy hides from people is hidden here; that the OpenAPI document is made from the
-// very definitions that answer; and that an error says, by its type, whether anything
-// may have been done (RFC 9457).
-//
-// It does not know who comes in: it is told. A listener in front of it must guard it.
+// It does not authenticate: Options.Who supplies the caller.
 package api

@@ -9,8 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/desk"
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -34,11 +33,6 @@ type Filters struct {
 	AssignedTo    string `query:"assigned_to" doc:"open, and looked after by this person"`
 	Unassigned    bool   `query:"unassigned" doc:"waiting for a person, and looked after by nobody"`
 	Awake         bool   `query:"awake" doc:"without those that are put off"`
-}
-
-// narrow: by more than the store browses by.
-func (f Filters) narrow() bool {
-	return f.Run+f.AssignedTo != "" || f.NeedsPerson || f.NeedsApproval || f.Contradicted || f.Settled || f.Unassigned || f.Awake
 }
 
 func (f Filters) store() (store.OperationFilter, error) {
@@ -79,25 +73,15 @@ func (a *API) operationRoutes() {
 		Filters
 	},
 	) (*body[list[store.OperationView]], error) {
-		if in.narrow() || !in.Before.IsZero() {
-			f, err := in.store()
-			if err != nil {
-				return nil, err
-			}
-			if in.Cursor != "" {
-				return nil, wrong("query.cursor", "goes with the filters status and tool alone; with others the next page is before the last one's created_at")
-			}
-			ops, err := a.Store.ListOperations(ctx, f, store.Page{Limit: in.Limit, Before: in.Before})
-			return answer(list[store.OperationView]{Items: filled(masking.Operations(ops))}, err)
-		}
-		after, err := decodeCursor(in.Cursor)
+		page, err := in.page(in.Before)
 		if err != nil {
 			return nil, err
 		}
-		page, err := a.Store.BrowseOperations(ctx, store.OperationQuery{
-			Status: protocol.OperationStatus(in.Status), Tool: in.Tool, After: after, Limit: in.browsed(),
-		})
-		return answer(list[store.OperationView]{filled(masking.Operations(page.Operations)), encodeCursor(page.Next), page.Partial}, err)
+		f, err := in.store()
+		if err != nil {
+			return nil, err
+		}
+		return paged(a.Control.Operations(ctx, f, page))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-inbox", Method: http.MethodGet, Path: "/inbox", Summary: "List what needs a person, what has waited longest first", Tags: tags,
@@ -105,35 +89,25 @@ func (a *API) operationRoutes() {
 		Snoozed bool `query:"snoozed" doc:"with what was put off"`
 	},
 	) (*body[list[store.InboxItem]], error) {
-		items, err := a.Store.BrowseInbox(ctx, in.Snoozed)
-		for i := range items {
-			items[i].OperationView = masking.Operation(items[i].OperationView)
-		}
-		return answer(list[store.InboxItem]{Items: filled(items)}, err)
+		return whole(a.Control.BrowseInbox(ctx, in.Snoozed))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-operation", Method: http.MethodGet, Path: "/operations/{id}", Summary: "Look at an operation", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[store.OperationView], error) {
-		o, err := a.Store.GetOperation(ctx, in.id())
-		return answer(masking.Operation(o), err)
+		return answer(a.Control.GetOperation(ctx, in.id()))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-operation-events", Method: http.MethodGet, Path: "/operations/{id}/events", Summary: "List all that is known of an operation, as evidence", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[list[store.OperationEvent]], error) {
-		o, err := a.Store.GetOperation(ctx, in.id())
-		if err != nil {
-			return nil, err
-		}
-		events, err := a.Store.OperationEvents(ctx, in.id())
-		return answer(list[store.OperationEvent]{Items: filled(masking.Events(o, events))}, err)
+		return whole(a.Control.OperationEvents(ctx, in.id()))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-choices", Method: http.MethodGet, Path: "/operations/{id}/choices", Summary: "List what a person may do about an operation, and why not the rest", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[list[choice]], error) {
-		found, _, err := desk.Choices(ctx, a.Store, in.id())
+		found, err := a.Control.Choices(ctx, in.id())
 		out := make([]choice, 0, len(found))
 		for _, c := range found {
 			out = append(out, choice{c, c.NotBefore.Seconds()})
@@ -160,9 +134,10 @@ func (a *API) verdictRoutes() {
 		OperationID
 		Body struct {
 			Seen
-			Happened bool            `json:"happened"`
-			RemoteID string          `json:"remote_id,omitempty" doc:"the effect's id at the tool"`
-			Result   json.RawMessage `json:"result,omitempty" doc:"what the run goes on with"`
+			Happened   bool            `json:"happened"`
+			RemoteID   string          `json:"remote_id,omitempty" doc:"the effect's id at the tool"`
+			NoRemoteID bool            `json:"no_remote_id,omitempty" doc:"the effect has no id; without this or remote_id, the response has a warning"`
+			Result     json.RawMessage `json:"result,omitempty" doc:"what the run goes on with"`
 		}
 	},
 	) (*body[done], error) {
@@ -173,17 +148,16 @@ func (a *API) verdictRoutes() {
 		if in.Body.Happened {
 			d.Status = protocol.OperationSucceeded
 		}
-		if d.Result != nil && a.KeepResult != nil {
-			o, err := a.Store.GetOperation(ctx, in.id())
-			if err != nil {
-				return nil, err
-			}
-			if d.Result, err = a.KeepResult(ctx, o, d.Result); err != nil {
-				return nil, err
-			}
+		warning, err := control.CheckResolution(d, in.Body.NoRemoteID)
+		if err != nil {
+			return nil, err
 		}
-		_, err := a.Store.DecideOperation(ctx, d)
-		return told(err)
+		result := done{Done: true}
+		if warning != nil {
+			result.Warning = warning.Error()
+		}
+		_, err = a.Control.DecideOperation(ctx, d)
+		return answer(result, err)
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "resend-operation", Method: http.MethodPost, Path: "/operations/{id}/resend", Tags: tags, Errors: errs,
@@ -196,7 +170,7 @@ func (a *API) verdictRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Store.AuthorizeResend(ctx, in.id(), in.Body.revision(), in.Body.AcceptDuplicate, by(ctx, in.Body.Reason)))
+		return told(a.Control.AuthorizeResend(ctx, in.id(), in.Body.revision(), in.Body.AcceptDuplicate, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "settle-operation", Method: http.MethodPost, Path: "/operations/{id}/settle", Tags: tags, Errors: errs,
@@ -210,10 +184,7 @@ func (a *API) verdictRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		if (in.Body.CompensatedBy == "") == (in.Body.External == "") {
-			return nil, wrong("body.compensated_by", "give this or body.external; one of the two")
-		}
-		return told(a.Store.SettleOperation(ctx, store.Settlement{
+		return told(a.Control.SettleOperation(ctx, store.Settlement{
 			OperationID: in.id(), Revision: in.Body.revision(), CompensatedBy: protocol.OperationID(in.Body.CompensatedBy),
 			External: in.Body.External, Actor: by(ctx, in.Body.Reason),
 		}))
@@ -233,11 +204,11 @@ func (a *API) verdictRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		lasts, err := duration("body.valid_for", in.Body.ValidFor)
+		lasts, err := control.ParseDuration("valid_for", in.Body.ValidFor)
 		if err != nil {
 			return nil, err
 		}
-		return told(a.Store.ApproveOperation(ctx, store.Approval{
+		return told(a.Control.ApproveOperation(ctx, store.Approval{
 			OperationID: in.id(), Digest: in.Body.Digest, ValidFor: lasts, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
@@ -249,7 +220,7 @@ func (a *API) verdictRoutes() {
 		Body Judged
 	},
 	) (*body[done], error) {
-		return told(a.Store.DenyOperation(ctx, store.Approval{OperationID: in.id(), Digest: in.Body.Digest, Actor: by(ctx, in.Body.Reason)}))
+		return told(a.Control.DenyOperation(ctx, store.Approval{OperationID: in.id(), Digest: in.Body.Digest, Actor: by(ctx, in.Body.Reason)}))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "acknowledge-operation", Method: http.MethodPost, Path: "/operations/{id}/acknowledge", Tags: tags, Errors: errs,
@@ -259,7 +230,7 @@ func (a *API) verdictRoutes() {
 		Body Because
 	},
 	) (*body[acknowledged], error) {
-		n, err := a.Store.AcknowledgeContradiction(ctx, in.id(), by(ctx, in.Body.Reason))
+		n, err := a.Control.AcknowledgeContradiction(ctx, in.id(), by(ctx, in.Body.Reason))
 		return answer(acknowledged{n}, err)
 	})
 }
@@ -276,7 +247,7 @@ func (a *API) careRoutes() {
 		Body Because
 	},
 	) (*body[store.Queried], error) {
-		return answer(a.Store.QueryDoubts(ctx, []protocol.OperationID{in.id()}, "", by(ctx, in.Body.Reason)))
+		return answer(a.Control.QueryDoubts(ctx, []protocol.OperationID{in.id()}, "", by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "query-doubts", Method: http.MethodPost, Path: "/doubts/query", Tags: tags,
@@ -288,7 +259,7 @@ func (a *API) careRoutes() {
 		}
 	},
 	) (*body[store.Queried], error) {
-		return answer(a.Store.QueryDoubts(ctx, nil, in.Body.Tool, by(ctx, in.Body.Reason)))
+		return answer(a.Control.QueryDoubts(ctx, nil, in.Body.Tool, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "assign-operation", Method: http.MethodPost, Path: "/operations/{id}/assign", Tags: tags, Errors: errs,
@@ -302,7 +273,7 @@ func (a *API) careRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Store.AssignOperation(ctx, store.Assignment{
+		return told(a.Control.AssignOperation(ctx, store.Assignment{
 			OperationID: in.id(), Revision: in.Body.revision(), From: in.Body.From, To: in.Body.To, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
@@ -319,15 +290,16 @@ func (a *API) careRoutes() {
 	},
 	) (*body[until], error) {
 		z := store.Snooze{OperationID: in.id(), Revision: in.Body.revision(), Actor: by(ctx, in.Body.Reason)}
-		if in.Body.Until != nil && in.Body.For == "" {
+		if in.Body.Until != nil {
 			z.Until = *in.Body.Until
-		} else {
+		}
+		if in.Body.For != "" {
 			var err error
-			if z.For, err = duration("body.for", in.Body.For); err != nil || in.Body.Until != nil {
-				return nil, wrong("body.for", "must be a duration such as 4h, or left out for body.until")
+			if z.For, err = control.ParseDuration("for", in.Body.For); err != nil {
+				return nil, err
 			}
 		}
-		at, err := a.Store.SnoozeOperation(ctx, z)
+		at, err := a.Control.SnoozeOperation(ctx, z)
 		return answer(until{at}, err)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -15,14 +16,6 @@ import (
 // until is when something ends.
 type until struct {
 	Until time.Time `json:"until"`
-}
-
-func duration(field, text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, wrong(field, "must be a duration such as 4h")
-	}
-	return d, nil
 }
 
 // queue is a queue with its age.
@@ -33,7 +26,7 @@ type queue struct {
 
 // tool is a configured tool, or one that the ledger knows.
 type tool struct {
-	Tool
+	control.Tool
 	Configured  bool       `json:"configured"`
 	PausedUntil *time.Time `json:"paused_until,omitempty"`
 	PauseReason string     `json:"pause_reason,omitempty"`
@@ -81,7 +74,7 @@ func (a *API) queueRoutes() {
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-queues", Method: http.MethodGet, Path: "/queues", Summary: "List the queues that have runs, and those that are paused", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[list[queue]], error) {
-		found, err := a.Store.ListQueues(ctx)
+		found, err := a.Control.ListQueues(ctx)
 		out := make([]queue, 0, len(found))
 		for _, q := range found {
 			out = append(out, queue{q, q.OldestReady.Seconds()})
@@ -98,14 +91,14 @@ func (a *API) queueRoutes() {
 	register(a, access.Operator, huma.Operation{
 		OperationID: "pause-queue", Method: http.MethodPost, Path: "/queues/{name}/pause", Summary: "Have no worker take a run of a queue", Tags: tags,
 	}, func(ctx context.Context, in *Named) (*body[since], error) {
-		at, err := a.Store.PauseQueue(ctx, in.Name, by(ctx, in.Body.Reason))
+		at, err := a.Control.PauseQueue(ctx, in.Name, by(ctx, in.Body.Reason))
 		return answer(since{at}, err)
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "resume-queue", Method: http.MethodPost, Path: "/queues/{name}/resume", Summary: "Go on with a queue", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *Named) (*body[done], error) {
-		return told(a.Store.ResumeQueue(ctx, in.Name, by(ctx, in.Body.Reason)))
+		return told(a.Control.ResumeQueue(ctx, in.Name, by(ctx, in.Body.Reason)))
 	})
 }
 
@@ -114,25 +107,15 @@ func (a *API) toolRoutes() {
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-tools", Method: http.MethodGet, Path: "/tools", Summary: "List the tools, what they promise, and which are paused", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[list[tool]], error) {
-		pauses, err := a.Store.ToolPauses(ctx)
-		if err != nil {
-			return nil, err
-		}
-		out := make([]tool, 0, len(a.Tools))
-		at := map[string]int{}
-		for _, t := range a.Tools {
-			at[t.Name] = len(out)
-			out = append(out, tool{Tool: t, Configured: true})
-		}
-		for _, p := range pauses {
-			i, known := at[p.Tool]
-			if !known {
-				i = len(out)
-				out = append(out, tool{Tool: Tool{Name: p.Tool}})
+		found, err := a.Control.ListTools(ctx)
+		out := make([]tool, len(found))
+		for i, t := range found {
+			out[i] = tool{Tool: t.Tool, Configured: t.Configured}
+			if t.Pause != nil {
+				out[i].PausedUntil, out[i].PauseReason = &t.Pause.Until, t.Pause.Reason
 			}
-			out[i].PausedUntil, out[i].PauseReason = &p.Until, p.Reason
 		}
-		return answer(list[tool]{Items: out}, nil)
+		return whole(out, err)
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "pause-tool", Method: http.MethodPost, Path: "/tools/{name}/pause", Summary: "Have nothing new sent to a tool for a while", Tags: tags,
@@ -144,11 +127,11 @@ func (a *API) toolRoutes() {
 		}
 	},
 	) (*body[until], error) {
-		lasts, err := duration("body.for", in.Body.For)
+		lasts, err := control.ParseDuration("for", in.Body.For)
 		if err != nil {
 			return nil, err
 		}
-		at, err := a.Store.HoldTool(ctx, store.ToolHold{Tool: in.Name, For: lasts, Actor: by(ctx, in.Body.Reason)})
+		at, err := a.Control.HoldTool(ctx, store.ToolHold{Tool: in.Name, For: lasts, Actor: by(ctx, in.Body.Reason)})
 		return answer(until{at}, err)
 	})
 	register(a, access.Operator, huma.Operation{
@@ -159,7 +142,7 @@ func (a *API) toolRoutes() {
 		Body Because
 	},
 	) (*body[done], error) {
-		return told(a.Store.ReleaseTool(ctx, in.Name, by(ctx, in.Body.Reason)))
+		return told(a.Control.ReleaseTool(ctx, in.Name, by(ctx, in.Body.Reason)))
 	})
 }
 
@@ -174,17 +157,17 @@ func (a *API) platformRoutes() {
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-overview", Method: http.MethodGet, Path: "/overview", Summary: "Look at how the platform is", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[overview], error) {
-		o, err := a.Store.BrowseOverview(ctx)
+		o, err := a.Control.BrowseOverview(ctx)
 		return answer(overview{o, o.OldestQueued.Seconds(), o.OldestPrepared.Seconds(), o.OldestUnknown.Seconds()}, err)
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-fleet", Method: http.MethodGet, Path: "/fleet", Summary: "Look at who is connected, and who holds leases", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[fleet], error) {
-		workers, err := a.Store.WorkerLoads(ctx)
+		workers, err := a.Control.WorkerLoads(ctx)
 		if err != nil {
 			return nil, err
 		}
-		sessions, err := a.Store.FleetSessions(ctx)
+		sessions, err := a.Control.FleetSessions(ctx)
 		f := fleet{Workers: []worker{}, Processes: filled(sessions)}
 		for _, w := range workers {
 			f.Workers = append(f.Workers, worker{w, w.NextExpiry.Seconds()})
@@ -194,7 +177,7 @@ func (a *API) platformRoutes() {
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-gate", Method: http.MethodGet, Path: "/gate", Summary: "Look at the gate of the database", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[store.Contract], error) {
-		return answer(a.Store.Contract(ctx))
+		return answer(a.Control.Contract(ctx))
 	})
 	register(a, access.Admin, huma.Operation{
 		OperationID: "set-gate", Method: http.MethodPut, Path: "/gate", Summary: "Open or close the gate", Tags: tags,
@@ -206,16 +189,7 @@ func (a *API) platformRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		if in.Body.State == "open" {
-			now, err := a.Store.Contract(ctx)
-			if err != nil {
-				return nil, err
-			}
-			if now.Difference != "" {
-				return nil, wrong("body.state", "this server is not the one that the gate knows ("+now.Difference+"): see `leasehold failover acknowledge`")
-			}
-		}
-		return told(a.Store.SetGate(ctx, in.Body.State, by(ctx, in.Body.Reason)))
+		return told(a.Control.SetGate(ctx, in.Body.State, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-audit", Method: http.MethodGet, Path: "/audit", Summary: "List who did what, the newest first", Tags: tags,
@@ -229,7 +203,7 @@ func (a *API) platformRoutes() {
 	},
 	) (*body[list[store.AuditEntry]], error) {
 		q := store.AuditQuery{
-			Actor: in.Actor, Action: in.Action, TaskID: protocol.TaskID(in.Task), OperationID: protocol.OperationID(in.Operation), Limit: in.browsed(),
+			Actor: in.Actor, Action: in.Action, TaskID: protocol.TaskID(in.Task), OperationID: protocol.OperationID(in.Operation), Limit: in.Limit,
 		}
 		var err error
 		if q.Before, err = decodeNumber(in.Cursor); err != nil {
@@ -240,7 +214,7 @@ func (a *API) platformRoutes() {
 				return nil, wrong("query.run_id", "must be the id of a run")
 			}
 		}
-		page, err := a.Store.BrowseAudit(ctx, q)
+		page, err := a.Control.BrowseAudit(ctx, q)
 		return answer(list[store.AuditEntry]{filled(page.Entries), encodeNumber(page.Next), page.Partial}, err)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -51,41 +51,33 @@ func (a *API) runRoutes() {
 		Since    string `query:"since" doc:"created within this long from now, such as 24h"`
 	},
 	) (*body[list[store.RunView]], error) {
-		if in.Task != "" || !in.Before.IsZero() {
-			if in.Status == "live" || in.Queue+in.Tenant+in.Since+in.Cursor != "" {
-				return nil, wrong("query.task_id", "with this or before, only status (of one state), workflow and limit can be given")
-			}
-			runs, err := a.Store.ListRuns(ctx, store.RunFilter{
-				Status: protocol.RunStatus(in.Status), TaskID: protocol.TaskID(in.Task), Workflow: in.Workflow,
-			}, store.Page{Limit: in.Limit, Before: in.Before})
-			return answer(list[store.RunView]{Items: masked(runs)}, err)
-		}
-		q := store.RunQuery{Status: in.Status, Workflow: in.Workflow, Queue: in.Queue, Tenant: in.Tenant, Limit: in.browsed()}
-		var err error
-		if q.After, err = decodeCursor(in.Cursor); err != nil {
+		page, err := in.page(in.Before)
+		if err != nil {
 			return nil, err
 		}
+		q := store.RunQuery{Status: in.Status, Workflow: in.Workflow, Queue: in.Queue, Tenant: in.Tenant, Limit: page.Limit, After: page.After}
 		if in.Since != "" {
-			if q.Since, err = time.ParseDuration(in.Since); err != nil || q.Since <= 0 {
-				return nil, wrong("query.since", "must be a duration such as 24h")
+			if q.Since, err = control.ParseDuration("since", in.Since); err != nil {
+				return nil, err
 			}
 		}
-		page, err := a.Store.BrowseRuns(ctx, q)
-		return answer(list[store.RunView]{masked(page.Runs), encodeCursor(page.Next), page.Partial}, err)
+		return paged(a.Control.Runs(ctx, control.RunQuery{RunQuery: q, TaskID: protocol.TaskID(in.Task), Before: in.Before}))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-run", Method: http.MethodGet, Path: "/runs/{id}", Summary: "Look at a run", Tags: []string{"runs"},
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *RunID) (*body[store.RunView], error) {
-		r, _, err := a.run(ctx, *in)
-		return answer(r, err)
+		return answer(a.run(ctx, *in))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-run-operations", Method: http.MethodGet, Path: "/runs/{id}/operations", Summary: "List a run's operations", Tags: []string{"runs"},
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *RunID) (*body[list[store.OperationView]], error) {
-		_, ops, err := a.run(ctx, *in)
-		return answer(list[store.OperationView]{Items: filled(masking.Operations(ops))}, err)
+		run, err := a.run(ctx, *in)
+		if err != nil {
+			return nil, err
+		}
+		return whole(a.Control.RunOperations(ctx, run.RunID))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-run-terms", Method: http.MethodGet, Path: "/runs/{id}/terms", Summary: "List who has owned a run", Tags: []string{"runs"},
@@ -94,7 +86,7 @@ func (a *API) runRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		terms, err := a.Store.LeaseTerms(ctx, id)
+		terms, err := a.Control.LeaseTerms(ctx, id)
 		return answer(list[store.LeaseTerm]{Items: filled(terms)}, err)
 	})
 	register(a, access.Viewer, huma.Operation{
@@ -116,7 +108,12 @@ func (a *API) runRoutes() {
 		OperationID: "list-run-events", Method: http.MethodGet, Path: "/runs/{id}/events", Tags: []string{"runs"},
 		Summary: "List what happened to a run's operations, the oldest first",
 	}, func(ctx context.Context, in *RunID) (*body[list[store.RunEvent]], error) {
-		return a.events(ctx, *in)
+		run, err := a.run(ctx, *in)
+		if err != nil {
+			return nil, err
+		}
+		events, err := a.Control.RunEvents(ctx, run.RunID, control.MaxRunEvents)
+		return answer(list[store.RunEvent]{Items: filled(events), Partial: len(events) == control.MaxRunEvents}, err)
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "cancel-run", Method: http.MethodPost, Path: "/runs/{id}/cancel", Summary: "Cancel a run", Tags: []string{"runs"},
@@ -131,69 +128,16 @@ func (a *API) runRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		if err := a.Store.CancelRun(ctx, id, by(ctx, in.Body.Reason)); err != nil {
-			return nil, err
-		}
-		if a.Cancelled != nil {
-			a.Cancelled(ctx, id)
-		}
-		return told(nil)
+		return told(a.Control.CancelRun(ctx, id, by(ctx, in.Body.Reason)))
 	})
 }
 
-// masked are runs as a list shows them.
-func masked(runs []store.RunView) []store.RunView {
-	out := make([]store.RunView, len(runs))
-	for i, r := range runs {
-		out[i] = masking.Run(r, nil, nil)
-	}
-	return out
-}
-
-// run reads a run and its operations, the run masked.
-func (a *API) run(ctx context.Context, in RunID) (store.RunView, []store.OperationView, error) {
+func (a *API) run(ctx context.Context, in RunID) (store.RunView, error) {
 	id, err := in.parse()
 	if err != nil {
-		return store.RunView{}, nil, err
+		return store.RunView{}, err
 	}
-	r, err := a.Store.GetRun(ctx, id)
-	if err != nil {
-		return r, nil, err
-	}
-	ops, err := a.Store.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: 1000})
-	if err != nil {
-		return r, nil, err
-	}
-	return masking.Run(r, ops, a.Private), ops, nil
-}
-
-// maxEvents bounds what is told of a run's operations.
-const maxEvents = 10_000
-
-func (a *API) events(ctx context.Context, in RunID) (*body[list[store.RunEvent]], error) {
-	_, ops, err := a.run(ctx, in)
-	if err != nil {
-		return nil, err
-	}
-	id, err := in.parse()
-	if err != nil {
-		return nil, err
-	}
-	events, err := a.Store.RunEvents(ctx, id, maxEvents)
-	byID := make(map[protocol.OperationID]store.OperationView, len(ops))
-	for _, o := range ops {
-		byID[o.OperationID] = o
-	}
-	for i, e := range events {
-		o := byID[e.OperationID]
-		// Its bodies may not be here to tell what in the evidence repeats a hidden
-		// part of them: the operation's own events show it.
-		if len(o.Hidden) > 0 {
-			e.Evidence, e.Result = nil, nil
-		}
-		events[i].OperationEvent = masking.Events(o, []store.OperationEvent{e.OperationEvent})[0]
-	}
-	return answer(list[store.RunEvent]{Items: filled(events), Partial: len(events) == maxEvents}, err)
+	return a.Control.GetRun(ctx, id)
 }
 
 func (a *API) journal(ctx context.Context, in RunID, after int64, limit int) (*body[list[entry]], error) {
@@ -201,7 +145,7 @@ func (a *API) journal(ctx context.Context, in RunID, after int64, limit int) (*b
 	if err != nil {
 		return nil, err
 	}
-	entries, err := a.Store.RunJournal(ctx, id, protocol.Revision(after), limit)
+	entries, err := a.Control.RunJournal(ctx, id, protocol.Revision(after), limit)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/api"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/client"
@@ -58,15 +59,15 @@ func setup(t *testing.T, change func(*api.Options)) *scene {
 	t.Helper()
 	s := &scene{Scene: ledgertest.New(t), t: t, seen: map[string]int{}}
 	o := api.Options{
-		Store: s.Operator, Version: "test",
+		Version: "test",
 		Who: func(r *http.Request) (access.Person, bool) {
 			p, ok := people[strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")]
 			return p, ok
 		},
-		Tools: []api.Tool{
-			{Name: "charge", Kind: "http", Slots: 20, Capabilities: charge, Doubt: "query, if absent resend"},
-			{Name: "mail", Kind: "http", Slots: 5, Capabilities: mail, Doubt: "person"},
-		},
+		Control: control.New(s.Operator, control.Options{Tools: []control.Tool{
+			{Name: "charge", Kind: "http", Slots: 20, Capabilities: charge, Recovery: "query, if absent resend"},
+			{Name: "mail", Kind: "http", Slots: 5, Capabilities: mail, Recovery: "person"},
+		}}),
 	}
 	if change != nil {
 		change(&o)

@@ -25,14 +25,16 @@ func (a *API) taskRoutes() {
 	a.taskCreateRoutes()
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-tasks", Method: http.MethodGet, Path: "/tasks", Summary: "List tasks, the newest first", Tags: []string{"tasks"},
-		Description: "The next page is before the last one's created_at.",
 	}, func(ctx context.Context, in *struct {
 		Earlier
-		Limit int `query:"limit" minimum:"1" maximum:"1000" default:"50" doc:"entries of a page"`
+		Paging
 	},
 	) (*body[list[store.TaskView]], error) {
-		found, err := a.Store.ListTasks(ctx, store.Page{Limit: in.Limit, Before: in.Before})
-		return answer(list[store.TaskView]{Items: filled(found)}, err)
+		page, err := in.page(in.Before)
+		if err != nil {
+			return nil, err
+		}
+		return paged(a.Control.Tasks(ctx, page))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-task", Method: http.MethodGet, Path: "/tasks/{id}", Summary: "Look at a task", Tags: []string{"tasks"},
@@ -41,7 +43,7 @@ func (a *API) taskRoutes() {
 		ID string `path:"id"`
 	},
 	) (*body[store.TaskView], error) {
-		return answer(a.Store.GetTask(ctx, protocol.TaskID(in.ID)))
+		return answer(a.Control.GetTask(ctx, protocol.TaskID(in.ID)))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "retry-task", Method: http.MethodPost, Path: "/tasks/{id}/retry", Summary: "Give an ended task a new run", Tags: []string{"tasks"},
@@ -57,7 +59,7 @@ func (a *API) taskRoutes() {
 		}
 	},
 	) (*body[createdTask], error) {
-		run, err := a.Store.RetryTask(ctx, store.RetryTask{
+		run, err := a.Control.RetryTask(ctx, store.RetryTask{
 			TaskID: protocol.TaskID(in.ID), Fresh: in.Body.Fresh, RepeatEffects: in.Body.RepeatEffects, Actor: by(ctx, in.Body.Reason),
 		})
 		return answer(createdTask{TaskID: in.ID, RunID: run.String()}, err)
@@ -68,7 +70,6 @@ func (a *API) taskRoutes() {
 		ID string `path:"id"`
 	},
 	) (*body[list[store.RunView]], error) {
-		runs, err := a.Store.ListRuns(ctx, store.RunFilter{TaskID: protocol.TaskID(in.ID)}, store.Page{Limit: 100})
-		return answer(list[store.RunView]{Items: masked(runs)}, err)
+		return whole(a.Control.TaskRuns(ctx, protocol.TaskID(in.ID)))
 	})
 }

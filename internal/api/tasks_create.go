@@ -83,7 +83,7 @@ func (a *API) create(ctx context.Context, tasks []newTask) ([]createdTask, error
 			return nil, wrong("body", err.Error())
 		}
 	}
-	got, err := a.Store.CreateTasks(ctx, by(ctx, ""), in)
+	got, err := a.Control.CreateTasks(ctx, by(ctx, ""), in)
 	if err != nil {
 		return nil, err
 	}

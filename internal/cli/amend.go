@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -29,30 +29,23 @@ doubt is not amended.`,
 		Args: exactArgs("OPERATION"),
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
 			a.OperationID, a.Actor = protocol.OperationID(args[0]), e.by()
-			switch {
-			case e.reason == "":
-				return usageError{errors.New("--reason must be given: it goes to the audit log")}
-			case file == "":
+			if file == "" {
 				return usageError{errors.New("--request must be given: a file with the new request, or - for standard input")}
 			}
 			raw, err := e.readFile(file)
 			if err != nil {
 				return err
 			}
-			if !json.Valid(raw) {
-				return usageError{errors.New("--request: " + file + " holds no JSON")}
-			}
-			op, err := st.GetOperation(ctx, a.OperationID)
+			service := e.service(st)
+			op, err := service.GetOperation(ctx, a.OperationID)
 			if err != nil {
 				return err
 			}
 			if a.Digest == "" {
 				a.Digest = op.Digest
 			}
-			if a.Request, err = e.amended(ctx, op, raw); err != nil {
-				return err
-			}
-			id, err := st.AmendOperation(ctx, a)
+			a.Request = bytes.TrimPrefix(raw, []byte("\ufeff"))
+			id, err := service.AmendOperation(ctx, a)
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +21,7 @@ is refused unless the request is the one with that digest.`,
 		Example: `  leasehold operation list --needs-approval
   leasehold operation approve default/0190…/charge/1 --reason "amount checked with the customer"`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			return e.judgeApproval(ctx, st, a, args[0], "approved", st.ApproveOperation)
 		}),
 	}
@@ -40,7 +39,7 @@ func (e *env) operationDeny() *cobra.Command {
 that it was cancelled.`,
 		Example: `  leasehold operation deny default/0190…/charge/1 --reason "customer has withdrawn the order"`,
 		Args:    exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			return e.judgeApproval(ctx, st, a, args[0], "denied", st.DenyOperation)
 		}),
 	}
@@ -58,10 +57,7 @@ is; what has to be put right at the remote is not done by this.`,
 		Example: `  leasehold operation list --contradicted
   leasehold operation acknowledge default/0190…/charge/1 --reason "refunded by hand, ticket 4711"`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			if e.reason == "" {
-				return usageError{errors.New("--reason must be given: it goes to the audit log")}
-			}
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			n, err := st.AcknowledgeContradiction(ctx, protocol.OperationID(args[0]), e.by())
 			if err != nil {
 				return err
@@ -77,9 +73,6 @@ func (e *env) judgeApproval(
 	judge func(context.Context, store.Approval) error,
 ) error {
 	a.OperationID, a.Actor = protocol.OperationID(id), e.by()
-	if e.reason == "" {
-		return usageError{errors.New("--reason must be given: it goes to the audit log")}
-	}
 	if a.Digest == "" {
 		o, err := st.GetOperation(ctx, a.OperationID)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -27,7 +28,7 @@ changes nothing else: anybody may still decide it.`,
   leasehold operation assign default/0190…/charge/1 --to ann --reason "knows this provider"
   leasehold operation list --mine --actor ann`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			if (to == "") != nobody {
 				return usageError{errors.New("exactly one of --to and --to-nobody must be given")}
 			}
@@ -49,7 +50,7 @@ changes nothing else: anybody may still decide it.`,
 	}
 	cmd.Flags().StringVar(&to, "to", "", "who looks after it, as in --actor")
 	cmd.Flags().BoolVar(&nobody, "to-nobody", false, "nobody looks after it any more")
-	cmd.Flags().Int64Var(&revision, "revision", -1, "only if the operation is still at this revision (default: as it is now)")
+	revisionFlag(cmd, &revision)
 	return cmd
 }
 
@@ -67,10 +68,7 @@ while, at most 7 days. It is measured as before, and a reconciler goes on with i
 ` + "`leasehold operation list --snoozed`" + ` shows it all the same.`,
 		Example: `  leasehold operation snooze default/0190…/charge/1 --for 4h --reason "provider answers after lunch"`,
 		Args:    exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			if (z.For == 0) == (until == "") {
-				return usageError{errors.New("exactly one of --for and --until must be given, above zero")}
-			}
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			if until != "" {
 				t, err := time.Parse(time.RFC3339Nano, until)
 				if err != nil {
@@ -83,6 +81,9 @@ while, at most 7 days. It is measured as before, and a reconciler goes on with i
 				return err
 			}
 			z.OperationID, z.Revision, z.Actor = o.OperationID, o.Revision, e.by()
+			if err := control.CheckSnooze(z); err != nil {
+				return err
+			}
 			back, err := st.SnoozeOperation(ctx, z)
 			if err != nil {
 				return err
@@ -93,16 +94,13 @@ while, at most 7 days. It is measured as before, and a reconciler goes on with i
 	}
 	cmd.Flags().DurationVar(&z.For, "for", 0, "for how long, at most 168h")
 	cmd.Flags().StringVar(&until, "until", "", "until this time (RFC 3339), within 7 days")
-	cmd.Flags().Int64Var(&revision, "revision", -1, "only if the operation is still at this revision (default: as it is now)")
+	revisionFlag(cmd, &revision)
 	return cmd
 }
 
 // looked is an operation as the person saw it: at the given revision, or as it is
-// now. An act about it needs a reason.
+// now.
 func (e *env) looked(ctx context.Context, st ledger, id string, revision int64) (store.OperationView, error) {
-	if e.reason == "" {
-		return store.OperationView{}, usageError{errors.New("--reason must be given: it goes to the audit log")}
-	}
 	o, err := st.GetOperation(ctx, protocol.OperationID(id))
 	if revision >= 0 {
 		o.Revision = protocol.Revision(revision)

@@ -14,9 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/api"
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -89,7 +91,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		return usageError{err}
 	}
 	o := console.Options{
-		Tools: list, Private: e.privateTools(), KeepResult: e.keepResult, ReadOnly: f.reads, Version: app.Version, Logger: log,
+		ReadOnly: f.reads, Version: app.Version, Logger: log,
 	}
 	wrap, note := func(h http.Handler) http.Handler { return h }, fmt.Sprintf("loopback, no login, as %s", e.actor)
 	if f.alone {
@@ -101,10 +103,11 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		}
 		o.Who, o.SignOut, wrap, note = signedIn, "/logout", func(h http.Handler) http.Handler { return guarded(a, h) }, "behind its login"
 	}
-	if o.Store, err = e.openWith(ctx, store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log}); err != nil {
+	st, err := e.openWith(ctx, store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log})
+	if err != nil {
 		return err
 	}
-	defer o.Store.Close()
+	defer st.Close()
 	registry := telemetry.NewRegistry(app.Build(devConsole))
 	tracer, stopTraces, err := app.Traces(ctx, cfg.Tracing, registry, app.Build(devConsole), log)
 	if err != nil {
@@ -117,22 +120,23 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		}
 		return card.URL(cfg.Tracing.Link, func(string, string) string { return strings.ReplaceAll(id.String(), "-", "") })
 	}
-	o.Cancelled = func(ctx context.Context, id protocol.RunID) {
-		traceEnd(ctx, tracer, o.Store, id, func(err error) {
+	cancelled := func(ctx context.Context, id protocol.RunID) {
+		traceEnd(ctx, tracer, st, id, func(err error) {
 			log.WarnContext(ctx, "the end of a run's trace is not sent", "run_id", id, "error", err)
 		})
 	}
+	o.Control = control.New(st, control.Options{Tools: list, Config: e.policyConfig, Cancelled: cancelled})
 	c, err := console.New(o)
 	if err != nil {
 		return err
 	}
-	programs, err := e.consoleAPI(o)
+	programs, err := api.New(api.Options{Control: o.Control, Who: o.Who, Prepare: e.prepare, ReadOnly: o.ReadOnly, Version: o.Version, Logger: log})
 	if err != nil {
 		return err
 	}
 	all := http.NewServeMux()
 	all.Handle("/", c)
-	all.Handle("/api/", programs)
+	all.Handle("/api/", http.NewCrossOriginProtection().Handler(programs))
 	at, scheme := httpserver.Options{Name: "the console", Address: f.listen, Handler: wrap(all), Logger: log}, "http"
 	if !f.alone && cfg.Console.TLSCertFile != "" { // alone, nobody is between it and the browser
 		at.CertFile, at.KeyFile, scheme = cfg.Console.TLSCertFile, cfg.Console.TLSKeyFile, "https"
@@ -144,7 +148,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	server.HTTP.ReadTimeout = 20 * time.Second // task batches are large
 	var admin func(context.Context) error
 	if !f.alone {
-		if admin, err = consoleAdmin(ctx, cfg, o.Store, registry, log); err != nil {
+		if admin, err = consoleAdmin(ctx, cfg, st, registry, log); err != nil {
 			return err
 		}
 	}
@@ -168,15 +172,15 @@ func ofDev(dsn string) bool {
 }
 
 // consoleTools are the configured tools and what each promises; no secret is read.
-func (e *env) consoleTools(cfg *config.Config) ([]console.Tool, error) {
+func (e *env) consoleTools(cfg *config.Config) ([]control.Tool, error) {
 	promises, err := config.Promises(cfg, e.program.Tools, tools.Deps{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}
-	list := make([]console.Tool, 0, len(cfg.Tools))
+	list := make([]control.Tool, 0, len(cfg.Tools))
 	for _, t := range cfg.Tools {
 		c := promises[t.Name]
-		list = append(list, console.Tool{Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Doubt: doubtOf(c).String(), Card: t.Card})
+		list = append(list, control.Tool{Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Recovery: doubtOf(c).String(), Card: t.Card})
 	}
 	return list, nil
 }

@@ -27,7 +27,7 @@ effect must be accepted (--accept-duplicate). A reconciler sends it as soon as n
 earlier sender can be alive. A tool that can be asked is asked first.`,
 		Example: `  leasehold operation resend default/0190…/notify/1 --accept-duplicate --reason "a second mail does no harm"`,
 		Args:    exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			id := protocol.OperationID(args[0])
 			rev, err := e.seen(ctx, st, id, revision)
 			if err != nil {
@@ -61,10 +61,7 @@ needs a person, and its age alarms nobody.`,
 		Example: `  leasehold operation settle default/0190…/charge/1 --compensated-by default/0191…/refund/1 --reason "refunded to be safe"
   leasehold operation settle default/0190…/notify/1 --external OPS-4711 --reason "customer was called"`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			if (by == "") == (q.External == "") {
-				return usageError{errors.New("exactly one of --compensated-by and --external must be given")}
-			}
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			q.OperationID, q.CompensatedBy, q.Actor = protocol.OperationID(args[0]), protocol.OperationID(by), e.by()
 			var err error
 			if q.Revision, err = e.seen(ctx, st, q.OperationID, revision); err != nil {
@@ -95,11 +92,8 @@ back-off is over. Nothing else is done to them, so this is allowed for many at
 once: up to %d in one call.`, store.MaxQueried),
 		Example: `  leasehold operation query default/0190…/charge/1 --reason "provider says it is back"
   leasehold operation query --tool payments.charge --reason "their outage is over"`,
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			switch {
-			case e.reason == "":
-				return usageError{errors.New("--reason must be given: it goes to the audit log")}
-			case btoi(len(args) > 0)+btoi(tool != "")+btoi(all) != 1:
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
+			if btoi(len(args) > 0)+btoi(tool != "")+btoi(all) != 1 {
 				return usageError{errors.New("exactly one of OPERATION, --tool and --all must be given")}
 			}
 			ids := make([]protocol.OperationID, len(args))
@@ -143,11 +137,8 @@ func revisionFlag(cmd *cobra.Command, revision *int64) {
 	cmd.Flags().Int64Var(revision, "revision", -1, "only if the operation is still at this revision (default: as it is now)")
 }
 
-// seen is the revision that a person acts on. An act needs a reason.
+// seen is the revision that a person acts on.
 func (e *env) seen(ctx context.Context, st ledger, id protocol.OperationID, revision int64) (protocol.Revision, error) {
-	if e.reason == "" {
-		return 0, usageError{errors.New("--reason must be given: it goes to the audit log")}
-	}
 	if revision >= 0 {
 		return protocol.Revision(revision), nil
 	}
@@ -191,6 +182,6 @@ func (e *env) printChoices(list []choice) {
 		if c.NotBefore > 0 {
 			why += fmt.Sprintf(" (in %s)", c.NotBefore.Round(time.Second))
 		}
-		_, _ = fmt.Fprintf(e.Out, "  %s  %-15s %s\n", may, c.Decision, why)
+		e.printLine(fmt.Sprintf("  %s  %-15s %s", may, c.Decision, why))
 	}
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app"
-	"github.com/leasehold/leasehold/internal/desk"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// ledger is what a person does: on the database, or through the API of a console.
+// ledger is a control.Service, either in this process or behind the API (client.Client).
 type ledger interface {
 	CreateTasks(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error)
 	ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error)
@@ -62,12 +63,24 @@ type ledger interface {
 	ReleaseTool(ctx context.Context, tool string, by store.Actor) error
 }
 
-// local is the ledger in the database.
-type local struct{ *store.Store }
+// service returns the control layer of a single command.
+func (e *env) service(st *store.Store) *control.Service {
+	return control.New(st, control.Options{
+		Config:    e.policyConfig,
+		Cancelled: func(ctx context.Context, id protocol.RunID) { e.traceCancel(ctx, st, id) },
+	})
+}
 
-func (l local) Choices(ctx context.Context, id protocol.OperationID) ([]tools.Choice, error) {
-	list, _, err := desk.Choices(ctx, l.Store, id)
-	return list, err
+func (e *env) policyConfig() (*config.Config, error) { return e.load("") }
+
+// withReason is withLedger for an action that needs --reason. It fails before connecting.
+func (e *env) withReason(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := control.CheckReason(e.by()); err != nil {
+			return err
+		}
+		return e.withLedger(f)(cmd, args)
+	}
 }
 
 const (
@@ -87,7 +100,7 @@ func (e *env) remote() string {
 func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if e.remote() == "" {
-			return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, local{st}, args) })(cmd, args)
+			return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })(cmd, args)
 		}
 		if cmd.Flags().Changed("actor") {
 			return usageError{errors.New("--actor: a server knows who you are by the token")}
@@ -107,7 +120,7 @@ func (e *env) dialServer() (*client.Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--token-file: %w", err)
 		}
-		token = string(b)
+		token = strings.TrimPrefix(string(b), "\ufeff")
 	}
 	if token = strings.TrimSpace(token); token == "" {
 		return nil, fmt.Errorf("a server wants to know who you are: set %s, or give --token-file", tokenVariable)

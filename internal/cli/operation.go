@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -36,10 +36,7 @@ func (e *env) operationList() *cobra.Command {
 		Example: `  leasehold operation list --status unknown
   leasehold operation list --needs-person -o json`,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-			page, err := p.page()
-			if err != nil {
-				return err
-			}
+			var err error
 			if run != "" {
 				if filter.RunID, err = protocol.ParseRunID(run); err != nil {
 					return usageError{err}
@@ -49,11 +46,12 @@ func (e *env) operationList() *cobra.Command {
 				filter.AssignedTo = e.actor
 			}
 			filter.Awake = !asleep
-			list, err := st.ListOperations(ctx, filter, page)
+			list, err := readList(e, p, control.OperationCursor, func(page store.Page) ([]store.OperationView, error) {
+				return st.ListOperations(ctx, filter, page)
+			})
 			if err != nil {
 				return err
 			}
-			list = masking.Operations(list)
 			rows := make([][]string, 0, len(list))
 			for _, o := range list {
 				rows = append(rows, []string{
@@ -93,7 +91,6 @@ func (e *env) operationShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			events, o = masking.Events(o, events), masking.Operation(o)
 			may := []choice{}
 			if o.ArchivedAt == nil { // else nothing is left to decide
 				if may, err = choices(ctx, st, o.OperationID); err != nil {
@@ -144,18 +141,18 @@ func (e *env) printOperation(o store.OperationView, events []store.OperationEven
 	e.printChoices(may)
 	_, _ = fmt.Fprintln(e.Out, "\nhistory")
 	for _, ev := range events {
-		_, _ = fmt.Fprintf(e.Out, "  %4d %s  %-13s %-26s %-13s %s\n", ev.Revision, stamp(ev.CreatedAt), ev.Kind,
-			ev.From+" -> "+ev.To, ev.Basis, ev.Evidence)
+		e.printLine(fmt.Sprintf("  %4d %s  %-13s %-26s %-13s %s", ev.Revision, stamp(ev.CreatedAt), ev.Kind,
+			ev.From+" -> "+ev.To, ev.Basis, ev.Evidence))
 	}
 	return nil
 }
 
 func (e *env) operationResolve() *cobra.Command {
 	var (
-		happened, didNot bool
-		d                store.Decision
-		result           string
-		revision         int64
+		happened, didNot, noRemoteID bool
+		d                            store.Decision
+		result                       string
+		revision                     int64
 	)
 	cmd := &cobra.Command{
 		Use:   "resolve OPERATION (--happened | --did-not-happen) --reason WHY",
@@ -170,13 +167,8 @@ contradicts it is raised, not applied.`,
 		Args: exactArgs("OPERATION"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
 			d.OperationID, d.Actor = protocol.OperationID(args[0]), e.by()
-			switch {
-			case happened == didNot:
+			if happened == didNot {
 				return usageError{errors.New("exactly one of --happened and --did-not-happen must be given")}
-			case e.reason == "":
-				return usageError{errors.New("--reason must be given: it goes to the audit log")}
-			case result != "" && !json.Valid([]byte(result)):
-				return usageError{errors.New("--result must be JSON")}
 			}
 			d.Status = protocol.OperationFailedFinal
 			if happened {
@@ -185,22 +177,19 @@ contradicts it is raised, not applied.`,
 			if result != "" {
 				d.Result = json.RawMessage(result)
 			}
-			d.Revision = protocol.Revision(revision)
-			o, err := st.GetOperation(ctx, d.OperationID)
+			warning, err := control.CheckResolution(d, noRemoteID)
 			if err != nil {
 				return err
 			}
-			if revision < 0 {
-				d.Revision = o.Revision
-			}
-			if e.remote() == "" { // a server does that itself
-				if d.Result, err = e.keepResult(ctx, o, d.Result); err != nil {
-					return err
-				}
+			if d.Revision, err = e.seen(ctx, st, d.OperationID, revision); err != nil {
+				return err
 			}
 			rev, err := st.DecideOperation(ctx, d)
 			if err != nil {
 				return err
+			}
+			if warning != nil {
+				e.say("warning: %v (--no-remote-id)", flagError(warning))
 			}
 			return e.print(map[string]any{"operation_id": d.OperationID, "status": d.Status, "revision": rev}, nil,
 				[][]string{{args[0], string(d.Status)}})
@@ -210,7 +199,8 @@ contradicts it is raised, not applied.`,
 	cmd.Flags().BoolVar(&didNot, "did-not-happen", false, "the effect does not exist and never will")
 	cmd.Flags().StringVar(&d.RemoteID, "remote-id", "", "what the remote calls the effect")
 	cmd.Flags().StringVar(&result, "result", "", "the result that the workflow gets, as JSON")
-	cmd.Flags().Int64Var(&revision, "revision", -1, "decide only if the operation is still at this revision (default: as it is now)")
+	cmd.Flags().BoolVar(&noRemoteID, "no-remote-id", false, "the effect has no id; explain in --reason how you confirmed it")
+	revisionFlag(cmd, &revision)
 	return cmd
 }
 

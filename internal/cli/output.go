@@ -18,12 +18,17 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 		return e.printJSON(list)
 	}
 	tty, width := terminal(e.Out)
-	t := tableprinter.New(e.Out, e.output == "table" || (e.output == "" && tty), width)
+	t := tableprinter.New(e.Out, e.table(), width)
 	if len(header) > 0 && (tty || e.output == "table") {
 		t.AddHeader(header)
 	}
 	for _, row := range rows {
 		for i, field := range row {
+			if e.table() {
+				field = escape(field, "")
+			} else {
+				field = tsvCell(field)
+			}
 			// The first column is what one copies: never cut it.
 			if i == 0 {
 				t.AddField(field, tableprinter.WithTruncate(nil))
@@ -39,15 +44,37 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 // printJSON writes v without touching the raw JSON inside it: numbers stay
 // what they are.
 func (e *env) printJSON(v any) error {
-	enc := json.NewEncoder(e.Out)
+	var b strings.Builder
+	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := io.WriteString(e.Out, escape(b.String(), "\n"))
+	return err
 }
+
+// table reports whether lists are printed as tables rather than as TSV.
+func (e *env) table() bool {
+	tty, _ := terminal(e.Out)
+	return e.output == "table" || e.output == "" && tty
+}
+
+// label chooses the text of a cell. TSV keeps its released values, which scripts may match.
+func (e *env) label(table, tsv string) string {
+	if e.table() {
+		return table
+	}
+	return tsv
+}
+
+// printLine writes text as exactly one line.
+func (e *env) printLine(text string) { _, _ = fmt.Fprintln(e.Out, escape(text, "")) }
 
 // say tells a person something that is not data.
 func (e *env) say(format string, args ...any) {
-	_, _ = fmt.Fprintf(e.Err, format+"\n", args...)
+	_, _ = fmt.Fprintln(e.Err, escape(fmt.Sprintf(format, args...), "\n\t"))
 }
 
 func terminal(w io.Writer) (bool, int) {
@@ -74,7 +101,7 @@ func (e *env) printPairs(v any, pairs []pair) error {
 		if p.value == "" {
 			continue
 		}
-		if _, err := fmt.Fprintf(e.Out, "%-14s %s\n", p.name, strings.ReplaceAll(p.value, "\n", "\n               ")); err != nil {
+		if _, err := fmt.Fprintf(e.Out, "%-14s %s\n", p.name, strings.ReplaceAll(escape(p.value, "\n"), "\n", "\n               ")); err != nil {
 			return err
 		}
 	}

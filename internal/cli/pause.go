@@ -64,10 +64,7 @@ worker that takes it after the pause, without being executed. Attempts are not u
 Pausing what is paused changes only who says why.`,
 		Example: `  leasehold queue pause bulk --reason "the warehouse is moving"`,
 		Args:    exactArgs("QUEUE"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			if e.reason == "" {
-				return errNoReason
-			}
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			since, err := st.PauseQueue(ctx, args[0], e.by())
 			if err != nil {
 				return err
@@ -90,7 +87,7 @@ func (e *env) queueResume() *cobra.Command {
 		Long:    `Go on with a queue that was paused. Resuming one that is not paused changes nothing.`,
 		Example: `  leasehold queue resume bulk --reason "the warehouse has moved"`,
 		Args:    exactArgs("QUEUE"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			return e.resume("queue", args[0], func() error { return st.ResumeQueue(ctx, args[0], e.by()) })
 		}),
 	}
@@ -112,10 +109,7 @@ doubt is still ended by asking the tool, and is not sent again before the pause 
 Pausing what is paused sets the time anew, longer or shorter.`,
 		Example: `  leasehold tool pause pay --for 2h --reason "their status page is red"`,
 		Args:    exactArgs("TOOL"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			if e.reason == "" {
-				return errNoReason
-			}
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			until, err := st.HoldTool(ctx, store.ToolHold{Tool: args[0], For: lasts, Actor: e.by()})
 			if err != nil {
 				return err
@@ -139,19 +133,14 @@ reach it; one that still cannot pauses it again. Resuming one that is not paused
 changes nothing.`,
 		Example: `  leasehold tool resume pay --reason "their status page is green"`,
 		Args:    exactArgs("TOOL"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			return e.resume("tool", args[0], func() error { return st.ReleaseTool(ctx, args[0], e.by()) })
 		}),
 	}
 }
 
-var errNoReason = usageError{errors.New("--reason must be given: it goes to the audit log")}
-
 // resume ends a pause. That there was none is what was wanted.
 func (e *env) resume(noun, name string, end func() error) error {
-	if e.reason == "" {
-		return errNoReason
-	}
 	err := end()
 	text := "resumed"
 	if errors.Is(err, protocol.ErrNotAllowed) {

@@ -47,9 +47,10 @@ func Main(ctx context.Context, args []string, s Streams, program runner.Program)
 	root.SetErr(s.Err)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
-		_, _ = fmt.Fprintf(s.Err, "leasehold: %v\n", err)
+		err = flagError(err)
+		e.say("leasehold: %v", err)
 		if next := nextStep(err, cmd.CommandPath()); next != "" {
-			_, _ = fmt.Fprintf(s.Err, "next: %s\n", next)
+			e.say("next: %s", next)
 		}
 	}
 	return exitCode(err)
@@ -93,6 +94,7 @@ commands about tasks, runs, operations, queues and tools ask a console instead.
 		e.failoverCommand(), e.rolloutCommand(), e.doctorCommand(), e.archiveCommand(), e.keysCommand(), e.devCommand(), e.consoleCommand(), e.processCommand(),
 		e.sizeCommand(), e.topCommand(), e.versionCommand())
 	completeAll(e, root)
+	acceptDays(root)
 	return root
 }
 

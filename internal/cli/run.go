@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -31,16 +31,9 @@ func (e *env) runList() *cobra.Command {
   leasehold run list --task order-1 -o json | jq -r '.[].run_id'`,
 		Args: noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-			page, err := p.page()
+			list, err := readList(e, p, control.RunCursor, func(page store.Page) ([]store.RunView, error) { return st.ListRuns(ctx, filter, page) })
 			if err != nil {
 				return err
-			}
-			list, err := st.ListRuns(ctx, filter, page)
-			if err != nil {
-				return err
-			}
-			for i, r := range list {
-				list[i] = masking.Run(r, nil, nil)
 			}
 			return e.printRuns(list)
 		}),
@@ -89,7 +82,7 @@ func (e *env) runShow() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			d, err := readDetail(ctx, st, id, e.privateTools())
+			d, err := readDetail(ctx, st, id)
 			if err != nil {
 				return err
 			}
@@ -98,14 +91,14 @@ func (e *env) runShow() *cobra.Command {
 	}
 }
 
-func readDetail(ctx context.Context, st ledger, id protocol.RunID, private []string) (d runDetail, err error) {
+func readDetail(ctx context.Context, st ledger, id protocol.RunID) (d runDetail, err error) {
 	if d.RunView, err = st.GetRun(ctx, id); err != nil {
 		return d, err
 	}
 	if d.Terms, err = st.LeaseTerms(ctx, id); err != nil {
 		return d, err
 	}
-	entries, err := st.RunJournal(ctx, id, 0, 10_000)
+	entries, err := st.RunJournal(ctx, id, 0, control.All)
 	if err != nil {
 		return d, err
 	}
@@ -116,9 +109,7 @@ func readDetail(ctx context.Context, st ledger, id protocol.RunID, private []str
 		}
 		d.Journal = append(d.Journal, journalEntry{j.Revision, j.Kind, j.StepID, j.Epoch, owner, stamp(j.CreatedAt)})
 	}
-	d.Operations, err = st.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: 1000})
-	d.RunView = masking.Run(d.RunView, d.Operations, private)
-	d.Operations = masking.Operations(d.Operations)
+	d.Operations, err = st.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: control.All})
 	return d, err
 }
 
@@ -149,15 +140,15 @@ func (e *env) printDetail(d runDetail) error {
 	}
 	_, _ = fmt.Fprintln(e.Out, "\nterms")
 	for _, t := range d.Terms {
-		_, _ = fmt.Fprintf(e.Out, "  epoch %-3d %s  %s  %s\n", t.Epoch, stamp(t.CreatedAt), t.Owner, t.Worker)
+		e.printLine(fmt.Sprintf("  epoch %-3d %s  %s  %s", t.Epoch, stamp(t.CreatedAt), t.Owner, t.Worker))
 	}
 	_, _ = fmt.Fprintln(e.Out, "\njournal")
 	for _, j := range d.Journal {
-		_, _ = fmt.Fprintf(e.Out, "  %4d %-10s %-24s epoch %-3d %s\n", j.Revision, j.Kind, j.StepID, j.Epoch, j.CreatedAt)
+		e.printLine(fmt.Sprintf("  %4d %-10s %-24s epoch %-3d %s", j.Revision, j.Kind, j.StepID, j.Epoch, j.CreatedAt))
 	}
 	_, _ = fmt.Fprintln(e.Out, "\noperations")
 	for _, o := range d.Operations {
-		_, _ = fmt.Fprintf(e.Out, "  %-12s %-16s %s %s\n", o.Status, o.Tool, o.OperationID, o.Attention)
+		e.printLine(fmt.Sprintf("  %-12s %-16s %s %s", o.Status, o.Tool, o.OperationID, o.Attention))
 	}
 	return nil
 }
@@ -178,9 +169,6 @@ the fact. A run that is finished already is a conflict (exit code 4).`,
 			}
 			if err := st.CancelRun(ctx, id, e.by()); err != nil {
 				return err
-			}
-			if l, ok := st.(local); ok {
-				e.traceCancel(ctx, l.Store, id)
 			}
 			return e.print(map[string]string{"run_id": args[0], "status": "cancelled"}, nil, [][]string{{args[0], "cancelled"}})
 		}),

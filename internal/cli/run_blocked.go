@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -38,13 +37,10 @@ sent, which may repeat the effect of a skipped one. A run that is not blocked is
 a conflict (exit code 4).`,
 		Example: `  leasehold run continue 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "the new field is optional"`,
 		Args:    exactArgs("RUN"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			id, err := protocol.ParseRunID(args[0])
 			if err != nil {
 				return usageError{err}
-			}
-			if e.reason == "" {
-				return usageError{errors.New("--reason must be given")}
 			}
 			run, err := st.GetRun(ctx, id)
 			if err != nil {

@@ -83,10 +83,11 @@ func (s watchedStep) operations(c tint) (list []string) {
 // come.
 func (w *runWatch) steps() []watchedStep {
 	var list []watchedStep
+	index := map[protocol.StepID]int{}
 	at := func(id protocol.StepID) *watchedStep {
-		i := slices.IndexFunc(list, func(s watchedStep) bool { return s.id == id })
-		if i < 0 {
-			i = len(list)
+		i, ok := index[id]
+		if !ok {
+			i, index[id] = len(list), len(list)
 			list = append(list, watchedStep{id: id, state: "to come"})
 		}
 		return &list[i]
@@ -138,13 +139,14 @@ func (w *runWatch) planned() (ids []protocol.StepID) {
 
 // bar is how far a plan has come; "" where the number of steps is not known.
 func (w *runWatch) bar(steps []watchedStep) string {
-	all := len(w.planned())
+	planned := w.planned()
+	all := len(planned)
 	if all == 0 {
 		return ""
 	}
 	done := 0
 	for _, s := range steps {
-		if s.state == "done" && slices.Contains(w.planned(), s.id) {
+		if s.state == "done" && slices.Contains(planned, s.id) {
 			done++
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -50,7 +50,7 @@ succeeded, 6 if it failed, 7 if it was cancelled, and 4 if --timeout ended first
 				ctx, stop = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after --timeout %s", errRunLive, limit))
 				defer stop()
 			}
-			return e.watch(ctx, newRunWatch(st, id, e.privateTools()), interval)
+			return e.watch(ctx, newRunWatch(st, id), interval)
 		}),
 	}
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "how often to look")
@@ -118,10 +118,10 @@ func (e *env) printHappenings(list []happening) error {
 		if e.output == "json" {
 			var line []byte
 			if line, err = json.Marshal(h); err == nil {
-				_, err = fmt.Fprintf(e.Out, "%s\n", line)
+				_, err = fmt.Fprintln(e.Out, escape(string(line), ""))
 			}
 		} else {
-			_, err = fmt.Fprintf(e.Out, "%s\t%s\t%s\t%s\n", stamp(h.At), h.Kind, h.Subject, h.Detail)
+			_, err = fmt.Fprintf(e.Out, "%s\t%s\t%s\t%s\n", stamp(h.At), h.Kind, tsvCell(h.Subject), tsvCell(h.Detail))
 		}
 		if err != nil {
 			return err
@@ -140,21 +140,21 @@ type happening struct {
 
 // runWatch is what is known of a run, and what is new of it since the last look.
 type runWatch struct {
-	st      ledger
-	id      protocol.RunID
-	private []string // tools that keep fields from people
+	st ledger
+	id protocol.RunID
 
 	run        store.RunView
 	terms      []store.LeaseTerm
 	journal    []store.JournalEntry
 	operations []store.OperationView
 	events     map[protocol.OperationID]int // how many are known
+	truncated  bool                         // the event limit has been reported
 	fresh      []happening
 	recent     []happening // the last ones, for the screen
 }
 
-func newRunWatch(st ledger, id protocol.RunID, private []string) *runWatch {
-	return &runWatch{st: st, id: id, private: private, events: map[protocol.OperationID]int{}}
+func newRunWatch(st ledger, id protocol.RunID) *runWatch {
+	return &runWatch{st: st, id: id, events: map[protocol.OperationID]int{}}
 }
 
 // journalPage is how many entries are read at once, and shown is how many happenings
@@ -175,11 +175,11 @@ func (w *runWatch) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	events, err := w.st.RunEvents(ctx, w.id, 10_000)
+	events, err := w.st.RunEvents(ctx, w.id, control.MaxRunEvents)
 	if err != nil {
 		return err
 	}
-	operations, err := w.st.ListOperations(ctx, store.OperationFilter{RunID: w.id}, store.Page{Limit: 1000})
+	operations, err := w.st.ListOperations(ctx, store.OperationFilter{RunID: w.id}, store.Page{Limit: control.All})
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,14 @@ func (w *runWatch) look(ctx context.Context) error {
 		}
 	}
 	slices.SortStableFunc(w.fresh, func(a, b happening) int { return a.At.Compare(b.At) })
-	w.run, w.operations = masking.Run(run, operations, w.private), masking.Operations(operations)
+	if len(events) == control.MaxRunEvents && !w.truncated {
+		w.truncated = true
+		w.fresh = append(w.fresh, happening{
+			At: events[len(events)-1].CreatedAt, Kind: "notice",
+			Detail: fmt.Sprintf("only the first %d operation events are shown; see leasehold operation list --all --run %s", len(events), w.id),
+		})
+	}
+	w.run, w.operations = run, operations
 	w.terms, w.events = terms, seen
 	w.journal = append(w.journal, entries...)
 	w.recent = append(w.recent, w.fresh...)

@@ -41,7 +41,7 @@ func (s *screen) draw(lines []string) error {
 	}
 	b.WriteString("\x1b[J")
 	for _, line := range lines {
-		b.WriteString(text.Truncate(s.width, line))
+		b.WriteString(text.Truncate(s.width, strings.ReplaceAll(escape(line, colorMark), colorMark, "\x1b")))
 		b.WriteString("\x1b[0m\r\n")
 	}
 	s.drawn = len(lines)
@@ -59,6 +59,10 @@ func (s *screen) measure() {
 	}
 }
 
+// colorMark stands for ESC in a frame until draw has escaped the user text around it.
+// PostgreSQL text cannot contain it.
+const colorMark = "\x00"
+
 // tint colours what deserves a look. The zero value colours nothing.
 type tint bool
 
@@ -69,7 +73,7 @@ func (t tint) paint(code, s string) string {
 	if !t || s == "" {
 		return s
 	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
+	return colorMark + "[" + code + "m" + s + colorMark + "[0m"
 }
 
 func (t tint) bold(s string) string { return t.paint("1", s) }

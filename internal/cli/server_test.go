@@ -14,12 +14,14 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/internal/testutil/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
 // served is a console whose API commands ask.
 type served struct {
+	*ledgertest.Scene
+
 	t      *testing.T
 	config string
 	url    string
@@ -31,11 +33,10 @@ var tokens = map[string]string{"vera": "lsh_vera", "otto": "lsh_otto"}
 
 func serve(t *testing.T) *served {
 	t.Helper()
-	db := pgtest.New(t)
-	s := &served{t: t, dir: t.TempDir()}
+	s := &served{Scene: ledgertest.New(t), t: t, dir: t.TempDir()}
 	digest := func(token string) string { sum := sha256.Sum256([]byte(token)); return hex.EncodeToString(sum[:]) }
 	s.config = s.file("leasehold.yaml", "http: {listen: '127.0.0.1:0'}\nconsole:\n  listen: '127.0.0.1:0'\n  tokens: |\n    vera viewer "+
-		digest(tokens["vera"])+"\n    otto operator "+digest(tokens["otto"])+"\ndatabase: {dsn: '"+db.DSN("operator")+"'}\n")
+		digest(tokens["vera"])+"\n    otto operator "+digest(tokens["otto"])+"\ndatabase: {dsn: '"+s.DB.DSN("operator")+"'}\n")
 	for name, token := range tokens {
 		s.file(name, token+"\n")
 	}

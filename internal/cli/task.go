@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -65,11 +65,7 @@ func (e *env) taskList() *cobra.Command {
 		Use: "list", Short: "List tasks, newest first", Example: `  leasehold task list --limit 10`,
 		Args: noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-			page, err := p.page()
-			if err != nil {
-				return err
-			}
-			list, err := st.ListTasks(ctx, page)
+			list, err := readList(e, p, control.TaskCursor, func(page store.Page) ([]store.TaskView, error) { return st.ListTasks(ctx, page) })
 			if err != nil {
 				return err
 			}
@@ -99,12 +95,9 @@ func (e *env) taskShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			runs, err := st.ListRuns(ctx, store.RunFilter{TaskID: t.TaskID}, store.Page{})
+			runs, err := st.ListRuns(ctx, store.RunFilter{TaskID: t.TaskID}, store.Page{Limit: control.All})
 			if err != nil {
 				return err
-			}
-			for i, r := range runs {
-				runs[i] = masking.Run(r, nil, nil)
 			}
 			if e.output == "json" {
 				return e.printJSON(struct {

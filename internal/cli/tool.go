@@ -159,7 +159,7 @@ func (e *env) pauses(ctx context.Context) (map[string]store.ToolPause, error) {
 		return nil, err
 	}
 	defer st.Close()
-	list, err := st.ToolPauses(ctx)
+	list, err := e.service(st).ToolPauses(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -3,21 +3,24 @@ package console
 import (
 	"time"
 
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
+// toolCard presents the operations of a tool.
+type toolCard control.Tool
+
 // toolOf is a configured tool, or one of which nothing but its name is known.
-func (c *Console) toolOf(name string) Tool {
-	for _, t := range c.Tools {
+func (c *Console) toolOf(name string) toolCard {
+	for _, t := range c.Control.Tools() {
 		if t.Name == name {
-			return t
+			return toolCard(t)
 		}
 	}
-	return Tool{Name: name}
+	return toolCard{Name: name}
 }
 
 func subject(o store.OperationView) card.Subject {
@@ -26,7 +29,7 @@ func subject(o store.OperationView) card.Subject {
 
 // effect is what a masked operation does, in one sentence. Without one in the
 // configuration it is the tool and what it acts on, as far as its promises tell.
-func (t Tool) effect(o store.OperationView, promises tools.Capabilities) string {
+func (t toolCard) effect(o store.OperationView, promises tools.Capabilities) string {
 	if s := t.Card.Sentence(subject(o)); s != "" {
 		return s
 	}
@@ -39,7 +42,7 @@ func (t Tool) effect(o store.OperationView, promises tools.Capabilities) string 
 // due is how far a person's time for an operation has gone; the zero one is nobody's.
 type due struct{ Tone, Text string }
 
-func (t Tool) due(since time.Time) due {
+func (t toolCard) due(since time.Time) due {
 	within := t.Card.DecideWithin
 	if within == 0 {
 		within = card.Day
@@ -77,15 +80,15 @@ func (c *Console) effects(q *request, list []inboxRow) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	requests, err := c.Store.BrowseRequests(q.Context(), ids)
+	requests, err := c.Control.Requests(q.Context(), ids)
 	if err != nil {
 		return err
 	}
 	for n, i := range list {
-		if o, ok := requests[i.OperationID]; ok {
-			i.Request, i.Hidden = o.Request, o.Hidden
+		if request, ok := requests[i.OperationID]; ok {
+			i.Request = request
 			t := c.toolOf(i.Tool)
-			list[n].Effect = t.effect(masking.Operation(i.OperationView), t.Capabilities)
+			list[n].Effect = t.effect(i.OperationView, t.Capabilities)
 		}
 	}
 	return nil

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -38,15 +38,15 @@ type seen struct {
 func (c *Console) careFor(q *request, act string, o seen) (done string, err error) {
 	switch act {
 	case actAssign:
-		return "assigned", c.Store.AssignOperation(q.Context(), store.Assignment{
+		return "assigned", c.Control.AssignOperation(q.Context(), store.Assignment{
 			OperationID: o.id, Revision: o.revision, From: o.from, To: strings.TrimSpace(q.PostFormValue("to")), Actor: q.by(),
 		})
 	case actSnooze:
-		d, err := time.ParseDuration(q.PostFormValue("for"))
-		if err != nil || d <= 0 {
-			return "", mistake{"For: must be a duration such as 4h, at most 168h."}
+		d, err := control.ParseDuration("for", q.PostFormValue("for"))
+		if err != nil {
+			return "", err
 		}
-		_, err = c.Store.SnoozeOperation(q.Context(), store.Snooze{OperationID: o.id, Revision: o.revision, For: d, Actor: q.by()})
+		_, err = c.Control.SnoozeOperation(q.Context(), store.Snooze{OperationID: o.id, Revision: o.revision, For: d, Actor: q.by()})
 		return "snoozed", err
 	}
 	return "", mistake{"act: there is no such act"}
@@ -83,8 +83,6 @@ func (c *Console) careForMany(q *request) (string, error) {
 		case err == nil:
 			done = word
 			not.done++
-		case errors.Is(err, errMistake):
-			return "", err // the same for all, so the first has met it
 		case errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrTerminal), errors.Is(err, protocol.ErrNotAllowed), errors.Is(err, protocol.ErrNotFound):
 			not.rest = append(not.rest, o.id)
 		default:

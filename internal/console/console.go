@@ -3,54 +3,29 @@ package console
 import (
 	"context"
 	"embed"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
 //go:embed static
 var static embed.FS
 
-// Tool is a configured tool and what it promises.
-type Tool struct {
-	Name         string
-	Kind         string
-	Slots        int
-	Capabilities tools.Capabilities
-	// Doubt says in words what is done about an operation of which nobody heard.
-	Doubt string
-	// Card is how its operations are put to a person.
-	Card card.Card
-}
-
 // Options is what a console stands on.
 type Options struct {
-	// Store is opened as the operator.
-	Store *store.Store
+	Control *control.Service
 	// Who says who asks; false is answered with 401. Whatever it goes by has been
 	// verified before. A page that is kept fresh asks again with each tick.
 	Who func(*http.Request) (access.Person, bool)
 	// SignOut is the path that a form is sent to for signing out; "" is none.
 	SignOut string
-	// Tools are the configured ones, Private the names of those that keep fields from
-	// people.
-	Tools   []Tool
-	Private []string
-	// KeepResult is a person's result as the tool's data policy has it kept; nil
-	// keeps it as it is.
-	KeepResult func(context.Context, store.OperationView, json.RawMessage) (json.RawMessage, error)
 	// Trace is where people look at a run's trace, "" if there is none; nil: nobody knows.
 	Trace func(protocol.RunID) string
-	// Cancelled hears of each run that was cancelled here; nil: nobody does.
-	Cancelled func(context.Context, protocol.RunID)
 	// ReadOnly leaves out every act.
 	ReadOnly bool
 	// Interval is how often the database is looked at for the plots and for pages
@@ -75,7 +50,7 @@ const maxForm = 1 << 20
 
 // New makes a console. It answers at once; Run has it look at the database.
 func New(o Options) (*Console, error) {
-	if o.Store == nil || o.Who == nil {
+	if o.Control == nil || o.Who == nil {
 		return nil, errors.New("a console needs a store and a way to know who asks")
 	}
 	if o.Interval <= 0 {
@@ -84,7 +59,7 @@ func New(o Options) (*Console, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Console{Options: o, samples: newSamples(o.Store), mux: http.NewServeMux()}
+	c := &Console{Options: o, samples: newSamples(o.Control), mux: http.NewServeMux()}
 	var err error
 	if c.pages, err = parsePages(); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -131,7 +132,7 @@ func TestTwoPeopleDecideWhatTakesTwo(t *testing.T) {
 func TestAConsoleThatOnlyReadsHasNoActs(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
-	reading, err := console.New(console.Options{Store: s.Operator, Who: who, ReadOnly: true})
+	reading, err := console.New(console.Options{Control: s.console.Control, Who: who, ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,9 +150,9 @@ func TestACancellationIsToldOfOnceItIsThere(t *testing.T) {
 	s := setup(t)
 	run := runOf(t, s.Plan("mail", mail, `{"to":"ann"}`)[0])
 	var told []string
-	telling, err := console.New(console.Options{Store: s.Operator, Who: who, Cancelled: func(_ context.Context, id protocol.RunID) {
+	telling, err := console.New(console.Options{Who: who, Control: control.New(s.Operator, control.Options{Cancelled: func(_ context.Context, id protocol.RunID) {
 		told = append(told, id.String()+" "+s.Text(`SELECT status FROM leasehold.agent_runs WHERE run_id = $1`, id.String()))
-	}})
+	}})})
 	if err != nil {
 		t.Fatal(err)
 	}

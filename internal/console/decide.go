@@ -1,10 +1,11 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
-	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -31,7 +32,7 @@ func (c *Console) decide(q *request) (string, error) {
 		}
 		return back + "decided", c.verdict(q, id, protocol.OperationFailedFinal)
 	case tools.DecideQuery:
-		got, err := c.Store.QueryDoubts(ctx, []protocol.OperationID{id}, "", by)
+		got, err := c.Control.QueryDoubts(ctx, []protocol.OperationID{id}, "", by)
 		if err == nil && got.Brought == 0 {
 			err = mistake{"It is not asked about: it is not in doubt, its tool cannot be asked, or a reconciler has it in hand."}
 		}
@@ -44,7 +45,7 @@ func (c *Console) decide(q *request) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return back + "sent", c.Store.AuthorizeResend(ctx, id, rev, q.PostFormValue("accept_duplicate") != "", by)
+		return back + "sent", c.Control.AuthorizeResend(ctx, id, rev, q.PostFormValue("accept_duplicate") != "", by)
 	case tools.DecideSettle:
 		rev, err := q.revision()
 		if err != nil {
@@ -54,14 +55,11 @@ func (c *Console) decide(q *request) (string, error) {
 			OperationID: id, Revision: rev, CompensatedBy: protocol.OperationID(strings.TrimSpace(q.PostFormValue("compensated_by"))),
 			External: strings.TrimSpace(q.PostFormValue("external")), Actor: by,
 		}
-		if (s.CompensatedBy == "") == (s.External == "") {
-			return "", mistake{"Made good by: give the operation, or what was done outside; one of the two."}
-		}
-		return back + "settled", c.Store.SettleOperation(ctx, s)
+		return back + "settled", c.Control.SettleOperation(ctx, s)
 	case tools.DecideApprove, tools.DecideDeny:
 		return c.judge(q, id, tools.Decision(act) == tools.DecideApprove)
 	case tools.DecideAcknowledge:
-		_, err := c.Store.AcknowledgeContradiction(ctx, id, by)
+		_, err := c.Control.AcknowledgeContradiction(ctx, id, by)
 		return back + "looked", err
 	case tools.DecideAmend: // its request may be sealed: the command does it
 	}
@@ -77,44 +75,29 @@ func (c *Console) verdict(q *request, id protocol.OperationID, status protocol.O
 	d := store.Decision{
 		OperationID: id, Revision: rev, Status: status, RemoteID: strings.TrimSpace(q.PostFormValue("remote_id")), Actor: q.by(),
 	}
-	// Who has seen the effect has seen what it is called; the next one finds it by that.
-	if status == protocol.OperationSucceeded && (d.RemoteID == "") == (q.PostFormValue("no_remote_id") == "") {
-		return mistake{"What the tool calls the effect: give its id, or tick that there is none and say in the reason how you know; one of the two."}
-	}
 	if text := strings.TrimSpace(q.PostFormValue("result")); text != "" {
-		if !json.Valid([]byte(text)) {
-			return mistake{"Result: must be JSON, such as {\"id\": \"ch_1\"}."}
-		}
 		d.Result = json.RawMessage(text)
 	}
-	if d.Result != nil && c.KeepResult != nil {
-		o, err := c.Store.GetOperation(q.Context(), id)
-		if err != nil {
-			return err
-		}
-		if d.Result, err = c.KeepResult(q.Context(), o, d.Result); err != nil {
-			return err
-		}
+	// An operator can correct a form at once, so a warning stops it too.
+	if err := cmp.Or(control.CheckResolution(d, q.PostFormValue("no_remote_id") != "")); err != nil {
+		return err
 	}
-	_, err = c.Store.DecideOperation(q.Context(), d)
+	_, err = c.Control.DecideOperation(q.Context(), d)
 	return err
 }
 
 // judge approves or denies the request that the person saw.
 func (c *Console) judge(q *request, id protocol.OperationID, approve bool) (string, error) {
 	a := store.Approval{OperationID: id, Digest: q.PostFormValue("digest"), Actor: q.by()}
-	if a.Digest == "" {
-		return "", mistake{"digest: the form does not say what you saw; load the page again"}
-	}
 	back := operationPath(id) + "?done="
 	if !approve {
-		return back + "denied", c.Store.DenyOperation(q.Context(), a)
+		return back + "denied", c.Control.DenyOperation(q.Context(), a)
 	}
 	var err error
-	if a.ValidFor, err = time.ParseDuration(q.PostFormValue("valid_for")); err != nil {
-		return "", mistake{"Valid for: must be a duration such as 24h, at most 720h."}
+	if a.ValidFor, err = control.ParseDuration("valid_for", q.PostFormValue("valid_for")); err != nil {
+		return "", err
 	}
-	return back + "approved", c.Store.ApproveOperation(q.Context(), a)
+	return back + "approved", c.Control.ApproveOperation(q.Context(), a)
 }
 
 // queryTool has all doubts of one tool asked about: nothing but their next query is
@@ -124,6 +107,6 @@ func (c *Console) queryTool(q *request) (string, error) {
 	if tool == "" {
 		return "", mistake{"Tool: must be named."}
 	}
-	_, err := c.Store.QueryDoubts(q.Context(), nil, tool, q.by())
+	_, err := c.Control.QueryDoubts(q.Context(), nil, tool, q.by())
 	return "/inbox?done=asked", err
 }

@@ -1,13 +1,8 @@
-// Package console is the web face of Leasehold for the people on call: server-rendered
-// pages that can be read without JavaScript, which keep themselves fresh with it.
+// Package console serves the web interface for operators. Pages are rendered on the server
+// and work without JavaScript, which only refreshes them.
 //
-// It promises that every act is done by the same functions of the store as the
-// command's, under the name of the person who asked and with a reason; that an act is
-// bound to what that person saw; that nobody is shown what a data policy hides
-// (package masking); and that no page walks or counts a hot table.
+// Every query and action goes through package control. Each form requires a reason, and
+// decisions carry the revision or digest that the operator saw.
 //
-// It does not know who may come in: whoever starts it says who asks
-// ([Options].Who), and an unknown person gets nothing. It does not judge what may be
-// done: it shows what the ledger's facts allow (package desk), and the database
-// judges again.
+// It does not authenticate: Options.Who supplies the user.
 package console

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/desk"
-	"github.com/leasehold/leasehold/internal/masking"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -59,17 +57,16 @@ type verdict struct {
 func (c *Console) operation(q *request) error {
 	id := protocol.OperationID(q.PathValue("id"))
 	ctx := q.Context()
-	o, err := c.Store.GetOperation(ctx, id)
+	o, err := c.Control.GetOperation(ctx, id)
 	if err != nil {
 		return err
 	}
-	events, err := c.Store.OperationEvents(ctx, id)
+	events, err := c.Control.OperationEvents(ctx, id)
 	if err != nil {
 		return err
 	}
 	p := cardPage{frame: q.frame(operationName(id)+" · "+o.Tool, "operations")}
-	p.Events, o = eventsOf(o, events), masking.Operation(o)
-	p.Operation = o
+	p.Operation, p.Events = o, eventsOf(events)
 	tool := c.toolOf(o.Tool)
 	p.Lookup = tool.Card.Lookup(subject(o))
 	if c.Trace != nil {
@@ -93,19 +90,19 @@ func (c *Console) operation(q *request) error {
 		p.Queries = p.Queries[:n-1]
 		slices.Reverse(p.Queries)
 	}
-	if p.Run, err = c.Store.GetRun(ctx, o.RunID); err != nil {
+	if p.Run, err = c.Control.GetRun(ctx, o.RunID); err != nil {
 		return err
 	}
 	if o.ArchivedAt == nil {
-		list, d, err := desk.Choices(ctx, c.Store, id)
+		review, err := c.Control.Review(ctx, id)
 		if err != nil {
 			return err
 		}
-		p.Desk, p.Promises = d, desk.Promises(d)
-		for _, ch := range list {
+		p.Desk, p.Promises = review.Facts, review.Capabilities
+		for _, ch := range review.Choices {
 			p.Choices = append(p.Choices, verdictOf(ch, o))
 		}
-		if o.Attention != "" && o.Status == protocol.OperationUnknown && o.SettledAt == nil || d.NeedsApproval {
+		if o.Attention != "" && o.Status == protocol.OperationUnknown && o.SettledAt == nil || p.Desk.NeedsApproval {
 			p.Due = tool.due(waitsSince(o))
 		}
 	}
@@ -117,10 +114,10 @@ func (c *Console) operation(q *request) error {
 	return nil
 }
 
-// eventsOf puts an operation's history into words, without what is hidden in it.
-func eventsOf(o store.OperationView, list []store.OperationEvent) []event {
+// eventsOf puts an operation's history into words.
+func eventsOf(list []store.OperationEvent) []event {
 	out := make([]event, 0, len(list))
-	for _, e := range masking.Events(o, list) {
+	for _, e := range list {
 		ev := event{e, eventWord(e.Kind), eventMore(e), "calm"}
 		if e.To != "" && e.To != e.From {
 			ev.Tone = tone(e.To)
@@ -161,7 +158,7 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 		v.Command = "leasehold operation deny " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideAmend:
 		v.Title, v.Means = "Change its request", "With the command: what is encrypted is sealed there."
-		v.Command = "leasehold operation amend " + id + " --digest " + o.Digest + " -f REQUEST --reason …"
+		v.Command = "leasehold operation amend " + id + " --digest " + o.Digest + " --request FILE --reason …"
 	case tools.DecideAcknowledge:
 		v.Title, v.Means = "I have looked at it", "Its end stays. What is to be put right at the tool is yours."
 		v.Command = "leasehold operation acknowledge " + id + " --reason …"

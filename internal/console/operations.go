@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/leasehold/leasehold/internal/masking"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -36,11 +36,11 @@ type toolDoubts struct {
 // inbox is what needs a human, what has waited longest first.
 func (c *Console) inbox(q *request) error {
 	p := inboxPage{frame: q.frame("Inbox", "inbox"), Asleep: q.URL.Query().Get("snoozed") != ""}
-	items, err := c.Store.BrowseInbox(q.Context(), p.Asleep)
+	items, err := c.Control.BrowseInbox(q.Context(), p.Asleep)
 	if err != nil {
 		return err
 	}
-	blocked, err := c.Store.ListBlockedRuns(q.Context())
+	blocked, err := c.Control.ListBlockedRuns(q.Context())
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,6 @@ func (c *Console) inbox(q *request) error {
 	p.Tabs = q.tabsOf("show", "decision", "approval", "contradiction", "mine", "unassigned")
 	count := map[string]int{}
 	for _, i := range items {
-		i.OperationView = masking.Operation(i.OperationView)
 		if i.AssignedTo == q.person.Name {
 			p.Mine++
 		}
@@ -81,7 +80,7 @@ func (c *Console) inbox(q *request) error {
 	if err := c.effects(q, p.Items); err != nil {
 		return err
 	}
-	for _, t := range c.Tools {
+	for _, t := range c.Control.Tools() {
 		if n := count[t.Name]; n > 1 && t.Capabilities.Query {
 			p.ByTool = append(p.ByTool, toolDoubts{t.Name, n})
 		}
@@ -94,8 +93,8 @@ type operationsPage struct {
 	frame
 
 	Tabs     []tab
-	Filter   store.OperationQuery
-	Page     store.OperationPage
+	Filter   store.OperationFilter
+	Page     control.Page[store.OperationView]
 	Next     string
 	Tools    []string
 	Narrowed bool
@@ -103,20 +102,22 @@ type operationsPage struct {
 
 func (c *Console) operations(q *request) error {
 	v := q.URL.Query()
-	f := store.OperationQuery{Status: protocol.OperationStatus(v.Get("status")), Tool: v.Get("tool")}
-	p := operationsPage{frame: q.frame("Operations", "operations"), Narrowed: v.Get("status")+f.Tool != ""}
+	f := store.OperationFilter{Status: protocol.OperationStatus(v.Get("status")), Tool: v.Get("tool")}
+	p := operationsPage{frame: q.frame("Operations", "operations"), Narrowed: v.Get("status")+v.Get("run")+f.Tool != ""}
 	p.Tabs = q.tabsOf("status", "unknown", "prepared", "dispatching", "succeeded", "failed_final", "cancelled")
-	for _, t := range c.Tools {
+	for _, t := range c.Control.Tools() {
 		p.Tools = append(p.Tools, t.Name)
 	}
-	var err error
-	if f.After, err = q.cursor(); err != nil {
+	after, err := q.cursor()
+	if err != nil {
 		return err
 	}
-	if p.Page, err = c.Store.BrowseOperations(q.Context(), f); err != nil {
+	if f.RunID, err = q.runFilter(); err != nil {
 		return err
 	}
-	p.Page.Operations = masking.Operations(p.Page.Operations)
+	if p.Page, err = c.Control.Operations(q.Context(), f, store.Page{After: after}); err != nil {
+		return err
+	}
 	p.Filter, p.Next = f, q.next(p.Page.Next)
 	q.show(200, "operations", p)
 	return nil

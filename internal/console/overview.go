@@ -28,15 +28,15 @@ type figure struct {
 }
 
 func (c *Console) overview(q *request) error {
-	minutes, err := c.Store.BrowseThroughput(q.Context())
+	minutes, err := c.Control.BrowseThroughput(q.Context())
 	if err != nil {
 		return err
 	}
-	queues, err := c.Store.ListQueues(q.Context())
+	queues, err := c.Control.ListQueues(q.Context())
 	if err != nil {
 		return err
 	}
-	pauses, err := c.Store.ToolPauses(q.Context())
+	pauses, err := c.Control.ToolPauses(q.Context())
 	if err != nil {
 		return err
 	}
@@ -117,18 +117,7 @@ func oldestValue(n int64, d time.Duration) string {
 
 // setGate is the gate's switch. It cannot open a server that the gate does not know.
 func (c *Console) setGate(q *request) (string, error) {
-	state := q.PostFormValue("state")
-	if state != "open" && state != "no_dispatch" && state != "closed" {
-		return "", mistake{"State: must be open, no_dispatch or closed."}
-	}
-	now, err := c.Store.Contract(q.Context())
-	if err != nil {
-		return "", err
-	}
-	if now.Difference != "" && state == "open" {
-		return "", mistake{"This server is not the one that the gate knows (" + now.Difference + "): see `leasehold failover acknowledge`."}
-	}
-	if err := c.Store.SetGate(q.Context(), state, q.by()); err != nil {
+	if err := c.Control.SetGate(q.Context(), q.PostFormValue("state"), q.by()); err != nil {
 		return "", err
 	}
 	if err := c.samples.take(q.Context()); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -29,16 +30,15 @@ type request struct {
 const pageTimeout = 15 * time.Second
 
 var (
-	errNoPage  = errors.New("there is no such page")
-	errNotYou  = errors.New("your role may not do this")
-	errMistake = errors.New("the form is not complete")
+	errNoPage = errors.New("there is no such page")
+	errNotYou = errors.New("your role may not do this")
 )
 
 // mistake is a fault of a form, told at the field's name.
 type mistake struct{ text string }
 
 func (m mistake) Error() string        { return m.text }
-func (m mistake) Is(target error) bool { return target == errMistake }
+func (m mistake) Is(target error) bool { return target == protocol.ErrInvalid }
 
 func (c *Console) serve(f func(*request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -73,8 +73,8 @@ func (q *request) act(least access.Role, f func(*request) (string, error)) error
 	if err := q.ParseForm(); err != nil {
 		return mistake{"the form could not be read"}
 	}
-	if q.by().Reason == "" {
-		return mistake{"Reason: say why; it goes to the audit log with your name."}
+	if err := control.CheckReason(q.by()); err != nil {
+		return err
 	}
 	to, err := f(q)
 	if err != nil {
@@ -111,16 +111,17 @@ func (q *request) fail(err error) {
 	case errors.Is(err, errNotYou):
 		f.Status, f.Headline = http.StatusForbidden, "Your role may not do this"
 		f.Detail = "You are " + q.person.Name + ", " + q.person.Role.String() + ". Nothing was done."
-	case errors.Is(err, errMistake):
-		f.Status, f.Headline = http.StatusUnprocessableEntity, "The form is not complete"
 	case errors.Is(err, protocol.ErrInvalid):
-		f.Status, f.Headline = http.StatusUnprocessableEntity, "The database does not take it"
+		f.Status, f.Headline = http.StatusUnprocessableEntity, "Invalid input"
+		if field, ok := errors.AsType[control.FieldError](err); ok {
+			f.Detail = word(field.Field) + " " + field.Problem
+		}
 	case errors.Is(err, protocol.ErrSecondPerson):
 		f.Status, f.Headline = http.StatusConflict, "It takes a second person"
 	case errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrTerminal):
 		f.Status, f.Headline = http.StatusConflict, "It has changed since you looked"
 		f.changes(q)
-	case errors.Is(err, protocol.ErrNotAllowed), errors.Is(err, protocol.ErrOpenOperations):
+	case errors.Is(err, protocol.ErrNotAllowed), errors.Is(err, protocol.ErrOpenOperations), errors.Is(err, protocol.ErrRunLive):
 		f.Status, f.Headline = http.StatusConflict, "It is not allowed now"
 	case errors.Is(err, protocol.ErrOutcomeUnknown):
 		f.Status, f.Headline = http.StatusBadGateway, "Nobody can say whether it was done: look before you repeat it"
@@ -143,15 +144,15 @@ func (f *failure) changes(q *request) {
 	if id == "" || err != nil {
 		return
 	}
-	o, err := q.console.Store.GetOperation(q.Context(), id)
+	o, err := q.console.Control.GetOperation(q.Context(), id)
 	if err != nil {
 		return // what is known is told
 	}
-	events, err := q.console.Store.OperationEvents(q.Context(), id)
+	events, err := q.console.Control.OperationEvents(q.Context(), id)
 	if err != nil {
 		return
 	}
-	for _, e := range eventsOf(o, events) {
+	for _, e := range eventsOf(events) {
 		if e.Revision > seen {
 			f.Since = append(f.Since, e)
 		}
@@ -274,4 +275,14 @@ func (q *request) revision() (protocol.Revision, error) {
 		return 0, mistake{"revision: the form does not say what you saw; load the page again"}
 	}
 	return protocol.Revision(n), nil
+}
+
+// runFilter reads the optional run parameter of a list.
+func (q *request) runFilter() (protocol.RunID, error) {
+	text := q.URL.Query().Get("run")
+	id, err := parseRun(text)
+	if err != nil && text != "" {
+		return id, mistake{"Run must be a run id."}
+	}
+	return id, nil
 }

@@ -8,13 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/masking"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // maxMoments is how much of a run's history one page shows of each journal.
 const maxMoments = 2000
+
+// maxOperations is the number of operations on a run page. A link leads to the rest.
+const maxOperations = 1000
 
 // moment is one entry of a run's timeline.
 type moment struct {
@@ -38,6 +40,7 @@ type runPage struct {
 	Moments    []moment
 	Cut        bool // there is more than the page shows
 	Operations []store.OperationView
+	Total      int    // operations of the run
 	Trace      string // where people look at it; "" is nowhere
 	MayCancel  bool
 	MayRetry   bool
@@ -50,32 +53,31 @@ func (c *Console) run(q *request) error {
 	}
 	ctx := q.Context()
 	p := runPage{frame: q.frame("Run "+short(id), "runs")}
-	if p.Run, err = c.Store.GetRun(ctx, id); err != nil {
+	if p.Run, err = c.Control.GetRun(ctx, id); err != nil {
 		return err
 	}
-	terms, err := c.Store.LeaseTerms(ctx, id)
+	terms, err := c.Control.LeaseTerms(ctx, id)
 	if err != nil {
 		return err
 	}
-	entries, err := c.Store.RunJournal(ctx, id, 0, maxMoments)
+	entries, err := c.Control.RunJournal(ctx, id, 0, maxMoments)
 	if err != nil {
 		return err
 	}
-	if p.Operations, err = c.Store.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: 1000}); err != nil {
+	if p.Operations, err = c.Control.RunOperations(ctx, id); err != nil {
 		return err
 	}
-	events, err := c.Store.RunEvents(ctx, id, maxMoments)
+	events, err := c.Control.RunEvents(ctx, id, maxMoments)
 	if err != nil {
 		return err
 	}
-	p.Run = masking.Run(p.Run, p.Operations, c.Private)
 	p.Moments = timeline(p.Run, terms, entries, p.Operations, events)
-	p.Operations = masking.Operations(p.Operations)
 	// In the order of the timeline below.
 	slices.SortFunc(p.Operations, func(a, b store.OperationView) int {
 		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.OperationID, b.OperationID))
 	})
-	p.Terms = len(terms)
+	p.Terms, p.Total = len(terms), len(p.Operations)
+	p.Operations = p.Operations[:min(p.Total, maxOperations)]
 	if c.Trace != nil {
 		p.Trace = c.Trace(id)
 	}
@@ -108,13 +110,7 @@ func timeline(
 		byID[o.OperationID] = o
 	}
 	for _, e := range events {
-		o := byID[e.OperationID]
-		// Its bodies were not read, so nobody can tell what in the evidence repeats a
-		// hidden part of them: the operation's own page shows it.
-		if len(o.Hidden) > 0 {
-			e.Evidence = nil
-		}
-		add(eventMoment(o, e.OperationID, masking.Events(o, []store.OperationEvent{e.OperationEvent})[0]))
+		add(eventMoment(byID[e.OperationID], e.OperationID, e.OperationEvent))
 	}
 	slices.SortStableFunc(list, func(a, b moment) int { return a.At.Compare(b.At) })
 	return list

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/masking"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -69,11 +68,8 @@ func (c *Console) runs(q *request) error {
 	if f.After, err = q.cursor(); err != nil {
 		return err
 	}
-	if p.Page, err = c.Store.BrowseRuns(q.Context(), f); err != nil {
+	if p.Page, err = c.Control.BrowseRuns(q.Context(), f); err != nil {
 		return err
-	}
-	for i, r := range p.Page.Runs {
-		p.Page.Runs[i] = masking.Run(r, nil, nil)
 	}
 	p.Filter, p.Next = f, q.next(p.Page.Next)
 	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+p.Since != ""
@@ -91,17 +87,14 @@ type taskPage struct {
 }
 
 func (c *Console) task(q *request) error {
-	t, err := c.Store.GetTask(q.Context(), protocol.TaskID(q.PathValue("id")))
+	t, err := c.Control.GetTask(q.Context(), protocol.TaskID(q.PathValue("id")))
 	if err != nil {
 		return err
 	}
 	p := taskPage{frame: q.frame("Task "+string(t.TaskID), "runs"), Task: t}
 	p.May = t.Status.Terminal() && t.ArchivedAt == nil
-	if p.Runs, err = c.Store.ListRuns(q.Context(), store.RunFilter{TaskID: t.TaskID}, store.Page{Limit: 100}); err != nil {
+	if p.Runs, err = c.Control.TaskRuns(q.Context(), t.TaskID); err != nil {
 		return err
-	}
-	for i, r := range p.Runs {
-		p.Runs[i] = masking.Run(r, nil, nil)
 	}
 	q.show(200, "task", p)
 	return nil
@@ -115,13 +108,7 @@ func (c *Console) cancelRun(q *request) (string, error) {
 	if q.PostFormValue("confirm") != tail(id) {
 		return "", mistake{"Confirm: type the last four characters of the run's id, " + tail(id) + "."}
 	}
-	if err := c.Store.CancelRun(q.Context(), id, q.by()); err != nil {
-		return "", err
-	}
-	if c.Cancelled != nil {
-		c.Cancelled(q.Context(), id)
-	}
-	return "/runs/" + id.String() + "?done=cancelled", nil
+	return "/runs/" + id.String() + "?done=cancelled", c.Control.CancelRun(q.Context(), id, q.by())
 }
 
 func (c *Console) continueRun(q *request) (string, error) {
@@ -130,7 +117,7 @@ func (c *Console) continueRun(q *request) (string, error) {
 		return "", err
 	}
 	seen := protocol.Mismatch{Reason: q.PostFormValue("mismatch"), Recorded: q.PostFormValue("recorded"), Requested: q.PostFormValue("requested")}
-	return "/runs/" + id.String() + "?done=continued", c.Store.ContinueRun(q.Context(), id, seen, q.by())
+	return "/runs/" + id.String() + "?done=continued", c.Control.ContinueRun(q.Context(), id, seen, q.by())
 }
 
 func (c *Console) retryTask(q *request) (string, error) {
@@ -138,7 +125,7 @@ func (c *Console) retryTask(q *request) (string, error) {
 		TaskID: protocol.TaskID(q.PostFormValue("task")), Actor: q.by(), Fresh: q.PostFormValue("fresh") != "",
 		RepeatEffects: q.PostFormValue("repeat_effects") != "",
 	}
-	run, err := c.Store.RetryTask(q.Context(), r)
+	run, err := c.Control.RetryTask(q.Context(), r)
 	var effects *store.EffectsExistError
 	if errors.As(err, &effects) {
 		return "", mistake{"Earlier runs have effects that succeeded, and would cause them again: " + effects.Error() +
@@ -158,7 +145,7 @@ type searchPage struct {
 
 func (c *Console) search(q *request) error {
 	text := q.URL.Query().Get("q")
-	hits, err := c.Store.Search(q.Context(), text)
+	hits, err := c.Control.Search(q.Context(), text)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -27,7 +28,7 @@ type sample struct {
 
 // samples are taken once for all who look.
 type samples struct {
-	store *store.Store
+	control *control.Service
 
 	mu      sync.Mutex // guards all below
 	list    []sample   // oldest first
@@ -35,8 +36,8 @@ type samples struct {
 	ended   bool
 }
 
-func newSamples(st *store.Store) *samples {
-	return &samples{store: st, waiting: make(map[chan struct{}]struct{})}
+func newSamples(service *control.Service) *samples {
+	return &samples{control: service, waiting: make(map[chan struct{}]struct{})}
 }
 
 // take looks at the database and tells all who wait.
@@ -47,10 +48,10 @@ func (s *samples) take(ctx context.Context) error {
 		next sample
 		errs [3]error
 	)
-	next.Overview, errs[0] = s.store.BrowseOverview(ctx)
-	next.Contract, errs[1] = s.store.Contract(ctx)
-	items, err := s.store.BrowseInbox(ctx, false)
-	blocked, blockedErr := s.store.ListBlockedRuns(ctx)
+	next.Overview, errs[0] = s.control.BrowseOverview(ctx)
+	next.Contract, errs[1] = s.control.Contract(ctx)
+	items, err := s.control.BrowseInbox(ctx, false)
+	blocked, blockedErr := s.control.ListBlockedRuns(ctx)
 	next.Inbox, errs[2] = len(items)+len(blocked), errors.Join(err, blockedErr)
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
@@ -140,13 +141,13 @@ func (c *Console) live(q *request) error {
 	}
 	defer stop()
 	q.w.Header().Set("Content-Type", "text/event-stream")
-	control := http.NewResponseController(q.w)
+	response := http.NewResponseController(q.w)
 	send := func(text string) error {
-		_ = control.SetWriteDeadline(time.Now().Add(streamWrite)) // where it cannot be set, the server's own holds
+		_ = response.SetWriteDeadline(time.Now().Add(streamWrite)) // where it cannot be set, the server's own holds
 		if _, err := fmt.Fprint(q.w, text); err != nil {
 			return err
 		}
-		return control.Flush()
+		return response.Flush()
 	}
 	if send("retry: 5000\n\n") != nil {
 		return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -64,20 +65,20 @@ func setup(t *testing.T) *scene {
 	s := &scene{Scene: ledgertest.New(t), t: t}
 	var err error
 	s.console, err = console.New(console.Options{
-		Store: s.Operator, Who: who, SignOut: "/signout", Interval: 200 * time.Millisecond, Version: "test",
-		Tools: []console.Tool{
+		Who: who, SignOut: "/signout", Interval: 200 * time.Millisecond, Version: "test",
+		Control: control.New(s.Operator, control.Options{Tools: []control.Tool{
 			{
-				Name: "charge", Kind: "http", Slots: 20, Capabilities: charge, Doubt: "query, if absent resend",
+				Name: "charge", Kind: "http", Slots: 20, Capabilities: charge, Recovery: "query, if absent resend",
 				Card: card.Card{Summary: "charge ${request/amount} ${request/currency} to ${request/customer}"},
 			},
 			{
-				Name: "mail", Kind: "http", Slots: 5, Capabilities: mail, Doubt: "person", Card: card.Card{
+				Name: "mail", Kind: "http", Slots: 5, Capabilities: mail, Recovery: "person", Card: card.Card{
 					Summary: "mail “${request/subject}” to ${request/to}", LookupURL: "https://mail.example.com/sent?q=${operation_id}", DecideWithin: time.Hour,
 				},
 			},
-			{Name: "refund", Kind: "http", Slots: 5, Capabilities: mail, Doubt: "person", Card: card.Card{Summary: "refund ${request/card} of ${request/to}"}},
-			{Name: "wire", Kind: "http", Slots: 1, Capabilities: wire, Doubt: "person", Card: card.Card{DecideWithin: time.Nanosecond}},
-		},
+			{Name: "refund", Kind: "http", Slots: 5, Capabilities: mail, Recovery: "person", Card: card.Card{Summary: "refund ${request/card} of ${request/to}"}},
+			{Name: "wire", Kind: "http", Slots: 1, Capabilities: wire, Recovery: "person", Card: card.Card{DecideWithin: time.Nanosecond}},
+		}}),
 		Trace: func(id protocol.RunID) string { return "https://jaeger.example.com/trace/" + id.String() },
 	})
 	if err != nil {

@@ -3,10 +3,12 @@ package console
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -19,33 +21,31 @@ type toolsPage struct {
 
 // toolRow is a tool and how it is.
 type toolRow struct {
-	Tool
+	control.ToolStatus
 
-	Configured bool
-	Pause      *store.ToolPause
-	Ledger     store.Ledger
-	Activity   store.ToolActivity
+	Ledger   store.Ledger
+	Activity store.ToolActivity
 }
 
 // tools shows those of the configuration, and those that the ledger knows besides.
 func (c *Console) tools(q *request) error {
-	pauses, err := c.Store.ToolPauses(q.Context())
+	known, err := c.Control.ListTools(q.Context())
 	if err != nil {
 		return err
 	}
-	activity, err := c.Store.ToolActivity(q.Context())
+	activity, err := c.Control.ToolActivity(q.Context())
 	if err != nil {
 		return err
 	}
 	rows := map[string]*toolRow{}
 	row := func(name string) *toolRow {
 		if rows[name] == nil {
-			rows[name] = &toolRow{Tool: Tool{Name: name}}
+			rows[name] = &toolRow{ToolStatus: control.ToolStatus{Tool: control.Tool{Name: name}}}
 		}
 		return rows[name]
 	}
-	for _, t := range c.Tools {
-		*row(t.Name) = toolRow{Tool: t, Configured: true}
+	for _, t := range known {
+		row(t.Name).ToolStatus = t
 	}
 	for _, a := range activity {
 		row(a.Tool).Activity = a
@@ -54,9 +54,6 @@ func (c *Console) tools(q *request) error {
 		if name != "" {
 			row(name).Ledger = l
 		}
-	}
-	for _, pause := range pauses {
-		row(pause.Tool).Pause = &pause
 	}
 	p := toolsPage{frame: q.frame("Tools", "tools")}
 	for _, r := range rows {
@@ -68,16 +65,16 @@ func (c *Console) tools(q *request) error {
 }
 
 func (c *Console) pauseTool(q *request) (string, error) {
-	d, err := time.ParseDuration(q.PostFormValue("for"))
-	if err != nil || d <= 0 {
-		return "", mistake{"For: must be a duration such as 2h, at most 720h."}
+	d, err := control.ParseDuration("for", q.PostFormValue("for"))
+	if err != nil {
+		return "", err
 	}
-	_, err = c.Store.HoldTool(q.Context(), store.ToolHold{Tool: q.PostFormValue("tool"), For: d, Actor: q.by()})
+	_, err = c.Control.HoldTool(q.Context(), store.ToolHold{Tool: q.PostFormValue("tool"), For: d, Actor: q.by()})
 	return "/tools?done=paused", err
 }
 
 func (c *Console) resumeTool(q *request) (string, error) {
-	return "/tools?done=resumed", c.Store.ReleaseTool(q.Context(), q.PostFormValue("tool"), q.by())
+	return "/tools?done=resumed", c.Control.ReleaseTool(q.Context(), q.PostFormValue("tool"), q.by())
 }
 
 type fleetPage struct {
@@ -91,10 +88,10 @@ type fleetPage struct {
 func (c *Console) fleet(q *request) error {
 	p := fleetPage{frame: q.frame("Fleet", "fleet")}
 	var err error
-	if p.Workers, err = c.Store.WorkerLoads(q.Context()); err != nil {
+	if p.Workers, err = c.Control.WorkerLoads(q.Context()); err != nil {
 		return err
 	}
-	if p.Sessions, err = c.Store.FleetSessions(q.Context()); err != nil {
+	if p.Sessions, err = c.Control.FleetSessions(q.Context()); err != nil {
 		return err
 	}
 	for _, role := range []string{"worker", "dispatcher", "reconciler"} {
@@ -128,14 +125,12 @@ func (c *Console) audit(q *request) error {
 		Actor: v.Get("actor"), Action: v.Get("action"), TaskID: protocol.TaskID(v.Get("task")),
 		OperationID: protocol.OperationID(v.Get("operation")),
 	}
-	if text := v.Get("run"); text != "" {
-		var err error
-		if f.RunID, err = parseRun(text); err != nil {
-			return mistake{"run must be the id of a run"}
-		}
+	var err error
+	if f.RunID, err = q.runFilter(); err != nil {
+		return err
 	}
 	_, _ = fmt.Sscan(v.Get("before"), &f.Before) // anything else is the first page
-	page, err := c.Store.BrowseAudit(q.Context(), f)
+	page, err := c.Control.BrowseAudit(q.Context(), f)
 	if err != nil {
 		return err
 	}
@@ -152,24 +147,15 @@ func (c *Console) audit(q *request) error {
 	return nil
 }
 
-// shownFacts are the members of an audit entry's detail that bring along nothing
-// which a data policy could hide.
-var shownFacts = []string{
-	"state", "status", "decision", "tool", "queue", "paused_until", "paused_at", "approved_until", "snoozed_until", "assigned_to", "before",
-	"external", "compensated_by", "accept_duplicate", "revision", "from_revision", "digest", "from_digest", "fresh",
-	"repeat_effects", "previous_run_id", "operations", "contradictions", "durability", "incarnation",
-}
-
 func facts(detail json.RawMessage) []string {
 	var doc map[string]json.RawMessage
 	if json.Unmarshal(detail, &doc) != nil {
 		return nil
 	}
 	var out []string
-	for _, name := range shownFacts {
-		value, ok := doc[name]
-		text := strings.Trim(string(value), `"`)
-		if !ok || text == "null" || strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") {
+	for _, name := range slices.Sorted(maps.Keys(doc)) {
+		text := strings.Trim(string(doc[name]), `"`)
+		if text == "null" {
 			continue
 		}
 		if t, err := time.Parse(time.RFC3339Nano, text); err == nil {

@@ -336,6 +336,9 @@ func values(pairs ...string) url.Values {
 func paged(v url.Values, p store.Page) int {
 	limit := limitOf(p.Limit)
 	v.Set("limit", strconv.Itoa(min(limit, 1000)))
+	if !p.After.IsZero() {
+		v.Set("cursor", store.FormatCursor(p.After))
+	}
 	if !p.Before.IsZero() {
 		v.Set("before", p.Before.UTC().Format(time.RFC3339Nano))
 	}

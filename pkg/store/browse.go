@@ -33,8 +33,8 @@ type Cursor struct {
 func (c Cursor) IsZero() bool { return c.At.IsZero() }
 
 func (c Cursor) at() time.Time {
-	at, _ := Page{Before: c.At}.args()
-	return at
+	at, _ := Page{Before: c.At}.bounds()
+	return at.At
 }
 
 // Overview is how the platform is, in numbers. Counts stop at MaxCounted.

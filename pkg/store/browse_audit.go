@@ -66,7 +66,6 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if q.Actor != "" || q.Action != "" || q.TaskID != "" || run != nil || q.OperationID != "" {
 		walk = auditWalked
 	}
-	var edge int64
 	list, err := selectRows(ctx, s, "browse the audit log", browse.AuditSQL, []any{
 		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit + 1,
 	}, func(row pgx.CollectableRow) (AuditEntry, error) {
@@ -75,17 +74,19 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 			run *uuid.UUID
 		)
 		err := row.Scan(&a.ID, &a.Actor, &a.Role, &a.Action, (*string)(&a.TaskID), &run, (*string)(&a.OperationID), &a.Reason,
-			(*[]byte)(&a.Detail), &a.CreatedAt, &edge)
+			(*[]byte)(&a.Detail), &a.CreatedAt)
 		a.RunID = (*protocol.RunID)(run)
 		return a, err
 	})
-	page := AuditPage{Entries: list}
-	switch {
-	case len(list) > q.Limit:
-		page.Entries = list[:q.Limit]
-		page.Next = list[q.Limit-1].ID
-	case edge > 0:
-		page.Next, page.Partial = edge, true
+	if err != nil {
+		return AuditPage{}, err
 	}
-	return page, err
+	if len(list) > q.Limit {
+		return AuditPage{Entries: list[:q.Limit], Next: list[q.Limit-1].ID}, nil
+	}
+	edge, err := selectRows(ctx, s, "browse the audit log", browse.AuditEdgeSQL, []any{q.Before, walk}, pgx.RowTo[int64])
+	if len(edge) == 0 {
+		return AuditPage{Entries: list}, err
+	}
+	return AuditPage{Entries: list, Next: edge[0], Partial: true}, err
 }

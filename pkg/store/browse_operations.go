@@ -20,7 +20,7 @@ type OperationQuery struct {
 
 // OperationPage is a page of operations without their bodies. Those of an open
 // status are newest first. All others are found by their runs, newest run first,
-// and a page ends with a whole run.
+// and a page ends with a whole run or at 1,000 operations.
 type OperationPage struct {
 	Operations []OperationView
 	Next       Cursor // zero: there is no next page
@@ -46,8 +46,7 @@ type InboxItem struct {
 // runsWalked is how many runs one page of operations looks at.
 const runsWalked = 1000
 
-// BrowseOperations lists operations that are not in the archive. Of one that is
-// open at most 5,000 of its status are looked at.
+// BrowseOperations lists operations that are not in the archive.
 func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (OperationPage, error) {
 	if q.Limit <= 0 || q.Limit > 200 {
 		q.Limit = 50
@@ -75,11 +74,19 @@ func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage
 	return page, err
 }
 
-// pageOfRuns is how many operations of one run a page shows: a run of thousands is read
-// on its own page.
+// pageOfRuns is the size at which a page ends inside a run.
 const pageOfRuns = 1000
 
 func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPage, error) {
+	// The cursor names the last run of the previous page, or its last operation.
+	var within Cursor
+	if parts, err := protocol.ParseOperationID(protocol.OperationID(q.After.ID)); err == nil {
+		run, err := s.GetRun(ctx, parts.RunID)
+		if err != nil {
+			return OperationPage{}, err
+		}
+		within, q.After = q.After, Cursor{run.CreatedAt, run.RunID.String()}
+	}
 	after := uuid.Max
 	if id, err := uuid.Parse(q.After.ID); err == nil {
 		after = id
@@ -87,12 +94,12 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 	// As few runs as may do, if any operation fits.
 	walk := runsWalked
 	if q.Status == "" && q.Tool == "" {
-		walk = q.Limit + 1
+		walk = q.Limit + 2 // with the cursor's run
 	}
 	var runs []Cursor // of each operation
 	list, err := query(ctx, s.pool, true, "browse operations", func(int) (string, []any) {
 		runs = nil
-		return browse.ByRunSQL, []any{q.After.at(), after, walk, string(q.Status), q.Tool, pageOfRuns}
+		return browse.ByRunSQL, []any{q.After.at(), after, walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID}
 	}, func(row pgx.CollectableRow) (OperationView, error) {
 		var (
 			o  OperationView
@@ -113,7 +120,8 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		}
 	}
 	if len(list) == pageOfRuns {
-		return OperationPage{Operations: list, Next: runs[len(runs)-1], Partial: true}, nil
+		last := list[len(list)-1]
+		return OperationPage{Operations: list, Next: Cursor{last.CreatedAt, string(last.OperationID)}, Partial: true}, nil
 	}
 	page := OperationPage{Operations: list}
 	edges, err := selectRows(ctx, s, "browse runs", browse.RunsEdgeSQL, []any{q.After.at(), after, walk}, func(row pgx.CollectableRow) (Cursor, error) {

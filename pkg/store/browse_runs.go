@@ -144,7 +144,7 @@ const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from
     UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
   ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
 
-// RunEvents reads what happened to the operations of a run, at most 1,000 of them,
+// RunEvents reads what happened to the operations of a run,
 // oldest first.
 func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
 	return selectRows(ctx, s, "read the journals of a run's operations", runEventsSQL, []any{uuid.UUID(id), limit}, func(row pgx.CollectableRow) (RunEvent, error) {

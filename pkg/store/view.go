@@ -102,7 +102,7 @@ type OperationView struct {
 	Request       json.RawMessage `json:"request,omitempty"`
 	Result        json.RawMessage `json:"result,omitempty"`
 	// Hidden is what no person is shown of it: the member of that name of its
-	// tool's capabilities. Faces go by it (package masking) and do not show it.
+	// tool's capabilities. Faces go by it (package control) and do not show it.
 	Hidden    json.RawMessage `json:"-"`
 	CreatedAt time.Time       `json:"created_at"`
 	UpdatedAt time.Time       `json:"updated_at"`
@@ -146,24 +146,6 @@ type LeaseTerm struct {
 	CreatedAt     time.Time      `json:"created_at"`
 }
 
-// Page asks for a part of a list. Before is the created_at of the last row of
-// the page before, zero for the first page.
-type Page struct {
-	Limit  int
-	Before time.Time
-}
-
-func (p Page) args() (time.Time, int) {
-	before := p.Before
-	if before.IsZero() {
-		before = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	}
-	if p.Limit <= 0 || p.Limit > 1000 {
-		return before, 50
-	}
-	return before, p.Limit
-}
-
 // -- name: ListTasks
 const listTasksSQL = `SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id, coalesce(r.status, z.status),
     (SELECT count(*) FROM leasehold.agent_runs x WHERE x.task_id = t.task_id)
@@ -173,25 +155,25 @@ const listTasksSQL = `SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id
   LEFT JOIN leasehold.agent_runs r ON r.run_id = t.active_run_id
   LEFT JOIN leasehold.archived_runs z ON z.run_id = t.active_run_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = t.task_id
-  WHERE t.created_at < $1 AND ($3 = '' OR t.task_id = $3) AND (r.run_id IS NOT NULL OR z.run_id IS NOT NULL)
-  ORDER BY t.created_at DESC LIMIT $2`
+  WHERE (t.created_at, t.task_id) < ($1, $4) AND ($3 = '' OR t.task_id = $3) AND (r.run_id IS NOT NULL OR z.run_id IS NOT NULL)
+  ORDER BY t.created_at DESC, t.task_id DESC LIMIT $2`
 
 // ListTasks lists tasks; GetTask is the one of that id.
 func (s *Store) ListTasks(ctx context.Context, p Page) ([]TaskView, error) {
-	before, limit := p.args()
+	before, limit := p.bounds()
 	return s.tasks(ctx, "list tasks", before, limit, "")
 }
 
 // GetTask reads one task. The error wraps ErrNotFound.
 func (s *Store) GetTask(ctx context.Context, id protocol.TaskID) (TaskView, error) {
-	before, _ := Page{}.args()
-	list, err := s.tasks(ctx, "read task", before, 1, string(id))
+	before, _ := Page{}.bounds()
+	list, err := s.tasks(ctx, "read task", before, min(1, len(id)), string(id)) // an empty id matches no task
 	return one(fmt.Sprintf("task %q", id), list, err)
 }
 
-func (s *Store) tasks(ctx context.Context, verb string, before time.Time, limit int, id string) ([]TaskView, error) {
+func (s *Store) tasks(ctx context.Context, verb string, before Cursor, limit int, id string) ([]TaskView, error) {
 	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return listTasksSQL, []any{before, limit, id}
+		return listTasksSQL, []any{before.At, limit, id, before.ID}
 	}, func(row pgx.CollectableRow) (TaskView, error) {
 		var t TaskView
 		err := row.Scan((*string)(&t.TaskID), &t.Tenant, &t.Workflow, (*uuid.UUID)(&t.ActiveRunID),
@@ -238,31 +220,32 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
     SELECT max(x.epoch) AS epoch FROM (
       SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = r.run_id
       UNION ALL SELECT y.epoch FROM leasehold.archived_lease_journal y WHERE $8 AND y.run_id = r.run_id) x) j ON true
-  WHERE r.created_at < $1
+  WHERE r.created_at <= $1 AND (r.created_at, r.run_id) < ($1, $9::uuid)
     AND ($3 = '' OR r.status = $3) AND ($4 = '' OR r.task_id = $4) AND ($5 = '' OR r.workflow = $5)
     AND ($7::uuid IS NULL OR r.run_id = $7)
-  ORDER BY r.created_at DESC LIMIT $2`
+  ORDER BY r.created_at DESC, r.run_id DESC LIMIT $2`
 
 // ListRuns lists runs without their bodies. Archived ones are listed only with their
 // task's others.
 func (s *Store) ListRuns(ctx context.Context, f RunFilter, p Page) ([]RunView, error) {
-	before, limit := p.args()
+	before, limit := p.bounds()
 	return s.runs(ctx, "list runs", before, limit, f, false, nil)
 }
 
 // GetRun reads one run with its bodies. The error wraps ErrNotFound.
 func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) {
-	before, _ := Page{}.args()
+	before, _ := Page{}.bounds()
 	u := uuid.UUID(id)
 	list, err := s.runs(ctx, "read run", before, 1, RunFilter{}, true, &u)
 	return one("run "+id.String(), list, err)
 }
 
 func (s *Store) runs(
-	ctx context.Context, verb string, before time.Time, limit int, f RunFilter, bodies bool, id *uuid.UUID,
+	ctx context.Context, verb string, before Cursor, limit int, f RunFilter, bodies bool, id *uuid.UUID,
 ) ([]RunView, error) {
 	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return listRunsSQL, []any{before, limit, string(f.Status), string(f.TaskID), f.Workflow, bodies, id, id != nil || f.TaskID != ""}
+		last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
+		return listRunsSQL, []any{before.At, limit, string(f.Status), string(f.TaskID), f.Workflow, bodies, id, id != nil || f.TaskID != "", last}
 	}, func(row pgx.CollectableRow) (RunView, error) {
 		var (
 			r                        RunView

@@ -60,7 +60,7 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
   LEFT JOIN (SELECT ` + operationDeskRow + ` FROM leasehold.operation_desk x
              UNION ALL SELECT ` + operationDeskRow + ` FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
-  WHERE o.created_at < $1
+  WHERE (o.created_at, o.operation_id) < ($1, $16)
     AND ($3 = '' OR o.status = $3) AND ($4 = '' OR o.tool_name = $4) AND ($5::uuid IS NULL OR o.run_id = $5)
     AND (NOT $6 OR (o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
       SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations))) AND o.attention IS NOT NULL))
@@ -76,25 +76,25 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
       OR (o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())))))
     AND (NOT $13 OR o.status NOT IN ('prepared','unknown') OR k.snoozed_until IS NULL
       OR k.snoozed_until <= clock_timestamp())
-  ORDER BY o.created_at DESC LIMIT $2`
+  ORDER BY o.created_at DESC, o.operation_id DESC LIMIT $2`
 
 // ListOperations lists operations without their bodies. Archived ones are listed only
 // with their run's others, and where an answer that came since contradicts them.
 func (s *Store) ListOperations(ctx context.Context, f OperationFilter, p Page) ([]OperationView, error) {
-	before, limit := p.args()
+	before, limit := p.bounds()
 	return s.operations(ctx, "list operations", before, limit, f, false, "")
 }
 
 // GetOperation reads one operation with its bodies. The error wraps
 // ErrNotFound.
 func (s *Store) GetOperation(ctx context.Context, id protocol.OperationID) (OperationView, error) {
-	before, _ := Page{}.args()
-	list, err := s.operations(ctx, "read operation", before, 1, OperationFilter{}, true, id)
+	before, _ := Page{}.bounds()
+	list, err := s.operations(ctx, "read operation", before, min(1, len(id)), OperationFilter{}, true, id) // an empty id matches none
 	return one("operation "+string(id), list, err)
 }
 
 func (s *Store) operations(
-	ctx context.Context, verb string, before time.Time, limit int, f OperationFilter, bodies bool,
+	ctx context.Context, verb string, before Cursor, limit int, f OperationFilter, bodies bool,
 	id protocol.OperationID,
 ) ([]OperationView, error) {
 	var run *uuid.UUID
@@ -104,8 +104,8 @@ func (s *Store) operations(
 	}
 	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
 		return listOperationsSQL, []any{
-			before, limit, string(f.Status), f.Tool, run, f.NeedsPerson, bodies, string(id), f.NeedsApproval, f.Contradicted,
-			f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted,
+			before.At, limit, string(f.Status), f.Tool, run, f.NeedsPerson, bodies, string(id), f.NeedsApproval, f.Contradicted,
+			f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted, before.ID,
 		}
 	}, func(row pgx.CollectableRow) (OperationView, error) {
 		var o OperationView
@@ -139,6 +139,24 @@ func (s *Store) OperationEvents(ctx context.Context, id protocol.OperationID) ([
 		decode(&e.Result, &e.Evidence)
 		return e, err
 	})
+}
+
+// -- name: TasksWithHiddenFields
+const tasksWithHiddenFieldsSQL = `SELECT t.task_id FROM leasehold.agent_tasks t
+  WHERE t.task_id = ANY ($1) AND EXISTS (
+    SELECT FROM (SELECT x.run_id FROM leasehold.agent_runs x WHERE x.task_id = t.task_id
+                 UNION ALL SELECT x.run_id FROM leasehold.archived_runs x WHERE x.task_id = t.task_id
+                 UNION ALL SELECT t.compensates) r
+    CROSS JOIN LATERAL (SELECT x.capabilities FROM leasehold.tool_operations x WHERE x.run_id = r.run_id
+                        UNION ALL SELECT x.capabilities FROM leasehold.archived_operations x WHERE x.run_id = r.run_id OFFSET 0) o
+    WHERE o.capabilities ? 'hidden')`
+
+// TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
+// in any of their runs or in the run that they compensate.
+func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error) {
+	return query(ctx, s.pool, true, "find hidden fields", func(int) (string, []any) {
+		return tasksWithHiddenFieldsSQL, []any{mapSlice(ids, func(id protocol.TaskID) string { return string(id) })}
+	}, pgx.RowTo[protocol.TaskID])
 }
 
 // ToolPause says until when nobody claims operations of a tool.

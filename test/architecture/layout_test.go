@@ -112,14 +112,9 @@ var house = []place{
 		why:   "what strangers can reach must be small: it verifies and keeps, and knows no role",
 	},
 	{
-		dir: "internal/masking",
-		may: []string{"pkg/store", "pkg/tools", "pkg/tools/datapolicy"},
-		why: "what a person may see is decided once, for every face, and by none of them",
-	},
-	{
-		dir: "internal/desk",
-		may: []string{"pkg/store", "pkg/tools", "pkg/protocol"},
-		why: "what a person may do is derived once, for every face, and by none of them",
+		dir: "internal/control",
+		may: []string{"internal/config", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		why: "queries and actions are implemented once, below the CLI, the API and the console",
 	},
 	{
 		dir: "internal/httpserver",
@@ -131,7 +126,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/api",
-		may: []string{"internal/access", "internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/protocol"},
+		may: []string{"internal/access", "internal/control", "pkg/store", "pkg/tools", "pkg/protocol"},
 		// Its tests call it as programs do.
 		tests: []string{"internal/testutil/ledgertest", "pkg/client"},
 		why:   "what programs reach must be small: who may come in, and how it is started, is told to it",
@@ -143,7 +138,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/console",
-		may: []string{"internal/access", "internal/httpserver", "internal/desk", "internal/masking", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		may: []string{"internal/access", "internal/httpserver", "internal/control", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		// Its tests are looked at in a browser, with operations in doubt, and behind the
 		// login that the command puts before them.
 		tests: []string{"internal/testutil/ledgertest", "internal/cli", "pkg/runner"},
@@ -229,7 +224,7 @@ why: "it only reads Markdown, so any package's tests can use it",
 		dir: "internal/cli",
 		may: []string{
 			"internal/httpserver", "pkg/...", "internal/access", "internal/api", "internal/app", "internal/archivefile", "internal/config", "internal/console", "internal/contract",
-			"internal/desk", "internal/masking",
+			"internal/control",
 			"internal/sizing", "internal/telemetry", "pkg/tracing", "internal/localpg", "migrations",
 		},
 		tests: []string{"internal/testutil/ledgertest"},

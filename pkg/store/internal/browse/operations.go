@@ -15,6 +15,9 @@ const besideOperation = `
   LEFT JOIN LATERAL (SELECT x.assigned_to, x.snoozed_until FROM leasehold.operation_desk x
                      WHERE x.operation_id = o.operation_id OFFSET 0) k ON true`
 
+const newestOpen = `
+      AND (x.created_at, x.operation_id) < ($3, $4) ORDER BY x.created_at DESC, x.operation_id DESC LIMIT $5`
+
 // OpenSQL reads a page of open operations.
 // Each branch is served by a partial index. One that another status asks for is not
 // even begun.
@@ -22,25 +25,24 @@ const besideOperation = `
 // -- name: BrowseOpenOperations
 const OpenSQL = `WITH found AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.next_attempt_at IS NOT NULL AND ($2 = '' OR x.tool_name = $2) LIMIT 5000),
+    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.next_attempt_at IS NOT NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
   attended AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.attention IS NOT NULL AND ($2 = '' OR x.tool_name = $2) LIMIT 5000),
+    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.attention IS NOT NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
   sent AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'dispatching' AND x.status = 'dispatching' AND ($2 = '' OR x.tool_name = $2) LIMIT 5000),
+    WHERE $1 = 'dispatching' AND x.status = 'dispatching' AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
   prepared AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'prepared' AND x.status = 'prepared' AND x.hold IS NULL AND ($2 = '' OR x.tool_name = $2) LIMIT 5000),
+    WHERE $1 = 'prepared' AND x.status = 'prepared' AND x.hold IS NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
   waiting AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
     WHERE $1 = 'prepared' AND x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL)
-      AND ($2 = '' OR x.tool_name = $2) LIMIT 5000),
+      AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
   page AS MATERIALIZED (
     SELECT u.operation_id, u.created_at FROM (
       SELECT * FROM found UNION SELECT * FROM attended UNION SELECT * FROM sent
       UNION SELECT * FROM prepared UNION SELECT * FROM waiting) u
-    WHERE (u.created_at, u.operation_id) < ($3, $4)
     ORDER BY u.created_at DESC, u.operation_id DESC LIMIT $5)
   SELECT ` + browsedOperation + `
   FROM page p
@@ -48,14 +50,15 @@ const OpenSQL = `WITH found AS MATERIALIZED (
 	besideOperation + `
   ORDER BY o.created_at DESC, o.operation_id DESC`
 
-// ByRunSQL reads a page of operations, grouped by run.
+// ByRunSQL reads a page of operations, grouped by run. It continues in run ($1, $2), after
+// operation ($7, $8).
 //
 // -- name: BrowseOperationsByRun
 const ByRunSQL = `WITH walked AS MATERIALIZED (
     SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) < ($1, $2::uuid)
+      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) <= ($1, $2::uuid)
       ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s
     ORDER BY s.created_at DESC, s.run_id DESC LIMIT $3),
   fitting AS MATERIALIZED (
@@ -64,6 +67,7 @@ const ByRunSQL = `WITH walked AS MATERIALIZED (
       SELECT y.operation_id, y.created_at, y.status, y.tool_name FROM leasehold.tool_operations y
       WHERE y.run_id = w.run_id OFFSET 0) x
     WHERE ($4 = '' OR x.status = $4) AND ($5 = '' OR x.tool_name = $5)
+      AND (w.run_id <> $2 OR (x.created_at, x.operation_id) < ($7, $8))
     ORDER BY w.created_at DESC, w.run_id DESC, x.created_at DESC, x.operation_id DESC LIMIT $6)
   SELECT ` + browsedOperation + `, p.run_at
   FROM fitting p
@@ -78,7 +82,7 @@ const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (
     SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) < ($1, $2::uuid)
+      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) <= ($1, $2::uuid)
       ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s) w
   ORDER BY w.created_at DESC, w.run_id DESC OFFSET $3 - 1 LIMIT 1`
 

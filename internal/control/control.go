@@ -1,0 +1,68 @@
+// Package control implements the queries and actions of operators. The CLI, the API and the
+// console parse a request, call a Service and render the result.
+//
+// A Service validates actions, masks what it returns and paginates lists by cursor. It does
+// not authenticate or authorize. The database checks every action again.
+package control
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// Options configures a Service. All fields are optional.
+type Options struct {
+	// Tools are the configured tools.
+	Tools []Tool
+	// Config returns the configuration that holds the tools' data policies.
+	Config func() (*config.Config, error)
+	// Cancelled is called after a run has been cancelled.
+	Cancelled func(context.Context, protocol.RunID)
+}
+
+// Service runs operator queries and actions. It is safe for concurrent use.
+type Service struct {
+	plainQueries
+
+	store   *store.Store
+	options Options
+	// privateTools names the configured tools that have hidden fields.
+	privateTools []string
+}
+
+// plainQueries are the store's queries whose results need neither masking nor pagination.
+type plainQueries interface {
+	GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error)
+	LeaseTerms(ctx context.Context, id protocol.RunID) ([]store.LeaseTerm, error)
+	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
+	BrowseInbox(ctx context.Context, snoozed bool) ([]store.InboxItem, error)
+	BrowseOverview(ctx context.Context) (store.Overview, error)
+	BrowseThroughput(ctx context.Context) ([]store.Minute, error)
+	Search(ctx context.Context, text string) ([]store.Hit, error)
+	ListQueues(ctx context.Context) ([]store.QueueView, error)
+	ToolPauses(ctx context.Context) ([]store.ToolPause, error)
+	ToolActivity(ctx context.Context) ([]store.ToolActivity, error)
+	WorkerLoads(ctx context.Context) ([]store.WorkerLoad, error)
+	FleetSessions(ctx context.Context) ([]store.Session, error)
+	Contract(ctx context.Context) (store.Contract, error)
+}
+
+// New returns a Service on a store that was opened with the operator role.
+func New(st *store.Store, o Options) *Service {
+	if o.Config == nil {
+		o.Config = func() (*config.Config, error) { return &config.Config{}, nil }
+	}
+	s := &Service{plainQueries: st, store: st, options: o}
+	// Without a readable configuration, the policy stored with each operation still applies.
+	if cfg, err := o.Config(); err == nil {
+		for _, t := range cfg.Tools {
+			if t.Data != nil && t.Data.Hidden() != nil {
+				s.privateTools = append(s.privateTools, t.Name)
+			}
+		}
+	}
+	return s
+}

@@ -1,0 +1,129 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// CheckResolution validates a decision. A confirmed effect should have either its remote id,
+// by which others can find it, or the statement that it has none.
+//
+// Having neither is a warning, not an error, because released CLI and API calls omit both.
+func CheckResolution(d store.Decision, noRemoteID bool) (warning, err error) {
+	warning = require(d.Status != protocol.OperationSucceeded || d.RemoteID != "" || noRemoteID,
+		"remote_id", "is missing: give the effect's id at the remote service, or state that it has none")
+	return warning, cmp.Or(
+		CheckReason(d.Actor),
+		require(d.RemoteID == "" || !noRemoteID, "remote_id", "cannot be given for an effect that is stated to have none"),
+		require(d.Result == nil || json.Valid(d.Result), "result", `must be JSON, such as {"id": "ch_1"}`),
+	)
+}
+
+// DecideOperation resolves an unknown operation. The tool's data policy applies to d.Result.
+func (s *Service) DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error) {
+	_, err := CheckResolution(d, false)
+	if err == nil && d.Result != nil {
+		d.Result, err = s.protectResult(ctx, d.OperationID, d.Result)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s.store.DecideOperation(ctx, d)
+}
+
+// AmendOperation replaces the request of an unsent operation. Fields that still hold their
+// mask keep their stored value.
+func (s *Service) AmendOperation(ctx context.Context, a store.Amendment) (protocol.OperationID, error) {
+	err := cmp.Or(CheckReason(a.Actor), require(json.Valid(a.Request), "request", "must be JSON"))
+	if err == nil {
+		a.Request, err = s.protectRequest(ctx, a.OperationID, a.Request)
+	}
+	if err != nil {
+		return "", err
+	}
+	return s.store.AmendOperation(ctx, a)
+}
+
+func checkApproval(a store.Approval) error {
+	return cmp.Or(CheckReason(a.Actor), require(a.Digest != "", "request_digest", "must be given"))
+}
+
+// ApproveOperation allows a held operation to be sent once.
+func (s *Service) ApproveOperation(ctx context.Context, a store.Approval) error {
+	if err := cmp.Or(checkApproval(a), checkDuration("valid_for", a.ValidFor, 30)); err != nil {
+		return err
+	}
+	return s.store.ApproveOperation(ctx, a)
+}
+
+// DenyOperation cancels an operation that is held for approval.
+func (s *Service) DenyOperation(ctx context.Context, a store.Approval) error {
+	if err := checkApproval(a); err != nil {
+		return err
+	}
+	return s.store.DenyOperation(ctx, a)
+}
+
+// AuthorizeResend allows one more send of an unknown operation under the same id.
+func (s *Service) AuthorizeResend(ctx context.Context, id protocol.OperationID, seen protocol.Revision, acceptDuplicate bool, by store.Actor) error {
+	if err := CheckReason(by); err != nil {
+		return err
+	}
+	return s.store.AuthorizeResend(ctx, id, seen, acceptDuplicate, by)
+}
+
+// SettleOperation marks an unknown operation as compensated.
+func (s *Service) SettleOperation(ctx context.Context, q store.Settlement) error {
+	if err := cmp.Or(CheckReason(q.Actor),
+		require((q.CompensatedBy == "") != (q.External == ""), "compensated_by", "or an external reference must be given, but not both")); err != nil {
+		return err
+	}
+	return s.store.SettleOperation(ctx, q)
+}
+
+// AcknowledgeContradiction records that contradicting evidence was reviewed.
+func (s *Service) AcknowledgeContradiction(ctx context.Context, id protocol.OperationID, by store.Actor) (int, error) {
+	if err := CheckReason(by); err != nil {
+		return 0, err
+	}
+	return s.store.AcknowledgeContradiction(ctx, id, by)
+}
+
+// QueryDoubts schedules an immediate query of unknown operations: ids, or else all of a tool.
+// An empty tool means every tool.
+func (s *Service) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error) {
+	if err := CheckReason(by); err != nil {
+		return store.Queried{}, err
+	}
+	return s.store.QueryDoubts(ctx, ids, tool, by)
+}
+
+// AssignOperation sets an operation's assignee.
+func (s *Service) AssignOperation(ctx context.Context, a store.Assignment) error {
+	if err := CheckReason(a.Actor); err != nil {
+		return err
+	}
+	return s.store.AssignOperation(ctx, a)
+}
+
+// CheckSnooze requires a reason and either a duration or an end time.
+func CheckSnooze(z store.Snooze) error {
+	err := cmp.Or(CheckReason(z.Actor), require((z.For == 0) != z.Until.IsZero(), "for", "or until must be given, but not both"))
+	if err != nil || z.For == 0 {
+		return err
+	}
+	return checkDuration("for", z.For, 7)
+}
+
+// SnoozeOperation hides an operation from the inbox until the returned time.
+func (s *Service) SnoozeOperation(ctx context.Context, z store.Snooze) (time.Time, error) {
+	if err := CheckSnooze(z); err != nil {
+		return time.Time{}, err
+	}
+	return s.store.SnoozeOperation(ctx, z)
+}

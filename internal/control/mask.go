@@ -1,0 +1,130 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+)
+
+// maskOperation redacts encrypted values, the fields that the data policy hid when the
+// operation was planned, and copies of those fields.
+func maskOperation(o store.OperationView) store.OperationView {
+	h := hiddenFields(o)
+	copies := hiddenValues(o, h)
+	o.Request = copies.Cut(datapolicy.Mask(o.Request, h.Request...))
+	o.Result = copies.Cut(datapolicy.Mask(o.Result, h.Result...))
+	if o.Proposal != nil {
+		fields := make([]string, len(h.Result))
+		for i, field := range h.Result {
+			fields[i] = "/result" + field
+		}
+		p := *o.Proposal
+		p.Content = datapolicy.Mask(p.Content, fields...)
+		o.Proposal = &p
+	}
+	return o
+}
+
+// maskEvents redacts the events of o in place. o must not be masked yet.
+func maskEvents(o store.OperationView, events []store.OperationEvent) []store.OperationEvent {
+	h := hiddenFields(o)
+	copies := hiddenValues(o, h)
+	for i, e := range events {
+		copies.Learn(e.Result, h.Result...)
+		events[i].Result = copies.Cut(datapolicy.Mask(e.Result, h.Result...))
+		events[i].Evidence = copies.Cut(datapolicy.MaskEvidence(e.Evidence, h.Evidence...))
+	}
+	return events
+}
+
+// maskRunEvents keeps an event's documents only if its operation is known to hide nothing.
+// Lists do not read requests, so copies of hidden values could not be found.
+func maskRunEvents(operations []store.OperationView, events []store.RunEvent) []store.RunEvent {
+	public := make(map[protocol.OperationID]bool, len(operations))
+	for _, o := range operations {
+		public[o.OperationID] = len(o.Hidden) == 0
+	}
+	for i, e := range events {
+		if !public[e.OperationID] {
+			e.Result, e.Evidence = nil, nil
+		}
+		events[i].Result, events[i].Evidence = datapolicy.Mask(e.Result), datapolicy.MaskEvidence(e.Evidence)
+	}
+	return events
+}
+
+// maskRuns redacts runs in place. A run's documents may repeat a hidden field anywhere, so
+// they are withheld whole if the task has any.
+func (s *Service) maskRuns(ctx context.Context, runs []store.RunView) ([]store.RunView, error) {
+	var tasks []protocol.TaskID
+	for _, r := range runs {
+		if len(r.Input)+len(r.Result)+len(r.Checkpoint)+len(r.Failure)+len(r.LastError) > 0 {
+			tasks = append(tasks, r.TaskID)
+		}
+	}
+	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
+	if err != nil {
+		return nil, err
+	}
+	for i := range runs {
+		r := &runs[i]
+		// A plan names its tools before it has operations.
+		named := func(tool string) bool { return bytes.Contains(r.Input, []byte(`"`+tool+`"`)) }
+		whole := slices.Contains(private, r.TaskID) || slices.ContainsFunc(s.privateTools, named)
+		for _, doc := range []*json.RawMessage{&r.Input, &r.Result, &r.Checkpoint, &r.Failure, &r.LastError} {
+			if whole {
+				*doc = datapolicy.MaskWhole(*doc)
+			} else {
+				*doc = datapolicy.Mask(*doc)
+			}
+		}
+	}
+	return runs, nil
+}
+
+// publicDetails are the members of an audit entry's detail that cannot hold a hidden field.
+var publicDetails = []string{
+	"state", "status", "decision", "tool", "queue", "paused_until", "paused_at", "approved_until", "snoozed_until", "assigned_to", "before",
+	"external", "compensated_by", "accept_duplicate", "revision", "from_revision", "digest", "from_digest", "fresh",
+	"repeat_effects", "previous_run_id", "operations", "contradictions", "durability", "incarnation",
+}
+
+func maskDetail(detail json.RawMessage) json.RawMessage {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(detail, &members) != nil {
+		return nil
+	}
+	maps.DeleteFunc(members, func(name string, value json.RawMessage) bool {
+		return !slices.Contains(publicDetails, name) || value[0] == '{' || value[0] == '['
+	})
+	masked, err := json.Marshal(members)
+	if err != nil {
+		return nil
+	}
+	return masked
+}
+
+// hiddenFields returns the operation's stored policy. An unreadable policy hides everything.
+func hiddenFields(o store.OperationView) tools.Hidden {
+	var h tools.Hidden
+	if len(o.Hidden) > 0 && json.Unmarshal(o.Hidden, &h) != nil {
+		whole := []string{""}
+		return tools.Hidden{Request: whole, Result: whole, Evidence: whole}
+	}
+	return h
+}
+
+// hiddenValues collects the values of hidden fields, which a response may repeat elsewhere.
+func hiddenValues(o store.OperationView, h tools.Hidden) *datapolicy.Copies {
+	c := &datapolicy.Copies{}
+	c.Learn(o.Request, h.Request...)
+	c.Learn(o.Result, h.Result...)
+	return c
+}

@@ -1,0 +1,90 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// GetOperation returns an operation with its request and result.
+func (s *Service) GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error) {
+	o, err := s.store.GetOperation(ctx, id)
+	return maskOperation(o), err
+}
+
+// ListOperations returns up to p.Limit operations, newest first.
+func (s *Service) ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error) {
+	list, err := s.store.ListOperations(ctx, f, p)
+	for i, o := range list {
+		list[i] = maskOperation(o)
+	}
+	return list, err
+}
+
+// Operations returns a page of operations. A list by status and tool alone does not scan the
+// table; it has the order of store.OperationPage.
+func (s *Service) Operations(ctx context.Context, f store.OperationFilter, p store.Page) (Page[store.OperationView], error) {
+	if f != (store.OperationFilter{Status: f.Status, Tool: f.Tool}) || !p.Before.IsZero() {
+		return ReadPage(p, OperationCursor, func(p store.Page) ([]store.OperationView, error) { return s.ListOperations(ctx, f, p) })
+	}
+	page, err := s.store.BrowseOperations(ctx, store.OperationQuery{Status: f.Status, Tool: f.Tool, After: p.After, Limit: min(p.Limit, maxBrowsed)})
+	return Page[store.OperationView]{page.Operations, page.Next, page.Partial}, err
+}
+
+// OperationEvents returns an operation's transitions and evidence, oldest first.
+func (s *Service) OperationEvents(ctx context.Context, id protocol.OperationID) ([]store.OperationEvent, error) {
+	o, err := s.store.GetOperation(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	events, err := s.store.OperationEvents(ctx, id)
+	return maskEvents(o, events), err
+}
+
+// Requests returns the requests of operations, except those over 32 kB.
+func (s *Service) Requests(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]json.RawMessage, error) {
+	operations, err := s.store.BrowseRequests(ctx, ids)
+	requests := make(map[protocol.OperationID]json.RawMessage, len(operations))
+	for id, o := range operations {
+		requests[id] = maskOperation(o).Request
+	}
+	return requests, err
+}
+
+// Review holds the decisions available for an operation and the facts behind them.
+type Review struct {
+	Choices []tools.Choice
+	Facts   store.Desk
+	// Capabilities are those of the tool when the operation was planned.
+	Capabilities tools.Capabilities
+}
+
+// Review returns which decisions are allowed now, and why the others are not.
+func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, error) {
+	d, err := s.store.ReadDesk(ctx, id)
+	if err != nil {
+		return Review{}, err
+	}
+	caps, err := tools.ParseCapabilities(d.Capabilities)
+	if err != nil {
+		caps = tools.Capabilities{Class: tools.ClassNone} // the most cautious class
+	}
+	return Review{Facts: d, Capabilities: caps, Choices: tools.Choices(caps, tools.Desk{
+		Status: string(d.Status),
+		Facts: tools.Facts{
+			Basis: tools.Kind(d.LastBasis), CoversAll: d.NoneExecuted, RunLive: d.RunLive,
+			ResendAfter: d.ResendAfter, RetentionLeft: d.RetentionLeft, Authorized: d.Authorized,
+		},
+		SeenSucceeded: d.SeenSucceeded, Settled: d.Settled, InHand: d.InHand, Paused: d.Paused,
+		NeedsApproval: d.NeedsApproval, Contradicted: d.Contradictions > 0,
+	})}, nil
+}
+
+// Choices returns the choices of Review.
+func (s *Service) Choices(ctx context.Context, id protocol.OperationID) ([]tools.Choice, error) {
+	r, err := s.Review(ctx, id)
+	return r.Choices, err
+}

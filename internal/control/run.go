@@ -1,0 +1,111 @@
+package control
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// GetRun returns a run with its input and result.
+func (s *Service) GetRun(ctx context.Context, id protocol.RunID) (store.RunView, error) {
+	run, err := s.store.GetRun(ctx, id)
+	if err != nil {
+		return store.RunView{}, err
+	}
+	masked, err := s.maskRuns(ctx, []store.RunView{run})
+	if err != nil {
+		return store.RunView{}, err
+	}
+	return masked[0], nil
+}
+
+// ListRuns returns up to p.Limit runs, newest first.
+func (s *Service) ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error) {
+	runs, err := s.store.ListRuns(ctx, f, p)
+	if err != nil {
+		return nil, err
+	}
+	return s.maskRuns(ctx, runs)
+}
+
+// TaskRuns returns all runs of a task, newest first.
+func (s *Service) TaskRuns(ctx context.Context, id protocol.TaskID) ([]store.RunView, error) {
+	return s.ListRuns(ctx, store.RunFilter{TaskID: id}, store.Page{Limit: All})
+}
+
+// BrowseRuns returns a page of runs at a bounded cost. The runs carry no documents.
+func (s *Service) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error) {
+	q.Limit = min(q.Limit, maxBrowsed)
+	return s.store.BrowseRuns(ctx, q)
+}
+
+// RunQuery selects a page of runs.
+type RunQuery struct {
+	store.RunQuery
+
+	TaskID protocol.TaskID
+	Before time.Time
+}
+
+// Runs returns a page of runs, newest first. Archived runs are listed only by task.
+func (s *Service) Runs(ctx context.Context, q RunQuery) (Page[store.RunView], error) {
+	if q.TaskID == "" && q.Before.IsZero() {
+		page, err := s.BrowseRuns(ctx, q.RunQuery)
+		return Page[store.RunView]{page.Runs, page.Next, page.Partial}, err
+	}
+	if q.Status == "live" || q.Queue+q.Tenant != "" || q.Since > 0 {
+		return Page[store.RunView]{}, FieldError{"task_id", "task_id and before cannot be combined with queue, tenant, since or status=live"}
+	}
+	f := store.RunFilter{Status: protocol.RunStatus(q.Status), TaskID: q.TaskID, Workflow: q.Workflow}
+	return ReadPage(store.Page{Limit: q.Limit, Before: q.Before, After: q.After}, RunCursor,
+		func(p store.Page) ([]store.RunView, error) { return s.ListRuns(ctx, f, p) })
+}
+
+// RunJournal returns journal entries without their payloads, which may hold hidden fields.
+func (s *Service) RunJournal(ctx context.Context, id protocol.RunID, after protocol.Revision, limit int) ([]store.JournalEntry, error) {
+	entries, err := s.store.RunJournal(ctx, id, after, limit)
+	for i := range entries {
+		entries[i].Payload = nil
+	}
+	return entries, err
+}
+
+// RunOperations returns all operations of a run, newest first.
+func (s *Service) RunOperations(ctx context.Context, id protocol.RunID) ([]store.OperationView, error) {
+	return s.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: All})
+}
+
+// MaxRunEvents is the number of a run's events that the API and `run watch` read.
+const MaxRunEvents = 10_000
+
+// RunEvents returns the first limit events of a run's operations, oldest first.
+func (s *Service) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]store.RunEvent, error) {
+	events, err := s.store.RunEvents(ctx, id, limit)
+	if err != nil {
+		return nil, err
+	}
+	operations, err := s.RunOperations(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return maskRunEvents(operations, events), nil
+}
+
+// CancelRun cancels a run and its prepared operations.
+func (s *Service) CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error {
+	err := s.store.CancelRun(ctx, id, by)
+	if err == nil && s.options.Cancelled != nil {
+		s.options.Cancelled(ctx, id)
+	}
+	return err
+}
+
+// ContinueRun lets a blocked run continue past the mismatch that the operator saw.
+func (s *Service) ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
+	if err := CheckReason(by); err != nil {
+		return err
+	}
+	return s.store.ContinueRun(ctx, id, seen, by)
+}

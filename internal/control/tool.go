@@ -1,0 +1,68 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/card"
+)
+
+// Tool describes a configured tool.
+type Tool struct {
+	Name         string             `json:"name"`
+	Kind         string             `json:"kind"`
+	Slots        int                `json:"slots"`
+	Capabilities tools.Capabilities `json:"capabilities"`
+	// Recovery summarizes how unknown operations are resolved.
+	Recovery string    `json:"in_doubt"`
+	Card     card.Card `json:"-"`
+}
+
+// ToolStatus is a configured or paused tool.
+type ToolStatus struct {
+	Tool
+
+	Configured bool
+	// Pause is nil unless the tool is paused.
+	Pause *store.ToolPause
+}
+
+// Tools returns the configured tools.
+func (s *Service) Tools() []Tool { return s.options.Tools }
+
+// ListTools returns the configured tools, followed by other tools that are paused.
+func (s *Service) ListTools(ctx context.Context) ([]ToolStatus, error) {
+	var list []ToolStatus
+	for _, t := range s.Tools() {
+		list = append(list, ToolStatus{Tool: t, Configured: true})
+	}
+	pauses, err := s.ToolPauses(ctx)
+	for _, p := range pauses {
+		if i := slices.IndexFunc(list, func(t ToolStatus) bool { return t.Name == p.Tool }); i >= 0 {
+			list[i].Pause = &p
+		} else {
+			list = append(list, ToolStatus{Tool: Tool{Name: p.Tool}, Pause: &p})
+		}
+	}
+	return list, err
+}
+
+// HoldTool stops new sends to a tool until the returned time.
+func (s *Service) HoldTool(ctx context.Context, h store.ToolHold) (time.Time, error) {
+	if err := cmp.Or(CheckReason(h.Actor), checkDuration("for", h.For, 30)); err != nil {
+		return time.Time{}, err
+	}
+	return s.store.HoldTool(ctx, h)
+}
+
+// ReleaseTool ends the pause of a tool.
+func (s *Service) ReleaseTool(ctx context.Context, tool string, by store.Actor) error {
+	if err := CheckReason(by); err != nil {
+		return err
+	}
+	return s.store.ReleaseTool(ctx, tool, by)
+}

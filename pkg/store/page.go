@@ -1,0 +1,54 @@
+package store
+
+import (
+	"encoding/base64"
+	"strings"
+	"time"
+)
+
+// Page selects a part of a list that is ordered by creation time and id, newest first.
+type Page struct {
+	// Limit is the maximum number of rows. The default is 50.
+	Limit int
+	// Before keeps rows created before this time. Rows can share a time, so use After to page.
+	Before time.Time
+	// After is the creation time and id of the last row of the previous page.
+	After Cursor
+}
+
+// bounds returns the position that all rows of the page precede, and the limit.
+func (p Page) bounds() (Cursor, int) {
+	end := Cursor{At: p.Before}
+	if end.IsZero() {
+		end.At = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	}
+	if !p.After.IsZero() && p.After.At.Before(end.At) {
+		end = p.After
+	}
+	if p.Limit <= 0 {
+		return end, 50
+	}
+	return end, p.Limit
+}
+
+const cursorVersion = "1"
+
+// FormatCursor returns the token that the API and the CLI use for c. The zero cursor is "".
+func FormatCursor(c Cursor) string {
+	if c.IsZero() {
+		return ""
+	}
+	return cursorVersion + base64.RawURLEncoding.EncodeToString([]byte(c.At.UTC().Format(time.RFC3339Nano)+" "+c.ID))
+}
+
+// ParseCursor reads a token of FormatCursor. It reports false if the token is invalid.
+func ParseCursor(token string) (Cursor, bool) {
+	encoded, versioned := strings.CutPrefix(token, cursorVersion)
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	stamp, id, _ := strings.Cut(string(text), " ")
+	at, timeErr := time.Parse(time.RFC3339Nano, stamp)
+	if !versioned || err != nil || timeErr != nil || id == "" {
+		return Cursor{}, token == ""
+	}
+	return Cursor{At: at, ID: id}, true
+}
