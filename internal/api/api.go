@@ -50,15 +50,15 @@ type API struct {
 // New makes an API.
 func New(o Options) (*API, error) {
 	if o.Control == nil || o.Who == nil {
-		return nil, errors.New("an API needs a store and a way to know who asks")
+		return nil, errors.New("api: Control and Who are required")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	a := &API{Options: o, mux: http.NewServeMux()}
 	cfg := huma.DefaultConfig("Leasehold", "1")
-	cfg.Info.Description = "What a person may look at and do in the console, for programs. " +
-		"Ids of operations hold slashes: send them percent-encoded in paths."
+	cfg.Info.Description = "Create tasks, inspect runs and operations, and record operator decisions. " +
+		"Operation ids contain slashes: percent-encode them in paths."
 	cfg.OpenAPIPath, cfg.DocsPath, cfg.SchemasPath = "", "", ""
 	cfg.CreateHooks = nil // no $schema members and Link headers
 	cfg.Formats = map[string]huma.Format{"application/json": huma.DefaultJSONFormat, "json": huma.DefaultJSONFormat}
@@ -93,7 +93,7 @@ func (a *API) openAPI(w http.ResponseWriter, r *http.Request) {
 	}
 	doc, err := a.OpenAPI()
 	if err != nil {
-		a.Logger.ErrorContext(r.Context(), "the API's document cannot be made", "error", err)
+		a.Logger.ErrorContext(r.Context(), "cannot generate the OpenAPI document", "error", err)
 		access.Problem{Status: http.StatusInternalServerError}.Write(w)
 		return
 	}
@@ -139,10 +139,10 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 	least, _ := c.Operation().Metadata[roleKey].(access.Role)
 	switch {
 	case least < access.Viewer || person.Role < least:
-		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, person.Name+" is "+person.Role.String()+", and this takes "+least.String()+"; nothing was done")
+		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, person.Name+" has the role "+person.Role.String()+", but this requires "+least.String()+"; nothing was done")
 		return
 	case a.ReadOnly && least > access.Viewer:
-		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, "this server only shows; nothing was done")
+		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, "this server is read-only; nothing was done")
 		return
 	}
 	ctx, stop := context.WithTimeout(c.Context(), callTimeout)
@@ -162,7 +162,7 @@ func register[I, O any](a *API, least access.Role, o huma.Operation, f func(cont
 	o.Path = Prefix + o.Path
 	o.MaxBodyBytes = maxBody
 	o.Metadata = map[string]any{roleKey: least}
-	o.Description = strings.TrimSpace(o.Description + "\n\nTakes the role " + least.String() + ".")
+	o.Description = strings.TrimSpace(o.Description + "\n\nRequires the role " + least.String() + ".")
 	o.Errors = append(o.Errors, http.StatusUnauthorized, http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusBadGateway)
 	if o.Method != http.MethodGet {
 		o.Errors = append(o.Errors, http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge,
@@ -195,7 +195,7 @@ func answer[T any](v T, err error) (*body[T], error) {
 
 // Because is the body of an act that needs nothing but its reason.
 type Because struct {
-	Reason string `json:"reason" minLength:"1" maxLength:"2000" doc:"Why; it goes to the audit log with your name."`
+	Reason string `json:"reason" minLength:"1" maxLength:"2000" doc:"Recorded in the audit log with your name."`
 }
 
 // done is the answer of an act that has nothing to tell.

@@ -356,7 +356,7 @@ func TestWhatIsWrongIsRefusedByItsName(t *testing.T) {
 		{"a viewer reads", "vera", "GET", path("runs"), "", nil, 200, "items"},
 		{"a viewer creates nothing", "vera", "POST", path("tasks"), `{"task_id":"t","workflow":"w"}`, nil, 403, "nothing was done"},
 		{"a viewer decides nothing", "vera", "POST", path("operations", id, "resolve"), `{"revision":2,"happened":true,"reason":"x"}`, nil, 403, "nothing was done"},
-		{"an operator does not set the gate", "otto", "PUT", path("gate"), `{"state":"closed","reason":"x"}`, nil, 403, "takes admin"},
+		{"an operator does not set the gate", "otto", "PUT", path("gate"), `{"state":"closed","reason":"x"}`, nil, 403, "requires admin"},
 		{"no such path", "vera", "GET", path("nothing"), "", nil, 404, "openapi.json"},
 		{"no such method", "vera", "DELETE", path("runs"), "", nil, 405, "GET"},
 		{"no such run", "vera", "GET", path("runs", run), "", nil, 404, "not-found"},
@@ -443,7 +443,7 @@ func TestTwoPeopleDecideByTheAPIWhatTakesTwo(t *testing.T) {
 func TestAnAPIThatOnlyShowsRefusesEveryAct(t *testing.T) {
 	t.Parallel()
 	s := setup(t, func(o *api.Options) { o.ReadOnly = true })
-	if got := s.say("ada", "POST", path("tasks"), `{"task_id":"t","workflow":"w"}`, nil); got.status != 403 || !strings.Contains(got.body, "only shows") {
+	if got := s.say("ada", "POST", path("tasks"), `{"task_id":"t","workflow":"w"}`, nil); got.status != 403 || !strings.Contains(got.body, "is read-only") {
 		t.Errorf("create: %+v", got)
 	}
 	if got := s.say("vera", "GET", path("runs"), "", nil); got.status != 200 {

@@ -37,9 +37,9 @@ func decodeNumber(text string) (int64, error) {
 type list[T any] struct {
 	Items []T `json:"items"`
 	// Next is the cursor of the next page; none if this is the last.
-	Next string `json:"next,omitempty" doc:"cursor of the next page; not there on the last"`
+	Next string `json:"next,omitempty" doc:"cursor of the next page; absent on the last page"`
 	// Partial: the page ends because enough rows were looked at.
-	Partial bool `json:"partial,omitempty" doc:"the page ends because enough was looked at, not because enough was found; go on with next"`
+	Partial bool `json:"partial,omitempty" doc:"the scan limit was reached; later pages may have more matches"`
 }
 
 // filled is never null in JSON.
@@ -52,8 +52,8 @@ func filled[T any](items []T) []T {
 
 // Paging is what every list takes.
 type Paging struct {
-	Cursor string `query:"cursor" doc:"next of the page before; leave it out for the first"`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"50" doc:"entries of a page; some lists give at most 200"`
+	Cursor string `query:"cursor" doc:"the previous page's next; omit for the first page"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"50" doc:"rows per page; some lists give at most 200"`
 }
 
 // Earlier narrows a list to what was created before a time.

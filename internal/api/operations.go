@@ -16,7 +16,7 @@ import (
 )
 
 type OperationID struct {
-	ID string `path:"id" doc:"id of an operation, percent-encoded: it holds slashes"`
+	ID string `path:"id" doc:"id of an operation, percent-encoded: it contains slashes"`
 }
 
 func (in OperationID) id() protocol.OperationID { return protocol.OperationID(in.ID) }
@@ -26,13 +26,13 @@ type Filters struct {
 	Status        string `query:"status" enum:"prepared,dispatching,unknown,succeeded,failed_final,cancelled"`
 	Tool          string `query:"tool"`
 	Run           string `query:"run_id"`
-	NeedsPerson   bool   `query:"needs_person" doc:"in doubt, and waiting for a person"`
-	NeedsApproval bool   `query:"needs_approval" doc:"not sent before a person allows it"`
-	Contradicted  bool   `query:"contradicted" doc:"an answer contradicts its end, and nobody has looked at it"`
-	Settled       bool   `query:"settled" doc:"noted to be made good"`
-	AssignedTo    string `query:"assigned_to" doc:"open, and looked after by this person"`
-	Unassigned    bool   `query:"unassigned" doc:"waiting for a person, and looked after by nobody"`
-	Awake         bool   `query:"awake" doc:"without those that are put off"`
+	NeedsPerson   bool   `query:"needs_person" doc:"unknown and waiting for manual review"`
+	NeedsApproval bool   `query:"needs_approval" doc:"waiting for approval"`
+	Contradicted  bool   `query:"contradicted" doc:"has an unacknowledged contradiction"`
+	Settled       bool   `query:"settled" doc:"marked as compensated"`
+	AssignedTo    string `query:"assigned_to" doc:"open and assigned to this operator"`
+	Unassigned    bool   `query:"unassigned" doc:"waiting for an operator and unassigned"`
+	Awake         bool   `query:"awake" doc:"exclude snoozed operations"`
 }
 
 func (f Filters) store() (store.OperationFilter, error) {
@@ -52,7 +52,7 @@ func (f Filters) store() (store.OperationFilter, error) {
 // Seen binds a decision to what its maker saw.
 type Seen struct {
 	Because
-	Revision int64 `json:"revision" minimum:"0" doc:"revision of the operation that you saw; another one by now is a conflict"`
+	Revision int64 `json:"revision" minimum:"0" doc:"revision of the operation that you saw; any other is a conflict"`
 }
 
 func (s Seen) revision() protocol.Revision { return protocol.Revision(s.Revision) }
@@ -60,13 +60,13 @@ func (s Seen) revision() protocol.Revision { return protocol.Revision(s.Revision
 // choice is what a person may do about an operation now.
 type choice struct {
 	tools.Choice
-	NotBeforeSeconds float64 `json:"not_before_seconds" doc:"how long until it may be made, or takes effect; 0 is now"`
+	NotBeforeSeconds float64 `json:"not_before_seconds" doc:"delay before the decision is allowed or takes effect"`
 }
 
 func (a *API) operationRoutes() {
 	tags := []string{"operations"}
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-operations", Method: http.MethodGet, Path: "/operations", Summary: "List operations, of the newest runs first", Tags: tags,
+		OperationID: "list-operations", Method: http.MethodGet, Path: "/operations", Summary: "List operations", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Paging
 		Earlier
@@ -84,27 +84,27 @@ func (a *API) operationRoutes() {
 		return paged(a.Control.Operations(ctx, f, page))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-inbox", Method: http.MethodGet, Path: "/inbox", Summary: "List what needs a person, what has waited longest first", Tags: tags,
+		OperationID: "list-inbox", Method: http.MethodGet, Path: "/inbox", Summary: "List operations that need an operator, oldest first", Tags: tags,
 	}, func(ctx context.Context, in *struct {
-		Snoozed bool `query:"snoozed" doc:"with what was put off"`
+		Snoozed bool `query:"snoozed" doc:"include snoozed operations"`
 	},
 	) (*body[list[store.InboxItem]], error) {
 		return whole(a.Control.BrowseInbox(ctx, in.Snoozed))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-operation", Method: http.MethodGet, Path: "/operations/{id}", Summary: "Look at an operation", Tags: tags,
+		OperationID: "get-operation", Method: http.MethodGet, Path: "/operations/{id}", Summary: "Get an operation", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[store.OperationView], error) {
 		return answer(a.Control.GetOperation(ctx, in.id()))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-operation-events", Method: http.MethodGet, Path: "/operations/{id}/events", Summary: "List all that is known of an operation, as evidence", Tags: tags,
+		OperationID: "list-operation-events", Method: http.MethodGet, Path: "/operations/{id}/events", Summary: "List an operation's transitions and evidence", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[list[store.OperationEvent]], error) {
 		return whole(a.Control.OperationEvents(ctx, in.id()))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-choices", Method: http.MethodGet, Path: "/operations/{id}/choices", Summary: "List what a person may do about an operation, and why not the rest", Tags: tags,
+		OperationID: "list-choices", Method: http.MethodGet, Path: "/operations/{id}/choices", Summary: "List the decisions that an operation allows", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *OperationID) (*body[list[choice]], error) {
 		found, err := a.Control.Choices(ctx, in.id())
@@ -129,7 +129,7 @@ func (a *API) verdictRoutes() {
 	errs := []int{http.StatusNotFound}
 	register(a, access.Operator, huma.Operation{
 		OperationID: "resolve-operation", Method: http.MethodPost, Path: "/operations/{id}/resolve", Tags: tags, Errors: errs,
-		Summary: "Say of an operation in doubt that it happened, or did not. Final",
+		Summary: "Resolve an unknown operation; this is final",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
@@ -137,7 +137,7 @@ func (a *API) verdictRoutes() {
 			Happened   bool            `json:"happened"`
 			RemoteID   string          `json:"remote_id,omitempty" doc:"the effect's id at the tool"`
 			NoRemoteID bool            `json:"no_remote_id,omitempty" doc:"the effect has no id; without this or remote_id, the response has a warning"`
-			Result     json.RawMessage `json:"result,omitempty" doc:"what the run goes on with"`
+			Result     json.RawMessage `json:"result,omitempty" doc:"the result that the workflow receives"`
 		}
 	},
 	) (*body[done], error) {
@@ -161,7 +161,7 @@ func (a *API) verdictRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "resend-operation", Method: http.MethodPost, Path: "/operations/{id}/resend", Tags: tags, Errors: errs,
-		Summary: "Have an operation in doubt sent once more, under its own id",
+		Summary: "Resend an unknown operation with the same id",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
@@ -174,13 +174,13 @@ func (a *API) verdictRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "settle-operation", Method: http.MethodPost, Path: "/operations/{id}/settle", Tags: tags, Errors: errs,
-		Summary: "Note that what an operation in doubt may have done was made good",
+		Summary: "Mark an unknown operation as compensated",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
 			Seen
 			CompensatedBy string `json:"compensated_by,omitempty" doc:"an operation of the same tenant that has succeeded"`
-			External      string `json:"external,omitempty" doc:"what was done outside, such as a ticket"`
+			External      string `json:"external,omitempty" doc:"external reference, such as a ticket"`
 		}
 	},
 	) (*body[done], error) {
@@ -195,12 +195,12 @@ func (a *API) verdictRoutes() {
 	}
 	register(a, access.Operator, huma.Operation{
 		OperationID: "approve-operation", Method: http.MethodPost, Path: "/operations/{id}/approve", Tags: tags, Errors: errs,
-		Summary: "Allow an operation that waits for a person to be sent, once",
+		Summary: "Approve a held operation",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
 			Judged
-			ValidFor string `json:"valid_for" doc:"how long it may wait to be sent, such as 24h; at most 720h"`
+			ValidFor string `json:"valid_for" doc:"how long the approval lasts, such as 24h; at most 720h"`
 		}
 	},
 	) (*body[done], error) {
@@ -214,7 +214,7 @@ func (a *API) verdictRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "deny-operation", Method: http.MethodPost, Path: "/operations/{id}/deny", Tags: tags, Errors: errs,
-		Summary: "Deny an operation that waits for a person: it is never sent. Final",
+		Summary: "Deny and cancel a held operation",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body Judged
@@ -224,7 +224,7 @@ func (a *API) verdictRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "acknowledge-operation", Method: http.MethodPost, Path: "/operations/{id}/acknowledge", Tags: tags, Errors: errs,
-		Summary: "Note that a contradiction was looked at. The operation's end stays",
+		Summary: "Acknowledge a contradiction",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body Because
@@ -241,7 +241,7 @@ func (a *API) careRoutes() {
 	errs := []int{http.StatusNotFound}
 	register(a, access.Operator, huma.Operation{
 		OperationID: "query-operation", Method: http.MethodPost, Path: "/operations/{id}/query", Tags: tags, Errors: errs,
-		Summary: "Have the tool asked about an operation in doubt now",
+		Summary: "Query an unknown operation now",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body Because
@@ -251,7 +251,7 @@ func (a *API) careRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "query-doubts", Method: http.MethodPost, Path: "/doubts/query", Tags: tags,
-		Summary: "Have a tool, or every tool, asked about all operations in doubt now",
+		Summary: "Query the unknown operations of one tool or all tools now",
 	}, func(ctx context.Context, in *struct {
 		Body struct {
 			Because
@@ -263,13 +263,13 @@ func (a *API) careRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "assign-operation", Method: http.MethodPost, Path: "/operations/{id}/assign", Tags: tags, Errors: errs,
-		Summary: "Say who looks after an operation",
+		Summary: "Assign an operation",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
 			Seen
-			From string `json:"from,omitempty" doc:"who did when you looked; nobody if left out"`
-			To   string `json:"to,omitempty" doc:"nobody if left out"`
+			From string `json:"from,omitempty" doc:"the assignee that you saw; omit if unassigned"`
+			To   string `json:"to,omitempty" doc:"omit to unassign"`
 		}
 	},
 	) (*body[done], error) {
@@ -279,7 +279,7 @@ func (a *API) careRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "snooze-operation", Method: http.MethodPost, Path: "/operations/{id}/snooze", Tags: tags, Errors: errs,
-		Summary: "Put an operation off: it leaves people's lists for a while",
+		Summary: "Snooze an operation",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {

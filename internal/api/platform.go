@@ -89,13 +89,13 @@ func (a *API) queueRoutes() {
 		Since time.Time `json:"since"`
 	}
 	register(a, access.Operator, huma.Operation{
-		OperationID: "pause-queue", Method: http.MethodPost, Path: "/queues/{name}/pause", Summary: "Have no worker take a run of a queue", Tags: tags,
+		OperationID: "pause-queue", Method: http.MethodPost, Path: "/queues/{name}/pause", Summary: "Pause a queue", Tags: tags,
 	}, func(ctx context.Context, in *Named) (*body[since], error) {
 		at, err := a.Control.PauseQueue(ctx, in.Name, by(ctx, in.Body.Reason))
 		return answer(since{at}, err)
 	})
 	register(a, access.Operator, huma.Operation{
-		OperationID: "resume-queue", Method: http.MethodPost, Path: "/queues/{name}/resume", Summary: "Go on with a queue", Tags: tags,
+		OperationID: "resume-queue", Method: http.MethodPost, Path: "/queues/{name}/resume", Summary: "Resume a queue", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *Named) (*body[done], error) {
 		return told(a.Control.ResumeQueue(ctx, in.Name, by(ctx, in.Body.Reason)))
@@ -105,7 +105,7 @@ func (a *API) queueRoutes() {
 func (a *API) toolRoutes() {
 	tags := []string{"tools"}
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-tools", Method: http.MethodGet, Path: "/tools", Summary: "List the tools, what they promise, and which are paused", Tags: tags,
+		OperationID: "list-tools", Method: http.MethodGet, Path: "/tools", Summary: "List tools with their capabilities and pauses", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[list[tool]], error) {
 		found, err := a.Control.ListTools(ctx)
 		out := make([]tool, len(found))
@@ -118,7 +118,7 @@ func (a *API) toolRoutes() {
 		return whole(out, err)
 	})
 	register(a, access.Operator, huma.Operation{
-		OperationID: "pause-tool", Method: http.MethodPost, Path: "/tools/{name}/pause", Summary: "Have nothing new sent to a tool for a while", Tags: tags,
+		OperationID: "pause-tool", Method: http.MethodPost, Path: "/tools/{name}/pause", Summary: "Pause a tool", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Name string `path:"name"`
 		Body struct {
@@ -135,7 +135,7 @@ func (a *API) toolRoutes() {
 		return answer(until{at}, err)
 	})
 	register(a, access.Operator, huma.Operation{
-		OperationID: "resume-tool", Method: http.MethodPost, Path: "/tools/{name}/resume", Summary: "Go on with a tool", Tags: tags,
+		OperationID: "resume-tool", Method: http.MethodPost, Path: "/tools/{name}/resume", Summary: "Resume a tool", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *struct {
 		Name string `path:"name"`
@@ -149,19 +149,19 @@ func (a *API) toolRoutes() {
 func (a *API) platformRoutes() {
 	tags := []string{"platform"}
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "who-am-i", Method: http.MethodGet, Path: "/me", Summary: "Look at who you are here", Tags: tags,
+		OperationID: "who-am-i", Method: http.MethodGet, Path: "/me", Summary: "Get your name and role", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[me], error) {
 		person, _ := ctx.Value(personKey{}).(access.Person) // admit has put it there
 		return answer(me{person.Name, person.Role.String(), a.Version}, nil)
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-overview", Method: http.MethodGet, Path: "/overview", Summary: "Look at how the platform is", Tags: tags,
+		OperationID: "get-overview", Method: http.MethodGet, Path: "/overview", Summary: "Get queue, lease and operation counts", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[overview], error) {
 		o, err := a.Control.BrowseOverview(ctx)
 		return answer(overview{o, o.OldestQueued.Seconds(), o.OldestPrepared.Seconds(), o.OldestUnknown.Seconds()}, err)
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-fleet", Method: http.MethodGet, Path: "/fleet", Summary: "Look at who is connected, and who holds leases", Tags: tags,
+		OperationID: "get-fleet", Method: http.MethodGet, Path: "/fleet", Summary: "List connected processes and lease holders", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[fleet], error) {
 		workers, err := a.Control.WorkerLoads(ctx)
 		if err != nil {
@@ -175,13 +175,13 @@ func (a *API) platformRoutes() {
 		return answer(f, err)
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-gate", Method: http.MethodGet, Path: "/gate", Summary: "Look at the gate of the database", Tags: tags,
+		OperationID: "get-gate", Method: http.MethodGet, Path: "/gate", Summary: "Get the database gate", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[store.Contract], error) {
 		return answer(a.Control.Contract(ctx))
 	})
 	register(a, access.Admin, huma.Operation{
 		OperationID: "set-gate", Method: http.MethodPut, Path: "/gate", Summary: "Open or close the gate", Tags: tags,
-		Description: "It cannot be opened on a server that it does not know: that takes `leasehold failover acknowledge`.",
+		Description: "After a failover, open the gate with `leasehold failover acknowledge`.",
 	}, func(ctx context.Context, in *struct {
 		Body struct {
 			Because
@@ -192,7 +192,7 @@ func (a *API) platformRoutes() {
 		return told(a.Control.SetGate(ctx, in.Body.State, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-audit", Method: http.MethodGet, Path: "/audit", Summary: "List who did what, the newest first", Tags: tags,
+		OperationID: "list-audit", Method: http.MethodGet, Path: "/audit", Summary: "List audit entries, newest first", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Paging
 		Actor     string `query:"actor"`

@@ -78,7 +78,7 @@ func (a *API) problem(ctx context.Context, operation string, err error) error {
 	a.Logger.ErrorContext(ctx, "API call failed", "operation", operation, "error", err)
 	return &huma.ErrorModel{
 		Type: ProblemType + typeUnavailable, Status: http.StatusBadGateway, Title: http.StatusText(http.StatusBadGateway),
-		Detail: "the database did not answer; nothing is known to have been done",
+		Detail: "the database is unavailable",
 	}
 }
 

@@ -19,7 +19,7 @@ type entry struct {
 	Revision  int64     `json:"revision"`
 	Kind      string    `json:"kind"`
 	StepID    string    `json:"step_id,omitempty"`
-	Owner     string    `json:"owner,omitempty" doc:"not there for what the control plane wrote"`
+	Owner     string    `json:"owner,omitempty" doc:"absent for operator actions"`
 	Epoch     int64     `json:"epoch,omitempty"`
 	CallID    string    `json:"call_id"`
 	CreatedAt time.Time `json:"created_at"`
@@ -64,7 +64,7 @@ func (a *API) runRoutes() {
 		return paged(a.Control.Runs(ctx, control.RunQuery{RunQuery: q, TaskID: protocol.TaskID(in.Task), Before: in.Before}))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-run", Method: http.MethodGet, Path: "/runs/{id}", Summary: "Look at a run", Tags: []string{"runs"},
+		OperationID: "get-run", Method: http.MethodGet, Path: "/runs/{id}", Summary: "Get a run", Tags: []string{"runs"},
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *RunID) (*body[store.RunView], error) {
 		return answer(a.run(ctx, *in))
@@ -80,7 +80,7 @@ func (a *API) runRoutes() {
 		return whole(a.Control.RunOperations(ctx, run.RunID))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-run-terms", Method: http.MethodGet, Path: "/runs/{id}/terms", Summary: "List who has owned a run", Tags: []string{"runs"},
+		OperationID: "list-run-terms", Method: http.MethodGet, Path: "/runs/{id}/terms", Summary: "List a run's leases", Tags: []string{"runs"},
 	}, func(ctx context.Context, in *RunID) (*body[list[store.LeaseTerm]], error) {
 		id, err := in.parse()
 		if err != nil {
@@ -90,12 +90,12 @@ func (a *API) runRoutes() {
 		return answer(list[store.LeaseTerm]{Items: filled(terms)}, err)
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "list-run-journal", Method: http.MethodGet, Path: "/runs/{id}/journal", Summary: "List a run's accepted writes", Tags: []string{"runs"},
+		OperationID: "list-run-journal", Method: http.MethodGet, Path: "/runs/{id}/journal", Summary: "List a run's journal", Tags: []string{"runs"},
 	}, func(ctx context.Context, in *struct {
 		RunID
-		Cursor string `query:"cursor" doc:"next of the page before; leave it out for the first"`
+		Cursor string `query:"cursor" doc:"the previous page's next; omit for the first page"`
 		After  int64  `query:"after" minimum:"0" doc:"those after this revision"`
-		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"200" doc:"entries of a page"`
+		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"200" doc:"rows per page"`
 	},
 	) (*body[list[entry]], error) {
 		after, err := decodeNumber(in.Cursor)
@@ -106,7 +106,7 @@ func (a *API) runRoutes() {
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-run-events", Method: http.MethodGet, Path: "/runs/{id}/events", Tags: []string{"runs"},
-		Summary: "List what happened to a run's operations, the oldest first",
+		Summary: "List the first 10,000 events of a run's operations",
 	}, func(ctx context.Context, in *RunID) (*body[list[store.RunEvent]], error) {
 		run, err := a.run(ctx, *in)
 		if err != nil {
@@ -118,7 +118,7 @@ func (a *API) runRoutes() {
 	register(a, access.Operator, huma.Operation{
 		OperationID: "cancel-run", Method: http.MethodPost, Path: "/runs/{id}/cancel", Summary: "Cancel a run", Tags: []string{"runs"},
 		Errors:      []int{http.StatusNotFound},
-		Description: "What is prepared is never sent; what is being sent, or in doubt, converges to the fact.",
+		Description: "Prepared operations are cancelled. Operations already sent are still resolved.",
 	}, func(ctx context.Context, in *struct {
 		RunID
 		Body Because

@@ -37,7 +37,7 @@ func (a *API) taskRoutes() {
 		return paged(a.Control.Tasks(ctx, page))
 	})
 	register(a, access.Viewer, huma.Operation{
-		OperationID: "get-task", Method: http.MethodGet, Path: "/tasks/{id}", Summary: "Look at a task", Tags: []string{"tasks"},
+		OperationID: "get-task", Method: http.MethodGet, Path: "/tasks/{id}", Summary: "Get a task", Tags: []string{"tasks"},
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *struct {
 		ID string `path:"id"`
@@ -46,9 +46,9 @@ func (a *API) taskRoutes() {
 		return answer(a.Control.GetTask(ctx, protocol.TaskID(in.ID)))
 	})
 	register(a, access.Operator, huma.Operation{
-		OperationID: "retry-task", Method: http.MethodPost, Path: "/tasks/{id}/retry", Summary: "Give an ended task a new run", Tags: []string{"tasks"},
+		OperationID: "retry-task", Method: http.MethodPost, Path: "/tasks/{id}/retry", Summary: "Retry a finished task", Tags: []string{"tasks"},
 		Errors: []int{http.StatusNotFound},
-		Description: "The new run resumes from the journal of the old one. fresh starts from nothing; if earlier runs have effects that " +
+		Description: "The new run resumes from the journal of the old one. fresh starts from the beginning; if earlier runs have effects that " +
 			"succeeded, that is a conflict of the type effects-exist unless repeat_effects is set.",
 	}, func(ctx context.Context, in *struct {
 		ID   string `path:"id"`

@@ -17,13 +17,12 @@ func (e *env) operationAmend() *cobra.Command {
 		file string
 	)
 	cmd := &cobra.Command{
-		Use:   "amend OPERATION --request FILE --reason WHY",
-		Short: "Replace the request of an operation that nobody has sent",
-		Long: `Replace the request of an operation that nobody has sent, such as one that waits
-for approval with a wrong amount. It is cancelled, and the new request is registered
-under the next effect version in the same commit; its run waits for that one
-instead. What needs approval needs it anew. An operation that is on its way or in
-doubt is not amended.`,
+		Use:   "amend OPERATION --request FILE --reason TEXT",
+		Short: "Replace the request of an unsent operation",
+		Long: `Replace the request of a prepared operation. One transaction cancels it and
+creates the next effect version with the new request. The run waits for the new
+operation, which needs its own approval if the old one did. Operations that have
+been sent cannot be amended.`,
 		Example: `  leasehold operation show default/0190…/charge/1 -o json | jq '.request | .amount = 1200' > charge.json
   leasehold operation amend default/0190…/charge/1 --request charge.json --reason "amount was in cents"`,
 		Args: exactArgs("OPERATION"),
@@ -54,6 +53,6 @@ doubt is not amended.`,
 		}),
 	}
 	cmd.Flags().StringVar(&file, "request", "", "file with the new request, as JSON; - for standard input")
-	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that was looked at (default: as it is now)")
+	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that you reviewed (default: the current one)")
 	return cmd
 }

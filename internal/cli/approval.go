@@ -13,11 +13,11 @@ import (
 func (e *env) operationApprove() *cobra.Command {
 	var a store.Approval
 	cmd := &cobra.Command{
-		Use:   "approve OPERATION --reason WHY",
-		Short: "Allow an operation that waits for approval to be sent",
-		Long: `Allow an operation that waits for approval to be sent, once, within --valid-for.
-Look at its request first: ` + "`leasehold operation show`" + `. With --digest the approval
-is refused unless the request is the one with that digest.`,
+		Use:   "approve OPERATION --reason TEXT",
+		Short: "Approve a held operation",
+		Long: `Allow a held operation to be sent once within --valid-for. Review its request
+with "leasehold operation show" first. With --digest, the approval is refused if
+the request is a different one.`,
 		Example: `  leasehold operation list --needs-approval
   leasehold operation approve default/0190…/charge/1 --reason "amount checked with the customer"`,
 		Args: exactArgs("OPERATION"),
@@ -25,35 +25,35 @@ is refused unless the request is the one with that digest.`,
 			return e.judgeApproval(ctx, st, a, args[0], "approved", st.ApproveOperation)
 		}),
 	}
-	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that was looked at (default: as it is now)")
-	cmd.Flags().DurationVar(&a.ValidFor, "valid-for", 24*time.Hour, "how long it may wait to be sent, at most 720h")
+	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that you reviewed (default: the current one)")
+	cmd.Flags().DurationVar(&a.ValidFor, "valid-for", 24*time.Hour, "how long the approval lasts, at most 30d")
 	return cmd
 }
 
 func (e *env) operationDeny() *cobra.Command {
 	var a store.Approval
 	cmd := &cobra.Command{
-		Use:   "deny OPERATION --reason WHY",
-		Short: "Cancel an operation that waits for approval: it is never sent",
-		Long: `Cancel an operation that waits for approval: it is never sent, and its run learns
-that it was cancelled.`,
+		Use:   "deny OPERATION --reason TEXT",
+		Short: "Deny and cancel a held operation",
+		Long: `Cancel an operation that waits for approval. It is never sent, and the workflow
+receives a cancellation error.`,
 		Example: `  leasehold operation deny default/0190…/charge/1 --reason "customer has withdrawn the order"`,
 		Args:    exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			return e.judgeApproval(ctx, st, a, args[0], "denied", st.DenyOperation)
 		}),
 	}
-	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that was looked at (default: as it is now)")
+	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that you reviewed (default: the current one)")
 	return cmd
 }
 
 func (e *env) operationAcknowledge() *cobra.Command {
 	return &cobra.Command{
-		Use:   "acknowledge OPERATION --reason WHY",
-		Short: "Note that a contradicted operation was looked at",
-		Long: `Note in the audit log that somebody has looked at an answer which contradicts the
-final state of an operation, and what was done about it. The state stays what it
-is; what has to be put right at the remote is not done by this.`,
+		Use:   "acknowledge OPERATION --reason TEXT",
+		Short: "Acknowledge a contradiction",
+		Long: `Record that you reviewed a response that contradicts an operation's final
+status. The status does not change. Make any correction at the remote service
+yourself.`,
 		Example: `  leasehold operation list --contradicted
   leasehold operation acknowledge default/0190…/charge/1 --reason "refunded by hand, ticket 4711"`,
 		Args: exactArgs("OPERATION"),

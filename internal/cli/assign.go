@@ -20,10 +20,10 @@ func (e *env) operationAssign() *cobra.Command {
 		revision int64
 	)
 	cmd := &cobra.Command{
-		Use:   "assign OPERATION (--to PERSON | --to-nobody) --reason WHY",
-		Short: "Say who looks after an operation that waits for a person",
-		Long: `Say who looks after an operation that is in doubt or waits for approval. It
-changes nothing else: anybody may still decide it.`,
+		Use:   "assign OPERATION (--to NAME | --to-nobody) --reason TEXT",
+		Short: "Assign an operation to an operator",
+		Long: `Set the assignee of an operation that is unknown or waits for approval. Any
+operator can still decide it.`,
 		Example: `  leasehold operation list --unassigned
   leasehold operation assign default/0190…/charge/1 --to ann --reason "knows this provider"
   leasehold operation list --mine --actor ann`,
@@ -43,13 +43,13 @@ changes nothing else: anybody may still decide it.`,
 			}
 			text := "assigned to " + to
 			if nobody {
-				text = "assigned to nobody"
+				text = e.label("unassigned", "assigned to nobody")
 			}
 			return e.print(map[string]any{"operation_id": o.OperationID, "assigned_to": to}, nil, [][]string{{args[0], text}})
 		}),
 	}
-	cmd.Flags().StringVar(&to, "to", "", "who looks after it, as in --actor")
-	cmd.Flags().BoolVar(&nobody, "to-nobody", false, "nobody looks after it any more")
+	cmd.Flags().StringVar(&to, "to", "", "name of the assignee, as in --actor")
+	cmd.Flags().BoolVar(&nobody, "to-nobody", false, "remove the assignee")
 	revisionFlag(cmd, &revision)
 	return cmd
 }
@@ -61,11 +61,11 @@ func (e *env) operationSnooze() *cobra.Command {
 		revision int64
 	)
 	cmd := &cobra.Command{
-		Use:   "snooze OPERATION (--for DURATION | --until TIME) --reason WHY",
-		Short: "Keep an operation that waits for a person off the lists for a while",
-		Long: `Keep an operation that is in doubt or waits for approval off the lists for a
-while, at most 7 days. It is measured as before, and a reconciler goes on with it.
-` + "`leasehold operation list --snoozed`" + ` shows it all the same.`,
+		Use:   "snooze OPERATION (--for DURATION | --until TIME) --reason TEXT",
+		Short: "Hide an operation from lists for a while",
+		Long: `Hide an operation that is unknown or waits for approval, for up to 7 days.
+Metrics, alerts and reconciliation continue. "leasehold operation list
+--snoozed" still shows it.`,
 		Example: `  leasehold operation snooze default/0190…/charge/1 --for 4h --reason "provider answers after lunch"`,
 		Args:    exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -89,10 +89,10 @@ while, at most 7 days. It is measured as before, and a reconciler goes on with i
 				return err
 			}
 			return e.print(map[string]any{"operation_id": o.OperationID, "snoozed_until": back}, nil,
-				[][]string{{args[0], "put off until " + stamp(back)}})
+				[][]string{{args[0], e.label("snoozed until ", "put off until ") + stamp(back)}})
 		}),
 	}
-	cmd.Flags().DurationVar(&z.For, "for", 0, "for how long, at most 168h")
+	cmd.Flags().DurationVar(&z.For, "for", 0, "duration, at most 7d")
 	cmd.Flags().StringVar(&until, "until", "", "until this time (RFC 3339), within 7 days")
 	revisionFlag(cmd, &revision)
 	return cmd

@@ -41,15 +41,13 @@ func (e *env) consoleCommand() *cobra.Command {
 	var f consoleFlags
 	cmd := &cobra.Command{
 		Use:   "console",
-		Short: "Show it all in a browser, for the people on call",
-		Long: `Show it all in a browser, for the people on call: what needs a person, runs,
-operations, tools, and who did what. ` + "`leasehold dev`" + ` starts it, too.
+		Short: "Serve the web console and the JSON API",
+		Long: `Serve the web console and the JSON API with the operator's database role.
+"leasehold dev" also starts it.
 
-It logs in to the database as the operator and decides by the same functions as
-these commands. The section console of the configuration says who comes in: users
-with passwords, tokens, an OpenID provider. Only on the database of
-` + "`leasehold dev`" + ` (--alone) is whoever uses the machine let in without a login, as
---actor, and it listens on loopback only.`,
+The console section of the configuration defines users, tokens and an OpenID
+Connect provider. --alone skips the login and acts as --actor. It works only on
+loopback and with the database of "leasehold dev".`,
 		Example: `  leasehold console
   leasehold console --alone   # beside leasehold dev
   leasehold console --alone --read-only --listen 127.0.0.1:9000`,
@@ -57,8 +55,8 @@ with passwords, tokens, an OpenID provider. Only on the database of
 		RunE: func(cmd *cobra.Command, _ []string) error { return e.console(cmd.Context(), f) },
 	}
 	cmd.Flags().StringVar(&f.listen, "listen", "", "address to listen on (default: console.listen)")
-	cmd.Flags().BoolVar(&f.alone, "alone", false, "let in who uses this machine, without a login; only on the database of leasehold dev")
-	cmd.Flags().BoolVar(&f.reads, "read-only", false, "show only: leave out every act")
+	cmd.Flags().BoolVar(&f.alone, "alone", false, "allow local users without a login (leasehold dev only)")
+	cmd.Flags().BoolVar(&f.reads, "read-only", false, "disable all actions")
 	cmd.AddCommand(e.hashPasswordCommand(), e.newTokenCommand(), e.newKeyCommand())
 	return cmd
 }
@@ -80,7 +78,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		return usageError{fmt.Errorf("--listen %q: with --alone it must be on loopback, such as 127.0.0.1:8088", f.listen)}
 	case f.alone && !ofDev(dsn.Reveal()):
 		return usageError{errors.New("--alone: this is not the database of leasehold dev; " +
-			"everybody on this machine would act on it as the operator")}
+			"every local user would have operator rights")}
 	}
 	log, err := telemetry.NewLogger(e.Err, cfg.Log.Level, cfg.Log.Format)
 	if err != nil {
@@ -101,7 +99,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		if err != nil {
 			return err
 		}
-		o.Who, o.SignOut, wrap, note = signedIn, "/logout", func(h http.Handler) http.Handler { return guarded(a, h) }, "behind its login"
+		o.Who, o.SignOut, wrap, note = signedIn, "/logout", func(h http.Handler) http.Handler { return guarded(a, h) }, "login required"
 	}
 	st, err := e.openWith(ctx, store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log})
 	if err != nil {
@@ -122,7 +120,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	}
 	cancelled := func(ctx context.Context, id protocol.RunID) {
 		traceEnd(ctx, tracer, st, id, func(err error) {
-			log.WarnContext(ctx, "the end of a run's trace is not sent", "run_id", id, "error", err)
+			log.WarnContext(ctx, "cannot export the run's root span", "run_id", id, "error", err)
 		})
 	}
 	o.Control = control.New(st, control.Options{Tools: list, Config: e.policyConfig, Cancelled: cancelled})

@@ -39,6 +39,6 @@ func consoleAdmin(
 	if err != nil {
 		return nil, fmt.Errorf("http.listen: %w", err)
 	}
-	log.InfoContext(ctx, "probes are answered", "listen", admin.Address())
+	log.InfoContext(ctx, "serving probes and metrics", "listen", admin.Address())
 	return admin.Run, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,12 +20,12 @@ func (e *env) operationResend() *cobra.Command {
 		revision  int64
 	)
 	cmd := &cobra.Command{
-		Use:   "resend OPERATION --reason WHY",
-		Short: "Have an operation in doubt sent once more, under its own id",
-		Long: `Have an operation in doubt sent once more, under its own id: although its run has
-ended, or although its tool cannot recognise the repetition. For the latter a second
-effect must be accepted (--accept-duplicate). A reconciler sends it as soon as no
-earlier sender can be alive. A tool that can be asked is asked first.`,
+		Use:   "resend OPERATION --reason TEXT",
+		Short: "Resend an unknown operation with the same id",
+		Long: `Authorize one more send of an unknown operation, even if its run has ended. If
+the tool does not deduplicate requests, --accept-duplicate is required. A
+reconciler sends it after earlier attempts have timed out, and queries the tool
+first if it can.`,
 		Example: `  leasehold operation resend default/0190…/notify/1 --accept-duplicate --reason "a second mail does no harm"`,
 		Args:    exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -37,7 +38,7 @@ earlier sender can be alive. A tool that can be asked is asked first.`,
 				return err
 			}
 			return e.print(map[string]any{"operation_id": id, "authorized": true, "accept_duplicate": duplicate}, nil,
-				[][]string{{args[0], "is sent again as soon as it may be"}})
+				[][]string{{args[0], e.label("resend authorized", "is sent again as soon as it may be")}})
 		}),
 	}
 	cmd.Flags().BoolVar(&duplicate, "accept-duplicate", false, "accept that the effect may happen twice")
@@ -52,12 +53,11 @@ func (e *env) operationSettle() *cobra.Command {
 		revision int64
 	)
 	cmd := &cobra.Command{
-		Use:   "settle OPERATION (--compensated-by OPERATION | --external REFERENCE) --reason WHY",
-		Short: "Note that what an operation in doubt may have done was made good",
-		Long: `Note that what an operation in doubt may have done was made good: by another
-operation that has succeeded, or outside, under a reference such as a ticket. It
-stays in doubt, and an answer still resolves it; but it leaves the list of what
-needs a person, and its age alarms nobody.`,
+		Use:   "settle OPERATION (--compensated-by OPERATION | --external REFERENCE) --reason TEXT",
+		Short: "Mark an unknown operation as compensated",
+		Long: `Record that a succeeded operation or a manual action undid any effect of an
+unknown operation. The status stays unknown, and a late response still resolves
+it. It leaves the inbox unless its run still waits for it.`,
 		Example: `  leasehold operation settle default/0190…/charge/1 --compensated-by default/0191…/refund/1 --reason "refunded to be safe"
   leasehold operation settle default/0190…/notify/1 --external OPS-4711 --reason "customer was called"`,
 		Args: exactArgs("OPERATION"),
@@ -73,8 +73,8 @@ needs a person, and its age alarms nobody.`,
 			return e.print(map[string]any{"operation_id": q.OperationID, "settled": true}, nil, [][]string{{args[0], "settled"}})
 		}),
 	}
-	cmd.Flags().StringVar(&by, "compensated-by", "", "the operation that made good for it")
-	cmd.Flags().StringVar(&q.External, "external", "", "what was done outside, such as a ticket")
+	cmd.Flags().StringVar(&by, "compensated-by", "", "id of the compensating operation")
+	cmd.Flags().StringVar(&q.External, "external", "", "external reference, such as a ticket")
 	revisionFlag(cmd, &revision)
 	return cmd
 }
@@ -85,11 +85,10 @@ func (e *env) operationQuery() *cobra.Command {
 		all  bool
 	)
 	cmd := &cobra.Command{
-		Use:   "query (OPERATION... | --tool TOOL | --all) --reason WHY",
-		Short: "Have operations in doubt asked about now",
-		Long: fmt.Sprintf(`Have a reconciler ask the tools about operations in doubt now, and not when their
-back-off is over. Nothing else is done to them, so this is allowed for many at
-once: up to %d in one call.`, store.MaxQueried),
+		Use:   "query (OPERATION... | --tool TOOL | --all) --reason TEXT",
+		Short: "Query unknown operations now",
+		Long: `Make the reconciler query unknown operations now instead of after its backoff.
+One call covers up to ` + strconv.Itoa(store.MaxQueried) + ` operations.`,
 		Example: `  leasehold operation query default/0190…/charge/1 --reason "provider says it is back"
   leasehold operation query --tool payments.charge --reason "their outage is over"`,
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -104,14 +103,14 @@ once: up to %d in one call.`, store.MaxQueried),
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{fmt.Sprint(got.Brought), "are asked about now"}}
+			rows := [][]string{{fmt.Sprint(got.Brought), e.label("scheduled", "are asked about now")}}
 			for _, r := range []struct {
 				n    int64
 				text string
 			}{
-				{got.InHand, "a reconciler has in hand"},
-				{got.NotInDoubt, "are not in doubt"},
-				{got.CannotBeAsked, "cannot be asked about: their tool has no query"},
+				{got.InHand, e.label("already being reconciled", "a reconciler has in hand")},
+				{got.NotInDoubt, e.label("not unknown", "are not in doubt")},
+				{got.CannotBeAsked, e.label("have a tool without a query", "cannot be asked about: their tool has no query")},
 				{got.Left, "are left: run this again"},
 			} {
 				if r.n > 0 {
@@ -121,8 +120,8 @@ once: up to %d in one call.`, store.MaxQueried),
 			return e.print(got, nil, rows)
 		}),
 	}
-	cmd.Flags().StringVar(&tool, "tool", "", "all in doubt of one tool")
-	cmd.Flags().BoolVar(&all, "all", false, "all in doubt")
+	cmd.Flags().StringVar(&tool, "tool", "", "all unknown operations of this tool")
+	cmd.Flags().BoolVar(&all, "all", false, "all unknown operations")
 	return cmd
 }
 
@@ -134,7 +133,7 @@ func btoi(b bool) int {
 }
 
 func revisionFlag(cmd *cobra.Command, revision *int64) {
-	cmd.Flags().Int64Var(revision, "revision", -1, "only if the operation is still at this revision (default: as it is now)")
+	cmd.Flags().Int64Var(revision, "revision", -1, "only if the operation is still at this revision (default: the current one)")
 }
 
 // seen is the revision that a person acts on.
@@ -169,7 +168,7 @@ func (e *env) printChoices(list []choice) {
 	if len(list) == 0 {
 		return
 	}
-	_, _ = fmt.Fprintln(e.Out, "\nwhat may be done")
+	_, _ = fmt.Fprintln(e.Out, "\ndecisions")
 	for _, c := range list {
 		may := "no "
 		if c.Allowed {

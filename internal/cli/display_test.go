@@ -27,7 +27,7 @@ func TestHiddenFieldsAreMaskedInEveryView(t *testing.T) {
 	}
 	s.rewrite(`UPDATE leasehold.agent_runs SET input = '"s3cret"';
 		UPDATE leasehold.agent_runs SET status = 'failed', failure = '"s3cret"' WHERE status = 'cancelled';
-		UPDATE leasehold.operation_journal SET evidence = '{"evidence": {"body": "s3cret"}}' WHERE operation_id LIKE '%/step-0/1'`)
+		UPDATE leasehold.operation_journal SET evidence = '{"answer": {"body": "s3cret"}}' WHERE operation_id LIKE '%/step-0/1'`)
 	commands := []string{"run show -o json " + run, "run show -o json " + retried.String(), "run list --task task-1 -o json", "task show task-1 -o json", "run watch " + run, "op show " + string(private)}
 	views := map[string][]string{
 		"cli": commands, "remote-cli": commands,

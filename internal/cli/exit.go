@@ -14,19 +14,19 @@ const (
 	ExitUsage    = 2 // wrong flags, arguments, input or configuration
 	ExitNotFound = 3
 	ExitConflict = 4 // it exists, but not in the state that the command needs
-	ExitUnknown  = 5 // the change may or may not have been made: look before repeating
+	ExitUnknown  = 5 // the change may or may not have been made: check before retrying
 	// Of `run watch` alone.
 	ExitRunFailed    = 6
 	ExitRunCancelled = 7
 )
 
 const exitHelp = `Exit codes:
-  0  done
+  0  success
   1  error (the database cannot be reached, ...)
-  2  wrong usage, input or configuration
+  2  invalid usage, input or configuration
   3  not found
-  4  conflict: it is not in the state that the command needs
-  5  outcome unknown: the change may have been made; look before repeating
+  4  conflict: the target's state does not allow the command
+  5  outcome unknown: the change may have been made; check before retrying
   6  run watch: the run failed
   7  run watch: the run was cancelled`
 

@@ -103,7 +103,7 @@ func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) er
 			return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })(cmd, args)
 		}
 		if cmd.Flags().Changed("actor") {
-			return usageError{errors.New("--actor: a server knows who you are by the token")}
+			return usageError{errors.New("--actor cannot be used with --server: the token identifies you")}
 		}
 		c, err := e.dialServer()
 		if err != nil {
@@ -123,7 +123,7 @@ func (e *env) dialServer() (*client.Client, error) {
 		token = strings.TrimPrefix(string(b), "\ufeff")
 	}
 	if token = strings.TrimSpace(token); token == "" {
-		return nil, fmt.Errorf("a server wants to know who you are: set %s, or give --token-file", tokenVariable)
+		return nil, fmt.Errorf("--server needs a token: set %s, or give --token-file", tokenVariable)
 	}
 	return client.New(e.remote(), client.WithToken(token), client.WithUserAgent("leasehold/"+app.Version))
 }
@@ -133,5 +133,5 @@ func (e *env) notThere(cmd *cobra.Command) error {
 	if e.server == "" { // the variable may be meant for other commands
 		return nil
 	}
-	return usageError{fmt.Errorf("--server: %s needs the database itself", cmd.CommandPath())}
+	return usageError{fmt.Errorf("--server: %s needs a direct database connection", cmd.CommandPath())}
 }

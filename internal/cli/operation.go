@@ -15,7 +15,7 @@ import (
 )
 
 func (e *env) operationCommand() *cobra.Command {
-	c := group("operation", "Look at operations and decide those in doubt",
+	c := group("operation", "Inspect, approve and resolve operations",
 		e.operationList(), e.operationShow(), e.operationResolve(), e.operationApprove(), e.operationDeny(),
 		e.operationAmend(), e.operationAcknowledge(), e.operationResend(), e.operationSettle(), e.operationQuery(),
 		e.operationAssign(), e.operationSnooze())
@@ -59,21 +59,21 @@ func (e *env) operationList() *cobra.Command {
 					o.AssignedTo, proposer(o.Proposal), o.Attention,
 				})
 			}
-			return e.print(list, []string{"operation", "status", "tool", "class", "sends", "in doubt for", "last evidence", "assigned to", "proposed by", "needs a person because"}, rows)
+			return e.print(list, []string{"operation", "status", "tool", "class", "sends", "unknown for", "last evidence", "assigned to", "proposed by", "review reason"}, rows)
 		}),
 	}
 	p.add(cmd)
-	cmd.Flags().StringVar((*string)(&filter.Status), "status", "", "only those in this state")
-	cmd.Flags().StringVar(&filter.Tool, "tool", "", "only those of this tool")
-	cmd.Flags().StringVar(&run, "run", "", "only those of this run")
-	cmd.Flags().BoolVar(&filter.NeedsPerson, "needs-person", false, "only those in doubt that wait for a person")
-	cmd.Flags().BoolVar(&filter.Contradicted, "contradicted", false, "only those whose final state an answer contradicts that nobody has looked at")
-	cmd.Flags().BoolVar(&filter.Settled, "settled", false, "only those that somebody noted to be made good")
-	cmd.Flags().BoolVar(&mine, "mine", false, "only open ones that you (--actor) look after")
-	cmd.Flags().BoolVar(&filter.Unassigned, "unassigned", false, "only those that wait for a person and that nobody looks after")
-	cmd.Flags().BoolVar(&asleep, "snoozed", false, "those that are put off, too")
+	cmd.Flags().StringVar((*string)(&filter.Status), "status", "", "filter by status")
+	cmd.Flags().StringVar(&filter.Tool, "tool", "", "filter by tool")
+	cmd.Flags().StringVar(&run, "run", "", "filter by run")
+	cmd.Flags().BoolVar(&filter.NeedsPerson, "needs-person", false, "only unknown operations that need manual review")
+	cmd.Flags().BoolVar(&filter.Contradicted, "contradicted", false, "only operations with an unacknowledged contradiction")
+	cmd.Flags().BoolVar(&filter.Settled, "settled", false, "only operations marked as compensated")
+	cmd.Flags().BoolVar(&mine, "mine", false, "only open operations assigned to --actor")
+	cmd.Flags().BoolVar(&filter.Unassigned, "unassigned", false, "only unassigned operations that need an operator")
+	cmd.Flags().BoolVar(&asleep, "snoozed", false, "include snoozed operations")
 	cmd.MarkFlagsMutuallyExclusive("mine", "unassigned")
-	cmd.Flags().BoolVar(&filter.NeedsApproval, "needs-approval", false, "only those that are not sent before a person allows it")
+	cmd.Flags().BoolVar(&filter.NeedsApproval, "needs-approval", false, "only operations that wait for approval")
 	return cmd
 }
 
@@ -122,14 +122,14 @@ func (e *env) printOperation(o store.OperationView, events []store.OperationEven
 		{"approved until", stampOf(o.ApprovedUntil)},
 		{"amended to version", nonzero(o.Amended)},
 		{"digest", o.Digest},
-		{"in doubt for", age(o.UnknownSince)},
+		{"unknown for", age(o.UnknownSince)},
 		{"next attempt", stampOf(o.NextAttemptAt)},
 		{"last evidence", o.LastBasis},
-		{"needs a person", o.Attention},
+		{"review reason", o.Attention},
 		{"settled at", stampOf(o.SettledAt)},
 		{"assigned to", o.AssignedTo},
 		{"proposed", proposed(o.Proposal)},
-		{"put off until", stampOf(o.SnoozedUntil)},
+		{"snoozed until", stampOf(o.SnoozedUntil)},
 		{"resolved by", o.ResolvedBy},
 		{"remote id", o.RemoteID},
 		{"archived", stampOf(o.ArchivedAt)},
@@ -155,13 +155,15 @@ func (e *env) operationResolve() *cobra.Command {
 		revision                     int64
 	)
 	cmd := &cobra.Command{
-		Use:   "resolve OPERATION (--happened | --did-not-happen) --reason WHY",
-		Short: "Decide an operation in doubt, after looking at the remote",
-		Long: `Decide an operation in doubt. Look first: at the remote, and at
-` + "`leasehold operation show`" + `. A decision is final, is made once, and is in the
-audit log with who and why. Where the tool asks for a second person, it is a
-proposal (exit code 4) until another one decides the same within 24 hours. An answer of the remote that comes later and
-contradicts it is raised, not applied.`,
+		Use:   "resolve OPERATION (--happened | --did-not-happen) --reason TEXT",
+		Short: "Record whether an unknown operation took effect",
+		Long: `Resolve an unknown operation. Check the remote service and "leasehold operation
+show" first: the decision is final and audited. With --happened, give
+--remote-id or --no-remote-id.
+
+If the tool requires two operators, the first decision is a proposal (exit code
+4) that another operator must repeat within 24 hours. A later response that
+disagrees is reported as a contradiction.`,
 		Example: `  leasehold operation resolve default/0190…/notify/1 --happened --remote-id msg_77 --reason "seen in the mailbox"
   leasehold operation resolve default/0190…/notify/1 --did-not-happen --reason "provider's log has no such call"`,
 		Args: exactArgs("OPERATION"),
@@ -197,7 +199,7 @@ contradicts it is raised, not applied.`,
 	}
 	cmd.Flags().BoolVar(&happened, "happened", false, "the effect exists")
 	cmd.Flags().BoolVar(&didNot, "did-not-happen", false, "the effect does not exist and never will")
-	cmd.Flags().StringVar(&d.RemoteID, "remote-id", "", "what the remote calls the effect")
+	cmd.Flags().StringVar(&d.RemoteID, "remote-id", "", "the effect's id at the remote service")
 	cmd.Flags().StringVar(&result, "result", "", "the result that the workflow gets, as JSON")
 	cmd.Flags().BoolVar(&noRemoteID, "no-remote-id", false, "the effect has no id; explain in --reason how you confirmed it")
 	revisionFlag(cmd, &revision)

@@ -15,16 +15,15 @@ import (
 )
 
 func (e *env) queueCommand() *cobra.Command {
-	return group("queue", "Look at the queues, pause one and go on with it", e.queueList(), e.queuePause(), e.queueResume())
+	return group("queue", "List, pause and resume queues", e.queueList(), e.queuePause(), e.queueResume())
 }
 
 func (e *env) queueList() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the queues that have runs, and those that are paused",
-		Long: `List the queues that have a run which waits or is executed, and those that are
-paused: since when, by whom and why. A queue that is empty and not paused is only a
-name, and not listed. Counts stop at 10,000.`,
+		Short: "List active and paused queues",
+		Long: `List queues that have waiting or executing runs, or are paused. Counts stop at
+10,000.`,
 		Example: `  leasehold queue list`,
 		Args:    noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
@@ -52,16 +51,13 @@ name, and not listed. Counts stop at 10,000.`,
 
 func (e *env) queuePause() *cobra.Command {
 	return &cobra.Command{
-		Use:   "pause QUEUE --reason WHY",
-		Short: "Have no worker take a run of a queue, until it is resumed",
-		Long: `Have no worker take a run of a queue, until it is resumed. Runs that are executed
-keep their leases, renew, commit and finish; one that parks, or whose worker is lost,
-waits in the queue as all the others. What is sent to tools goes on.
+		Use:   "pause QUEUE --reason TEXT",
+		Short: "Stop workers from taking runs of a queue",
+		Long: `Stop workers from taking runs of a queue. Executing runs continue until they
+finish, park or lose their worker. Prepared operations are still sent.
 
-Deadlines go on, too: a run whose deadline passes meanwhile is failed by the first
-worker that takes it after the pause, without being executed. Attempts are not used up.
-
-Pausing what is paused changes only who says why.`,
+Deadlines still apply, but waiting uses no attempts. Pausing a paused queue
+updates only the actor and the reason.`,
 		Example: `  leasehold queue pause bulk --reason "the warehouse is moving"`,
 		Args:    exactArgs("QUEUE"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -71,9 +67,9 @@ Pausing what is paused changes only who says why.`,
 			}
 			list, err := st.ListQueues(ctx)
 			if err != nil {
-				e.say("it is paused; whether it has runs is not known: %v", err)
+				e.say("paused, but cannot count its runs: %v", err)
 			} else if i := slices.IndexFunc(list, func(q store.QueueView) bool { return q.Queue == args[0] }); i < 0 || list[i].Ready+list[i].Later+list[i].Leases == 0 {
-				e.say("it is paused, and has no run now: is the name right? (`leasehold queue list`)")
+				e.say("paused, but the queue is empty; check the name (`leasehold queue list`)")
 			}
 			return e.print(map[string]any{"queue": args[0], "paused_since": since}, nil, [][]string{{args[0], "paused since " + stamp(since)}})
 		}),
@@ -82,9 +78,9 @@ Pausing what is paused changes only who says why.`,
 
 func (e *env) queueResume() *cobra.Command {
 	return &cobra.Command{
-		Use:     "resume QUEUE --reason WHY",
-		Short:   "Go on with a queue that was paused",
-		Long:    `Go on with a queue that was paused. Resuming one that is not paused changes nothing.`,
+		Use:     "resume QUEUE --reason TEXT",
+		Short:   "Resume a paused queue",
+		Long:    `Resume a paused queue. A queue that is not paused is left unchanged.`,
 		Example: `  leasehold queue resume bulk --reason "the warehouse has moved"`,
 		Args:    exactArgs("QUEUE"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -99,14 +95,12 @@ const longestPause = 30 * 24 * time.Hour
 func (e *env) toolPause() *cobra.Command {
 	var lasts time.Duration
 	cmd := &cobra.Command{
-		Use:   "pause TOOL [--for DURATION] --reason WHY",
-		Short: "Have nothing new sent to a tool, until it is resumed or the time is over",
-		Long: `Have nothing new sent to a tool, until it is resumed or the time is over: 30 days at
-most, which is the default. Its operations stay prepared; those of other tools are
-claimed as before. Calls that are under way end as they do, and their results count. A
-doubt is still ended by asking the tool, and is not sent again before the pause is over.
+		Use:   "pause TOOL [--for DURATION] --reason TEXT",
+		Short: "Stop new sends to a tool",
+		Long: `Stop sends and resends to a tool for up to 30 days, the default. Its operations
+stay prepared. Calls in flight finish, and unknown operations are still queried.
 
-Pausing what is paused sets the time anew, longer or shorter.`,
+Pausing a paused tool replaces the end time.`,
 		Example: `  leasehold tool pause pay --for 2h --reason "their status page is red"`,
 		Args:    exactArgs("TOOL"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
@@ -115,22 +109,21 @@ Pausing what is paused sets the time anew, longer or shorter.`,
 				return err
 			}
 			if cfg, err := e.load(""); err == nil && !slices.ContainsFunc(cfg.Tools, func(t config.Tool) bool { return t.Name == args[0] }) {
-				e.say("it is paused, and this configuration has no such tool: is the name right? (`leasehold tool list`)")
+				e.say("paused, but the tool is not in this configuration; check the name (`leasehold tool list`)")
 			}
 			return e.print(map[string]any{"tool": args[0], "paused_until": until}, nil, [][]string{{args[0], "paused until " + stamp(until)}})
 		}),
 	}
-	cmd.Flags().DurationVar(&lasts, "for", longestPause, "for how long, at most 720h")
+	cmd.Flags().DurationVar(&lasts, "for", longestPause, "duration, at most 30d")
 	return cmd
 }
 
 func (e *env) toolResume() *cobra.Command {
 	return &cobra.Command{
-		Use:   "resume TOOL --reason WHY",
-		Short: "Go on with a tool that was paused, by whomever",
-		Long: `Go on with a tool that was paused, by a person or by a dispatcher that could not
-reach it; one that still cannot pauses it again. Resuming one that is not paused
-changes nothing.`,
+		Use:   "resume TOOL --reason TEXT",
+		Short: "Resume a paused tool",
+		Long: `Resume a tool that an operator or a dispatcher paused. A dispatcher pauses it
+again if it is still unreachable. A tool that is not paused is left unchanged.`,
 		Example: `  leasehold tool resume pay --reason "their status page is green"`,
 		Args:    exactArgs("TOOL"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {

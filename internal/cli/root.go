@@ -62,10 +62,10 @@ func (e *env) root() *cobra.Command {
 		Short: "Operate Leasehold: tasks, runs, operations, the database",
 		Long: `Operate Leasehold: tasks, runs, operations, the database.
 
-The database is the one of --config (or LEASEHOLD_CONFIG, or the environment
-alone): database.roles.operator.dsn, else database.dsn. In a folder where
-` + "`leasehold dev`" + ` runs, its configuration is found by itself. With --server most
-commands about tasks, runs, operations, queues and tools ask a console instead.
+Commands connect to database.roles.operator.dsn, or else database.dsn. Settings
+come from --config or LEASEHOLD_CONFIG, and from the environment. In the folder
+of "leasehold dev", its configuration is the default. With --server, most task,
+run, operation, queue and tool commands use a console's API instead.
 
 ` + exitHelp,
 		SilenceUsage:  true,
@@ -78,9 +78,9 @@ commands about tasks, runs, operations, queues and tools ask a console instead.
 	flags.StringVar(&e.configFile, "config", "", "configuration file (default: LEASEHOLD_CONFIG, else .leasehold/leasehold.yaml if it is there)")
 	flags.StringArrayVar(&e.set, "set", nil, "set a configuration key, such as database.dsn=postgres://… (repeatable)")
 	flags.StringVarP(&e.output, "output", "o", "", "output: table (default on a terminal), tsv (default in a pipe) or json")
-	flags.StringVar(&e.actor, "actor", defaultActor(), "who is asking, for the audit log")
-	flags.StringVar(&e.reason, "reason", "", "why, for the audit log")
-	flags.StringVar(&e.server, "server", "", "ask the API of this console in place of the database, such as https://console.example.org (default: LEASEHOLD_SERVER; the token is in LEASEHOLD_TOKEN)")
+	flags.StringVar(&e.actor, "actor", defaultActor(), "your name, for the audit log")
+	flags.StringVar(&e.reason, "reason", "", "reason, for the audit log")
+	flags.StringVar(&e.server, "server", "", "use this console's API instead of the database, such as https://console.example.org (default: LEASEHOLD_SERVER; the token is in LEASEHOLD_TOKEN)")
 	flags.StringVar(&e.tokenFile, "token-file", "", "file that holds the token for --server")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {

@@ -17,7 +17,7 @@ import (
 )
 
 func (e *env) runCommand() *cobra.Command {
-	return group("run", "Look at runs, follow them, and cancel them", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
+	return group("run", "Inspect, watch and cancel runs", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
 		e.runBlocked(), e.runContinue())
 }
 
@@ -39,9 +39,9 @@ func (e *env) runList() *cobra.Command {
 		}),
 	}
 	p.add(cmd)
-	cmd.Flags().StringVar((*string)(&filter.Status), "status", "", "only those in this state")
-	cmd.Flags().StringVar((*string)(&filter.TaskID), "task", "", "only those of this task")
-	cmd.Flags().StringVar(&filter.Workflow, "workflow", "", "only those of this workflow")
+	cmd.Flags().StringVar((*string)(&filter.Status), "status", "", "filter by status")
+	cmd.Flags().StringVar((*string)(&filter.TaskID), "task", "", "filter by task")
+	cmd.Flags().StringVar(&filter.Workflow, "workflow", "", "filter by workflow")
 	return cmd
 }
 
@@ -53,7 +53,7 @@ func (e *env) printRuns(list []store.RunView) error {
 			strconv.FormatInt(int64(r.Epoch), 10), r.Why, stamp(r.CreatedAt),
 		})
 	}
-	return e.print(list, []string{"run", "task", "status", "revision", "epoch", "now", "created"}, rows)
+	return e.print(list, []string{"run", "task", "status", "revision", "epoch", "activity", "created"}, rows)
 }
 
 // runDetail is a run with its history.
@@ -75,7 +75,7 @@ type journalEntry struct {
 
 func (e *env) runShow() *cobra.Command {
 	return &cobra.Command{
-		Use: "show RUN", Short: "Show a run: who owned it, what it wrote, what it asked for", Example: `  leasehold run show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
+		Use: "show RUN", Short: "Show a run with its leases, journal and operations", Example: `  leasehold run show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
 		Args: exactArgs("RUN"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
 			id, err := protocol.ParseRunID(args[0])
@@ -156,10 +156,10 @@ func (e *env) printDetail(d runDetail) error {
 func (e *env) runCancel() *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel RUN",
-		Short: "End a run for good",
-		Long: `End a run for good. Once this is answered, nothing that was only prepared is
-ever sent. What is being sent, or is in doubt, stays what it is and converges to
-the fact. A run that is finished already is a conflict (exit code 4).`,
+		Short: "Cancel a run",
+		Long: `Cancel a run and its prepared operations. Operations already sent may still take
+effect, and are still resolved. Cancelling a finished run is a conflict (exit
+code 4).`,
 		Example: `  leasehold run cancel 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "ordered twice"`,
 		Args:    exactArgs("RUN"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
@@ -182,7 +182,7 @@ func (e *env) traceCancel(ctx context.Context, st *store.Store, id protocol.RunI
 	if err != nil || cfg.Tracing.Endpoint == "" {
 		return
 	}
-	said := func(err error) { e.say("the run is cancelled; the end of its trace is not sent: %v", err) }
+	said := func(err error) { e.say("the run is cancelled; cannot export its root span: %v", err) }
 	log := slog.New(slog.NewTextHandler(e.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	t, stop, err := app.Traces(ctx, cfg.Tracing, prometheus.NewRegistry(), app.Build(config.RoleOperator), log)
 	if err != nil {

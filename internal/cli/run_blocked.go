@@ -29,7 +29,7 @@ func (e *env) runBlocked() *cobra.Command {
 
 func (e *env) runContinue() *cobra.Command {
 	return &cobra.Command{
-		Use:   "continue RUN --reason WHY",
+		Use:   "continue RUN --reason TEXT",
 		Short: "Let a blocked run continue with the current code",
 		Long: `Let a blocked run continue past the mismatch that "leasehold run show" reports.
 A changed call returns its recorded outcome and is not sent again. A new call is

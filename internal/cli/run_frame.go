@@ -50,10 +50,10 @@ func (w *runWatch) frame(c tint, now time.Time) []string {
 	case !r.Status.Terminal():
 		for _, o := range w.operations {
 			if o.Attention != "" && o.Status == protocol.OperationUnknown {
-				lines = append(lines, "", c.warn("waits for a person: ")+"leasehold operation show "+string(o.OperationID))
+				lines = append(lines, "", c.warn("needs review: ")+"leasehold operation show "+string(o.OperationID))
 			}
 		}
-		lines = append(lines, "", c.calm("Ctrl-C stops watching; the run goes on."))
+		lines = append(lines, "", c.calm("Ctrl-C stops watching; the run continues."))
 	}
 	return lines
 }

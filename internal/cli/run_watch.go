@@ -27,12 +27,12 @@ func (e *env) runWatch() *cobra.Command {
 	var interval, limit time.Duration
 	cmd := &cobra.Command{
 		Use:   "watch RUN",
-		Short: "Follow a run until it ends; the exit code is its outcome",
-		Long: `Follow a run until it ends: its owners, steps and operations. On a terminal it is
-drawn in place; in a pipe each event is a line (a JSON object with -o json).
+		Short: "Follow a run until it ends",
+		Long: `Follow a run's leases, steps and operations until it ends. A terminal shows a
+live view. A pipe gets one line per event, or one JSON object with -o json.
 
-It only reads. Ending it changes nothing about the run. The exit code is 0 if the run
-succeeded, 6 if it failed, 7 if it was cancelled, and 4 if --timeout ended first.`,
+Interrupting the command does not affect the run. The exit code is 0 if the run
+succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
 		Example: `  leasehold run watch 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d
   leasehold run watch "$run" --timeout 10m && deploy
   leasehold run watch "$run" -o json | jq -r .kind`,
@@ -53,8 +53,8 @@ succeeded, 6 if it failed, 7 if it was cancelled, and 4 if --timeout ended first
 			return e.watch(ctx, newRunWatch(st, id), interval)
 		}),
 	}
-	cmd.Flags().DurationVar(&interval, "interval", time.Second, "how often to look")
-	cmd.Flags().DurationVar(&limit, "timeout", 0, "stop watching after so long; 0 is never")
+	cmd.Flags().DurationVar(&interval, "interval", time.Second, "refresh interval")
+	cmd.Flags().DurationVar(&limit, "timeout", 0, "stop watching after this long; 0 means no limit")
 	return cmd
 }
 
@@ -73,7 +73,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 			// The run goes on without us; so does the watching.
 			if err.Error() != trouble {
 				trouble = err.Error()
-				e.say("cannot look, trying again: %s", trouble)
+				e.say("query failed, retrying: %s", trouble)
 			}
 		case s != nil:
 			err = s.draw(w.frame(color, time.Now()))
@@ -109,7 +109,7 @@ func gaveUp(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errRunLive) {
 		return cause
 	}
-	return errors.New("stopped watching; the run goes on")
+	return errors.New("stopped watching; the run continues")
 }
 
 func (e *env) printHappenings(list []happening) error {

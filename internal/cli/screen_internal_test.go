@@ -50,9 +50,9 @@ running · waiting for 1 operation(s) · epoch 2 · attempt 1 of 5 · 1m30s
 
 12:00:00  operation  ship/1               result, dispatching -> unknown
 
-waits for a person: leasehold operation show default/00000000-0000-0000-0000-000000000001/ship/1
+needs review: leasehold operation show default/00000000-0000-0000-0000-000000000001/ship/1
 
-Ctrl-C stops watching; the run goes on.`
+Ctrl-C stops watching; the run continues.`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

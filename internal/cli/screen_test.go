@@ -123,7 +123,7 @@ func topOnTerminal(t *testing.T, bin string) {
 	operator := openStore(t, db, "operator")
 	x := onTerminal(t, bin, db, "top", "--interval", "1s")
 	x.waitFor("\x1b[?1049h")
-	x.waitFor("nothing needs a person")
+	x.waitFor("the inbox is empty")
 	x.waitFor("0 queued")
 	if _, err := operator.CreateTasks(t.Context(), store.Actor{Name: "ann"}, []store.NewTask{{
 		TaskID: "order-1", Workflow: "plan", Input: []byte(`{"steps":[]}`),

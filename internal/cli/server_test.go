@@ -172,12 +172,12 @@ func TestAServerIsAskedOnlyByWhoMayAndForWhatItDoes(t *testing.T) {
 		says         string
 	}{
 		{"a viewer looks", "vera", []string{"queue", "list"}, 0, ""},
-		{"a viewer pauses nothing", "vera", []string{"queue", "pause", "bulk", "--reason", "x"}, 1, "takes operator"},
+		{"a viewer pauses nothing", "vera", []string{"queue", "pause", "bulk", "--reason", "x"}, 1, "requires operator"},
 		{"a stranger", "nobody", []string{"queue", "list"}, 1, "send a token"},
 		{"no token", "empty", []string{"queue", "list"}, 2, "LEASEHOLD_TOKEN"},
 		{"under another name", "otto", []string{"queue", "list", "--actor", "ann"}, 2, "--actor"},
-		{"what needs the database", "otto", []string{"doctor"}, 2, "needs the database itself"},
-		{"what needs the database, too", "otto", []string{"failover", "status"}, 2, "needs the database itself"},
+		{"what needs the database", "otto", []string{"doctor"}, 2, "needs a direct database connection"},
+		{"what needs the database, too", "otto", []string{"failover", "status"}, 2, "needs a direct database connection"},
 	} {
 		code, _, said := s.as(c.person, c.args...)
 		if code != c.code || !strings.Contains(said, c.says) {

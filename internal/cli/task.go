@@ -14,7 +14,7 @@ import (
 )
 
 func (e *env) taskCommand() *cobra.Command {
-	return group("task", "Create, retry and look at tasks",
+	return group("task", "Create, inspect and retry tasks",
 		e.taskCreate(), e.taskRetry(), e.taskList(), e.taskShow())
 }
 
@@ -29,13 +29,12 @@ func (e *env) taskRetry() *cobra.Command {
 	r := store.RetryTask{}
 	cmd := &cobra.Command{
 		Use:   "retry TASK",
-		Short: "Give a finished task a new run",
-		Long: `Give a task whose run is finished a new run.
+		Short: "Start a new run of a finished task",
+		Long: `Start a new run of a finished task.
 
-By default the new run resumes: steps that were finished return their stored
-results, under their old operation ids, and nothing is caused twice. --fresh
-starts from nothing; if earlier runs have succeeded effects, they are listed,
-and causing them again needs --repeat-effects and --reason.`,
+By default it reuses the results and operation ids of finished steps, so no
+effect is repeated. --fresh starts from the beginning. If earlier effects
+succeeded, --fresh lists them and requires --repeat-effects and --reason.`,
 		Example: `  leasehold task retry order-1 --reason "the provider is back"`,
 		Args:    exactArgs("TASK"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
@@ -54,8 +53,8 @@ and causing them again needs --repeat-effects and --reason.`,
 			return e.print(createdTask{TaskID: r.TaskID, RunID: run}, []string{"task", "run"}, [][]string{{args[0], run.String()}})
 		}),
 	}
-	cmd.Flags().BoolVar(&r.Fresh, "fresh", false, "start from nothing instead of resuming")
-	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "with --fresh: cause succeeded effects again (needs --reason)")
+	cmd.Flags().BoolVar(&r.Fresh, "fresh", false, "start from the beginning instead of resuming")
+	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "with --fresh: repeat succeeded effects (needs --reason)")
 	return cmd
 }
 

@@ -11,12 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 func (e *env) toolCommand() *cobra.Command {
-	return group("tool", "Look at the configured tools and at what MCP servers offer, pause one and go on with it",
+	return group("tool", "List, pause and resume tools",
 		e.toolList(), e.toolPause(), e.toolResume())
 }
 
@@ -24,16 +25,14 @@ func (e *env) toolList() *cobra.Command {
 	var discover, asJSON, asYAML bool
 	cmd := &cobra.Command{
 		Use:   "list [--discover [SERVER|TOOL]]",
-		Short: "List the configured tools, and what may be done about a doubt of each",
-		Long: `List the configured tools: what each promises, what may be done about a doubt,
-and whether claiming is paused, if the database can be reached.
+		Short: "List configured tools and their capabilities",
+		Long: `List the configured tools, their capabilities and how their unknown operations
+are resolved. Pauses are shown if the database is reachable.
 
-With --discover the configured MCP servers are asked which tools they have:
-all of them, the one of a tool, or the one whose URL or command is given. What
-a server hints about its own tools is shown and never relied on. With --yaml
-the tools that are not configured yet are printed as a section to paste, each
-of class none. A server that cannot be asked is an error, after all others
-have been listed.`,
+--discover lists the tools of all configured MCP servers, or of the one named by
+a tool, URL or command. Server annotations are shown but not trusted. --yaml
+prints configuration for the tools that you have not added, with class none. An
+unreachable server is reported after the others are listed.`,
 		Example: `  leasehold tool list
   leasehold tool list --discover files.write --yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -43,9 +42,9 @@ have been listed.`,
 			case len(args) > 1:
 				return usageError{fmt.Errorf("--discover takes one server or tool, got %d arguments", len(args))}
 			case asYAML && !discover:
-				return usageError{errors.New("--yaml belongs to --discover")}
+				return usageError{errors.New("--yaml requires --discover")}
 			case asYAML && (asJSON || e.output == "json"):
-				return usageError{errors.New("--yaml and --json exclude each other")}
+				return usageError{errors.New("--yaml and --json cannot be combined")}
 			}
 			return nil
 		},
@@ -63,9 +62,9 @@ have been listed.`,
 			return e.listTools(cmd.Context(), cfg)
 		},
 	}
-	cmd.Flags().BoolVar(&discover, "discover", false, "ask the configured MCP servers which tools they have")
+	cmd.Flags().BoolVar(&discover, "discover", false, "list the tools of the configured MCP servers")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
-	cmd.Flags().BoolVar(&asYAML, "yaml", false, "with --discover: a section to paste")
+	cmd.Flags().BoolVar(&asYAML, "yaml", false, "with --discover: print configuration for new tools")
 	return cmd
 }
 
@@ -132,12 +131,12 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 		}
 		list = append(list, it)
 		rows = append(rows, []string{
-			it.Name, it.Kind, string(it.Class), it.Doubt.String(), it.ResourceKey, yes(it.Approval), yes(it.Callbacks),
+			it.Name, it.Kind, string(it.Class), e.label(control.DescribeRecovery(it.Doubt.String()), it.Doubt.String()), it.ResourceKey, yes(it.Approval), yes(it.Callbacks),
 			strconv.Itoa(it.Slots), paused,
 		})
 	}
 	if unknown != nil {
-		e.say("whether claiming is paused is not known: %v", unknown)
+		e.say("cannot read tool pauses: %v", unknown)
 	}
 	document := struct {
 		Tools        []listedTool `json:"tools"`
@@ -148,7 +147,7 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 		document.PausesReason = unknown.Error()
 	}
 	return e.print(document,
-		[]string{"tool", "kind", "class", "about a doubt", "resource key", "approval", "callbacks", "slots", "paused until"}, rows)
+		[]string{"tool", "kind", "class", "recovery", "resource key", "approval", "callbacks", "slots", "paused until"}, rows)
 }
 
 // pauses reads who is paused. The list of tools is of use without a database, so

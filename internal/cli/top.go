@@ -23,12 +23,11 @@ func (e *env) topCommand() *cobra.Command {
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show how it all is, live: what needs a person, queue, leases, doubts, tools, workers",
-		Long: `Show how it all is, live, until q or Ctrl-C: what needs a person first, then what
-waits, what is under way and who does it. In a pipe, or with -o json, it is shown once.
+		Short: "Show a live summary of the inbox, queues, tools and workers",
+		Long: `Show a live summary until q or Ctrl-C. In a pipe or with -o json, print it once.
 
-Each look costs the database about as much as one round of a reconciler's statistics.
-Counts stop at 10,000.`,
+Each refresh costs about as much as one round of reconciler statistics. Counts
+stop at 10,000.`,
 		Example: `  leasehold top
   leasehold top --interval 10s
   leasehold top -o json | jq .overview.queued`,
@@ -48,7 +47,7 @@ Counts stop at 10,000.`,
 			return e.top(ctx, st, s, interval)
 		}),
 	}
-	cmd.Flags().DurationVar(&interval, "interval", 2*time.Second, "how often to look")
+	cmd.Flags().DurationVar(&interval, "interval", 2*time.Second, "refresh interval")
 	return cmd
 }
 
@@ -74,7 +73,7 @@ func (e *env) top(ctx context.Context, st ledger, s *screen, interval time.Durat
 		case err != nil && before.Overview.At.IsZero():
 			return err // it has never worked
 		case err != nil:
-			err = s.draw([]string{color.bad("cannot look, trying again: ") + err.Error()})
+			err = s.draw([]string{color.bad("query failed, retrying: ") + err.Error()})
 		default:
 			err = s.draw(v.frame(color, before))
 			before = v
@@ -193,12 +192,12 @@ func (v topView) frame(c tint, before topView) []string {
 	}
 	lines := []string{
 		c.bold("leasehold") + c.calm("  "+o.At.UTC().Format("15:04:05")+" by the database's clock") + "   gate " + gate +
-			"   " + rate(o, before.Overview) + c.calm("   q ends"),
+			"   " + rate(o, before.Overview) + c.calm("   q quits"),
 		"",
 	}
-	needs := c.good("nothing needs a person")
+	needs := c.good("the inbox is empty")
 	if len(v.Inbox) > 0 {
-		needs = c.warn(fmt.Sprintf("%d need a person", len(v.Inbox))) + c.calm("   leasehold operation show ID")
+		needs = c.warn(fmt.Sprintf("%d in the inbox", len(v.Inbox))) + c.calm("   leasehold operation show ID")
 	}
 	lines = append(lines, needs)
 	for _, i := range v.Inbox[:min(5, len(v.Inbox))] {
@@ -213,7 +212,7 @@ func (v topView) frame(c tint, before topView) []string {
 	}
 	lines = append(
 		lines, "",
-		fmt.Sprintf("%s  %s queued%s  %s later  %s parked  %s executed  %s with an expired lease", c.bold("runs      "), counted(o.Queued),
+		fmt.Sprintf("%s  %s queued%s  %s later  %s parked  %s executing  %s with an expired lease", c.bold("runs      "), counted(o.Queued),
 			oldestOf(o.Queued, o.OldestQueued), counted(o.Later), counted(o.Parked), counted(o.Leases), expired),
 		fmt.Sprintf("%s  %s prepared%s  %s dispatching  %s unknown%s", c.bold("operations"), counted(o.Prepared),
 			oldestOf(o.Prepared, o.OldestPrepared), counted(o.Dispatching), unknown, oldestOf(o.Unknown, o.OldestUnknown)),
@@ -232,7 +231,7 @@ func (v topView) frame(c tint, before topView) []string {
 func (v topView) tools(c tint) (lines []string) {
 	names := slices.Sorted(maps.Keys(v.Overview.ByTool))
 	if len(names) > 0 {
-		lines = append(lines, "", c.calm(fmt.Sprintf("  %-20s %10s %10s %14s", "tool", "prepared", "unknown", "need a person")))
+		lines = append(lines, "", c.calm(fmt.Sprintf("  %-20s %10s %10s %14s", "tool", "prepared", "unknown", "need review")))
 	}
 	for _, name := range names {
 		t := v.Overview.ByTool[name]

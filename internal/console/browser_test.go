@@ -97,14 +97,14 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 	id := s.Doubt("mail", mail, `{"to":"ann@example.com"}`)
 	s.Until("the number in the title", func() bool { return strings.Contains(s.send("otto", "/inbox", "", nil).body, "<title>(1)") })
 	p := s.open(t, b, "otto", "/")
-	p.says("What needs a person")
+	p.says("Inbox")
 	p.says("the tool promises nothing, and no answer came")
 	p.follow("#items tbody a")
 	p.says("connection reset by peer") // the evidence
 	p.says("ann@example.com")          // beside what was asked for
-	p.says("The tool cannot be asked") // why there is no more of it
+	p.says("The tool does not support queries") // why there is no more of it
 	p.says("not allowed")              // and of what is not legal
-	p.says("A decision cannot be taken back")
+	p.says("cannot be undone")
 	if err := p.find("details.verdict summary").Click(proto.InputMouseButtonLeft, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -114,15 +114,15 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 		t.Errorf("it is looked up at %s", got)
 	}
 	p.submit("details.verdict[open] button")
-	p.says("Decided. It is final")
+	p.says("Decision recorded")
 	p.says("succeeded")
-	p.says("decided by a person")
+	p.says("decided by an operator")
 	p.quiet()
 	if s.Status(id) != "succeeded" || s.Column(id, "remote_id") != "msg_77" || s.Column(id, "resolved_by") != "operator" {
 		t.Errorf("it is %s, %s, by %s", s.Status(id), s.Column(id, "remote_id"), s.Column(id, "resolved_by"))
 	}
 	p.visit("/inbox")
-	p.says("Nothing needs a person")
+	p.says("The inbox is empty")
 	p.visit("/audit?actor=otto")
 	p.says("seen in the mailbox of the customer")
 	p.quiet()
@@ -169,16 +169,16 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 			act(card(id), form("resend"), func(p *tab) {
 				p.find("#dup").MustClick()
 				p.typeIn("#resend-confirm", id[len(id)-4:])
-			}).says("sent again")
+			}).says("Resend authorized")
 		},
 		"settle": func() {
-			act(card(doubts["settle"]), form("settle"), func(p *tab) { p.typeIn("#external", "OPS-4711") }).says("Noted as made good")
+			act(card(doubts["settle"]), form("settle"), func(p *tab) { p.typeIn("#external", "OPS-4711") }).says("Marked as compensated")
 		},
-		"assign": func() { act(card(doubts["assign"]), form("assign"), nil).says("looked after by ada") },
+		"assign": func() { act(card(doubts["assign"]), form("assign"), nil).says("assigned to ada") },
 		"snooze": func() {
-			act(card(doubts["assign"]), form("snooze"), nil).says("Put off.")
+			act(card(doubts["assign"]), form("snooze"), nil).says("Snoozed.")
 			p.visit("/inbox?snoozed=1")
-			p.says("put off until")
+			p.says("snoozed until")
 		},
 		"care for many": func() {
 			list := []protocol.OperationID{s.Doubt("refund", mail, `{"to":"dan"}`), s.Doubt("refund", mail, `{"to":"eve"}`)}
@@ -191,38 +191,38 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 			}
 			act("/inbox", "#care", tick).says("Assigned.")
 			p.says("refund (none) of dan")
-			act("/inbox", "#care", tick, "[value=snooze]").says("Put off.")
+			act("/inbox", "#care", tick, "[value=snooze]").says("Snoozed.")
 			for _, id := range list {
 				if got := s.Text(`SELECT assigned_to || ' ' || (snoozed_until > now()) FROM leasehold.operation_desk WHERE operation_id = $1`, string(id)); got != "ada true" {
 					t.Errorf("%s: %q", id, got)
 				}
 			}
 		},
-		"ask the tool": func() { act(card(asked), form("query"), nil).says("A reconciler asks the tool now") },
+		"ask the tool": func() { act(card(asked), form("query"), nil).says("Query scheduled") },
 		"ask about all doubts of a tool": func() {
-			act("/inbox", `form[action="/query"]`, nil).says("A reconciler asks the tool now")
+			act("/inbox", `form[action="/query"]`, nil).says("Query scheduled")
 		},
 		"look at a contradiction": func() {
 			id := string(s.contradicted())
 			p.visit("/inbox")
-			p.says("a look: contradicted")
-			act(card(id), form("acknowledge"), nil).says("Noted that you have looked at it")
+			p.says("contradiction review")
+			act(card(id), form("acknowledge"), nil).says("Contradiction acknowledged")
 		},
 		"approve": func() { act(card(string(approve)), form("approve"), nil).says("Approved.") },
 		"deny":    func() { act(card(string(deny)), form("deny"), nil).says("Denied.") },
 		"cancel": func() {
-			act("/runs/"+cancel, `form[action$="/cancel"]`, func(p *tab) { p.typeIn("#cancel-confirm", cancel[len(cancel)-4:]) }).says("The run is cancelled")
+			act("/runs/"+cancel, `form[action$="/cancel"]`, func(p *tab) { p.typeIn("#cancel-confirm", cancel[len(cancel)-4:]) }).says("Run cancelled")
 			act("/runs/"+cancel, `form[action="/retry"]`, nil).says("The task has a new run")
 		},
 		"pause": func() {
 			act("/tools", `form[action="/tools/pause"]:has([value="wire"])`, nil).says("The tool is paused")
-			act("/tools", `form[action="/tools/resume"]:has([value="wire"])`, nil).says("The tool goes on")
+			act("/tools", `form[action="/tools/resume"]:has([value="wire"])`, nil).says("Tool resumed")
 		},
 		"pause a queue": func() {
 			act("/overview", `form[action="/queues/pause"]`, func(p *tab) { p.typeIn("#queue-name", "default") }).says("The queue is paused")
 			p.says("ada: because")
-			p.says("Go on with default")
-			act("/overview", `form[action="/queues/resume"]`, nil).says("The queue goes on")
+			p.says("Resume default")
+			act("/overview", `form[action="/queues/resume"]`, nil).says("Queue resumed")
 		},
 	}
 	for _, f := range steps {
@@ -230,7 +230,7 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	}
 	// Last: with the gate closed nothing else could be done.
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("closed: nothing is written") }).says("The gate is closed: because")
-	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("open: everything goes on") }).says("The gate is set")
+	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("open: normal operation") }).says("The gate is set")
 	if got := s.Text(`SELECT string_agg(DISTINCT action, ' ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'ada' AND reason = 'because'`); got !=
 		"acknowledge approve assign authorize cancel continue deny gate pause_queue pause_tool query resolve resume_queue resume_tool retry settle snooze" {
 		t.Errorf("the audit log has %q", got)
@@ -251,7 +251,7 @@ func theKeyboardDecides(t *testing.T, b *rod.Browser) {
 	p.press(input.Enter)
 	p.reach("#items a")
 	p.enter()
-	p.says("What may be done")
+	p.says("Actions")
 	p.reach("details.verdict > summary")
 	p.press(input.Enter)
 	p.reach("#remote_id")
@@ -260,7 +260,7 @@ func theKeyboardDecides(t *testing.T, b *rod.Browser) {
 	p.press('s', 'e', 'e', 'n')
 	p.reach("details.verdict button")
 	p.enter()
-	p.says("Decided. It is final")
+	p.says("Decision recorded")
 	p.quiet()
 	if s.Status(id) != "succeeded" || s.Column(id, "remote_id") != "m7" {
 		t.Errorf("it is %s, %s", s.Status(id), s.Column(id, "remote_id"))
@@ -270,7 +270,7 @@ func theKeyboardDecides(t *testing.T, b *rod.Browser) {
 func aPageKeepsItselfFresh(t *testing.T, b *rod.Browser) {
 	s := setup(t)
 	p := s.open(t, b, "otto", "/inbox")
-	p.says("Nothing needs a person")
+	p.says("The inbox is empty")
 	id := s.Doubt("mail", mail, `{"to":"ann"}`)
 	fresh := func(js string) {
 		t.Helper()

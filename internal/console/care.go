@@ -49,7 +49,7 @@ func (c *Console) careFor(q *request, act string, o seen) (done string, err erro
 		_, err = c.Control.SnoozeOperation(q.Context(), store.Snooze{OperationID: o.id, Revision: o.revision, For: d, Actor: q.by()})
 		return "snoozed", err
 	}
-	return "", mistake{"act: there is no such act"}
+	return "", mistake{"Unknown action."}
 }
 
 // seenOf is a row of the inbox for a form: its name, its revision and whose it was.
@@ -65,7 +65,7 @@ const maxTogether = 200
 func (c *Console) careForMany(q *request) (string, error) {
 	list := q.PostForm["seen"]
 	if len(list) == 0 || len(list) > maxTogether {
-		return "", mistake{fmt.Sprintf("Operations: tick 1 to %d of them, not %d.", maxTogether, len(list))}
+		return "", mistake{fmt.Sprintf("Select 1 to %d operations, not %d.", maxTogether, len(list))}
 	}
 	var (
 		done string
@@ -75,7 +75,7 @@ func (c *Console) careForMany(q *request) (string, error) {
 		v, err := url.ParseQuery(row)
 		rev, bad := strconv.ParseInt(v.Get("revision"), 10, 64)
 		if err != nil || bad != nil {
-			return "", mistake{"Operations: the form does not say what you saw; load the page again."}
+			return "", mistake{"The selection is invalid. Reload the page."}
 		}
 		o := seen{protocol.OperationID(v.Get("id")), protocol.Revision(rev), v.Get("from")}
 		word, err := c.careFor(q, q.PostFormValue("act"), o)
@@ -106,5 +106,5 @@ func (p partly) Error() string {
 	for i, id := range p.rest {
 		names[i] = string(id)
 	}
-	return fmt.Sprintf("Done for %d. Changed since you looked, and left as they are: %s", p.done, strings.Join(names, ", "))
+	return fmt.Sprintf("Updated %d. Skipped because they have changed: %s", p.done, strings.Join(names, ", "))
 }

@@ -51,7 +51,7 @@ const maxForm = 1 << 20
 // New makes a console. It answers at once; Run has it look at the database.
 func New(o Options) (*Console, error) {
 	if o.Control == nil || o.Who == nil {
-		return nil, errors.New("a console needs a store and a way to know who asks")
+		return nil, errors.New("console: Control and Who are required")
 	}
 	if o.Interval <= 0 {
 		o.Interval = 5 * time.Second
@@ -132,7 +132,7 @@ func (c *Console) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if err := c.samples.take(ctx); err != nil && ctx.Err() == nil {
-			c.Logger.WarnContext(ctx, "console could not look at the database", "error", err)
+			c.Logger.WarnContext(ctx, "console could not sample the database", "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -34,7 +34,7 @@ func (c *Console) decide(q *request) (string, error) {
 	case tools.DecideQuery:
 		got, err := c.Control.QueryDoubts(ctx, []protocol.OperationID{id}, "", by)
 		if err == nil && got.Brought == 0 {
-			err = mistake{"It is not asked about: it is not in doubt, its tool cannot be asked, or a reconciler has it in hand."}
+			err = mistake{"No query was scheduled: the operation is not unknown, its tool has no query, or a reconciler is already working on it."}
 		}
 		return back + "asked", err
 	case tools.DecideResend:
@@ -105,7 +105,7 @@ func (c *Console) judge(q *request, id protocol.OperationID, approve bool) (stri
 func (c *Console) queryTool(q *request) (string, error) {
 	tool := q.PostFormValue("tool")
 	if tool == "" {
-		return "", mistake{"Tool: must be named."}
+		return "", mistake{"Tool must be given."}
 	}
 	_, err := c.Control.QueryDoubts(q.Context(), nil, tool, q.by())
 	return "/inbox?done=asked", err

@@ -119,7 +119,7 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 	p.forgive("401")
 	signIn("otto", password)
 	p.says("otto · operator")
-	p.says("What may be done") // it is where they wanted to go
+	p.says("Actions") // it is where they wanted to go
 	if got := p.eval(`fetch('/inbox').then(r => r.headers.get('Content-Security-Policy'))`); !strings.Contains(got, "default-src 'none'") {
 		t.Errorf("the policy is %q", got)
 	}
@@ -134,7 +134,7 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 	p.typeIn("#remote_id", "m_1")
 	p.typeIn("#happened-reason", "seen")
 	p.submit("details.verdict[open] button")
-	p.says("It has changed since you looked")
+	p.says("The page is out of date")
 	p.look(src, "conflict")
 	p.forgive("409")
 	p.submit(".me form button")

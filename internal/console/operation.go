@@ -133,34 +133,34 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 	seen := fmt.Sprintf(" --revision %d --reason …", o.Revision)
 	switch ch.Decision {
 	case tools.DecideHappened:
-		v.Title, v.Means = "It happened", "The effect exists. The run goes on with it. Final."
+		v.Title, v.Means = "Mark succeeded", "The effect happened. The run receives your result. This is final."
 		v.Command = "leasehold operation resolve " + id + " --happened --remote-id …" + seen
 	case tools.DecideDidNotHappen:
-		v.Title, v.Means, v.Confirm = "It did not happen", "There is no effect and will be none. The run learns that it failed. Final.", true
+		v.Title, v.Means, v.Confirm = "Mark failed", "The effect did not happen and never will. The run receives an error. This is final.", true
 		v.Command = "leasehold operation resolve " + id + " --did-not-happen" + seen
 	case tools.DecideQuery:
-		v.Title, v.Means = "Ask the tool now", "A reconciler asks before its pause is over. Nothing else changes."
+		v.Title, v.Means = "Query now", "Skip the reconciler's backoff."
 		v.Command = "leasehold operation query " + id + " --reason …"
 	case tools.DecideResend:
-		v.Title, v.Means, v.Confirm = "Send it again, under its own id", "Once, as soon as no earlier sender can be alive. A tool that can be asked is asked first.", true
+		v.Title, v.Means, v.Confirm = "Resend", "Send once more with the same id, after earlier attempts have timed out. A tool that supports queries is queried first.", true
 		v.Command = "leasehold operation resend " + id + seen
 		if ch.AcceptDuplicate {
 			v.Command = "leasehold operation resend " + id + " --accept-duplicate" + seen
 		}
 	case tools.DecideSettle:
-		v.Title, v.Means = "It was made good", "By another operation, or outside."
+		v.Title, v.Means = "Mark compensated", "Another operation or a manual action undid any effect."
 		v.Command = "leasehold operation settle " + id + " --external …" + seen
 	case tools.DecideApprove:
-		v.Title, v.Means = "Approve", "The request that you see may be sent, once."
+		v.Title, v.Means = "Approve", "Allow this request to be sent once."
 		v.Command = "leasehold operation approve " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideDeny:
-		v.Title, v.Means = "Deny", "It is never sent. Final."
+		v.Title, v.Means = "Deny", "Cancel the operation. This is final."
 		v.Command = "leasehold operation deny " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideAmend:
-		v.Title, v.Means = "Change its request", "With the command: what is encrypted is sealed there."
+		v.Title, v.Means = "Amend request", "Use the CLI to replace the request."
 		v.Command = "leasehold operation amend " + id + " --digest " + o.Digest + " --request FILE --reason …"
 	case tools.DecideAcknowledge:
-		v.Title, v.Means = "I have looked at it", "Its end stays. What is to be put right at the tool is yours."
+		v.Title, v.Means = "Acknowledge", "Record your review. Make any correction at the remote service yourself."
 		v.Command = "leasehold operation acknowledge " + id + " --reason …"
 	}
 	return v

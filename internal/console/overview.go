@@ -73,9 +73,9 @@ func figures(list []sample) []figure {
 	}
 	return []figure{
 		{
-			Label: "Accepted writes", Value: fmt.Sprintf("%.1f", n.WriteRate), Unit: "a second",
-			More: fmt.Sprintf("%.1f ledger transitions a second", n.TransitionRate),
-			Line: plot("accepted writes a second", func(s sample) float64 { return s.WriteRate }),
+			Label: "Accepted writes", Value: fmt.Sprintf("%.1f", n.WriteRate), Unit: "per second",
+			More: fmt.Sprintf("%.1f operation transitions per second", n.TransitionRate),
+			Line: plot("accepted writes per second", func(s sample) float64 { return s.WriteRate }),
 		},
 		{
 			Label: "Queue depth", Value: number(n.Queued), Unit: "runs", More: oldest(n.Queued, n.OldestQueued),
@@ -86,7 +86,7 @@ func figures(list []sample) []figure {
 			Line: plot("leases held", count(func(o store.Overview) int64 { return o.Leases })),
 		},
 		{
-			Label: "Held after a takeover", Value: number(n.TakenOver), Unit: "leases", More: "their owner before had fallen silent",
+			Label: "Held after a takeover", Value: number(n.TakenOver), Unit: "leases", More: "the previous owner's lease expired",
 			Line: plot("leases held after a takeover", count(func(o store.Overview) int64 { return o.TakenOver })),
 		},
 		{
@@ -94,16 +94,16 @@ func figures(list []sample) []figure {
 			Line: plot("operations waiting to be sent", count(func(o store.Overview) int64 { return o.Prepared })),
 		},
 		{
-			Label: "Oldest in doubt", Value: oldestValue(n.Unknown, n.OldestUnknown), Tone: doubt,
-			More: fmt.Sprintf("%s in doubt, %s of them need a person", number(n.Unknown), number(n.NeedsPerson)),
-			Line: plot("age of the oldest operation in doubt, in seconds", seconds(func(o store.Overview) time.Duration { return o.OldestUnknown })),
+			Label: "Oldest unknown operation", Value: oldestValue(n.Unknown, n.OldestUnknown), Tone: doubt,
+			More: fmt.Sprintf("%s unknown, %s of them need review", number(n.Unknown), number(n.NeedsPerson)),
+			Line: plot("age of the oldest unknown operation, in seconds", seconds(func(o store.Overview) time.Duration { return o.OldestUnknown })),
 		},
 	}
 }
 
 func oldest(n int64, d time.Duration) string {
 	if n == 0 {
-		return "nothing waits"
+		return "none waiting"
 	}
 	return "the oldest for " + span(d)
 }
@@ -121,7 +121,7 @@ func (c *Console) setGate(q *request) (string, error) {
 		return "", err
 	}
 	if err := c.samples.take(q.Context()); err != nil {
-		c.Logger.WarnContext(q.Context(), "console could not look at the database", "error", err)
+		c.Logger.WarnContext(q.Context(), "console could not sample the database", "error", err)
 	}
 	return "/overview?done=gate", nil
 }

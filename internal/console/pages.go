@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -52,30 +53,31 @@ func parsePages() (pages, error) {
 
 func words() template.FuncMap {
 	return template.FuncMap{
-		"age":    func(t any) string { return span(sinceOf(t)) },
-		"until":  func(t any) string { return span(-sinceOf(t)) },
-		"span":   span,
-		"stamp":  stampOf,
-		"iso":    isoOf,
-		"tone":   tone,
-		"word":   word,
-		"basis":  basis,
-		"class":  class,
-		"short":  short,
-		"say":    sentence,
-		"pretty": pretty,
-		"opath":  operationPath,
-		"opName": operationName,
-		"tpath":  func(id protocol.TaskID) string { return "/tasks/" + url.PathEscape(string(id)) },
-		"number": number,
-		"dict":   dict,
-		"hit":    hitPath,
-		"trace":  func(id protocol.RunID) string { return strings.ReplaceAll(id.String(), "-", "") },
-		"is":     func(t *time.Time) bool { return t != nil && !t.IsZero() },
-		"past":   func(t *time.Time) bool { return t != nil && time.Since(*t) > 0 },
-		"tail":   tail,
-		"quote":  shellQuote,
-		"host":   hostOf,
+		"age":      func(t any) string { return span(sinceOf(t)) },
+		"until":    func(t any) string { return span(-sinceOf(t)) },
+		"span":     span,
+		"stamp":    stampOf,
+		"iso":      isoOf,
+		"tone":     tone,
+		"word":     word,
+		"basis":    basis,
+		"class":    class,
+		"short":    short,
+		"say":      sentence,
+		"pretty":   pretty,
+		"opath":    operationPath,
+		"opName":   operationName,
+		"tpath":    func(id protocol.TaskID) string { return "/tasks/" + url.PathEscape(string(id)) },
+		"number":   number,
+		"dict":     dict,
+		"hit":      hitPath,
+		"trace":    func(id protocol.RunID) string { return strings.ReplaceAll(id.String(), "-", "") },
+		"is":       func(t *time.Time) bool { return t != nil && !t.IsZero() },
+		"past":     func(t *time.Time) bool { return t != nil && time.Since(*t) > 0 },
+		"tail":     tail,
+		"quote":    shellQuote,
+		"host":     hostOf,
+		"recovery": control.DescribeRecovery,
 	}
 }
 
@@ -179,12 +181,8 @@ func word(status any) string {
 	switch s := fmt.Sprint(status); s {
 	case "failed_final":
 		return "failed"
-	case "unknown":
-		return "in doubt"
-	case "dispatching":
-		return "being sent"
 	case "no_dispatch":
-		return "open, nothing is sent"
+		return "open without dispatch"
 	default:
 		return strings.ReplaceAll(s, "_", " ")
 	}
@@ -193,7 +191,7 @@ func word(status any) string {
 // basis is the newest evidence as a person says it.
 func basis(kind string) string {
 	if kind == "unknown" {
-		return "no answer"
+		return "no response"
 	}
 	return strings.ReplaceAll(kind, "_", " ")
 }
@@ -202,7 +200,7 @@ func basis(kind string) string {
 func class(c any) string {
 	switch text := fmt.Sprint(c); text {
 	case "none":
-		return "promises nothing"
+		return "not idempotent"
 	default:
 		return strings.ReplaceAll(text, "_", " ")
 	}

@@ -30,7 +30,7 @@ type line struct {
 func plotLine(what string, list []sample, f func(sample) float64) line {
 	l := line{Width: lineWidth, Height: lineHeight, Empty: len(list) < 2}
 	if l.Empty {
-		l.Title = what + ": not enough has been seen yet"
+		l.Title = what + ": not enough samples yet"
 		return l
 	}
 	l.First, l.End = list[0].At, list[len(list)-1].At

@@ -105,11 +105,11 @@ func (q *request) fail(err error) {
 	var some partly
 	switch {
 	case errors.As(err, &some):
-		f.Status, f.Headline = http.StatusConflict, "Some have changed since you looked"
+		f.Status, f.Headline = http.StatusConflict, "Some operations have changed"
 	case errors.Is(err, errNoPage), errors.Is(err, protocol.ErrNotFound):
-		f.Status, f.Headline = http.StatusNotFound, "There is no such thing here"
+		f.Status, f.Headline = http.StatusNotFound, "Not found"
 	case errors.Is(err, errNotYou):
-		f.Status, f.Headline = http.StatusForbidden, "Your role may not do this"
+		f.Status, f.Headline = http.StatusForbidden, "Permission denied"
 		f.Detail = "You are " + q.person.Name + ", " + q.person.Role.String() + ". Nothing was done."
 	case errors.Is(err, protocol.ErrInvalid):
 		f.Status, f.Headline = http.StatusUnprocessableEntity, "Invalid input"
@@ -117,19 +117,19 @@ func (q *request) fail(err error) {
 			f.Detail = word(field.Field) + " " + field.Problem
 		}
 	case errors.Is(err, protocol.ErrSecondPerson):
-		f.Status, f.Headline = http.StatusConflict, "It takes a second person"
+		f.Status, f.Headline = http.StatusConflict, "A second operator must confirm"
 	case errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrTerminal):
-		f.Status, f.Headline = http.StatusConflict, "It has changed since you looked"
+		f.Status, f.Headline = http.StatusConflict, "The page is out of date"
 		f.changes(q)
 	case errors.Is(err, protocol.ErrNotAllowed), errors.Is(err, protocol.ErrOpenOperations), errors.Is(err, protocol.ErrRunLive):
-		f.Status, f.Headline = http.StatusConflict, "It is not allowed now"
+		f.Status, f.Headline = http.StatusConflict, "Not allowed in this state"
 	case errors.Is(err, protocol.ErrOutcomeUnknown):
-		f.Status, f.Headline = http.StatusBadGateway, "Nobody can say whether it was done: look before you repeat it"
+		f.Status, f.Headline = http.StatusBadGateway, "Outcome unknown: check the audit log before you retry"
 	case errors.Is(err, protocol.ErrGateClosed):
 		f.Status, f.Headline = http.StatusServiceUnavailable, "The gate is closed"
 	default:
-		f.Status, f.Headline = http.StatusBadGateway, "The database did not answer"
-		f.Detail = "Nothing is known to have been done. Try again in a moment; the log of the console has the details."
+		f.Status, f.Headline = http.StatusBadGateway, "Database unavailable"
+		f.Detail = "Try again in a moment. The console's log has the details."
 		q.console.Logger.ErrorContext(q.Context(), "console page failed", "path", q.URL.Path, "error", err)
 	}
 	f.frame = q.frame(f.Headline, "")
@@ -207,21 +207,21 @@ type frame struct {
 // else's words are shown as ours.
 var done = map[string]string{
 	"continued": "The run continues when a worker takes it.",
-	"cancelled": "The run is cancelled. What is being sent or in doubt converges to the fact.",
+	"cancelled": "Run cancelled. Operations already sent are still resolved.",
 	"retried":   "The task has a new run.",
-	"decided":   "Decided. It is final, and in the audit log with your name.",
-	"sent":      "It is sent again as soon as no other sender can be alive.",
-	"settled":   "Noted as made good. It stays in doubt until an answer ends it.",
-	"asked":     "A reconciler asks the tool now.",
-	"approved":  "Approved. It may be sent now.",
-	"denied":    "Denied. It is never sent.",
-	"looked":    "Noted that you have looked at it.",
+	"decided":   "Decision recorded.",
+	"sent":      "Resend authorized. It starts after earlier attempts have timed out.",
+	"settled":   "Marked as compensated. The status stays unknown until evidence arrives.",
+	"asked":     "Query scheduled.",
+	"approved":  "Approved.",
+	"denied":    "Denied. The operation is cancelled.",
+	"looked":    "Contradiction acknowledged.",
 	"assigned":  "Assigned.",
-	"snoozed":   "Put off. It is measured as before.",
-	"paused":    "The tool is paused. What is under way goes on.",
-	"resumed":   "The tool goes on.",
-	"waits":     "The queue is paused. What is executed goes on.",
-	"goes_on":   "The queue goes on.",
+	"snoozed":   "Snoozed. Alerts and reconciliation continue.",
+	"paused":    "The tool is paused. Calls in flight continue.",
+	"resumed":   "Tool resumed.",
+	"waits":     "The queue is paused. Executing runs continue.",
+	"goes_on":   "Queue resumed.",
 	"gate":      "The gate is set.",
 }
 
@@ -250,7 +250,7 @@ func (q *request) cursor() (store.Cursor, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, at)
 	if err != nil {
-		return store.Cursor{}, mistake{"before must be a time, as the link to the next page has it"}
+		return store.Cursor{}, mistake{"before must be an RFC 3339 time"}
 	}
 	return store.Cursor{At: t, ID: id}, nil
 }
@@ -272,7 +272,7 @@ func (q *request) next(c store.Cursor) string {
 func (q *request) revision() (protocol.Revision, error) {
 	n, err := strconv.ParseInt(q.PostFormValue("revision"), 10, 64)
 	if err != nil {
-		return 0, mistake{"revision: the form does not say what you saw; load the page again"}
+		return 0, mistake{"The form has no revision. Reload the page."}
 	}
 	return protocol.Revision(n), nil
 }

@@ -124,10 +124,10 @@ func termMoment(t store.LeaseTerm) moment {
 	switch {
 	case t.Kind == "raise":
 		m.What = fmt.Sprintf("Epoch raised to %d", t.Epoch)
-		m.More = "by the acknowledgement of a failover: every owner before is refused"
+		m.More = "a failover was acknowledged, which fences all earlier owners"
 	case t.PreviousOwner != "":
 		m.Tag = "takeover"
-		m.More += "; took over from " + t.PreviousOwner + ", whose lease had run out"
+		m.More += "; took over from " + t.PreviousOwner + ", whose lease expired"
 	}
 	return m
 }
@@ -141,7 +141,7 @@ func entryMoment(j store.JournalEntry) moment {
 	case "step":
 		m.What = "Step " + step + " finished"
 	case "plan":
-		m.What = "Step " + step + " asked for effects"
+		m.What = "Step " + step + " prepared operations"
 	case "checkpoint":
 		m.What = "Checkpoint"
 	case "note":
@@ -149,13 +149,13 @@ func entryMoment(j store.JournalEntry) moment {
 	case "park":
 		m.What, m.More = "Parked", m.More+"; it holds no worker while it waits"
 	case "retry":
-		m.Kind, m.What = "warn", "Attempt given up, to be repeated"
+		m.Kind, m.What = "warn", "Attempt failed, retry scheduled"
 	case "complete":
 		m.Kind, m.What = "ok", "Succeeded"
 	case "fail":
 		m.Kind, m.What = "bad", "Failed"
 	case "cancel":
-		m.Kind, m.What, m.More = "bad", "Cancelled", m.More+"; through the control plane, see the audit log"
+		m.Kind, m.What, m.More = "bad", "Cancelled", m.More+"; see the audit log"
 	default:
 		m.What = j.Kind
 	}
@@ -164,24 +164,24 @@ func entryMoment(j store.JournalEntry) moment {
 
 // eventWords say what an entry of an operation's journal is.
 var eventWords = map[string]string{
-	"claim":         "claimed by a dispatcher, to be sent",
-	"result":        "the dispatcher's answer",
-	"expire":        "its claim ran out without an answer",
-	"resend":        "granted to be sent again, under the same id",
-	"ask_cancel":    "the tool is asked to give it up",
+	"claim":         "claimed by a dispatcher",
+	"result":        "result recorded",
+	"expire":        "claim expired without a response",
+	"resend":        "resend started",
+	"ask_cancel":    "cancellation requested",
 	"resolve":       "resolved by a reconciler",
-	"decide":        "decided by a person",
+	"decide":        "decided by an operator",
 	"cancel":        "cancelled before it was sent",
 	"evidence":      "evidence",
-	"query":         "a reconciler looked into it",
-	"contradiction": "an answer contradicts its end",
+	"query":         "checked by a reconciler",
+	"contradiction": "a response contradicts the final status",
 	"hold":          "held",
-	"approval":      "approved by a person",
-	"authorize":     "a person allowed one more send",
-	"settle":        "noted as made good",
+	"approval":      "approved by an operator",
+	"authorize":     "resend authorized by an operator",
+	"settle":        "marked as compensated",
 	"assign":        "assigned",
-	"snooze":        "put off",
-	"propose":       "proposed by one person; it takes a second",
+	"snooze":        "snoozed",
+	"propose":       "proposed; a second operator must confirm",
 }
 
 func eventMoment(o store.OperationView, id protocol.OperationID, e store.OperationEvent) moment {
@@ -211,7 +211,7 @@ func eventMore(e store.OperationEvent) string {
 			parts = append(parts, basis(e.Basis))
 		}
 		if !e.Trusted {
-			parts = append(parts, "not trusted: no journaled claim stands behind it")
+			parts = append(parts, "untrusted: it matches no recorded claim")
 		}
 	}
 	if e.RemoteID != "" {

@@ -128,8 +128,8 @@ func (c *Console) retryTask(q *request) (string, error) {
 	run, err := c.Control.RetryTask(q.Context(), r)
 	var effects *store.EffectsExistError
 	if errors.As(err, &effects) {
-		return "", mistake{"Earlier runs have effects that succeeded, and would cause them again: " + effects.Error() +
-			". Resume instead, or tick that they may be repeated."}
+		return "", mistake{"A fresh run would repeat effects: " + effects.Error() +
+			". Resume instead, or allow repeating them."}
 	}
 	if err != nil {
 		return "", err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
@@ -20,6 +21,11 @@ type Tool struct {
 	// Recovery summarizes how unknown operations are resolved.
 	Recovery string    `json:"in_doubt"`
 	Card     card.Card `json:"-"`
+}
+
+// DescribeRecovery returns Tool.Recovery for display. The released value calls manual review "person".
+func DescribeRecovery(recovery string) string {
+	return strings.ReplaceAll(recovery, string(tools.ActionPerson), "manual review")
 }
 
 // ToolStatus is a configured or paused tool.

@@ -137,8 +137,7 @@ const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from
     e.created_at
   FROM (
     SELECT x.operation_id FROM leasehold.tool_operations x WHERE x.run_id = $1
-    UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1
-    LIMIT 1000) o
+    UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1) o
   CROSS JOIN LATERAL (
     SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
     UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
