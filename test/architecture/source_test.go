@@ -26,6 +26,8 @@ const (
 // machinePath matches an absolute path of the machine that somebody worked on.
 var machinePath = regexp.MustCompile(`(^|[^\w.])/(home|Users|root|work)/\w+`)
 
+var usesStore = regexp.MustCompile(`\bstore\.(Store|Open)\b`)
+
 // homebrewOnLinux is a home folder that is the same on every machine.
 const homebrewOnLinux = "/home/linuxbrew"
 
@@ -96,6 +98,9 @@ func sourceFaults(name string, src []byte) []string {
 	}
 	if path.Ext(name) != ".go" {
 		return faults
+	}
+	if dir := path.Dir(name); (dir == "internal/api" || dir == "internal/console") && !strings.HasSuffix(name, "_test.go") && usesStore.Match(src) {
+		faults = append(faults, name+" uses the store directly, which skips the validation and masking of internal/control")
 	}
 	set := token.NewFileSet()
 	file, err := parser.ParseFile(set, name, src, parser.SkipObjectResolution)
@@ -257,6 +262,7 @@ func TestSourceRulesCatchEachKindOfFault(t *testing.T) {
 		{"long file", "pkg/p/a.go", "package p\n" + strings.Repeat("//\n", maxFileLines), "holds two nouns"},
 		{"long main", "cmd/worker/main.go", "package main\n" + strings.Repeat("//\n", maxMainLines), "could not link"},
 		{"machine path", "docs/a.md", "see /" + "home/me/notes\n", "one machine only"},
+		{"store in the API", "internal/api/a.go", inFunc("var _ *store.Store"), "uses the store directly"},
 		{"init", "pkg/p/a.go", "package p\nfunc init() {}\n", "behind the reader's back"},
 		{"sleeping test", "pkg/p/a_test.go", inFunc("time.Sleep(1)"), "wait for a condition"},
 		{"skipped test", "pkg/p/a_test.go", inFunc(`t.Skip("later")`), "without having looked"},
