@@ -110,7 +110,7 @@ func situations() []situation {
 
 		{"not executed", basis(tools.NotExecuted), nil, [columns]tools.Action{resend, resend, resend, resend, resend}},
 		{
-			"remote says not executed, its delay not over",
+			"not executed, retry delay pending",
 			func(f *tools.Facts) { f.Basis, f.RetryAfter = tools.NotExecuted, time.Minute }, nil,
 			[columns]tools.Action{wait, wait, wait, wait, wait},
 		},
@@ -147,7 +147,7 @@ func situations() []situation {
 
 		{"query: absent", asked(tools.Absent), nil, [columns]tools.Action{resend, never, resend, wait, never}},
 		{
-			"asked: nothing found, may not be visible yet",
+			"query: absent, may not be visible yet",
 			func(f *tools.Facts) { f.Asked, f.SettleLeft = tools.Absent, time.Second }, proof,
 			[columns]tools.Action{wait, never, wait, wait, never},
 		},
@@ -158,7 +158,7 @@ func situations() []situation {
 		{"query: absent, run ended", ended(asked(tools.Absent)), nil, [columns]tools.Action{wait, never, wait, wait, never}},
 		{"query: absent, run ended, absence is proof", ended(asked(tools.Absent)), proof, [columns]tools.Action{fail, never, fail, fail, never}},
 		{
-			"asked: nothing found, second attempt was refused",
+			"query: absent, second attempt rejected",
 			again(func(f *tools.Facts) { f.Basis, f.Asked = tools.Rejected, tools.Absent }), nil,
 			[columns]tools.Action{wait, never, wait, wait, never},
 		},

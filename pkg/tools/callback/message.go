@@ -22,22 +22,19 @@ const MaxBody = 256 << 10
 // MaxRemoteID bounds a remote id in bytes.
 const MaxRemoteID = 500
 
-// Message is what a tool says about one operation.
+// Message reports the outcome of one operation.
 type Message struct {
 	OperationID protocol.OperationID `json:"operation_id"`
-	// RunID is the run that the operation's request came from. It is part of the
-	// operation id; that both are said, and are the same, shows that the sender
-	// knows which execution it speaks to.
+	// RunID must match the run in OperationID.
 	RunID protocol.RunID `json:"run_id"`
-	// Outcome is tools.Succeeded (the effect exists), tools.Rejected (it does not
-	// and never will) or tools.InProgress. What may be either is none of them.
+	// Outcome is tools.Succeeded, tools.Rejected or tools.InProgress.
 	Outcome tools.Kind `json:"outcome"`
-	// RemoteID is the tool's own name for the effect.
+	// RemoteID is the remote service's ID for the effect.
 	RemoteID string `json:"remote_id,omitempty"`
 	// Result is what the run gets as the operation's result. Any JSON.
 	Result json.RawMessage `json:"result,omitempty"`
-	// RequestDigest, if given, is the hex SHA-256 of the request's canonical
-	// JSON: of the body that was received, unless a template changed it.
+	// RequestDigest is the optional hex SHA-256 of the canonical request, before
+	// templates.
 	RequestDigest string `json:"request_digest,omitempty"`
 }
 
@@ -57,9 +54,8 @@ func (m Message) Encode() ([]byte, error) {
 	return body, nil
 }
 
-// Parse reads the body of a callback. Unknown and repeated keys are refused: a
-// misspelt request_digest would be a check that is not made. The error wraps
-// protocol.ErrInvalid and names the key.
+// Parse decodes a callback body and rejects unknown and duplicate keys. Errors
+// wrap [protocol.ErrInvalid] and name the key.
 func Parse(body []byte) (Message, error) {
 	var m Message
 	seen := map[string]bool{}

@@ -31,12 +31,11 @@ const signedAs = "leasehold-callback-v1"
 
 const scheme = "v1="
 
-// Path is the path of callbacks about an operation, and what is signed of it.
+// Path returns the signed URL path for an operation's callbacks.
 func Path(id protocol.OperationID) string { return PathPrefix + string(id) }
 
-// Sign returns the value of the signature's header for a body. During a
-// rotation, the values by the old and by the new secret may stand in it side by
-// side, with a comma between them.
+// Sign returns the signature header's value. During a rotation, the header may
+// hold several values separated by commas.
 func Sign(secret []byte, tool string, at time.Time, id protocol.OperationID, body []byte) string {
 	return scheme + hex.EncodeToString(mac(secret, tool, strconv.FormatInt(at.Unix(), 10), id, body))
 }
@@ -51,9 +50,8 @@ func mac(secret []byte, tool, timestamp string, id protocol.OperationID, body []
 	return h.Sum(nil)
 }
 
-// Fingerprint names a message by who says what about which operation. It does
-// not depend on when, or with which secret, it was signed: sent once more, it is
-// the same message.
+// Fingerprint identifies a message by tool, operation and body, regardless of
+// timestamp and secret.
 func Fingerprint(tool string, id protocol.OperationID, body []byte) string {
 	h := sha256.New()
 	for _, line := range []string{signedAs, tool, Path(id)} {
@@ -64,12 +62,9 @@ func Fingerprint(tool string, id protocol.OperationID, body []byte) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// NewRequest returns the signed request that brings m to the reconciler at base,
-// such as "https://leasehold.example". It may be sent again until it is
-// answered, and for as long as the window lasts; after that, sign it anew.
-//
-// An answer of 5xx, or none, says nothing: send it again. Any other says what
-// became of it. The error wraps protocol.ErrInvalid.
+// NewRequest returns a signed request for the reconciler at base, such as
+// "https://leasehold.example". Retry after a 5xx or no response, signing again
+// once the window has passed. Errors wrap [protocol.ErrInvalid].
 func NewRequest(
 	ctx context.Context, base, tool string, secret []byte, at time.Time, m Message,
 ) (*http.Request, error) {

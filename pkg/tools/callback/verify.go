@@ -13,38 +13,35 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// DefaultWindow is how far a message's time may be from now, unless a tool says
-// otherwise.
+// DefaultWindow is the default tolerance for a message's timestamp.
 const DefaultWindow = 5 * time.Minute
 
-// MinSecret is the least length of a secret in bytes. Signatures can be tried
-// offline by whoever has seen one; 32 random bytes are beyond trying.
+// MinSecret is the minimum secret length in bytes. Use 32 random bytes to resist
+// offline guessing.
 const MinSecret = 16
 
 // maxSignatures bounds how many signatures of one message are looked at.
 const maxSignatures = 4
 
 var (
-	// ErrSignature: no secret of the tool made this signature for this message.
-	// Nothing in it can be believed.
+	// ErrSignature means that the signature matches none of the tool's secrets.
 	ErrSignature = errors.New("the signature is not the tool's")
-	// ErrStale: the tool did sign it, at a time outside the window. It may be
-	// somebody else's recording; the tool signs it anew if it still means it.
+	// ErrStale means that the signature is valid but its timestamp is outside the
+	// window.
 	ErrStale = errors.New("the message was signed too long ago, or in the future")
 )
 
-// Verifier knows what one tool signs with. It is safe for concurrent use.
+// Verifier verifies one tool's callbacks. It is safe for concurrent use.
 type Verifier struct {
 	Tool string
-	// Secrets are those in force: more than one during a rotation.
+	// Secrets are the accepted secrets, several during a rotation.
 	Secrets [][]byte
 	// Window is how far the message's time may be from now, on both sides.
 	Window time.Duration
 }
 
-// Verify reports whether the tool signed this body for this operation, at a time
-// near now. The error wraps ErrSignature or ErrStale and holds nothing of the
-// secret or of the right signature.
+// Verify checks a callback's signature and timestamp. Errors wrap [ErrSignature]
+// or [ErrStale] and reveal neither the secret nor the expected signature.
 func (v Verifier) Verify(header http.Header, id protocol.OperationID, body []byte, now time.Time) error {
 	if tool, err := one(header, HeaderTool); err != nil || tool != v.Tool {
 		return fmt.Errorf("%w: it is not the tool that %s names", ErrSignature, HeaderTool)

@@ -13,29 +13,29 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Card is how a tool's operations are put to a person. The zero Card says nothing of
-// its own, and gives them a [Day].
+// Card configures how a tool's operations are shown to operators. The zero value
+// has no summary or link.
 type Card struct {
 	// Summary is the effect in one sentence, such as
 	// "charge ${request/amount} to ${request/customer}".
 	Summary string `yaml:"summary,omitempty"`
-	// LookupURL is where the provider shows the effect, with ${operation_id},
-	// ${remote_id} and ${request/...} in it.
+	// LookupURL links to the effect at the remote service. It may contain
+	// ${operation_id}, ${remote_id} and ${request/...}.
 	LookupURL string `yaml:"lookup_url,omitempty"`
-	// DecideWithin is how long an operation may wait for a person; 0 means a day.
+	// DecideWithin is how long an operation may await a decision. Zero means [Day].
 	DecideWithin time.Duration `yaml:"decide_within,omitempty"`
 }
 
-// Day is how long an operation may wait for a person where nobody has said.
+// Day is the default for Card.DecideWithin.
 const Day = 24 * time.Hour
 
-// Subject is what a card is about. Request is masked.
+// Subject is the operation to render. Request must be masked.
 type Subject struct {
 	OperationID, RemoteID string
 	Request               json.RawMessage
 }
 
-// Validate reports every mistake, by the name of its key.
+// Validate reports every invalid setting by its key.
 func (c Card) Validate() error {
 	var errs []error
 	if _, err := parse(c.Summary, "request"); err != nil {
@@ -49,7 +49,7 @@ func (c Card) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Sentence is the effect in one sentence; "" if the tool has none.
+// Sentence renders the summary, or returns "" if there is none.
 func (c Card) Sentence(s Subject) string {
 	parts, err := parse(c.Summary, "request")
 	if err != nil {
@@ -65,7 +65,7 @@ func (c Card) Sentence(s Subject) string {
 	return b.String()
 }
 
-// Lookup is where the provider shows the effect; "" if nobody can say yet.
+// Lookup renders the link, or returns "" if a value is unavailable.
 func (c Card) Lookup(s Subject) string {
 	return URL(c.LookupURL, func(name, pointer string) string {
 		switch name {
@@ -91,7 +91,7 @@ const (
 // longest is how much of a value a sentence repeats.
 const longest = 80
 
-// Value is what stands at a JSON Pointer of a masked request, for a sentence.
+// Value formats the value at a JSON Pointer of a masked request for a summary.
 func Value(request json.RawMessage, pointer string) string {
 	text, ok := scalar(request, pointer)
 	if !ok {
@@ -142,9 +142,9 @@ func masked(value json.RawMessage) bool {
 	return json.Unmarshal(value, &m) == nil && m.Masked != ""
 }
 
-// CheckURL reports what is wrong with an address that has placeholders in it; names
-// are those that it may have. It has to lead to the same host whatever they turn into,
-// and over https unless it may be plain; on loopback http will do.
+// CheckURL validates a URL template that may use the named placeholders. The host
+// must be fixed. The scheme must be https unless plain is set or the host is
+// loopback.
 func CheckURL(src string, plain bool, names ...string) error {
 	parts, err := parse(src, names...)
 	if err != nil {
@@ -169,8 +169,8 @@ func CheckURL(src string, plain bool, names ...string) error {
 	return nil
 }
 
-// URL puts values into an address that [CheckURL] has passed. It is "" if one of them
-// is empty, or would change the path.
+// URL expands a template that passed [CheckURL]. It returns "" if a value is
+// empty, "." or "..".
 func URL(src string, value func(name, pointer string) string) string {
 	parts, err := parse(src)
 	if err != nil {

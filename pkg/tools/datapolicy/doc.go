@@ -1,16 +1,13 @@
-// Package datapolicy decides what the ledger keeps of a tool's requests, results
-// and evidence, and what a person is shown of it.
+// Package datapolicy encrypts, masks or hides fields of a tool's requests, results
+// and evidence.
 //
-// It promises: a field that a tool's policy encrypts is never in the database, in
-// a log or before a person in plain; it is sealed where it enters (a worker, the
-// creation of a task, the answer of a tool) with a key that cannot open it, and
-// opened only by a process that calls tools, and only into a field for which the
-// called tool's policy says encrypt. A field that is masked is gone for good. The
-// same intent has the same digest for ever, since that covers a keyed commitment
-// to the value and not the ciphertext: see protocol.Sealed.
+// An encrypted field never appears in plain text in the database, logs or operator
+// output. It is encrypted with a public key on entry. Only dispatchers and
+// reconcilers decrypt it, and only into a request field that is also marked
+// encrypt. Digests are stable across encryptions; see [protocol.Sealed]. Masking
+// is irreversible.
 //
-// It does not promise to find a secret where no policy says that there is one: in
-// the input of a workflow of one's own, in the result of a local step, in a
-// remote's name for an effect. Whole copies of what is hidden are cut out of the
-// answers of the same call as well; parts and other encodings of it are not.
+// Policies do not cover a custom workflow's input, local step results or remote
+// IDs. Exact copies of hidden values are redacted from the same call's response,
+// but partial or re-encoded copies are not.
 package datapolicy

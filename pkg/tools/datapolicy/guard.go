@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// NewGuard returns the guard of a tool with policy p. Its holder calls the tool.
+// NewGuard returns a guard that applies p to a tool's calls.
 func NewGuard(p *Policy, keys *Keys) tools.Guard { return &guard{policy: p, keys: keys} }
 
 type guard struct {

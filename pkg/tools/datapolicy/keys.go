@@ -20,37 +20,35 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// KMS is a key management service that is linked into a program. It opens the
-// keyset that opens values; nothing else is sent to it.
+// KMS is a key management client. It is used only to decrypt the private keyset.
 type KMS struct {
-	// Prefix of the URIs that are its own, such as "gcp-kms://".
+	// Prefix selects the URIs that it handles, such as "gcp-kms://".
 	Prefix string
 	// Key returns the key of that URI. It is called once, at start-up.
 	Key func(ctx context.Context, uri string) (tink.AEADWithContext, error)
 }
 
-// Source is where keys come from. The texts are Tink keysets in JSON; "" is none.
+// Source holds Tink keysets as JSON. Each may be empty.
 type Source struct {
-	// Seal is the public half, with which anybody may seal.
+	// Seal is the public keyset, for encryption.
 	Seal string
-	// Open is the private half, for the processes that call tools.
+	// Open is the private keyset, for decryption.
 	Open string
-	// Digest commits to values.
+	// Digest is the HMAC keyset, for request digests.
 	Digest string
 	// KMSURI, if not empty, names the key that Open is encrypted with.
 	KMSURI string
 	KMS    []KMS
 }
 
-// Keys seals and opens values. A part that its source lacked refuses its work.
+// Keys encrypts and decrypts values. Operations that need a missing keyset fail.
 type Keys struct {
 	seal   tink.HybridEncrypt
 	open   tink.HybridDecrypt
 	digest *prf.Set
 }
 
-// NewKeys reads the keysets of a source. Each error names the key of the
-// configuration below `data`.
+// NewKeys parses the keysets of a source. Errors name the configuration key.
 func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 	var (
 		k    Keys
@@ -119,11 +117,10 @@ func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
 	return nil, fmt.Errorf("data.kms_uri: no client for %q is linked into this program, which has %s; see docs/guides/data-policy.md", s.KMSURI, strings.Join(have, ", "))
 }
 
-// Seals reports whether values can be sealed, Opens whether they can be opened
-// as well.
+// Seals reports whether k can encrypt.
 func (k *Keys) Seals() bool { return k != nil && k.seal != nil && k.digest != nil }
 
-// Opens reports whether sealed values can be opened.
+// Opens reports whether k can both encrypt and decrypt.
 func (k *Keys) Opens() bool { return k.Seals() && k.open != nil }
 
 // purposeOf is what a value of a document is sealed for.

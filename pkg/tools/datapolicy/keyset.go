@@ -13,11 +13,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// Keysets are the texts of a source: Tink keysets in JSON, in plain. Whoever keeps
-// Open in a key management service encrypts it there (see docs/guides/data-policy.md).
+// Keysets holds unencrypted Tink keysets as JSON. To use a KMS, see
+// docs/guides/data-policy.md.
 type Keysets struct{ Seal, Open, Digest []byte }
 
-// NewKeysets makes keys.
+// NewKeysets generates new keys.
 func NewKeysets() (Keysets, error) {
 	open, err := keyset.NewHandle(hybrid.DHKEM_X25519_HKDF_SHA256_HKDF_SHA256_AES_256_GCM_Key_Template())
 	if err != nil {
@@ -35,9 +35,8 @@ func NewKeysets() (Keysets, error) {
 	return k, err
 }
 
-// Rotate adds a key to an open keyset and makes it the primary one: what is sealed
-// with the new seal keyset needs it, and the old keys still open the rest. The
-// digest keyset stays as it is.
+// Rotate adds a new primary key to a private keyset and returns it with its public
+// keyset. Old keys remain for decryption. The digest keyset is not rotated.
 func Rotate(openKeyset []byte) (Keysets, error) {
 	h, err := insecurecleartextkeyset.Read(keysetReader(string(openKeyset)))
 	if err != nil {

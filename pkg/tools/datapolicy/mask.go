@@ -14,9 +14,8 @@ const (
 	maskedOmit   = `{"$masked":"omit-from-logs"}`
 )
 
-// Mask is doc as a face may show it: no sealed value, wherever it stands, and none
-// of the fields (JSON Pointers) that are stored and shown to nobody. Every face
-// uses it for every document that it shows.
+// Mask prepares doc for display by hiding all encrypted values and the fields at
+// the given JSON Pointers.
 func Mask(doc json.RawMessage, fields ...string) json.RawMessage {
 	if len(doc) == 0 {
 		return doc
@@ -38,10 +37,10 @@ func Mask(doc json.RawMessage, fields ...string) json.RawMessage {
 	return shown
 }
 
-// Copies finds what faces leave out where a tool has repeated it.
+// Copies redacts hidden values that a remote service has echoed.
 type Copies struct{ of scrubber }
 
-// Learn adds the values of fields of a document.
+// Learn records the values of a document's fields.
 func (c *Copies) Learn(doc json.RawMessage, fields ...string) {
 	for _, field := range fields {
 		value, err := protocol.Lookup(doc, field)
@@ -52,11 +51,11 @@ func (c *Copies) Learn(doc json.RawMessage, fields ...string) {
 	}
 }
 
-// Cut is doc without copies of what was learnt.
+// Cut returns doc with the recorded values redacted.
 func (c *Copies) Cut(doc json.RawMessage) json.RawMessage { return c.of.document(doc) }
 
-// MaskEvidence is Mask for a piece of evidence. What the adapter answered stands
-// below `answer`, and in the evidence of a round of questions one deeper.
+// MaskEvidence is like [Mask] for evidence, where the adapter's response is nested
+// under "answer".
 func MaskEvidence(doc json.RawMessage, fields ...string) json.RawMessage {
 	var places []string
 	for _, field := range fields {
@@ -65,8 +64,8 @@ func MaskEvidence(doc json.RawMessage, fields ...string) json.RawMessage {
 	return Mask(doc, places...)
 }
 
-// MaskWhole is for a document that may hold what fields of the tools in it hide,
-// at places that nobody can name: all of it is left out.
+// MaskWhole hides an entire document that may contain hidden values at unknown
+// locations.
 func MaskWhole(doc json.RawMessage) json.RawMessage {
 	if len(doc) == 0 || string(doc) == "null" {
 		return doc
@@ -74,9 +73,8 @@ func MaskWhole(doc json.RawMessage) json.RawMessage {
 	return json.RawMessage(maskedOmit)
 }
 
-// Restore puts the values of a stored document back where one that was shown, and
-// then edited, still has their masks. The error wraps protocol.ErrInvalid if a
-// mask stands where nothing was masked.
+// Restore replaces the masks in an edited document with the stored values. The
+// error wraps [protocol.ErrInvalid] if a mask appears where nothing was masked.
 func Restore(stored, edited json.RawMessage, fields ...string) (json.RawMessage, error) {
 	return protocol.ReplaceEach(edited, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
 		var mark struct {

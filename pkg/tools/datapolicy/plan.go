@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// SealPlan seals, in the input of a task of the workflow "plan", what the steps'
-// tools encrypt, also where a step takes it from the input by reference. What a
-// task is created with is stored as it is: later would be too late.
+// SealPlan encrypts the fields of a plan that its tools' policies require,
+// including referenced input. Call it before creating the task, because input is
+// stored as given.
 func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawMessage) (json.RawMessage, error) {
 	type call struct {
 		Tool    string          `json:"tool"`
@@ -53,7 +53,7 @@ func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawM
 	return input, nil
 }
 
-// SealAt seals the value at one place of a task's input, for workflows of one's own.
+// SealAt encrypts one value in the input of a custom workflow.
 func (r *Requests) SealAt(task protocol.TaskID, tenant string, input json.RawMessage, pointer string) (json.RawMessage, error) {
 	sealed, err := protocol.Replace(input, pointer, func(value json.RawMessage) (json.RawMessage, error) {
 		if _, done := protocol.ParseSealed(value); done {

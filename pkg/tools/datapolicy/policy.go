@@ -10,19 +10,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Action is what becomes of one field.
+// Action is the treatment of one field.
 type Action string
 
 // The actions.
 const (
-	// ActionStore keeps the field as it is, and shows it.
+	// ActionStore stores and displays the field.
 	ActionStore Action = "store"
-	// ActionMask keeps a mark in the field's place, for good. Not for requests: the tool
-	// needs the value.
+	// ActionMask permanently replaces the field. It is not allowed for requests.
 	ActionMask Action = "mask"
-	// ActionEncrypt keeps the field sealed.
+	// ActionEncrypt stores the field encrypted.
 	ActionEncrypt Action = "encrypt"
-	// ActionOmit keeps the field as it is, and shows it to nobody.
+	// ActionOmit stores the field in plain text but never displays it.
 	ActionOmit Action = "omit-from-logs"
 )
 
@@ -31,13 +30,12 @@ const (
 type Policy struct {
 	Request map[string]Action `yaml:"request,omitempty"`
 	Result  map[string]Action `yaml:"result,omitempty"`
-	// Evidence is about the adapter's answer. Without it the whole answer is kept
-	// as the strictest of the other two sections says: what a result holds, the raw
-	// answer holds as well.
+	// Evidence applies to the raw response. By default the whole response gets the
+	// strictest action of the other sections.
 	Evidence map[string]Action `yaml:"evidence,omitempty"`
 }
 
-// Validate reports all that is wrong with p; each error names the field.
+// Validate reports every invalid rule by its field.
 func (p *Policy) Validate() error {
 	var errs []error
 	for _, part := range []struct {
@@ -69,8 +67,7 @@ func (p *Policy) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ValidateFor holds p against what its tool promises. A field that names
-// operations stands in the ledger in plain, and a sealed one names nothing.
+// ValidateFor checks that p does not hide the tool's resource key or intent key.
 func (p *Policy) ValidateFor(c tools.Capabilities) error {
 	var errs []error
 	for _, key := range []struct{ name, pointer string }{{"resource_key", c.ResourceKey}, {"intent_key", c.IntentKey}} {
@@ -87,7 +84,7 @@ func (p *Policy) ValidateFor(c tools.Capabilities) error {
 	return errors.Join(errs...)
 }
 
-// Hidden is what faces leave out of what is stored as it is; nil if nothing.
+// Hidden returns the fields that are stored but not displayed, or nil.
 func (p *Policy) Hidden() *tools.Hidden {
 	h := tools.Hidden{
 		Request: with(p.Request, ActionOmit), Result: with(p.Result, ActionOmit), Evidence: with(p.Evidence, ActionOmit),
@@ -98,8 +95,8 @@ func (p *Policy) Hidden() *tools.Hidden {
 	return &h
 }
 
-// Encrypts names a field that is encrypted; "" if none is. seals tells whether a
-// process that only registers requests comes upon it.
+// Encrypts returns the name of an encrypted field, or "". seals reports whether
+// workers need encryption keys.
 func (p *Policy) Encrypts() (field string, seals bool) {
 	if f := with(p.Request, ActionEncrypt); len(f) > 0 {
 		return "data.request." + quoteEmpty(f[0]), true

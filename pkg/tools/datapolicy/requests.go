@@ -10,23 +10,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Requests seals requests before they are registered. Its holder cannot read what
-// others have sealed.
+// Requests encrypts requests before they are registered. It cannot decrypt.
 type Requests struct {
 	keys     *Keys
 	policies map[string]*Policy
 }
 
-// NewRequests returns a sealer for the tools that have a policy.
+// NewRequests returns a Requests for the given policies, keyed by tool name.
 func NewRequests(keys *Keys, policies map[string]*Policy) *Requests {
 	return &Requests{keys: keys, policies: policies}
 }
 
-// Seal seals what the tool's policy encrypts in a request. Of a request that was
-// registered before, as says how it was sealed then, which decides in place of the
-// policy. template leaves references as they are: what takes their place is sealed
-// when it does. Values that are sealed already stay what they are. The answer is
-// the request, and how it was sealed; nil: not at all.
+// Seal applies a tool's policy to a request. If the request is already registered,
+// as is its original encryption and overrides the policy. Encrypted values are
+// left unchanged, as are references if template is set. The returned Sealing is
+// nil if nothing was encrypted.
 func (r *Requests) Seal(
 	tool, document string, tenant string, body json.RawMessage, as *protocol.Sealing, template bool,
 ) (json.RawMessage, *protocol.Sealing, error) {

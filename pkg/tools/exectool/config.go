@@ -12,24 +12,22 @@ type Config struct {
 	// Command is the program, by its absolute path, and its arguments. No shell
 	// reads it.
 	Command []string `yaml:"command"`
-	// Query is a command that says what became of an operation; empty if the
-	// tool cannot be asked.
+	// Query is an optional command that looks up an operation.
 	Query []string `yaml:"query"`
-	// List is a command that says what the tool has done; empty if it cannot.
+	// List is an optional command that lists past effects.
 	List []string `yaml:"list"`
 	// Dir is the working directory, an absolute path.
 	Dir string `yaml:"dir"`
-	// Env is what the command gets beside PATH and LANG. It inherits nothing:
-	// the sending process's environment holds everybody's secrets.
+	// Env is added to PATH and LANG. Nothing is inherited, to protect other tools'
+	// secrets.
 	Env []Variable `yaml:"env"`
-	// RemoteID is a JSON Pointer into the output: the effect's own name.
+	// RemoteID is a JSON Pointer to the effect's ID in the output.
 	RemoteID string `yaml:"remote_id"`
 
-	// Capabilities is what this tool promises.
+	// Capabilities declares how the tool behaves.
 	Capabilities Promise `yaml:"capabilities"`
 
-	// Timeout is how long a command may take before it is asked to end
-	// (SIGTERM); Grace is how long it may take to do so (SIGKILL).
+	// Timeout is the time until SIGTERM, and Grace the further time until SIGKILL.
 	Timeout time.Duration `yaml:"timeout"`
 	Grace   time.Duration `yaml:"grace"`
 	// MaxAnswer is how many bytes of the output are kept.
@@ -39,8 +37,7 @@ type Config struct {
 // Variable is one environment variable.
 type Variable struct {
 	Name string `yaml:"name"`
-	// Exactly one of the three: the value, the name of a variable of the sending
-	// process, or a file that is read anew for each call.
+	// Set one of a literal, an environment variable, or a file read for each call.
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`

@@ -2,25 +2,22 @@ package exectool
 
 import "github.com/leasehold/leasehold/pkg/tools"
 
-// The exit codes by which a command speaks of the effect. They lie where nothing
-// exits by accident: errno values (which perl and others exit with) end at 133,
-// a shell adds a signal's number to 128 (up to 192), and service managers begin
-// at 200. In particular curl, rsync and ssh use none of them, so a script that
-// ends with the failure of one of its commands says nothing by it.
+// Exit codes that report an outcome. They avoid errno values (up to 133), signals
+// (up to 192), service managers (from 200) and the codes of curl, rsync and ssh.
 const (
-	// ExitSucceeded: the effect exists. The output is the result.
+	// ExitSucceeded means that the effect exists. The output is the result.
 	ExitSucceeded = 0
-	// ExitRejected: the intent is refused for good, and nothing was done.
+	// ExitRejected means that the request was permanently refused, with no effect.
 	ExitRejected = 193
-	// ExitNotExecuted: nothing was done, and the same may succeed later.
+	// ExitNotExecuted means that nothing was done and a resend may succeed.
 	ExitNotExecuted = 194
-	// ExitInProgress: it was accepted and is not done.
+	// ExitInProgress means that the request was accepted and has not finished.
 	ExitInProgress = 195
-	// ExitAbsent: there is no such operation (answer to a query only).
+	// ExitAbsent means that a query found nothing.
 	ExitAbsent = 196
-	// ExitKeyConflict: the operation id is known with another request.
+	// ExitKeyConflict means that the operation ID was used for a different request.
 	ExitKeyConflict = 197
-	// ExitUnknown: the command does not know.
+	// ExitUnknown means that the outcome is unknown.
 	ExitUnknown = 198
 )
 

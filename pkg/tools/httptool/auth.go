@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// Auth says who we are in the Authorization header: one of the three, or nobody.
+// Auth configures the Authorization header. Set at most one method.
 type Auth struct {
 	Basic  *Basic  `yaml:"basic"`
 	Bearer *Bearer `yaml:"bearer"`
@@ -25,13 +25,13 @@ type Basic struct {
 	PasswordFile string `yaml:"password_file"`
 }
 
-// Bearer is a token that somebody else keeps fresh (RFC 6750).
+// Bearer is an externally managed token (RFC 6750).
 type Bearer struct {
 	TokenEnv  string `yaml:"token_env"`
 	TokenFile string `yaml:"token_file"`
 }
 
-// OAuth2 is a token that we fetch with credentials of our own (RFC 6749, 4.4).
+// OAuth2 configures the client credentials grant (RFC 6749, section 4.4).
 type OAuth2 struct {
 	TokenURL         string   `yaml:"token_url"`
 	ClientID         string   `yaml:"client_id"`
@@ -39,8 +39,7 @@ type OAuth2 struct {
 	ClientSecretFile string   `yaml:"client_secret_file"`
 	Scopes           []string `yaml:"scopes"`
 	Audience         string   `yaml:"audience"`
-	// AuthStyle is how the token endpoint is told who asks: header (default) or
-	// params.
+	// AuthStyle is how credentials are sent: "header" (the default) or "params".
 	AuthStyle string `yaml:"auth_style"`
 	// Timeout bounds one request for a token; 0 means 5s.
 	Timeout time.Duration `yaml:"timeout"`

@@ -9,8 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Cancel is how to ask for an operation to be given up. To ask twice must be as
-// good as once.
+// Cancel configures the cancellation request, which must be idempotent.
 type Cancel struct {
 	Method      string  `yaml:"method"`
 	URL         string  `yaml:"url"`
@@ -18,9 +17,8 @@ type Cancel struct {
 	Params      []Param `yaml:"params"`
 	Body        string  `yaml:"body"`
 	ContentType string  `yaml:"content_type"`
-	// Answers say what an answer means for the operation: rejected (there is no
-	// effect and will be none), succeeded (too late, it stays), in_progress,
-	// absent or unknown. One of them must say what rejected looks like.
+	// Answers map responses to rejected (cancelled), succeeded (the effect remains),
+	// in_progress, absent or unknown. A rule for rejected is required.
 	Answers  []Rule `yaml:"answers"`
 	RemoteID string `yaml:"remote_id"` // default: the tool's
 	Result   string `yaml:"result"`    // default: the tool's

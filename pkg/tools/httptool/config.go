@@ -9,16 +9,14 @@ import (
 
 // Config is the config section of a tool of kind http.
 type Config struct {
-	// Preset names a convention whose settings are taken where this section has
-	// none of its own; see Presets.
+	// Preset selects default settings. See [Presets].
 	Preset string `yaml:"preset"`
 
 	// Method and URL of the request. The URL may hold placeholders after its
 	// host.
 	Method string `yaml:"method"`
 	URL    string `yaml:"url"`
-	// Headers and Params (of the URL's query) of every request to this tool,
-	// the query's included.
+	// Headers and Params are sent with every request, including queries.
 	Headers []Param `yaml:"headers"`
 	Params  []Param `yaml:"params"`
 	// Body is a template. Without one the body is the operation's request,
@@ -28,25 +26,21 @@ type Config struct {
 	// +json, or application/x-www-form-urlencoded (which needs a Body).
 	ContentType string `yaml:"content_type"`
 
-	// OperationID and RunID say where the identities go, so that a person can
-	// find at the remote what the ledger speaks of.
+	// OperationID and RunID are the locations of the IDs in the request.
 	OperationID Place `yaml:"operation_id"`
 	RunID       Place `yaml:"run_id"`
-	// Incarnation and Epoch say where the operation's fence goes; by default
-	// nowhere, since few receivers keep a high-water.
+	// Incarnation and Epoch are the locations of the fence. By default it is not sent.
 	Incarnation Place `yaml:"incarnation"`
 	Epoch       Place `yaml:"epoch"`
-	// Key says where what the remote deduplicates by (or names the effect by)
-	// goes.
+	// Key configures the idempotency key or deterministic name.
 	Key Key `yaml:"key"`
 	// Marks are added to the call and not to a query.
 	Marks []Mark `yaml:"marks"`
 
-	// Answers are tried in order before the rules of HTTP; the first that fits
-	// says what an answer means.
+	// Answers classify responses. The first match decides; otherwise the status does.
 	Answers []Rule `yaml:"answers"`
-	// RemoteID and Result are JSON Pointers into an answer: the remote's own
-	// name for the effect, and what the workflow gets ("" is the whole answer).
+	// RemoteID and Result are JSON Pointers to the effect's ID and the workflow's
+	// result. An empty Result selects the whole response.
 	RemoteID string `yaml:"remote_id"`
 	Result   string `yaml:"result"`
 	// RemoteIDIsPath keeps the slashes of ${remote_id} in a URL's path. Nil means
@@ -56,37 +50,35 @@ type Config struct {
 	// the result stored for the key.
 	ReplayHeader string `yaml:"replay_header"`
 
-	// Query says how to ask what became of an operation; nil if one cannot.
+	// Query enables looking up unknown operations.
 	Query *Query `yaml:"query"`
-	// Poll says how to ask about what the tool has accepted and not done; nil if
-	// one cannot.
+	// Poll enables polling of accepted requests.
 	Poll *Poll `yaml:"poll"`
-	// Cancel says how to ask for an operation to be given up; nil if one cannot.
+	// Cancel enables cancellation.
 	Cancel *Cancel `yaml:"cancel"`
-	// List says how to ask what the tool has done; nil if one cannot.
+	// List enables listing past effects.
 	List *List `yaml:"list"`
-	// Capabilities is what this tool promises.
+	// Capabilities declares how the tool behaves.
 	Capabilities Promise `yaml:"capabilities"`
 
-	// Timeout bounds one request, all told.
+	// Timeout limits a whole request.
 	Timeout time.Duration `yaml:"timeout"`
 	// ConnectTimeout bounds name lookup, TCP and TLS: until then nothing of the
 	// request has been sent.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
-	// KeepAlive is how long an unused connection is kept; 0s keeps none. A tool
-	// of class none never keeps one: a request that meets a connection which
-	// the remote is just closing is lost without a trace, and only a person
-	// could say what became of it.
+	// KeepAlive is how long an idle connection is kept. Zero disables reuse. Class
+	// none never reuses connections, because racing with an idle close would require
+	// manual review.
 	KeepAlive time.Duration `yaml:"keep_alive"`
-	// MaxAnswer is how many bytes of an answer are read.
+	// MaxAnswer limits the response body, in bytes.
 	MaxAnswer int64 `yaml:"max_answer"`
-	// HTTP2 is for remotes that speak nothing else.
+	// HTTP2 selects HTTP/2, for services that require it.
 	HTTP2 bool `yaml:"http2"`
-	// Auth, TLS and Proxy say who we are to the tool, and which way we come.
+	// Auth, TLS and Proxy configure authentication and transport.
 	Auth  Auth  `yaml:"auth"`
 	TLS   TLS   `yaml:"tls"`
 	Proxy Proxy `yaml:"proxy"`
-	// EvidenceHeaders are kept with the evidence beside the usual ones.
+	// EvidenceHeaders lists extra response headers to store.
 	EvidenceHeaders []string `yaml:"evidence_headers"`
 }
 
@@ -95,32 +87,31 @@ type Param struct {
 	Name string `yaml:"name"`
 	// Prefix goes before the value, such as "Bearer ".
 	Prefix string `yaml:"prefix"`
-	// Exactly one of the three: a template, the name of an environment
-	// variable, or a file that is read anew for each request.
+	// Set one of a template, an environment variable, or a file read for each request.
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`
 }
 
-// Place is where an identity goes: any of the three, or nowhere.
+// Place is a value's location in a request. Any combination of fields may be set.
 type Place struct {
 	Header string `yaml:"header"`
 	Param  string `yaml:"param"`
 	// Field is the name of a member that is added to the request, a JSON object.
 	Field string `yaml:"field"`
-	// Pointer is the same for a member deeper inside, as a JSON Pointer; objects
-	// on the way to it are made.
+	// Pointer is a JSON Pointer to a nested member to add. Missing parents are
+	// created.
 	Pointer string `yaml:"pointer"`
 }
 
-// Mark is a value of the caller's choice and where it goes.
+// Mark is an extra value and its location in the request.
 type Mark struct {
 	Place `yaml:",inline"`
 
 	Value string `yaml:"value"` // a template
 }
 
-// Key is where the key goes and what it looks like.
+// Key is the location and format of the idempotency key.
 type Key struct {
 	Place `yaml:",inline"`
 
@@ -133,21 +124,20 @@ type Key struct {
 	Prefix string `yaml:"prefix"`
 }
 
-// Rule says what an answer means.
+// Rule maps matching responses to an outcome.
 type Rule struct {
-	// Status is any of these; all if empty.
+	// Status lists the matching status codes. Empty matches all.
 	Status []int `yaml:"status"`
-	// Pointer is where to look in the answer. With In, the value there must be
-	// one of these (written as text); without, it must be there and not null.
+	// Pointer requires a non-null JSON value, and In that its text is one of these.
 	Pointer string   `yaml:"pointer"`
 	In      []string `yaml:"in"`
-	// Contains is for answers that are no JSON: the body holds one of these.
+	// Contains requires one of these substrings in the body.
 	Contains []string `yaml:"contains"`
 	// Means is a kind of outcome, such as rejected.
 	Means string `yaml:"means"`
 }
 
-// Query is how to ask what became of an operation.
+// Query configures the request that looks up an operation.
 type Query struct {
 	Method      string  `yaml:"method"`
 	URL         string  `yaml:"url"`
@@ -155,9 +145,8 @@ type Query struct {
 	Params      []Param `yaml:"params"`
 	Body        string  `yaml:"body"`
 	ContentType string  `yaml:"content_type"`
-	// Found is where the answer holds the effect, such as /data/0 for a search.
-	// An empty list or null there means absent, if the response is complete.
-	// Owner, Answers, RemoteID and Result start from there.
+	// Found points to the effect, such as /data/0. An empty list or null in a complete
+	// response means absent. Owner, Answers, RemoteID and Result are relative to it.
 	Found string `yaml:"found"`
 	// More points to the field of the whole response that announces another page.
 	// By default, common pagination fields are recognised.
@@ -165,15 +154,16 @@ type Query struct {
 	// MissingIsAbsent treats a response that lacks the path to Found as empty. Set
 	// it for an API that omits empty lists.
 	MissingIsAbsent bool `yaml:"missing_is_absent"`
-	// Owner says how to tell that what was found is this operation's: all of it
-	// must hold. Empty if what is found under its name or key cannot be another's.
+	// Owner lists conditions that must all hold for an effect to belong to this
+	// operation. Omit it if the lookup cannot find another client's effect.
 	Owner    []Owned `yaml:"owner"`
 	Answers  []Rule  `yaml:"answers"`
 	RemoteID string  `yaml:"remote_id"` // default: the tool's
 	Result   string  `yaml:"result"`    // default: the tool's
 }
 
-// Promise is tools.Capabilities as it is written in YAML.
+// Promise is the capabilities section. It is like [tools.CapabilityConfig], but
+// leaves RejectsMismatch to the preset if unset.
 type Promise struct {
 	Class           string        `yaml:"class"`
 	ReadOnly        bool          `yaml:"read_only"`

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
 
-// List is how to ask what the tool has done, page by page.
+// List configures the request that lists past effects.
 type List struct {
 	Method      string  `yaml:"method"` // GET or POST
 	URL         string  `yaml:"url"`
@@ -29,9 +29,9 @@ type List struct {
 
 	paging.Config `yaml:",inline"`
 
-	// Page is where what names the next page goes. Nowhere: it is that page's address.
+	// Page is the cursor's location in the request. If unset, the cursor is a URL.
 	Page Place `yaml:"page"`
-	// Link: the next page's address is in the header Link (RFC 8288), rel="next".
+	// Link follows the Link header with rel="next" (RFC 8288).
 	Link bool `yaml:"link"`
 }
 

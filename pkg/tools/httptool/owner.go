@@ -11,19 +11,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// Owned is one condition for what a query has found to be this operation's: a
-// name may have been taken by somebody else, and a list holds the effects of
-// others.
-//
-// The conditions are asked of every answer that shows an effect, before any
-// rule. If the query has found a list, the effect is the one entry that fulfils
-// them; if it has found one thing, which does not, that is another's.
+// Owned is a condition that ties a query result to this operation. It is checked
+// before the effect's rules. In a list, the one matching entry is the effect. A
+// single object that does not match is a key conflict.
 type Owned struct {
-	// Exactly one of the two: where to look, in the body or at a header.
+	// Set either Pointer or Header to select the value.
 	Pointer string `yaml:"pointer"`
 	Header  string `yaml:"header"`
-	// What has to be there is Is, or text that holds Contains. Both are
-	// templates; with neither it is ${operation_id}.
+	// Is requires an exact value and Contains a substring. Both are templates. The
+	// default is ${operation_id}.
 	Is       string `yaml:"is"`
 	Contains string `yaml:"contains"`
 }

@@ -16,21 +16,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// Poll is how to ask what became of work that the tool has accepted: its answer
-// (202, or whatever a rule says is in progress) names an address, or an id.
+// Poll configures polling after an in-progress response that carries a URL or an
+// ID.
 type Poll struct {
-	// Location are the headers of that answer which may hold the address, the
-	// first that is there counts. Default: Operation-Location, Azure-Asyncoperation
-	// and Location.
+	// Location lists the headers to check, in order, for the URL. Default:
+	// Operation-Location, Azure-AsyncOperation, Location.
 	Location []string `yaml:"location"`
-	// URL is for tools that return an id in place of an address: a template with
-	// ${remote_id}, which is what the tool's remote_id points at.
+	// URL is a template with ${remote_id}, for services that return an ID.
 	URL string `yaml:"url"`
-	// Hosts, as host or host:port, may be named by an address beside the host of
-	// the call. They get none of the tool's headers: those hold its credentials.
+	// Hosts lists other allowed hosts, as host or host:port. They never receive the
+	// tool's headers.
 	Hosts []string `yaml:"hosts"`
-	// Answers are tried before the rules of HTTP. If one of them looks into the
-	// body, only such a rule makes success of a 2xx.
+	// Answers classify poll responses. If any rule reads the body, only such a rule
+	// confirms a 2xx.
 	Answers  []Rule `yaml:"answers"`
 	RemoteID string `yaml:"remote_id"` // default: the tool's
 	Result   string `yaml:"result"`    // default: the tool's

@@ -10,10 +10,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// PresetNone is the convention of having none: one send, and a person.
+// PresetNone declares class none explicitly.
 const PresetNone = "none"
 
-// Presets are the names that Config.Preset may have.
+// Presets returns the valid values of Config.Preset.
 func Presets() []string {
 	var names []string
 	for _, p := range presets() {

@@ -13,17 +13,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// Proxy is what requests go through. In YAML it is none, environment, or a section.
+// Proxy configures an HTTP proxy. In YAML it is "none", "environment" or a
+// section.
 type Proxy struct {
-	// Mode is what was written instead of a section.
+	// Mode is "none" or "environment", or empty for a section.
 	Mode string `yaml:"-"`
 
 	URL          string `yaml:"url"`
 	Username     string `yaml:"username"`
 	PasswordEnv  string `yaml:"password_env"`
 	PasswordFile string `yaml:"password_file"`
-	// CAFile is whom to trust about a proxy of scheme https; by default, the
-	// system's authorities.
+	// CAFile replaces the system CAs for an https proxy.
 	CAFile string `yaml:"ca_file"`
 }
 
@@ -32,7 +32,7 @@ const (
 	proxyEnvironment = "environment"
 )
 
-// UnmarshalText reads the word that stands in place of a section.
+// UnmarshalText sets Mode.
 func (p *Proxy) UnmarshalText(text []byte) error {
 	switch word := string(text); word {
 	case proxyNone, proxyEnvironment:

@@ -18,8 +18,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// TLS says whom to trust and as whom to appear. By default: the system's
-// authorities, and nobody.
+// TLS configures certificates. The default is the system CAs and no client
+// certificate.
 type TLS struct {
 	CAFile     string `yaml:"ca_file"`
 	CertFile   string `yaml:"cert_file"`

@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// The keys under which every call carries its identities in _meta.
+// The keys of the identifiers in each call's _meta.
 const (
 	MetaOperationID = "leasehold.dev/operation_id"
 	MetaRunID       = "leasehold.dev/run_id"
 	MetaIncarnation = "leasehold.dev/incarnation"
 	MetaEpoch       = "leasehold.dev/epoch"
-	// MetaTraceParent has MCP's own name, for servers that take part in traces.
+	// MetaTraceParent is MCP's standard key for the trace context.
 	MetaTraceParent = "traceparent"
 )
 

@@ -9,17 +9,16 @@ import (
 
 // Config is the config section of a tool of kind mcp.
 type Config struct {
-	// Server says where the tool lives. Tools with the same settings share one
-	// session.
+	// Server is the server to call. Tools with identical settings share a session.
 	Server Server `yaml:"server"`
-	// Tool is the server's name for it; default: the name in our configuration.
+	// Tool is the server's name for the tool. It defaults to the configured name.
 	Tool string `yaml:"tool"`
-	// OperationID and RunID name arguments that carry the identities, beside
-	// _meta, which always does.
+	// OperationID and RunID name optional arguments that receive the IDs, in addition
+	// to _meta.
 	OperationID string `yaml:"operation_id_argument"`
 	RunID       string `yaml:"run_id_argument"`
-	// RemoteID and Result are JSON Pointers into a result: the server's own name
-	// for the effect, and what the workflow gets ("" is the whole result).
+	// RemoteID and Result are JSON Pointers to the effect's ID and the workflow's
+	// result. An empty Result selects everything.
 	RemoteID string `yaml:"remote_id"`
 	Result   string `yaml:"result"`
 	// Errors classify results that have isError set. The first match decides.
@@ -27,13 +26,13 @@ type Config struct {
 	// ErrorMeans classifies an error that matches no rule. The default is unknown,
 	// because a handler can fail after its effect, or rejected for a read-only tool.
 	ErrorMeans string `yaml:"error_means"`
-	// Query says how to ask what became of an operation; nil if one cannot.
+	// Query enables looking up unknown operations.
 	Query *Query `yaml:"query"`
-	// List says how to ask what the tool has done; nil if one cannot.
+	// List enables listing past effects.
 	List *List `yaml:"list"`
-	// Capabilities is what this tool promises.
+	// Capabilities declares how the tool behaves.
 	Capabilities Promise `yaml:"capabilities"`
-	// Timeout bounds one call, the making of a session included.
+	// Timeout limits one call, including session setup.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
@@ -48,14 +47,12 @@ type ErrorRule struct {
 	Means string `yaml:"means"`
 }
 
-// Server is a command that is spoken to over its standard input and output, or
-// a URL that speaks streamable HTTP.
+// Server is a stdio command or a streamable HTTP endpoint.
 type Server struct {
 	Command string   `yaml:"command"`
 	Args    []string `yaml:"args"`
 	Dir     string   `yaml:"dir"`
-	// Env is all that the command gets beside PATH, HOME, TMPDIR and LANG: our
-	// own environment may hold the database's password.
+	// Env is added to PATH, HOME, TMPDIR and LANG. Nothing else is inherited.
 	Env []Param `yaml:"env"`
 
 	URL     string  `yaml:"url"`
@@ -70,16 +67,14 @@ type Param struct {
 	Name string `yaml:"name"`
 	// Prefix goes before the value, such as "Bearer ".
 	Prefix string `yaml:"prefix"`
-	// Exactly one of the three: the value, the name of an environment variable,
-	// or a file. A header's secret is read for each request, a command's at its
-	// start.
+	// Set one of a literal, an environment variable or a file. Secrets are read for
+	// each HTTP request, or when the command starts.
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`
 }
 
-// Query is how to ask what became of an operation: another tool of the same
-// server, which must have no effect.
+// Query names a read-only tool of the same server that looks up an operation.
 type Query struct {
 	Tool string `yaml:"tool"`
 	// Arguments of the call. A string may be or hold ${operation_id},

@@ -14,8 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// Offer is a tool as its server describes it. Nothing of it is a promise: a
-// server says what it likes about itself.
+// Offer is a server's unverified description of a tool.
 type Offer struct {
 	Name        string     `json:"name"`
 	Title       string     `json:"title,omitempty"`
@@ -24,14 +23,14 @@ type Offer struct {
 	Hints       Hints      `json:"hints"`
 }
 
-// Argument is one of a tool's arguments, as far as a line can say it.
+// Argument summarizes one of a tool's arguments.
 type Argument struct {
 	Name     string `json:"name"`
 	Type     string `json:"type,omitempty"`
 	Required bool   `json:"required,omitempty"`
 }
 
-// Hints are the annotations of a tool; nil is what the server left out.
+// Hints holds a tool's annotations. Omitted ones are nil.
 type Hints struct {
 	ReadOnly    *bool `json:"read_only,omitempty"`
 	Destructive *bool `json:"destructive,omitempty"`
@@ -39,7 +38,7 @@ type Hints struct {
 	OpenWorld   *bool `json:"open_world,omitempty"`
 }
 
-// String is how a person knows the server: its URL or its command.
+// String returns the server's URL or command.
 func (s Server) String() string {
 	if s.URL != "" {
 		return s.URL
@@ -47,15 +46,14 @@ func (s Server) String() string {
 	return strings.Join(append([]string{s.Command}, s.Args...), " ")
 }
 
-// Same reports whether tools of both would share a session.
+// Same reports whether s and other would share a session.
 func (s Server) Same(other Server) bool { return s.key() == other.key() }
 
 // maxPages bounds a list that has no end.
 const maxPages = 200
 
-// Discover asks a server which tools it has, in a session of its own, and ends
-// that. An error names the server and, for a command, how its stderr ended;
-// known secrets are cut out of both.
+// Discover lists a server's tools in a temporary session. Errors name the server
+// and include the end of its stderr, with secrets redacted.
 func Discover(ctx context.Context, s Server) ([]Offer, error) {
 	it := &shared{server: s, known: &secret.Redactor{}}
 	session, err := it.connect(ctx)

@@ -1,19 +1,12 @@
-// Package mcptool calls one tool of an MCP server, over stdio or streamable
-// HTTP, described by configuration alone.
+// Package mcptool provides the adapter for MCP servers, over stdio or streamable
+// HTTP.
 //
-// It promises that one Call is at most one tools/call message. Nothing below it
-// sends again: a lost session is not replaced under a call, a redirect is not
-// followed, a connection is not reused, and a second tools/call for the same
-// Call is refused before it is written (flight). Whether anything of it left is
-// recorded where the bytes leave and not taken from the SDK's errors, which call
-// every failed POST "rejected", an answer that was lost included.
+// Each call sends at most one tools/call message, without redirects, HTTP
+// connection reuse or retry on a new session. Whether it was sent is recorded in
+// the transport, because SDK errors do not tell. Server annotations such as
+// readOnlyHint never lower a tool's risk.
 //
-// What a server says about its own tools (annotations such as readOnlyHint) is
-// never used: only the operator's configuration lowers a tool's risk.
-//
-// It does not promise that a server executes a message once, that a number
-// beyond 2^53 keeps its digits in a result (the SDK reads results as floating
-// point), or that calls on a shared session survive each other's faults: an
-// answer that is too long or no JSON ends the session, and each call in flight
-// on it is doubt.
+// The server may still execute a message twice. Integers above 2^53 in structured
+// results lose digits. A malformed or oversized response can end a shared session,
+// which makes all its calls in flight unknown.
 package mcptool

@@ -12,7 +12,7 @@ import (
 // Kind is the value of kind: for a tool of this package.
 const Kind = "mcp"
 
-// Factory makes adapters of kind mcp. Those that it makes share sessions.
+// Factory returns the factory for kind mcp. Its adapters share sessions.
 func Factory() tools.Factory {
 	servers := &pool{servers: make(map[string]*shared)}
 	return tools.Factory{

@@ -15,15 +15,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/paging"
 )
 
-// List is how to ask what the tool has done, page by page: another tool of the same
-// server, which must have no effect.
+// List names a read-only tool of the same server that lists past effects.
 type List struct {
 	Tool string `yaml:"tool"`
 	// Arguments of the call. A string may be or hold ${since}, ${since_unix}, ${until},
 	// ${until_unix} or ${tool}.
 	Arguments map[string]any `yaml:"arguments"`
-	// Page names the argument that says which page is asked for; the first is asked
-	// for without it.
+	// Page names the cursor argument, which is omitted for the first page.
 	Page string `yaml:"page_argument"`
 
 	paging.Config `yaml:",inline"`

@@ -12,27 +12,24 @@ import (
 type Options struct {
 	// Connect bounds name lookup, TCP and TLS together. Default 5s.
 	Connect time.Duration
-	// FirstByte bounds the wait for the answer's headers once the request has
-	// been written. Default: the caller's context alone.
+	// FirstByte limits the wait for response headers after the request is written. By
+	// default only the context applies.
 	FirstByte time.Duration
-	// Unacked is how long the kernel may go on delivering bytes that the remote
-	// has not acknowledged, even if this process is frozen (Linux only).
-	// Default 30s.
+	// Unacked limits how long the kernel retransmits, even if the process is frozen
+	// (Linux only). Default 30s.
 	Unacked time.Duration
-	// MaxAnswer is how many bytes of an answer's body are read. Default 1 MiB.
+	// MaxAnswer limits the response body, in bytes. Default 1 MiB.
 	MaxAnswer int64
-	// Idle is how long an unused connection is kept. 0 keeps none: each request
-	// gets a connection of its own, so that it can never be lost to a remote
-	// which closes an idle connection at that very moment.
+	// Idle is how long an idle connection is kept. Zero disables reuse, which avoids
+	// racing with the server's idle close.
 	Idle time.Duration
-	// HTTP2 speaks HTTP/2 instead of HTTP/1.1, over plain TCP with prior
-	// knowledge. It brings no multiplexing here; it is for remotes that speak
-	// nothing else.
+	// HTTP2 selects HTTP/2, with prior knowledge on plain TCP. Requests are not
+	// multiplexed.
 	HTTP2 bool
 	// TLS is the base of each TLS connection's configuration.
 	TLS *tls.Config
-	// Proxy chooses what a request to u goes through; nil, the function or what
-	// it returns, is nothing. It is never taken from the environment unasked.
+	// Proxy selects the proxy for u. A nil function or result means a direct
+	// connection. The environment is not consulted.
 	Proxy func(u *url.URL) (*Proxy, error)
 }
 
@@ -43,8 +40,8 @@ const (
 	writeBuffer = 32 << 10
 )
 
-// Client sends requests at most once. It is safe for concurrent use; each tool
-// has its own, so that one remote's connections and limits are not another's.
+// Client sends requests at most once. It is safe for concurrent use. Use one per
+// tool.
 type Client struct {
 	opts      Options
 	dialer    net.Dialer
@@ -84,7 +81,7 @@ func New(o Options) *Client {
 	return c
 }
 
-// Close drops the idle connections. Requests in flight end as they would have.
+// Close closes idle connections without affecting requests in flight.
 func (c *Client) Close() { c.pool.close() }
 
 func setDefault[T int64 | time.Duration](field *T, value T) {

@@ -22,47 +22,45 @@ type Request struct {
 	URL    *url.URL
 	Header http.Header
 	Body   []byte
-	// Timeout bounds the whole exchange, beside the caller's context. 0 means
-	// the context alone.
+	// Timeout limits the whole exchange. If zero, only the context applies.
 	Timeout time.Duration
 }
 
-// Exchange is what became of one request.
+// Exchange is the result of one request.
 type Exchange struct {
-	// Sent: a byte of the request may have left.
+	// Sent reports whether any byte of the request may have left.
 	Sent bool
-	// Err is nil if a whole answer came (of a body beyond the limit, its
-	// beginning). If not, Sent says whether the request may be executed.
+	// Err is nil if the response was read completely or up to MaxAnswer. Otherwise
+	// check Sent.
 	Err error
-	// Unprocessed: the peer refused the request in terms of HTTP/2 that mean it
-	// has not been and will not be processed, or refused our certificate in terms
-	// of TLS. Err is set too.
+	// Unprocessed reports that an HTTP/2 refusal or a rejected client certificate
+	// proves that the request was not processed. Err is also set.
 	Unprocessed bool
 
 	Status int // 0 if no headers came
 	Header http.Header
 	Body   []byte
-	// Oversized: the body was longer than the limit and is cut off there.
+	// Oversized reports that Body was truncated at MaxAnswer.
 	Oversized bool
-	// Undelimited: the body ended with the connection, so nobody can say
-	// whether it is whole.
+	// Undelimited reports that the body ended with the connection and may be
+	// incomplete.
 	Undelimited bool
 
 	Protocol string
-	// Proxied: the request was handed to a proxy that reads it, so nobody can say
-	// whether an answer is the remote's or the proxy's own.
+	// Proxied reports that the request went through a proxy without a tunnel, so the
+	// response may be the proxy's.
 	Proxied bool
-	// Reused: the connection had served an earlier request.
+	// Reused reports whether the connection served an earlier request.
 	Reused bool
-	// Written counts the bytes that the operating system took, TLS included. A
-	// write that was cut short is not in it: Sent is what decides.
+	// Written counts bytes written, including TLS. It omits partial writes, so rely on
+	// Sent.
 	Written int64
-	// Began is when Do was called; the others are counted from it, and 0 if it
-	// did not come to that.
+	// Began is when Do was called. The durations below start there, and are zero for
+	// stages not reached.
 	Began     time.Time
 	FirstByte time.Duration // first byte of the request written
-	Headers   time.Duration // answer's headers read
-	Took      time.Duration // all of it
+	Headers   time.Duration // response headers read
+	Took      time.Duration // exchange finished
 }
 
 var (
@@ -73,8 +71,8 @@ var (
 	errLate = fmt.Errorf("send deadline: %w", context.DeadlineExceeded)
 )
 
-// Do sends req at most once and reads the answer. It never returns an error
-// beside the Exchange: there is no error without a question about what left.
+// Do sends req at most once and reads the response. Errors are reported in the
+// [Exchange].
 func (c *Client) Do(ctx context.Context, req Request) Exchange {
 	x := Exchange{Began: time.Now()}
 	limited, cancel := ctx, context.CancelFunc(func() {})

@@ -12,18 +12,16 @@ import (
 	"net/url"
 )
 
-// Proxy is a machine between us and the remote. Through it, https goes in a
-// tunnel (CONNECT), whose end is the remote itself: until it stands nothing of a
-// request has left, so a proxy that refuses it has proven that. Plain http is
-// handed to the proxy to be passed on, and it is the proxy that answers.
+// Proxy describes an HTTP proxy. HTTPS requests use a CONNECT tunnel and are
+// unsent if it cannot be opened. Plain HTTP requests are forwarded.
 type Proxy struct {
 	// URL has a scheme (http or https) and a host, and neither user nor path.
 	URL *url.URL
-	// Authorization yields the value of Proxy-Authorization. It is asked for each
-	// tunnel, and for each request that goes without one; nil for none.
+	// Authorization returns the Proxy-Authorization value for each tunnel or forwarded
+	// request. It may be nil.
 	Authorization func() (string, error)
-	// TLS is the base of the connection to a proxy of scheme https; the remote's
-	// is Options.TLS, inside the tunnel.
+	// TLS configures the connection to an https proxy. Options.TLS applies inside the
+	// tunnel.
 	TLS *tls.Config
 }
 

@@ -18,16 +18,16 @@ import (
 
 // Config is the config section of a tool of kind sql.
 type Config struct {
-	// DSN says where the connection string is to be found.
+	// DSN is the source of the connection string.
 	DSN Secret `yaml:"dsn"`
 	// Statement is the effect: one SQL statement with the arguments
 	// @operation_id, @run_id, @incarnation, @epoch, @step_id, @tool, @digest and
 	// @request. It returns nothing, or at most one row of one json or jsonb column, the result.
 	Statement string `yaml:"statement"`
-	// RequireRow: a statement that returns or affects no row is a refusal.
+	// RequireRow rejects the request if no row is returned or affected.
 	RequireRow bool `yaml:"require_row"`
-	// Rejects lists SQLSTATEs (five characters) and classes of them (two) that
-	// refuse the request for good. Any other error leaves it to be sent again.
+	// Rejects lists the SQLSTATEs and two-character classes that reject the request.
+	// Other errors allow a resend.
 	Rejects []string `yaml:"rejects"`
 	// RemoteID is a JSON Pointer into the result.
 	RemoteID string `yaml:"remote_id"`
@@ -36,15 +36,13 @@ type Config struct {
 
 	Capabilities Promise `yaml:"capabilities"`
 
-	// Timeout bounds one call here, and at the server each statement and each
-	// silence within the transaction. So COMMIT can arrive at most one Timeout
-	// after the last look at the clock, and take one more.
+	// Timeout limits one call and, on the server, each statement and idle period. A
+	// COMMIT can therefore finish up to twice Timeout after the last deadline check.
 	Timeout time.Duration `yaml:"timeout"`
-	// SynchronousCommit is the least that a commit waits for: local, remote_write,
-	// on or remote_apply. A weaker setting of the role, the database or the
-	// statement is raised to it.
+	// SynchronousCommit is the minimum durability: local, remote_write, on or
+	// remote_apply. Weaker settings are raised to it.
 	SynchronousCommit string `yaml:"synchronous_commit"`
-	// Connections is how many one process opens at most.
+	// Connections is the pool size per process.
 	Connections int32 `yaml:"connections"`
 }
 
@@ -54,8 +52,7 @@ type Secret struct {
 	ValueFile string `yaml:"value_file"`
 }
 
-// Promise is what of tools.Capabilities is left to say: class, query, proof of
-// absence and the check of the request follow from the record.
+// Promise holds the configurable capabilities. The others are fixed.
 type Promise struct {
 	// Retention is how long a record is kept at least.
 	Retention    time.Duration `yaml:"retention"`

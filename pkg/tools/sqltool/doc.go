@@ -1,18 +1,13 @@
-// Package sqltool has an effect in somebody's PostgreSQL: one statement, and in
-// the same transaction the record that it was executed for this operation.
+// Package sqltool provides the adapter for PostgreSQL statements.
 //
-// It promises that the statement takes effect at most once for an operation id,
-// whoever sends it how often: the record is inserted first and is unique, a
-// second attempt waits for the first and then returns its stored result, and one
-// with another request is a key conflict. Until COMMIT has been sent a failure is
-// proof that nothing happened; from then on it is doubt, which a look at the
-// record ends. The server ends a transaction whose client has stopped talking,
-// so a frozen sender that wakes up has nothing left to commit (see Config.Timeout).
-// The server itself has judged that the statement cannot end its transaction, a
-// commit is no weaker than configured, and a standby is never believed.
+// A statement takes effect at most once per operation, because a unique record
+// commits with it. A resend waits for the first attempt and returns the stored
+// result. A failure before COMMIT proves that nothing happened; after it, a query
+// of the record decides. Server-side timeouts keep a frozen sender from committing
+// late. The adapter refuses standbys and transaction control statements, and
+// enforces a minimum durability.
 //
-// It does not promise anything for what a statement causes outside of its
-// transaction (dblink, a foreign server, an untrusted language), nor when the
-// records are deleted before Capabilities.Retention is over, nor for a server
-// that loses what it has confirmed (fsync = off, a lossy failover).
+// This does not hold for effects outside the transaction (dblink, foreign servers,
+// untrusted languages), records deleted within the retention period, or a server
+// that loses commits.
 package sqltool

@@ -1,9 +1,8 @@
 package sqltool
 
-// DDL makes the table of records. It belongs into the database of the effect,
-// into a schema on the search_path of the tool's role, which needs SELECT,
-// INSERT and UPDATE on it. Rows may be deleted once they are older than the
-// tool's retention.
+// DDL creates the record table. Run it in the target database, on the search_path
+// of the tool's role, and grant that role SELECT, INSERT and UPDATE. Rows older
+// than the tool's retention may be deleted.
 const DDL = `CREATE TABLE leasehold_effects (
     operation_id text PRIMARY KEY,
     run_id       uuid NOT NULL,

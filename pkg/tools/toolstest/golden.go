@@ -8,11 +8,9 @@ import (
 	"testing"
 )
 
-// Golden holds the ends of a matrix against a file, so that a document can show
-// what the last run of every adapter came to without running it. title names
-// the tool as that document does; update writes the file instead. It keeps where
-// operations ended, and not how often anybody asked on the way, which depends on
-// the machine.
+// Golden compares the final states in a matrix with a file, or writes the file if
+// update is set. title names the tool. Counts are omitted because they depend on
+// timing.
 func Golden(t testing.TB, m Matrix, file, title string, update bool) {
 	t.Helper()
 	if !m.Passed() {
@@ -38,21 +36,20 @@ func Golden(t testing.TB, m Matrix, file, title string, update bool) {
 	}
 }
 
-// Record is what Golden keeps of a matrix.
+// Record is the content of a [Golden] file.
 type Record struct {
 	Title string
 	Ends  []End
 }
 
-// End is where an operation ended in one scenario: a Final, or "n/a" and why the
-// tool cannot come into that situation.
+// End is the result of one scenario: a [Final], or [NotApplicable] with a reason.
 type End struct {
 	Scenario, Title string
 	End             string
 	Why             string
 }
 
-// NotApplicable is the end of a scenario that cannot happen to a tool.
+// NotApplicable marks a scenario that cannot occur for a tool.
 const NotApplicable = "n/a"
 
 func (m Matrix) ends() []End {
@@ -67,7 +64,7 @@ func (m Matrix) ends() []End {
 	return list
 }
 
-// String is the record as a file: its title, and a line for each scenario.
+// String returns the title and one line per scenario.
 func (r Record) String() string {
 	var b strings.Builder
 	fmt.Fprintln(&b, r.Title)

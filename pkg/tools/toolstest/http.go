@@ -16,8 +16,7 @@ import (
 // HTTP is a fault-injecting remote that speaks HTTP in a given dialect, on a
 // real server on loopback.
 type HTTP struct {
-	// URL is where it is to be found, without a slash at the end. Any path below
-	// it is served.
+	// URL is the base URL, without a trailing slash. All paths are served.
 	URL string
 
 	dialect Dialect

@@ -18,8 +18,8 @@ import (
 // documentation has it. What the documentation leaves open (how long a key is
 // kept) is the caller's to set.
 
-// Stripe is version 1 of Stripe's API: a key for at least a day, parameters
-// compared, and answers stored, errors of the server included.
+// Stripe simulates Stripe API v1, which keeps keys for a day, compares parameters
+// and stores responses, including server errors.
 func Stripe() Dialect {
 	refuse := func(status int, kind, code string) func(http.ResponseWriter, string) {
 		return func(w http.ResponseWriter, _ string) {
@@ -33,8 +33,8 @@ func Stripe() Dialect {
 	}
 }
 
-// IETF is a server after draft-ietf-httpapi-idempotency-key-header: the key is a
-// String of RFC 9651, and without its quotes it is none.
+// IETF simulates draft-ietf-httpapi-idempotency-key-header. Keys must be quoted
+// RFC 9651 strings.
 func IETF() Dialect {
 	problem := func(status int, title string) func(http.ResponseWriter, string) {
 		return func(w http.ResponseWriter, _ string) {
@@ -87,8 +87,8 @@ func AWS() Dialect {
 
 var uuid4 = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 
-// AIP155 is an API after AIP-155 that takes random UUIDs only, and does not
-// compare what comes with them.
+// AIP155 simulates an AIP-155 API that accepts only version 4 UUIDs and does not
+// compare requests.
 func AIP155() Dialect {
 	return Dialect{
 		Name: func(r *http.Request, _ []byte) string {
@@ -111,7 +111,7 @@ func AIP155() Dialect {
 	}
 }
 
-// Kubernetes is its API server, for objects whose name begins with prefix and a
+// Kubernetes simulates the API server, for names that start with prefix and a
 // hyphen.
 func Kubernetes(prefix string) Dialect {
 	failure := func(w http.ResponseWriter, code int, reason string) {
@@ -151,8 +151,8 @@ func Kubernetes(prefix string) Dialect {
 	}
 }
 
-// S3 is an object store that makes an object only if there is none of its name.
-// One that is written without the precondition is another's as well.
+// S3 simulates an object store with conditional writes. Calls must send the
+// precondition.
 func S3() Dialect {
 	return Dialect{
 		Recognises: ByName,
@@ -187,9 +187,8 @@ func S3() Dialect {
 	}
 }
 
-// IssueTracker keeps whatever it is sent, as often as it is sent, and lists it,
-// the newest first. mark finds an operation's id in the text of an issue, as its
-// first group.
+// IssueTracker simulates a service that does not deduplicate and lists issues
+// newest first. The first group of mark extracts the operation ID from an issue.
 func IssueTracker(mark *regexp.Regexp) Dialect {
 	issue := func(e Effect) map[string]any {
 		var sent struct{ Title, Body string }
@@ -218,9 +217,8 @@ func IssueTracker(mark *regexp.Regexp) Dialect {
 	}
 }
 
-// Accepting is a tool that is never done at once: it answers 202 and says in a
-// header, such as Operation-Location, where to ask. What is asked there is
-// answered 200, with a state in the body.
+// Accepting simulates an asynchronous API. It responds with 202 and a polling URL
+// in a header such as Operation-Location. Polls return 200 and a state.
 func Accepting(recognises Recognition, header string) Dialect {
 	const at = "/operations/"
 	state := func(w http.ResponseWriter, state, id string) {

@@ -8,43 +8,43 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Recognition says by what an HTTP remote recognises a repeated call.
+// Recognition is how an HTTP remote detects a resend.
 type Recognition int
 
-// The ways to recognise a repetition.
+// The kinds of deduplication.
 const (
-	// ByKey: a repetition is answered from memory.
+	// ByKey replays the stored response.
 	ByKey Recognition = iota
-	// ByName: an effect has a name, and a second of the same name is refused.
+	// ByName refuses a second effect with the same name.
 	ByName
-	// NotAtAll: every call has an effect of its own.
+	// NotAtAll executes every call.
 	NotAtAll
 )
 
 // Effect is one effect at an HTTP remote.
 type Effect struct {
-	// ID is the remote's own name for it, Name what the caller called it by.
+	// ID is assigned by the remote, and Name by the caller.
 	ID, Name string
 	// Header and Body are the call's.
 	Header http.Header
 	Body   []byte
-	// Foreign: it is somebody else's; the call's marks are not in Header and
-	// Body.
+	// Foreign reports that another client created the effect. Header and Body then
+	// lack the call's marks.
 	Foreign bool
 }
 
-// Dialect is how an HTTP remote speaks. Each field's zero value is the habit of
-// an API with an Idempotency-Key.
+// Dialect describes an HTTP remote's conventions. The zero value is an API with an
+// Idempotency-Key.
 type Dialect struct {
 	Recognises Recognition
 	// Retention is how long a key is remembered after its first use; 0 is for
 	// ever. Only for ByKey.
 	Retention time.Duration
-	// Compares: a known key with another body is refused.
+	// Compares rejects a known key with a different body.
 	Compares bool
-	// ForgetsErrors: an error is not stored under its key.
+	// ForgetsErrors disables storing errors under their key.
 	ForgetsErrors bool
-	// KeyCheckedFirst: a known key is looked up before a call can be rejected.
+	// KeyCheckedFirst looks up the key before a call can be rejected.
 	KeyCheckedFirst bool
 	// ReplayHeader, if set, is "true" on a replayed rejection.
 	ReplayHeader string
@@ -54,29 +54,26 @@ type Dialect struct {
 	// Expired refuses a call whose credentials have expired. Default: 401.
 	Expired func(w http.ResponseWriter, name string)
 
-	// Asks tells questions from calls. Default: GET and HEAD ask.
+	// Asks reports whether a request is a query. Default: GET and HEAD.
 	Asks func(r *http.Request) bool
-	// Name is what a call names its effect by, or a question asks for; "" is a
-	// question about all of them, answered by List. Default: the header
-	// Idempotency-Key, else X-Operation-Id.
+	// Name extracts the effect's name from a request. A query without one goes to
+	// List. Default: the Idempotency-Key header, else X-Operation-Id.
 	Name func(r *http.Request, body []byte) string
 	// NameOf is the same name, as the tool derives it from an operation id.
 	// Default: the id itself.
 	NameOf func(id protocol.OperationID) string
 
-	// Created answers a call whose effect came about (or came about before, for
-	// ByKey); Found answers a question. Default: 200 with id and state.
+	// Created responds to a successful or replayed call, and Found to a successful
+	// query. Default: 200 with id and state.
 	Created, Found func(w http.ResponseWriter, e Effect)
-	// List answers a question about all effects.
+	// List responds to a query for all effects.
 	List func(w http.ResponseWriter, all []Effect)
-	// Working answers a question about a call that is at work. Default: as Absent
-	// does.
+	// Working responds to a query for a call in progress. Default: Absent.
 	Working func(w http.ResponseWriter, name string)
-	// Absent answers a question about nothing. Default: 404.
+	// Absent responds to a query that finds nothing. Default: 404.
 	Absent func(w http.ResponseWriter)
-	// Taken says that the name exists (ByName), Mismatch that the key is used for
-	// another body, Busy that a call of this name is at work. Defaults: 409, 422
-	// and 409 for ByKey (202 otherwise).
+	// Taken reports an existing name (default 409), Mismatch a key conflict (422), and
+	// Busy a call in progress (409 for ByKey, else 202).
 	Taken, Mismatch, Busy func(w http.ResponseWriter, name string)
 }
 

@@ -5,34 +5,33 @@ import (
 	"strings"
 )
 
-// Final is where an operation ended.
+// Final is an operation's state at the end of a scenario.
 type Final string
 
-// The ends.
+// The final states.
 const (
-	// Succeeded: concluded that the effect exists.
+	// Succeeded means that the effect was confirmed.
 	Succeeded Final = "succeeded"
-	// Failed: concluded that the effect does not exist and will not.
+	// Failed means that the operation was resolved as having no effect.
 	Failed Final = "failed"
-	// Person: still unknown, and a person has been told.
+	// Person means that the operation is unknown and needs manual review.
 	Person Final = "person"
-	// Listed: the ledger has nothing of it, and the remote's list has it.
+	// Listed means that the remote lists an effect that the ledger lost.
 	Listed Final = "listed"
 )
 
-// Row is one scenario and what came of it.
+// Row is the result of one scenario.
 type Row struct {
 	Scenario string
 	Title    string
-	// Applies is false if the tool or its remote cannot come into this
-	// situation; Why says why not, and all below is then empty.
+	// Applies is false if the scenario cannot occur. Why then gives the reason, and
+	// the remaining fields are empty.
 	Applies bool
 	Why     string
 	Final   Final
-	// Allowed are the ends that the tool's capabilities allow.
+	// Allowed lists the final states that the capabilities allow.
 	Allowed []Final
-	// Arrivals and Effects are the remote's counts of the operation; Queries is
-	// how often it was asked about.
+	// Arrivals, Effects and Queries count the operation's calls, effects and queries.
 	Arrivals, Effects, Queries int
 	// Violations are empty if the tool conforms.
 	Violations []string
@@ -54,7 +53,7 @@ func (m Matrix) Passed() bool {
 	return true
 }
 
-// String is the matrix as a Markdown table.
+// String returns the matrix as a Markdown table.
 func (m Matrix) String() string {
 	var b strings.Builder
 	b.WriteString("| scenario | ends | allowed | arrivals | effects | queries | |\n|---|---|---|---|---|---|---|\n")

@@ -14,16 +14,14 @@ import (
 
 // Suite is one adapter, as configured for one tool, and its remote.
 type Suite struct {
-	// Start makes a remote without history and the tool that talks to it; what
-	// needs closing is closed by t.Cleanup. Required.
+	// Start returns a fresh remote and its tool, and registers any cleanup with t. It
+	// is required.
 	Start func(t testing.TB) (Remote, tools.Tool)
 	// Body is the operation's request, and Other a different one, for the
 	// scenario in which a key was used for another intent. Defaults:
 	// {"amount":1} and {"amount":2}.
 	Body, Other json.RawMessage
-	// Patience is how long a call may really take, the driver's own clock
-	// aside; default 10s. An adapter that needs longer does not heed its
-	// context.
+	// Patience is the real-time limit for one call. Default 10s.
 	Patience time.Duration
 	// Evidence adds the scenarios that check verdicts against misleading responses,
 	// from RejectedResend to LargeResult. Set it if Remote.Arm returns false for
@@ -31,8 +29,7 @@ type Suite struct {
 	Evidence bool
 }
 
-// Run puts the suite through every scenario. A violation fails the test, and
-// the matrix goes to its log.
+// Run runs every scenario, logs the matrix and fails the test on a violation.
 func Run(t *testing.T, s Suite) Matrix {
 	t.Helper()
 	m := Try(t, s)
@@ -45,8 +42,8 @@ func Run(t *testing.T, s Suite) Matrix {
 	return m
 }
 
-// Try is Run without the verdict: violations are in the rows only. It fails the
-// test if the suite itself cannot be used.
+// Try is like [Run] but only returns violations. It fails the test if the suite is
+// invalid.
 func Try(t testing.TB, s Suite) Matrix {
 	t.Helper()
 	if s.Start == nil {
