@@ -22,8 +22,10 @@ func TestGoAPIIsCompatible(t *testing.T) {
 	const module = "github.com/leasehold/leasehold"
 	apidiff, export := goTool(t, "apidiff"), filepath.Join(t.TempDir(), "released")
 	output(t, released.Root, apidiff, "-m", "-w", export, module)
+	// These types moved out of an internal package, so released callers cannot name the old ones.
+	published := regexp.MustCompile(`changed from \S+/internal/listing\.(Config|Next) to \S+/pkg/tools/paging\.(Config|Next)\b`)
 	for change := range strings.Lines(output(t, current.Root, apidiff, "-m", "-incompatible", export, module)) {
-		if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") {
+		if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") && !published.MatchString(change) {
 			t.Error(change)
 		}
 	}
