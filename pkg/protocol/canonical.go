@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -56,4 +57,28 @@ func holdsNUL(quoted []byte) bool {
 	}
 	s, err := jsontext.AppendUnquote(nil, quoted)
 	return err != nil || bytes.IndexByte(s, 0) >= 0
+}
+
+// PlainIntegers rewrites the whole numbers of canonical JSON without an exponent.
+// The canonical form has one from 22 digits on, which a remote service does not
+// recognize as an id. Canonical undoes the change.
+func PlainIntegers(canonical []byte) ([]byte, error) {
+	if !bytes.Contains(canonical, []byte("e+")) {
+		return canonical, nil
+	}
+	plain, _, err := recode(canonical, func(s *scanner, t jsonToken) ([]byte, error) {
+		if t.kind != jsontext.KindNumber {
+			return nil, nil
+		}
+		d, fits, _ := parseDecimal(s.text(t))
+		if !fits || d.digits == "" || d.point < len(d.digits) {
+			return nil, nil
+		}
+		digits := d.digits + strings.Repeat("0", d.point-len(d.digits))
+		if d.neg {
+			digits = "-" + digits
+		}
+		return []byte(digits), nil
+	})
+	return plain, err
 }

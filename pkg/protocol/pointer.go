@@ -79,6 +79,9 @@ func splitPointer(pointer string) ([]string, error) {
 	}
 	steps := strings.Split(rest, "/")
 	for i, step := range steps {
+		if !strings.Contains(step, "~") {
+			continue
+		}
 		if strings.Contains(strings.NewReplacer("~0", "", "~1", "").Replace(step), "~") {
 			return nil, fmt.Errorf("%w: JSON pointer %q has '~' without 0 or 1 after it", ErrInvalid, pointer)
 		}

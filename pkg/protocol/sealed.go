@@ -162,7 +162,7 @@ func replaceEach(
 				return err
 			}
 			name, _ := jsontext.AppendUnquote(nil, quoted) // a lone surrogate is U+FFFD then
-			step = strings.NewReplacer("~", "~0", "/", "~1").Replace(string(name))
+			step = strings.ReplaceAll(strings.ReplaceAll(string(name), "~", "~0"), "/", "~1")
 		}
 		raw, err := dec.ReadValue()
 		if err != nil {

@@ -29,6 +29,8 @@ type Request struct {
 	// TraceParent is this attempt's W3C traceparent, or empty if the run is not
 	// traced.
 	TraceParent string
+	// Encoding says how Body differs from the canonical form that Digest covers.
+	Encoding protocol.RequestEncoding
 }
 
 // Adapter calls one tool. It must be safe for concurrent use.

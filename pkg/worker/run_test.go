@@ -197,3 +197,14 @@ func TestACancelledRunStaysCancelledAndItsExecutionStops(t *testing.T) {
 		t.Errorf("run is %+v, was %+v", now, cancelled)
 	}
 }
+
+func TestNewOperationsAreEncodedWithPlainIntegers(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.serve(t, func(c store.ClaimedOperation) json.RawMessage { return c.Capabilities })
+	b.start(t, fast(), b.open(t, "worker", 4), plan.New())
+	run := b.create(t, store.NewTask{Workflow: plan.Name, Input: json.RawMessage(`{"steps": [{"id": "a", "tool": "echo", "request": 1}]}`)})
+	if r := b.awaitStatus(t, run, protocol.RunSucceeded); !strings.Contains(string(r.Result), `"plain_integers": true`) {
+		t.Errorf("the snapshot is %s", r.Result)
+	}
+}

@@ -32,6 +32,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -81,7 +82,10 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		sessions:  make(map[*session]struct{}),
 	}
 	for tool, capabilities := range cfg.Tools {
-		text, err := json.Marshal(capabilities)
+		text, err := json.Marshal(struct {
+			tools.Capabilities
+			protocol.RequestEncoding
+		}{capabilities, protocol.RequestEncoding{PlainIntegers: true}})
 		if err != nil {
 			return nil, fmt.Errorf("worker: encode capabilities of tool %q: %w", tool, err)
 		}

@@ -105,6 +105,9 @@ func (r *Run) intent(c Call) (Intent, error) {
 	if err != nil {
 		return Intent{}, fmt.Errorf("encode request of step %q: %w", c.Step, err)
 	}
+	if err := protocol.CheckSize(len(raw), protocol.MaxValueBytes); err != nil {
+		return Intent{}, Fail(fmt.Errorf("request of step %q: %w", c.Step, err))
+	}
 	body, digest, err := protocol.DigestRequest(raw)
 	if err != nil {
 		return Intent{}, fmt.Errorf("request of step %q: %w", c.Step, err)

@@ -92,6 +92,9 @@ func toStorable(value any) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := protocol.CheckSize(len(raw), protocol.MaxValueBytes); err != nil {
+		return nil, Fail(err)
+	}
 	storable, _, err := protocol.ToStorable(raw)
 	return storable, err
 }

@@ -121,6 +121,9 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 		}
 		// Encoding is user code too (MarshalJSON).
 		result, err := toStorable(value)
+		if err != nil {
+			err = fmt.Errorf("result of the run: %w", err)
+		}
 		ans = answer{result: result, err: err}
 	}()
 	ans := <-done

@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -25,6 +26,11 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 		return tools.Request{}, fmt.Errorf("check request of %s: digest %s, planned as %s",
 			op.Claim.OperationID, digest, op.Digest)
 	}
+	var encoding protocol.RequestEncoding
+	_ = json.Unmarshal(op.Capabilities, &encoding) // without a snapshot, the canonical form
+	if body, err = encoding.Encode(body); err != nil {
+		return tools.Request{}, fmt.Errorf("encode request of %s: %w", op.Claim.OperationID, err)
+	}
 	return tools.Request{
 		OperationID: op.Claim.OperationID,
 		RunID:       op.RunID,
@@ -36,6 +42,7 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 		FirstSentAt: op.FirstSentAt,
 		RemoteID:    op.RemoteID,
 		Fence:       op.Fence,
+		Encoding:    encoding,
 	}, nil
 }
 

@@ -39,6 +39,10 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 				if value, err = g.keys.openValue(parts.Tenant, sealed); err != nil {
 					return nil, err
 				}
+				// A response can repeat the value as it is sent.
+				if value, err = req.Encoding.Encode(value); err != nil {
+					return nil, errors.New("the encrypted value is not valid JSON")
+				}
 			}
 			known.learn(value, action)
 			return value, nil
@@ -55,7 +59,10 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 		return req, nil, err
 	}
 	// A value that came out of a tool's result was never brought into this form.
-	if req.Body, err = protocol.Canonical(req.Body); err != nil {
+	if req.Body, err = protocol.Canonical(req.Body); err == nil {
+		req.Body, err = req.Encoding.Encode(req.Body)
+	}
+	if err != nil {
 		return req, nil, errors.New("what was sealed in the request cannot be sent as JSON")
 	}
 	id := req.OperationID

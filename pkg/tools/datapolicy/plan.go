@@ -29,43 +29,42 @@ func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawM
 		return nil, fmt.Errorf("plan: %w: %w", protocol.ErrInvalid, err)
 	}
 	var places []string
+	index := protocol.NewIndex(input)
 	for i, st := range plan.Steps {
 		at := "/steps/" + strconv.Itoa(i)
-		places = append(places, r.places(input, at+"/request", st.Tool)...)
-		places = append(places, r.places(input, at+"/compensate/request", st.Compensate.Tool)...)
+		places = append(places, r.places(index, at+"/request", st.Tool)...)
+		places = append(places, r.places(index, at+"/compensate/request", st.Compensate.Tool)...)
 	}
-	done := map[string]bool{}
+	if len(places) == 0 {
+		return input, nil
+	}
+	encrypt := map[string]bool{}
 	for _, place := range places {
-		if done[place] {
-			continue
-		}
-		for other := range done {
-			if protocol.PointersOverlap(place, other) {
-				return nil, fmt.Errorf("plan: %w: two steps encrypt %q and %q of the input, one of which is a part of the other", protocol.ErrInvalid, other, place)
+		encrypt[place] = true
+	}
+	for _, place := range places {
+		for i, c := range place {
+			if c == '/' && encrypt[place[:i]] {
+				return nil, fmt.Errorf("plan: %w: two steps encrypt %q and %q of the input, one of which is a part of the other", protocol.ErrInvalid, place[:i], place)
 			}
 		}
-		var err error
-		if input, err = r.SealAt(task, tenant, input, place); err != nil {
-			return nil, err
-		}
-		done[place] = true
 	}
-	return input, nil
+	return protocol.ReplaceEach(input, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
+		if !encrypt[pointer] {
+			return nil, nil
+		}
+		sealed, err := r.sealInput(task, tenant, value, pointer)
+		if err != nil {
+			return nil, fmt.Errorf("seal %s of the input: %w", quoteEmpty(pointer), err)
+		}
+		return sealed, nil
+	})
 }
 
 // SealAt encrypts one value in the input of a custom workflow.
 func (r *Requests) SealAt(task protocol.TaskID, tenant string, input json.RawMessage, pointer string) (json.RawMessage, error) {
 	sealed, err := protocol.Replace(input, pointer, func(value json.RawMessage) (json.RawMessage, error) {
-		if _, done := protocol.ParseSealed(value); done {
-			return value, nil
-		}
-		// In the form in which it would be stored, so that it is the same task
-		// however its file spells it.
-		value, err := protocol.Canonical(value)
-		if err != nil {
-			return nil, err
-		}
-		return r.keys.sealValue(tenant, purposeOf("task/"+string(task), pointer), value, 0)
+		return r.sealInput(task, tenant, value, pointer)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("seal %s of the input: %w", quoteEmpty(pointer), err)
@@ -73,9 +72,22 @@ func (r *Requests) SealAt(task protocol.TaskID, tenant string, input json.RawMes
 	return sealed, nil
 }
 
+func (r *Requests) sealInput(task protocol.TaskID, tenant string, value json.RawMessage, pointer string) (json.RawMessage, error) {
+	if _, done := protocol.ParseSealed(value); done {
+		return value, nil
+	}
+	// In the form in which it would be stored, so that it is the same task
+	// however its file spells it.
+	value, err := protocol.Canonical(value)
+	if err != nil {
+		return nil, err
+	}
+	return r.keys.sealValue(tenant, purposeOf("task/"+string(task), pointer), value, 0)
+}
+
 // places lists where in the input the values stand that a tool encrypts in a
 // request. What comes from an earlier step is not in it.
-func (r *Requests) places(input json.RawMessage, request, tool string) []string {
+func (r *Requests) places(input *protocol.Index, request, tool string) []string {
 	policy := r.policies[tool]
 	if policy == nil {
 		return nil
@@ -90,10 +102,10 @@ func (r *Requests) places(input json.RawMessage, request, tool string) []string 
 }
 
 // follow walks from a request down to a field, through references to the input.
-func follow(input json.RawMessage, request, field string) (string, bool) {
+func follow(input *protocol.Index, request, field string) (string, bool) {
 	at := request
 	for _, step := range strings.SplitAfter(field+"/", "/") {
-		value, err := protocol.Lookup(input, at)
+		value, err := input.Lookup(at)
 		if errors.Is(err, protocol.ErrNotFound) || err != nil {
 			return "", false
 		}
@@ -114,6 +126,6 @@ func follow(input json.RawMessage, request, field string) (string, bool) {
 			at += "/" + strings.TrimSuffix(step, "/")
 		}
 	}
-	_, err := protocol.Lookup(input, at)
+	_, err := input.Lookup(at)
 	return at, err == nil
 }

@@ -13,8 +13,10 @@ import (
 
 // spec is a plan that has been checked.
 type spec struct {
-	input json.RawMessage
+	input *protocol.Index
 	steps []step
+	// indexes caches the step results that references have read.
+	indexes map[protocol.StepID]*protocol.Index
 }
 
 type step struct {
@@ -81,23 +83,25 @@ func parse(input []byte) (spec, error) {
 		return spec{}, fmt.Errorf("plan: %w", err)
 	}
 	if err := json.Unmarshal(input, &doc); err != nil {
-		return spec{}, fmt.Errorf("plan: %w: %w", protocol.ErrInvalid, err)
+		return spec{}, decodeProblem("", err)
 	}
 	if len(doc.Steps) == 0 {
-		return spec{}, fmt.Errorf(`plan: %w: "steps" is missing or empty`, protocol.ErrInvalid)
+		return spec{}, fieldProblem("", errors.New(`"steps" is missing or empty`))
 	}
-	s := spec{input: input, steps: make([]step, len(doc.Steps))}
+	s := spec{input: protocol.NewIndex(input), indexes: map[protocol.StepID]*protocol.Index{}}
 	var problems []error
-	index := make(map[protocol.StepID]int, len(doc.Steps))
+	index := map[protocol.StepID]int{}
 	for i, raw := range doc.Steps {
-		st, errs := parseStep(i, raw, input)
-		problems = append(problems, errs...)
+		st, errs := parseStep(i, raw, s.input)
+		if problems = append(problems, errs...); len(problems) >= maxProblems {
+			return spec{}, errors.Join(problems[:maxProblems]...)
+		}
 		if first, dup := index[st.id]; dup && st.id != "" {
 			problems = append(problems, problem(i, "id", "%q is the id of steps[%d] already", st.id, first))
 		} else {
 			index[st.id] = i
 		}
-		s.steps[i] = st
+		s.steps = append(s.steps, st)
 	}
 	for i, st := range s.steps {
 		for _, need := range sorted(st.needs) {
@@ -108,18 +112,18 @@ func parse(input []byte) (spec, error) {
 	}
 	if len(problems) == 0 {
 		if cycle := findCycle(s.steps, index); cycle != "" {
-			problems = append(problems, fmt.Errorf("plan: %w: steps wait for each other: %s", protocol.ErrInvalid, cycle))
+			problems = append(problems, fieldProblem("steps", fmt.Errorf("steps wait for each other: %s", cycle)))
 		}
 	}
 	return s, errors.Join(problems...)
 }
 
-func parseStep(i int, raw, input json.RawMessage) (step, []error) {
+func parseStep(i int, raw json.RawMessage, input *protocol.Index) (step, []error) {
 	var in stepInput
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&in); err != nil {
-		return step{}, []error{fmt.Errorf("plan: steps[%d]: %w: %w", i, protocol.ErrInvalid, err)}
+		return step{}, []error{decodeProblem(fmt.Sprintf("steps[%d]", i), err)}
 	}
 	st := step{
 		id: protocol.StepID(in.ID), tool: in.Tool, request: in.Request, version: 1, approval: in.Approval,
@@ -159,7 +163,7 @@ func parseStep(i int, raw, input json.RawMessage) (step, []error) {
 }
 
 // checkReferences adds the steps that the request refers to to its needs.
-func (st *step) checkReferences(i int, input json.RawMessage) []error {
+func (st *step) checkReferences(i int, input *protocol.Index) []error {
 	refs, err := protocol.References(st.request)
 	if err != nil {
 		return []error{problem(i, "request", "%w", err)}
@@ -175,7 +179,7 @@ func (st *step) checkReferences(i int, input json.RawMessage) []error {
 		default:
 			// The input is there already, so a pointer into nothing can be told
 			// before anything runs.
-			if _, err := protocol.Lookup(input, ref.pointer); err != nil {
+			if _, err := input.Lookup(ref.pointer); err != nil {
 				problems = append(problems, problem(i, "request", "reference %q: %w", text, err))
 			}
 		}
@@ -190,8 +194,4 @@ func checkID(id string) error {
 		return errors.New("is missing")
 	}
 	return protocol.ValidateStepID(protocol.StepID(id))
-}
-
-func problem(i int, field, format string, args ...any) error {
-	return fmt.Errorf("plan: steps[%d].%s: %w: %w", i, field, protocol.ErrInvalid, fmt.Errorf(format, args...))
 }

@@ -27,6 +27,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 	}
 	results := make(map[protocol.StepID]json.RawMessage, len(s.steps))
 	done := func(id protocol.StepID) bool { _, ok := results[id]; return ok }
+	size := 0
 	for len(results) < len(s.steps) {
 		wave := ready(s.steps, done)
 		calls := make([]workflow.Call, len(wave))
@@ -58,12 +59,17 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 				continue
 			}
 			results[a.Step] = a.Value
+			size += len(a.Value)
 			if a.Oversized != nil {
 				results[a.Step] = a.Oversized
 			}
 		}
 		if len(failed) > 0 {
 			return nil, workflow.Fail(errors.Join(failed...))
+		}
+		// A run that can no longer succeed must not cause further effects.
+		if err := protocol.CheckSize(size, protocol.MaxValueBytes); err != nil {
+			return nil, workflow.Fail(fmt.Errorf("result of the run, after %d of %d steps succeeded: %w", len(results), len(s.steps), err))
 		}
 	}
 	return result{Steps: results}, nil

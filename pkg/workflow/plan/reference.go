@@ -38,6 +38,7 @@ func parseReference(text string) (reference, error) {
 
 // fill replaces the references of a request.
 func (s spec) fill(request json.RawMessage, results map[protocol.StepID]json.RawMessage) (json.RawMessage, error) {
+	size := 0
 	return protocol.Substitute(request, func(text string) (json.RawMessage, error) {
 		ref, err := parseReference(text)
 		if err != nil {
@@ -45,11 +46,19 @@ func (s spec) fill(request json.RawMessage, results map[protocol.StepID]json.Raw
 		}
 		doc := s.input
 		if ref.step != "" {
-			doc = results[ref.step]
-			if err := protocol.CheckResultSize(doc); err != nil {
+			if err := protocol.CheckResultSize(results[ref.step]); err != nil {
 				return nil, fmt.Errorf("result of step %q: %w", ref.step, err)
 			}
+			if s.indexes[ref.step] == nil {
+				s.indexes[ref.step] = protocol.NewIndex(results[ref.step])
+			}
+			doc = s.indexes[ref.step]
 		}
-		return protocol.Lookup(doc, ref.pointer)
+		value, err := doc.Lookup(ref.pointer)
+		if err != nil {
+			return nil, err
+		}
+		size += len(value)
+		return value, protocol.CheckSize(size, protocol.MaxValueBytes)
 	})
 }

@@ -1,0 +1,99 @@
+package protocol
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// Index looks up many JSON Pointers in one document. It scans each array or
+// object once, on first use. It is not safe for concurrent use.
+type Index struct {
+	root []byte
+	err  error
+	// containers is keyed by the address of the container's opening bracket.
+	containers map[*byte]container
+}
+
+type container struct {
+	elements [][]byte
+	members  map[string][]byte // nil for a duplicate name
+}
+
+// NewIndex returns an index of doc, which must not change afterwards.
+func NewIndex(doc []byte) *Index {
+	root, err := checkText(doc)
+	return &Index{root: root, err: err, containers: map[*byte]container{}}
+}
+
+// Lookup is like [Lookup], but the result shares memory with the document.
+func (x *Index) Lookup(pointer string) (json.RawMessage, error) {
+	steps, err := splitPointer(pointer)
+	if err != nil {
+		return nil, err
+	}
+	if x.err != nil {
+		return nil, x.err
+	}
+	value := x.root
+	for _, step := range steps {
+		if value, err = x.child(value, step); err != nil {
+			return nil, fmt.Errorf("look up JSON pointer %q: %w", pointer, err)
+		}
+	}
+	return value[:len(value):len(value)], nil
+}
+
+func (x *Index) child(value []byte, step string) ([]byte, error) {
+	switch value[0] {
+	case '{':
+		member, ok := x.scan(value).members[step]
+		if !ok {
+			return nil, fmt.Errorf("%w: no member %q", ErrNotFound, step)
+		}
+		if member != nil {
+			return member, nil
+		}
+	case '[':
+		if i, err := strconv.Atoi(step); err == nil && strconv.Itoa(i) == step {
+			if elements := x.scan(value).elements; 0 <= i && i < len(elements) {
+				return elements[i], nil
+			}
+			return nil, fmt.Errorf("%w: the array has no element %d", ErrNotFound, i)
+		}
+	}
+	return child(value, step) // for its error
+}
+
+// scan ignores syntax errors: NewIndex has checked the document.
+func (x *Index) scan(value []byte) container {
+	c, ok := x.containers[&value[0]]
+	if ok {
+		return c
+	}
+	dec := newLenientDecoder(value)
+	next := func() []byte {
+		raw, _ := dec.ReadValue()
+		end := int(dec.InputOffset())
+		return value[end-len(raw) : end]
+	}
+	_, _ = dec.ReadToken()
+	for value[0] == '[' && dec.PeekKind() != jsontext.KindEndArray {
+		c.elements = append(c.elements, next())
+	}
+	c.members = map[string][]byte{}
+	for dec.PeekKind() == jsontext.KindString {
+		name, err := jsontext.AppendUnquote(nil, next())
+		member := next()
+		if _, duplicate := c.members[string(name)]; duplicate {
+			member = nil
+		}
+		if err == nil { // no pointer can name a lone surrogate
+			c.members[string(name)] = member
+		}
+	}
+	x.containers[&value[0]] = c
+	return c
+}
