@@ -15,7 +15,7 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 #variable_conflict use_column
 DECLARE
   v_at  timestamptz := clock_timestamp();
-  v_new text[];
+  v_new boolean[];  -- for each item: this call created it
   v_run uuid[];
 BEGIN
   IF coalesce(p_actor, '') = '' THEN
@@ -29,42 +29,45 @@ BEGIN
     p_queue := canaried(p_queue, p_task);
   END IF;
 
-  WITH made AS (
-    INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent,
-                             created_at, updated_at)
-    SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, v_at, v_at
-    FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent) WITH ORDINALITY
-           AS q(task_id, tenant, workflow, digest, run_id, traceparent, i)
-    ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
-    ON CONFLICT (task_id) DO NOTHING
-    RETURNING task_id, active_run_id
-  )
-  SELECT coalesce(array_agg(m.active_run_id::text), '{}') INTO v_new FROM made m;
+  INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent,
+                           created_at, updated_at)
+  SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, v_at, v_at
+  FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent) WITH ORDINALITY
+         AS q(task_id, tenant, workflow, digest, run_id, traceparent, i)
+  ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
+  ON CONFLICT (task_id) DO NOTHING;
+  v_new := ARRAY(
+    SELECT q.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = q.task_id)
+    FROM unnest(p_task, v_run) WITH ORDINALITY AS q(task_id, run_id, i) ORDER BY q.i);
 
+  -- No subscripts: each would scan its array of variable-length values from the start.
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           deadline, created_at, updated_at)
-  SELECT v_run[k.i], p_task[k.i], 'pending', p_tenant[k.i], p_workflow[k.i], p_queue[k.i], p_priority[k.i],
-         coalesce(p_input[k.i], 'null'), p_max_attempts[k.i], p_deadline[k.i], v_at, v_at
-  FROM generate_subscripts(p_task, 1) AS k(i) WHERE v_run[k.i]::text = ANY (v_new);
+  SELECT q.run_id, q.task_id, 'pending', q.tenant, q.workflow, q.queue, q.priority,
+         coalesce(q.input, 'null'), q.max_attempts, q.deadline, v_at, v_at
+  FROM unnest(v_new, v_run, p_task, p_tenant, p_workflow, p_queue, p_priority, p_input, p_max_attempts, p_deadline)
+         AS q(created, run_id, task_id, tenant, workflow, queue, priority, input, max_attempts, deadline)
+  WHERE q.created;
   INSERT INTO worker_leases (run_id, updated_at)
-  SELECT n.id::uuid, v_at FROM unnest(v_new) AS n(id);
+  SELECT q.run_id, v_at FROM unnest(v_new, v_run) AS q(created, run_id) WHERE q.created;
   INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  SELECT v_run[k.i], p_workflow[k.i], p_queue[k.i], p_priority[k.i],
-         coalesce(p_available_at[k.i], v_at), coalesce(p_available_at[k.i], v_at) <= v_at
-  FROM generate_subscripts(p_task, 1) AS k(i) WHERE v_run[k.i]::text = ANY (v_new);
+  SELECT q.run_id, q.workflow, q.queue, q.priority, coalesce(q.available_at, v_at), coalesce(q.available_at, v_at) <= v_at
+  FROM unnest(v_new, v_run, p_workflow, p_queue, p_priority, p_available_at)
+         AS q(created, run_id, workflow, queue, priority, available_at)
+  WHERE q.created;
   INSERT INTO audit_log (actor, database_role, action, task_id, run_id, created_at)
-  SELECT p_actor, session_user, 'create', p_task[k.i], v_run[k.i], v_at
-  FROM generate_subscripts(p_task, 1) AS k(i) WHERE v_run[k.i]::text = ANY (v_new);
+  SELECT p_actor, session_user, 'create', q.task_id, q.run_id, v_at
+  FROM unnest(v_new, v_run, p_task) AS q(created, run_id, task_id) WHERE q.created;
 
-  -- The first run of a task that was there before is its answer, whatever
-  -- became of it since: creating twice is asking twice.
+  -- A task that already existed returns its active run, whatever its status.
   RETURN QUERY
-    SELECT k.i,
-           CASE WHEN v_run[k.i]::text = ANY (v_new) THEN 'created'
-                WHEN t.definition_digest = p_digest[k.i] AND t.tenant_id = p_tenant[k.i] THEN 'exists'
+    SELECT q.i::integer,
+           CASE WHEN q.created THEN 'created'
+                WHEN t.definition_digest = q.digest AND t.tenant_id = q.tenant THEN 'exists'
                 ELSE 'conflict' END,
            t.active_run_id
-    FROM generate_subscripts(p_task, 1) AS k(i) JOIN agent_tasks t ON t.task_id = ANY (ARRAY[p_task[k.i]]);
+    FROM unnest(v_new, p_task, p_tenant, p_digest) WITH ORDINALITY AS q(created, task_id, tenant, digest, i)
+    CROSS JOIN LATERAL (SELECT * FROM agent_tasks t WHERE t.task_id = q.task_id OFFSET 0) t;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 

@@ -22,7 +22,7 @@ import (
 const (
 	prefix = "/api/v1"
 	// maxAnswer bounds what is read of an answer.
-	maxAnswer = 64 << 20
+	maxAnswer = 4 * protocol.MaxValueBytes
 	// callTimeout bounds one attempt whose caller brought no earlier deadline.
 	callTimeout = 30 * time.Second
 	attempts    = 4
@@ -116,7 +116,7 @@ func post(body any, path ...string) call {
 func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 	var text []byte
 	if one.body != nil {
-		if text, err = json.Marshal(one.body); err != nil {
+		if text, err = encode(one.body); err != nil {
 			return out, fmt.Errorf("%w: %w", protocol.ErrInvalid, err)
 		}
 	}
@@ -213,4 +213,13 @@ func problemOf(resp *http.Response, b []byte) error {
 		p.after = time.Duration(n) * time.Second
 	}
 	return p
+}
+
+// encode is json.Marshal without HTML escapes, which take six bytes for each <, > and &.
+func encode(v any) ([]byte, error) {
+	var out bytes.Buffer
+	enc := json.NewEncoder(&out)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(v)
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), err
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"iter"
 	"net/url"
@@ -69,72 +68,6 @@ type Me struct {
 
 // Me returns the identity of the client's token.
 func (c *Client) Me(ctx context.Context) (Me, error) { return do[Me](ctx, c, get("me")) }
-
-type newTask struct {
-	TaskID      protocol.TaskID `json:"task_id"`
-	Tenant      string          `json:"tenant_id,omitempty"`
-	Workflow    string          `json:"workflow"`
-	Queue       string          `json:"queue,omitempty"`
-	Input       json.RawMessage `json:"input,omitempty"`
-	Priority    int             `json:"priority,omitempty"`
-	MaxAttempts int             `json:"max_attempts,omitempty"`
-	Deadline    *time.Time      `json:"deadline,omitempty"`
-	AvailableAt *time.Time      `json:"available_at,omitempty"`
-	TraceParent string          `json:"traceparent,omitempty"`
-}
-
-// batch is how many tasks one call creates.
-const batch = 500
-
-// CreateTasks creates tasks. It is idempotent and retries automatically. An error
-// applies to the tasks that are missing from the result.
-func (c *Client) CreateTasks(ctx context.Context, _ store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error) {
-	out := make([]store.CreatedTask, 0, len(tasks))
-	for len(tasks) > 0 {
-		n := min(len(tasks), batch)
-		body := struct {
-			Tasks []newTask `json:"tasks"`
-		}{}
-		for _, t := range tasks[:n] {
-			one := newTask{
-				TaskID: t.TaskID, Tenant: t.Tenant, Workflow: t.Workflow, Queue: t.Queue, Input: t.Input, Priority: t.Priority,
-				MaxAttempts: t.MaxAttempts, TraceParent: t.TraceParent,
-			}
-			if !t.Deadline.IsZero() {
-				one.Deadline = &t.Deadline
-			}
-			if !t.AvailableAt.IsZero() {
-				one.AvailableAt = &t.AvailableAt
-			}
-			body.Tasks = append(body.Tasks, one)
-		}
-		ask := post(body, "task-batches")
-		ask.repeat = true
-		got, err := do[page[struct {
-			TaskID  protocol.TaskID `json:"task_id"`
-			RunID   string          `json:"run_id"`
-			Existed bool            `json:"existed"`
-			Problem *Problem        `json:"problem"`
-		}]](ctx, c, ask)
-		if err != nil {
-			return out, err
-		}
-		if len(got.Items) != n {
-			return out, errors.New("the server's answer does not have an entry for each task")
-		}
-		for _, item := range got.Items {
-			t := store.CreatedTask{TaskID: item.TaskID, Existed: item.Existed}
-			if item.Problem != nil {
-				t.Err = item.Problem
-			} else if t.RunID, err = protocol.ParseRunID(item.RunID); err != nil {
-				return out, err
-			}
-			out = append(out, t)
-		}
-		tasks = tasks[n:]
-	}
-	return out, nil
-}
 
 // ListTasks returns up to p.Limit tasks, newest first.
 func (c *Client) ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error) {

@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
@@ -75,9 +79,22 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 	return out, nil
 }
 
-// normalise fills in the defaults and returns the canonical input and the
-// digest of the definition.
-func (t *NewTask) normalise() (input []byte, digest string, err error) {
+// MaxTaskAttempts is the largest NewTask.MaxAttempts.
+const MaxTaskAttempts = 1_000_000
+
+// maxName limits workflow and queue names, which share one index entry.
+const maxName = 1000
+
+// Validate reports why CreateTasks would refuse t as invalid. The error joins one
+// *protocol.FieldError for each invalid field.
+func (t *NewTask) Validate() error {
+	withDefaults := *t
+	_, err := withDefaults.check()
+	return err
+}
+
+// check fills in the defaults and returns the canonical input.
+func (t *NewTask) check() ([]byte, error) {
 	if t.Tenant == "" {
 		t.Tenant = "default"
 	}
@@ -91,24 +108,66 @@ func (t *NewTask) normalise() (input []byte, digest string, err error) {
 		t.Input = json.RawMessage("null")
 	}
 	var errs []error
-	errs = append(errs, protocol.ValidateTaskID(t.TaskID), protocol.ValidateTenant(t.Tenant))
+	field := func(name string, err error) {
+		if err != nil {
+			errs = append(errs, &protocol.FieldError{Field: name, Err: err})
+		}
+	}
+	field("task_id", protocol.ValidateTaskID(t.TaskID))
 	if strings.HasPrefix(string(t.TaskID), "compensate/") {
-		errs = append(errs, fmt.Errorf(`%w: task id %q: names that begin with "compensate/" are those of compensations`, protocol.ErrInvalid, t.TaskID))
+		field("task_id", errors.New(`the prefix "compensate/" is reserved for compensations`))
 	}
-	if t.Workflow == "" {
-		errs = append(errs, fmt.Errorf("%w: workflow must be given", protocol.ErrInvalid))
-	}
-	if t.MaxAttempts < 0 || t.MaxAttempts > 1_000_000 {
-		errs = append(errs, fmt.Errorf("%w: max_attempts must be between 1 and 1000000, got %d", protocol.ErrInvalid, t.MaxAttempts))
-	}
+	field("tenant_id", protocol.ValidateTenant(t.Tenant))
+	field("workflow", checkName(t.Workflow))
+	field("queue", checkName(t.Queue))
+	field("priority", checkRange(t.Priority, math.MinInt32, math.MaxInt32))
+	field("max_attempts", checkRange(t.MaxAttempts, 1, MaxTaskAttempts))
 	if t.TraceParent != "" {
-		errs = append(errs, protocol.ValidateTraceParent(t.TraceParent))
+		field("traceparent", protocol.ValidateTraceParent(t.TraceParent))
 	}
-	input, err = protocol.Canonical(t.Input)
+	input, err := canonicalInput(t.Input)
+	field("input", err)
+	return input, errors.Join(errs...)
+}
+
+func canonicalInput(raw []byte) ([]byte, error) {
+	if len(raw) > protocol.MaxInputBytes {
+		// Refuse before sorting the members, which takes many times the input's size.
+		compact, err := jsontext.AppendFormat(make([]byte, 0, len(raw)), raw, jsontext.AllowDuplicateNames(true))
+		if err == nil && len(compact) > protocol.MaxInputBytes {
+			return nil, protocol.CheckSize(len(compact), protocol.MaxInputBytes)
+		}
+	}
+	input, err := protocol.Canonical(raw)
 	if err != nil {
-		errs = append(errs, fmt.Errorf("input: %w", err))
+		return nil, err
 	}
-	if err := errors.Join(errs...); err != nil {
+	return input, protocol.CheckSize(len(input), protocol.MaxInputBytes)
+}
+
+func checkName(name string) error {
+	switch {
+	case name == "":
+		return errors.New("must be given")
+	case len(name) > maxName:
+		return fmt.Errorf("has %d bytes; the limit is %d", len(name), maxName)
+	case !utf8.ValidString(name), strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }):
+		return fmt.Errorf("%q has an unprintable character", name)
+	}
+	return nil
+}
+
+func checkRange(n, low, high int) error {
+	if n < low || n > high {
+		return fmt.Errorf("must be between %d and %d, not %d", low, high, n)
+	}
+	return nil
+}
+
+// normalise fills in the defaults and returns the canonical input and the
+// digest of the definition.
+func (t *NewTask) normalise() (input []byte, digest string, err error) {
+	if input, err = t.check(); err != nil {
 		return nil, "", err
 	}
 	// Everything that makes it the same task. When it may start is not part of

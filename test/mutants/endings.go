@@ -73,7 +73,7 @@ func endings() []mutant {
 		},
 		{
 			"create: definition", "another task is taken for the one that bears its id",
-			[]edit{{file: taskSQL, old: "t.definition_digest = p_digest[k.i] AND "}},
+			[]edit{{file: taskSQL, old: "t.definition_digest = q.digest AND "}},
 			store("TestCreatingATaskTwiceIsOneTaskAndAnotherDefinitionIsAConflict"),
 		},
 	}
