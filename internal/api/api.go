@@ -80,7 +80,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-	http.MaxBytesHandler(a.mux, 2*maxBody).ServeHTTP(w, r)
+	http.MaxBytesHandler(a.mux, 2*maxTaskBody).ServeHTTP(w, r)
 }
 
 // OpenAPI is the document, in version 3.0.3, which more tools read than 3.1.
@@ -160,7 +160,7 @@ func by(ctx context.Context, reason string) store.Actor {
 // act may end with.
 func register[I, O any](a *API, least access.Role, o huma.Operation, f func(context.Context, *I) (*O, error)) {
 	o.Path = Prefix + o.Path
-	o.MaxBodyBytes = maxBody
+	o.MaxBodyBytes = max(o.MaxBodyBytes, maxBody)
 	o.Metadata = map[string]any{roleKey: least}
 	o.Description = strings.TrimSpace(o.Description + "\n\nRequires the role " + least.String() + ".")
 	o.Errors = append(o.Errors, http.StatusUnauthorized, http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusBadGateway)

@@ -375,7 +375,7 @@ func TestWhatIsWrongIsRefusedByItsName(t *testing.T) {
 		{"a field that is missing", "otto", "POST", path("tasks"), `{"task_id":"t"}`, nil, 422, "workflow"},
 		{"a field of another kind", "otto", "POST", path("tasks"), `{"task_id":"t","workflow":"w","priority":"high"}`, nil, 422, "body.priority"},
 		{"a batch of none", "otto", "POST", path("task-batches"), `{"tasks":[]}`, nil, 422, "body.tasks"},
-		{"too much", "otto", "POST", path("tasks"), `{"task_id":"t","workflow":"` + strings.Repeat("w", 2<<20) + `"}`, nil, 413, ""},
+		{"too much", "otto", "POST", path("tasks"), `{"task_id":"t","workflow":"` + strings.Repeat("w", 17<<20) + `"}`, nil, 413, ""},
 		{"no reason", "otto", "POST", path("queues", "bulk", "pause"), `{}`, nil, 422, "reason"},
 		{"an empty reason", "otto", "POST", path("queues", "bulk", "pause"), `{"reason":""}`, nil, 422, "body.reason"},
 		{"a queue that is not paused", "otto", "POST", path("queues", "bulk", "resume"), `{"reason":"x"}`, nil, 409, "not-allowed"},

@@ -1,83 +1,151 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"mime"
 	"net/http"
+	"reflect"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/taskspec"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// newTask is a task to be created. Its id is what makes the call safe to repeat: the
-// same definition again is answered with the run that there is.
+const (
+	// maxTaskBody leaves room for the other fields beside the largest input.
+	maxTaskBody   = protocol.MaxInputBytes + 1<<20
+	maxBatchTasks = 1000
+)
+
+// newTask describes a task in the OpenAPI document. Package taskspec parses it.
 type newTask struct {
-	TaskID      string          `json:"task_id" minLength:"1" maxLength:"200" doc:"Yours, and unique: asked again with the same definition, the existing run is answered."`
+	TaskID      string          `json:"task_id" minLength:"1" maxLength:"200" doc:"A unique id of your choice. Repeating the same definition returns the existing run."`
 	Tenant      string          `json:"tenant_id,omitempty" doc:"default: default"`
 	Workflow    string          `json:"workflow" minLength:"1"`
 	Queue       string          `json:"queue,omitempty" doc:"default: default"`
 	Input       json.RawMessage `json:"input,omitempty"`
-	Priority    int             `json:"priority,omitempty" minimum:"-32768" maximum:"32767" doc:"lower runs first"`
-	MaxAttempts int             `json:"max_attempts,omitempty" minimum:"0" maximum:"1000" doc:"default: 10"`
+	Priority    int             `json:"priority,omitempty" minimum:"-2147483648" maximum:"2147483647" doc:"lower runs first"`
+	MaxAttempts int             `json:"max_attempts,omitempty" minimum:"0" maximum:"1000000" doc:"default: 10"`
 	Deadline    *time.Time      `json:"deadline,omitempty"`
 	AvailableAt *time.Time      `json:"available_at,omitempty"`
 	TraceParent string          `json:"traceparent,omitempty" doc:"W3C traceparent of the caller"`
 }
 
-func (t newTask) store() store.NewTask {
-	out := store.NewTask{
-		TaskID: protocol.TaskID(t.TaskID), Tenant: t.Tenant, Workflow: t.Workflow, Queue: t.Queue, Input: t.Input,
-		Priority: t.Priority, MaxAttempts: t.MaxAttempts, TraceParent: t.TraceParent,
-	}
-	if t.Deadline != nil {
-		out.Deadline = *t.Deadline
-	}
-	if t.AvailableAt != nil {
-		out.AvailableAt = *t.AvailableAt
-	}
-	return out
+type taskBatch struct {
+	Tasks []newTask `json:"tasks" minItems:"1" maxItems:"1000"`
 }
 
-func (a *API) taskCreateRoutes() {
-	register(a, access.Operator, huma.Operation{
-		OperationID: "create-task", Method: http.MethodPost, Path: "/tasks", Summary: "Create a task and its first run", Tags: []string{"tasks"},
-		DefaultStatus: http.StatusOK,
-		Description:   "Safe to repeat with the same task_id and definition. Another definition under a known id is a conflict.",
-	}, func(ctx context.Context, in *struct{ Body newTask }) (*body[createdTask], error) {
-		list, err := a.create(ctx, []newTask{in.Body})
+// rawJSON is a request whose body huma leaves unparsed. Its parser would accept
+// duplicate fields and build a tree many times the size of a large input.
+type rawJSON struct {
+	ContentType string `header:"Content-Type" hidden:"true"`
+	RawBody     []byte
+}
+
+func (in *rawJSON) text() ([]byte, error) {
+	media, _, _ := mime.ParseMediaType(in.ContentType)
+	if in.ContentType != "" && media != "application/json" && !strings.HasSuffix(media, "+json") {
+		return nil, huma.Error415UnsupportedMediaType("send Content-Type: application/json")
+	}
+	text := bytes.TrimPrefix(in.RawBody, []byte("\ufeff"))
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &struct{}{})); ok {
+		line := 1 + bytes.Count(text[:syntax.Offset], []byte("\n"))
+		return nil, huma.Error400BadRequest(fmt.Sprintf("line %d: invalid JSON: %v", line, syntax))
+	}
+	return text, nil
+}
+
+// registerCreate adds a route whose body is documented as a B and parsed by f.
+func registerCreate[B, O any](a *API, o huma.Operation, f func(context.Context, []byte) (O, error)) {
+	o.Method, o.DefaultStatus, o.Tags = http.MethodPost, http.StatusOK, []string{"tasks"}
+	o.MaxBodyBytes, o.BodyReadTimeout = maxTaskBody, callTimeout
+	register(a, access.Operator, o, func(ctx context.Context, in *rawJSON) (*body[O], error) {
+		text, err := in.text()
 		if err != nil {
 			return nil, err
 		}
-		if p := list[0].Problem; p != nil {
-			return nil, p
-		}
-		return answer(list[0], nil)
+		return answer(f(ctx, text))
 	})
-	register(a, access.Operator, huma.Operation{
-		OperationID: "create-tasks", Method: http.MethodPost, Path: "/task-batches", Summary: "Create many tasks in one call", Tags: []string{"tasks"},
-		DefaultStatus: http.StatusOK,
-		Description:   "Each is judged by itself: the answer has one entry for each, in the same order.",
-	}, func(ctx context.Context, in *struct {
-		Body struct {
-			Tasks []newTask `json:"tasks" minItems:"1" maxItems:"1000"`
+	doc := a.huma.OpenAPI()
+	doc.Paths[Prefix+o.Path].Post.RequestBody.Content = map[string]*huma.MediaType{
+		"application/json": {Schema: doc.Components.Schemas.Schema(reflect.TypeFor[B](), true, "")},
+	}
+}
+
+func (a *API) taskCreateRoutes() {
+	registerCreate[newTask](a, huma.Operation{
+		OperationID: "create-task", Path: "/tasks", Summary: "Create a task and its first run",
+		Description: "Safe to repeat with the same task_id and definition. A different definition under an existing id is a conflict.",
+	}, func(ctx context.Context, text []byte) (createdTask, error) {
+		t, err := parseTask("body", text)
+		if err != nil {
+			return createdTask{}, err
 		}
-	},
-	) (*body[list[createdTask]], error) {
-		items, err := a.create(ctx, in.Body.Tasks)
-		return answer(list[createdTask]{Items: items}, err)
+		items, err := a.create(ctx, []store.NewTask{t})
+		if err != nil {
+			return createdTask{}, err
+		}
+		if p := items[0].Problem; p != nil {
+			return createdTask{}, p
+		}
+		return items[0], nil
+	})
+	registerCreate[taskBatch](a, huma.Operation{
+		OperationID: "create-tasks", Path: "/task-batches", Summary: "Create many tasks in one call",
+		Description: "The response has one entry for each task, in the same order. A malformed task or plan fails the whole request.",
+	}, func(ctx context.Context, text []byte) (out list[createdTask], err error) {
+		tasks, err := parseBatch(text)
+		if err == nil {
+			out.Items, err = a.create(ctx, tasks)
+		}
+		return out, err
 	})
 }
 
-func (a *API) create(ctx context.Context, tasks []newTask) ([]createdTask, error) {
-	in := make([]store.NewTask, len(tasks))
-	for i, t := range tasks {
-		in[i] = t.store()
+func parseTask(location string, text []byte) (store.NewTask, error) {
+	t, err := taskspec.Parse(text)
+	if err == nil {
+		return t, nil
 	}
+	const status = http.StatusUnprocessableEntity
+	out := &huma.ErrorModel{Type: ProblemType + typeInvalid, Status: status, Title: http.StatusText(status), Detail: "validation failed"}
+	for _, p := range taskspec.Problems(err) {
+		out.Add(&huma.ErrorDetail{Location: strings.TrimSuffix(location+"."+p.Field, "."), Message: p.Cause})
+	}
+	return t, out
+}
+
+func parseBatch(text []byte) ([]store.NewTask, error) {
+	// A fixed array makes the decoder skip, not store, the elements beyond the limit.
+	var batch struct {
+		Tasks [maxBatchTasks + 1]json.RawMessage `json:"tasks"`
+	}
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if dec.Decode(&batch) != nil || batch.Tasks[0] == nil || batch.Tasks[maxBatchTasks] != nil {
+		return nil, wrong("body.tasks", fmt.Sprintf("must be the only field, and a list of 1 to %d tasks", maxBatchTasks))
+	}
+	var tasks []store.NewTask
+	for i := 0; batch.Tasks[i] != nil; i++ {
+		t, err := parseTask(fmt.Sprintf("body.tasks[%d]", i), batch.Tasks[i])
+		if err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, t)
+	}
+	return tasks, nil
+}
+
+func (a *API) create(ctx context.Context, in []store.NewTask) ([]createdTask, error) {
 	if a.Prepare != nil {
 		if err := a.Prepare(ctx, in); err != nil {
 			return nil, wrong("body", err.Error())

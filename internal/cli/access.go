@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/document"
 )
 
 // accessConfig is who may come in, as the console section has it. Its errors name
@@ -27,7 +28,7 @@ func accessConfig(cfg *config.Config) (access.Config, error) {
 	read := func(key string, text config.Secret, file string, parse func(string) error) {
 		value := text.Reveal()
 		if file != "" {
-			b, err := os.ReadFile(file)
+			b, err := document.ReadFile(file)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("console.%s_file: %w", key, err))
 				return

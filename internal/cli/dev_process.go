@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
@@ -138,12 +139,13 @@ func (c *devProcess) wait(ctx context.Context) bool {
 func writeDevConfig(file, userFile string, cluster *localpg.Cluster) error {
 	doc := map[string]any{}
 	if userFile != "" {
-		raw, err := os.ReadFile(userFile)
+		root, err := document.Load(userFile)
 		if err != nil {
 			return fmt.Errorf("read --config: %w", err)
 		}
-		if err := yaml.Unmarshal(raw, &doc); err != nil {
-			return fmt.Errorf("read --config: %w", err)
+		// Sections stay nodes: decoding would round long numbers and rewrite dates.
+		for i := 0; i+1 < len(root.Content); i += 2 {
+			doc[root.Content[i].Value] = root.Content[i+1]
 		}
 	}
 	roles := map[string]any{"migrator": map[string]string{"dsn": cluster.DSN(devDatabase, localpg.Superuser)}}

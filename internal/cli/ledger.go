@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -116,7 +117,7 @@ func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) er
 func (e *env) dialServer() (*client.Client, error) {
 	token := os.Getenv(tokenVariable)
 	if e.tokenFile != "" {
-		b, err := os.ReadFile(e.tokenFile)
+		b, err := document.ReadFile(e.tokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("--token-file: %w", err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/migrations"
 )
 
@@ -121,7 +122,7 @@ func (f rolesFlags) parse() ([]migrations.Login, error) {
 	}
 	for _, text := range f.files {
 		if err := set("password-file", text, func(path string) (string, error) {
-			raw, err := os.ReadFile(path)
+			raw, err := document.ReadFile(path)
 			return strings.TrimRight(string(raw), "\r\n"), err
 		}); err != nil {
 			return nil, err

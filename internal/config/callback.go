@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/pkg/tools/callback"
 )
 
@@ -39,7 +40,7 @@ func readCallback(n *yaml.Node) (*Callback, error) {
 		return nil, errors.New("must be a section with secrets and window" + notThis(n))
 	}
 	c := Callback{Window: callback.DefaultWindow}
-	if err := decodeSection(n, &c); err != nil {
+	if err := decodeSettings(n, "callback", &c); err != nil {
 		return nil, err
 	}
 	if len(c.Secrets) == 0 {
@@ -84,7 +85,7 @@ func (s SecretSource) read() (string, error) {
 		}
 		return "", fmt.Errorf("environment variable %s is empty", s.Env)
 	}
-	b, err := os.ReadFile(s.File)
+	b, err := document.ReadFile(s.File)
 	if err != nil {
 		return "", err
 	}

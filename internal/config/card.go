@@ -21,7 +21,7 @@ func readCard(n *yaml.Node) (card.Card, error) {
 
 		DecideWithin *time.Duration `yaml:"decide_within"`
 	}
-	if err := decodeNamed(n, "card", &c); err != nil {
+	if err := decodeSettings(n, "card", &c); err != nil {
 		return card.Card{}, err
 	}
 	var late error

@@ -19,7 +19,7 @@ func TestACardIsRefusedByItsField(t *testing.T) {
 		{"somebody else's host", "{lookup_url: 'https://${request/host}/'}", "lookup_url: must not have a placeholder in its host"},
 		{"a host that is not finished", "{lookup_url: 'https://pay.example.com${remote_id}'}", "lookup_url: must not have a placeholder in its host"},
 		{"with a password", "{lookup_url: 'https://a:b@pay.example.com/${remote_id}'}", "lookup_url: must be a URL"},
-		{"one page for all", "{lookup_url: 'https://pay.example.com/'}", "lookup_url: has none of ${operation_id}"},
+		{"one page for all", "{lookup_url: 'https://pay.example.com/'}", "lookup_url: must contain one of ${operation_id}"},
 		{"no time", "{decide_within: 0s}", "decide_within: must be above zero, not 0s"},
 		{"no unit", "{decide_within: 4}", "decide_within"},
 		{"another key", "{lookup: x}", "lookup"},
@@ -40,7 +40,7 @@ func TestACardIsRefusedByItsField(t *testing.T) {
 	if printed, err := cfg.EffectiveTools(); err != nil || !strings.Contains(printed, "summary: pay ${request/a/b}") {
 		t.Errorf("printed as %s, %v", printed, err)
 	}
-	if _, err := Load(Options{Set: []string{"tracing.link=https://jaeger.example.com/"}}); err == nil || !strings.Contains(err.Error(), "has none of ${trace_id}") {
+	if _, err := Load(Options{Set: []string{"tracing.link=https://jaeger.example.com/"}}); err == nil || !strings.Contains(err.Error(), "must contain one of ${trace_id}") {
 		t.Errorf("a link to no trace: %v", err)
 	}
 }

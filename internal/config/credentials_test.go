@@ -65,11 +65,11 @@ func TestMistakesInWhoWeAreNameTheirKey(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[string]string{
 		`proxy: env`:                              `must be none, environment or a section with url, not "env"`,
-		`proxy: {url: "http://p:1", pass: x}`:     "'config.proxy' has invalid keys: pass",
-		`tls: {insecure_skip_verify: true}`:       "'config.tls' has invalid keys: insecure_skip_verify",
-		`tls: {min_version: 1.3}`:                 "'config.tls.min_version' expected type 'string'",
-		`auth: {bearer: {token: x}}`:              "'config.auth.bearer' has invalid keys: token",
-		`auth: {digest: {}}`:                      "'config.auth' has invalid keys: digest",
+		`proxy: {url: "http://p:1", pass: x}`:     "config.proxy.pass (",
+		`tls: {insecure_skip_verify: true}`:       "config.tls.insecure_skip_verify (",
+		`tls: {min_version: 1.3}`:                 "must be text; put it in quotes",
+		`auth: {bearer: {token: x}}`:              "config.auth.bearer.token (",
+		`auth: {digest: {}}`:                      "config.auth.digest (",
 		`auth: {bearer: {token_file: /nowhere}}`:  "auth.bearer.token_file: read secret: open /nowhere",
 		`auth: {basic: {username: u}}`:            "auth.basic: needs exactly one of password_env and password_file",
 		`auth: {bearer: {token_env: NOT_SET_AT}}`: "auth.bearer.token_env: environment variable NOT_SET_AT is empty",

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
@@ -19,7 +19,7 @@ func readData(n *yaml.Node) (*datapolicy.Policy, error) {
 		return nil, errors.New("must be a section with request, result and evidence" + notThis(n))
 	}
 	var p datapolicy.Policy
-	if err := decodeNamed(n, "data", &p); err != nil {
+	if err := decodeSettings(n, "data", &p); err != nil {
 		return nil, err
 	}
 	return &p, p.Validate()
@@ -127,7 +127,7 @@ func (c *Config) keysetText(key string, text Secret, file string, p *problems) s
 	if file == "" {
 		return text.Reveal()
 	}
-	b, err := os.ReadFile(file)
+	b, err := document.ReadFile(file)
 	if err != nil {
 		p.add(key+"_file", c.places[key+"_file"], err.Error())
 	}

@@ -1,14 +1,13 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/leasehold/leasehold/internal/document"
 )
 
 // file is what one YAML file says: the values of its leaves, where each is, and
@@ -27,27 +26,20 @@ func readFile(name string, known map[string]leaf, p *problems) (file, error) {
 	if name == "" {
 		return f, nil
 	}
-	b, err := os.ReadFile(name)
+	root, err := document.Load(name)
+	if e, ok := errors.AsType[*document.Error](err); ok {
+		return f, &Error{Problems: []Problem{{Key: e.Field, Place: e.Place(), Message: e.Cause}}}
+	}
 	if err != nil {
 		return f, fmt.Errorf("read configuration: %w", err)
 	}
-	d := yaml.NewDecoder(bytes.NewReader(b))
-	var doc yaml.Node
-	if err := d.Decode(&doc); errors.Is(err, io.EOF) {
-		return f, nil
-	} else if err != nil {
-		return f, fmt.Errorf("read configuration %s: %w", name, err)
-	}
-	if err := d.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		p.add("", name, "has more than one YAML document")
-	}
-	f.section(resolve(doc.Content[0]), "", known, p)
+	f.section(root, "", known, p)
 	return f, nil
 }
 
 // section reads one mapping below path.
 func (f *file) section(n *yaml.Node, path string, known map[string]leaf, p *problems) {
-	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
+	if isNull(n) {
 		return // A section whose lines are all commented out.
 	}
 	if n.Kind != yaml.MappingNode {
@@ -56,7 +48,7 @@ func (f *file) section(n *yaml.Node, path string, known map[string]leaf, p *prob
 	}
 	seen := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		name, value := n.Content[i], resolve(n.Content[i+1])
+		name, value := n.Content[i], n.Content[i+1]
 		key := join(path, name.Value)
 		if first, dup := seen[key]; dup {
 			p.add(key, f.place(name), fmt.Sprintf("is defined twice (first on line %d)", first))
@@ -120,11 +112,3 @@ func parent(key string) string {
 }
 
 func (f *file) place(n *yaml.Node) string { return fmt.Sprintf("%s:%d", f.name, n.Line) }
-
-// resolve follows an alias to what it stands for.
-func resolve(n *yaml.Node) *yaml.Node {
-	for n.Kind == yaml.AliasNode {
-		n = n.Alias
-	}
-	return n
-}

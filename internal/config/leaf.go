@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // EnvPrefix begins the name of every environment variable of the product.
@@ -62,7 +65,7 @@ func join(path, name string) string {
 }
 
 var (
-	errNoUnit = errors.New(`a duration needs a unit, such as 500ms, 30s or 5m`)
+	errNoUnit = errors.New(`must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d`)
 	errNull   = errors.New("has no value: give one, or remove the line")
 )
 
@@ -96,7 +99,7 @@ func (l leaf) parseText(s string) (any, error) {
 // parseNode reads a value of the file. It converts nothing: a text that looks
 // like a number is a text only in quotes.
 func (l leaf) parseNode(n *yaml.Node) (any, error) {
-	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
+	if isNull(n) {
 		return nil, errNull
 	}
 	switch l.value.(type) {
@@ -106,11 +109,7 @@ func (l leaf) parseNode(n *yaml.Node) (any, error) {
 		}
 		return parseDuration(n.Value)
 	case int:
-		var i int
-		if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" || n.Decode(&i) != nil {
-			return nil, errors.New("must be a whole number" + notThis(n))
-		}
-		return i, nil
+		return parseNumber(n, reflect.TypeFor[int]())
 	case bool:
 		var b bool
 		if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!bool" || n.Decode(&b) != nil {
@@ -137,7 +136,7 @@ func parseListNode(n *yaml.Node) (any, error) {
 	}
 	list := make([]string, 0, len(n.Content))
 	for _, item := range n.Content {
-		if item = resolve(item); !isText(item) {
+		if !isText(item) {
 			return nil, errors.New("must be a list of texts" + notThis(item) + "; put it in quotes")
 		}
 		list = append(list, item.Value)
@@ -146,15 +145,38 @@ func parseListNode(n *yaml.Node) (any, error) {
 }
 
 func parseDuration(s string) (time.Duration, error) {
-	// Bare numbers are refused, 0 included, whatever their unit might have been.
-	if _, err := strconv.ParseFloat(s, 64); err == nil {
-		return 0, fmt.Errorf("%w: not %q", errNoUnit, s)
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil {
-		return 0, fmt.Errorf("%w: not %q", errNoUnit, s)
+	d, err := protocol.ParseDuration(s)
+	if err != nil || strings.Trim(s, "+-") == "0" { // 0 needs a unit like any other number
+		return 0, fmt.Errorf("%w, not %q", errNoUnit, s)
 	}
 	return d, nil
+}
+
+// parseNumber reads a number of any integer or floating-point type.
+func parseNumber(n *yaml.Node, to reflect.Type) (any, error) {
+	if err := checkLeadingZero(n); err != nil {
+		return nil, err
+	}
+	target := reflect.New(to)
+	switch tag := n.ShortTag(); {
+	case tag != "!!int" && !target.Elem().CanFloat():
+		return nil, errors.New("must be a whole number" + notThis(n))
+	case tag != "!!int" && tag != "!!float":
+		return nil, errors.New("must be a number" + notThis(n))
+	case n.Decode(target.Interface()) != nil:
+		return nil, fmt.Errorf("%s is out of range", n.Value)
+	}
+	return target.Elem().Interface(), nil
+}
+
+// ambiguousOctal matches numbers with a leading zero whose octal and decimal values differ.
+var ambiguousOctal = regexp.MustCompile(`^[-+]?0[0_]*([89]|[1-9][0-9_]+)$`)
+
+func checkLeadingZero(n *yaml.Node) error {
+	if ambiguousOctal.MatchString(n.Value) {
+		return fmt.Errorf("%s could be octal or decimal: remove the leading zero", n.Value)
+	}
+	return nil
 }
 
 func splitList(s string) []string {
@@ -168,8 +190,10 @@ func splitList(s string) []string {
 }
 
 func isText(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str"
+	return n.Kind == yaml.ScalarNode && (n.ShortTag() == "!!str" || n.ShortTag() == "!!timestamp")
 }
+
+func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
 func notThis(n *yaml.Node) string {
 	switch n.Kind {

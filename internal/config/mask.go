@@ -26,7 +26,6 @@ func maskNode(n *yaml.Node) *yaml.Node {
 	if n == nil {
 		return nil
 	}
-	n = resolve(n)
 	c := *n
 	c.Anchor, c.HeadComment, c.LineComment, c.FootComment = "", "", "", ""
 	c.Content = make([]*yaml.Node, len(n.Content))

@@ -1,8 +1,12 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"sort"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/document"
 )
 
 // Problem is one mistake in the configuration.
@@ -52,6 +56,15 @@ type problems struct {
 
 func (p *problems) add(key, place, message string) {
 	p.list = append(p.list, Problem{Key: key, Place: place, Message: message})
+}
+
+// addSetting adds err under the tool's key if it comes from decodeSettings, and reports whether it does.
+func (p *problems) addSetting(tool, file string, err error) bool {
+	e, ok := errors.AsType[*document.Error](err)
+	if ok {
+		p.add(join(tool, e.Field), fmt.Sprintf("%s:%d", file, e.Line), e.Cause)
+	}
+	return ok
 }
 
 // about reports whether one of keys is already known to be wrong: a relation

@@ -19,7 +19,7 @@ func readRate(n *yaml.Node) (tools.Rate, error) {
 		PerSecond *float64 `yaml:"per_second"`
 		Burst     *int     `yaml:"burst"`
 	}
-	if err := decodeNamed(n, "rate", &written); err != nil {
+	if err := decodeSettings(n, "rate", &written); err != nil {
 		return tools.Rate{}, err
 	}
 	if written.PerSecond == nil {

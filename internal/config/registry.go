@@ -4,12 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"strings"
 	"time"
-
-	"github.com/go-viper/mapstructure/v2"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -150,7 +146,7 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 			t.Kind, strings.Join(kinds, ", "), didYouMean(t.Kind, kinds))
 	}
 	settings := f.Config()
-	return f, settings, decodeSettings(t.Config, settings)
+	return f, settings, decodeSettings(t.Config, "config", settings)
 }
 
 func kinds(factories []tools.Factory) (map[string]tools.Factory, error) {
@@ -166,7 +162,9 @@ func kinds(factories []tools.Factory) (map[string]tools.Factory, error) {
 
 func (p *problems) addTool(t Tool, err error) {
 	for _, e := range unjoin(err) {
-		p.add("tools."+t.Name, t.place, e.Error())
+		if !p.addSetting("tools."+t.Name, t.file, e) {
+			p.add("tools."+t.Name, t.place, e.Error())
+		}
 	}
 }
 
@@ -196,65 +194,6 @@ func (c *Config) checkTimeout(a tools.Adapter) error {
 			display(timeout), display(drain)))
 	}
 	return errors.Join(errs...)
-}
-
-// decodeSettings decodes an adapter's section into settings, a pointer to a
-// struct with the defaults. Fields are named by their yaml tags (or, without
-// one, by their names in lower case); unknown keys are refused, durations need
-// a unit, and the case of keys inside maps is kept.
-func decodeSettings(n *yaml.Node, settings any) error { return decodeNamed(n, "config", settings) }
-
-// decodeSection decodes a section of the platform's own as strictly.
-func decodeSection(n *yaml.Node, settings any) error { return decodeNamed(n, "callback", settings) }
-
-func decodeNamed(n *yaml.Node, name string, settings any) error {
-	raw := map[string]any{}
-	if n != nil {
-		// yaml refuses duplicate keys here.
-		if err := n.Decode(&raw); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	d, err := mapstructure.NewDecoder(&mapstructure.DecoderConfig{
-		TagName:         tagName,
-		SquashTagOption: "inline",
-		ErrorUnused:     true,
-		// A list replaces the default list: without this it would only
-		// overwrite its first entries.
-		ZeroFields: true,
-		Result:     settings,
-		RootName:   name,
-		DecodeHook: mapstructure.ComposeDecodeHookFunc(
-			durationHook, wholeNumberHook, mapstructure.TextUnmarshallerHookFunc(),
-		),
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return d.Decode(raw)
-}
-
-func durationHook(_, to reflect.Type, v any) (any, error) {
-	if to != reflect.TypeFor[time.Duration]() {
-		return v, nil
-	}
-	switch v := v.(type) {
-	case string:
-		return parseDuration(v)
-	case time.Duration:
-		return v, nil
-	}
-	return nil, fmt.Errorf("%w: not %v", errNoUnit, v)
-}
-
-// wholeNumberHook refuses 2.5 for an integer, which the decoder would cut to 2.
-func wholeNumberHook(_, to reflect.Type, v any) (any, error) {
-	if f, isFloat := v.(float64); isFloat {
-		if zero := reflect.Zero(to); zero.CanInt() || zero.CanUint() {
-			return nil, fmt.Errorf("must be a whole number, not %v", f)
-		}
-	}
-	return v, nil
 }
 
 // unjoin flattens joined errors, so that each becomes a problem of its own.

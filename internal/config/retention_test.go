@@ -22,7 +22,7 @@ func TestRulesOfTheRetentionAreReadInTheirOrder(t *testing.T) {
 	}
 	for rule, says := range map[string]string{
 		"workflow=report":     "after is missing",
-		"after=10":            "needs a unit",
+		"after=10":            "with a unit",
 		"after=5m":            "at least 1h",
 		"after=-2h":           "at least 1h",
 		"after=2h after=3h":   "each name once",

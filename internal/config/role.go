@@ -3,8 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/document"
 )
 
 // Role names a kind of process, and with it the database role it logs in as.
@@ -75,7 +76,7 @@ func (r RoleDSN) resolve(section string) (Secret, error) {
 	if r.DSNFile == "" {
 		return r.DSN, nil
 	}
-	b, err := os.ReadFile(r.DSNFile)
+	b, err := document.ReadFile(r.DSNFile)
 	if err != nil {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %w", section, err)
 	}

@@ -71,15 +71,15 @@ func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
 		},
 		{
 			name: "duration without a unit", yaml: "worker:\n  lease_ttl: 30\n",
-			want: []string{`worker.lease_ttl (f:2): a duration needs a unit, such as 500ms, 30s or 5m: not "30"`},
+			want: []string{`worker.lease_ttl (f:2): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "30"`},
 		},
 		{
 			name: "quoted duration without a unit", yaml: "worker: {park_after: '0'}\n",
-			want: []string{`worker.park_after (f:1): a duration needs a unit, such as 500ms, 30s or 5m: not "0"`},
+			want: []string{`worker.park_after (f:1): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "0"`},
 		},
 		{
 			name: "duration without a unit in the environment", env: []string{"LEASEHOLD_WORKER_LEASE_TTL=30"},
-			want: []string{`worker.lease_ttl (LEASEHOLD_WORKER_LEASE_TTL): a duration needs a unit, such as 500ms, 30s or 5m: not "30"`},
+			want: []string{`worker.lease_ttl (LEASEHOLD_WORKER_LEASE_TTL): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "30"`},
 		},
 		{
 			name: "text for a number", yaml: "worker: {slots: many}\n",
@@ -119,7 +119,7 @@ func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
 		},
 		{
 			name: "two documents", yaml: "worker: {slots: 1}\n---\nworker: {slots: 2}\n",
-			want: []string{"(f): has more than one YAML document"},
+			want: []string{"(f:3): has more than one YAML document"},
 		},
 		{
 			name: "misspelt variable", env: []string{"LEASEHOLD_DATABASE_DNS=x"},
@@ -178,7 +178,7 @@ func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
 		{
 			name: "a relation with a value that could not be read says nothing",
 			yaml: "worker:\n  lease_ttl: 30\n  heartbeat_interval: 20s\n",
-			want: []string{`worker.lease_ttl (f:2): a duration needs a unit, such as 500ms, 30s or 5m: not "30"`},
+			want: []string{`worker.lease_ttl (f:2): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "30"`},
 		},
 		{
 			name: "everything at once",
@@ -188,7 +188,7 @@ func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
 				"(LEASEHOLD_WORKER_SLOT): unknown environment variable (did you mean LEASEHOLD_WORKER_SLOTS?)",
 				`log.level (LEASEHOLD_LOG_LEVEL): must be one of [debug info warn error], not "loud"`,
 				"worker.hartbeat (f:4): unknown key",
-				`worker.lease_ttl (f:3): a duration needs a unit, such as 500ms, 30s or 5m: not "30"`,
+				`worker.lease_ttl (f:3): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "30"`,
 				`worker.slots (f:2): must be a whole number, not "many"`,
 			},
 		},

@@ -44,7 +44,7 @@ type Tool struct {
 	// console.md.
 	Card card.Card
 
-	place string
+	file, place string
 }
 
 // Printable is the section of the adapter's settings without what looks like a
@@ -57,7 +57,7 @@ const defaultToolSlots = 20
 var toolName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 func readTools(n *yaml.Node, file string, p *problems) []Tool {
-	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
+	if isNull(n) {
 		return nil
 	}
 	if n.Kind != yaml.SequenceNode {
@@ -68,7 +68,6 @@ func readTools(n *yaml.Node, file string, p *problems) []Tool {
 	var list []Tool
 	first := map[string]string{}
 	for i, item := range n.Content {
-		item = resolve(item)
 		path := fmt.Sprintf("tools[%d]", i)
 		place := fmt.Sprintf("%s:%d", file, item.Line)
 		t, ok := readTool(item, path, file, p)
@@ -86,7 +85,7 @@ func readTools(n *yaml.Node, file string, p *problems) []Tool {
 }
 
 func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
-	t := Tool{Slots: defaultToolSlots, place: fmt.Sprintf("%s:%d", file, n.Line)}
+	t := Tool{Slots: defaultToolSlots, file: file, place: fmt.Sprintf("%s:%d", file, n.Line)}
 	if n.Kind != yaml.MappingNode {
 		p.add(path, t.place, "must be a section with name, kind, slots and config"+notThis(n))
 		return t, false
@@ -94,7 +93,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	before := len(p.list)
 	seen := map[string]bool{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		name, value := n.Content[i].Value, resolve(n.Content[i+1])
+		name, value := n.Content[i].Value, n.Content[i+1]
 		key, place := path+"."+name, fmt.Sprintf("%s:%d", file, n.Content[i].Line)
 		if seen[name] {
 			p.add(key, place, "is defined twice")
@@ -128,6 +127,9 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 		}
 		if err != nil {
 			for _, e := range unjoin(err) {
+				if p.addSetting(path, file, e) {
+					continue
+				}
 				p.add(key, place, strings.TrimPrefix(strings.TrimPrefix(e.Error(), "data."), "card."))
 			}
 		}
@@ -164,7 +166,6 @@ func envNamedBy(list []Tool) []string {
 }
 
 func collectEnv(n *yaml.Node, names *[]string) {
-	// Aliases are not followed: what they point to is in the document too.
 	if n.Kind == yaml.MappingNode {
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key, value := n.Content[i], n.Content[i+1]

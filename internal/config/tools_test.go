@@ -151,11 +151,10 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			`tools.a (f:1): kind "fak" is not linked into this program, which has fake (did you mean fake?)`,
 		}},
 		{name: "unknown key of the kind", yaml: "tools: [{name: a, kind: fake, config: {url: x, urll: y}}]", want: []string{
-			"tools.a (f:1): 'config' has invalid keys: urll",
+			"tools.a.config.urll (f:1): unknown key (did you mean url?)",
 		}},
 		{name: "duplicate key of the kind", yaml: "tools: [{name: a, kind: fake, config: {url: x, url: y}}]", want: []string{
-			`tools.a (f:1): config: yaml: unmarshal errors:
-  line 1: mapping key "url" already defined at line 1`,
+			"tools.a.config.url (f:1): is defined twice",
 		}},
 		{name: "rate is no section", yaml: "tools: [{name: a, kind: fake, rate: 5}]", want: []string{
 			`tools[0].rate (f:1): must be a section with per_second and burst, not "5"`,
@@ -173,10 +172,10 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			"tools[0].rate (f:1): burst: must be at least 1, not 0: nothing could ever be sent",
 		}},
 		{name: "half a burst", yaml: "tools: [{name: a, kind: fake, rate: {per_second: 2, burst: 1.5}}]", want: []string{
-			"tools[0].rate (f:1): 'rate.burst' must be a whole number, not 1.5",
+			`tools[0].rate.burst (f:1): must be a whole number, not "1.5"`,
 		}},
 		{name: "rate with a key of another", yaml: "tools: [{name: a, kind: fake, rate: {per_second: 2, per_minute: 3}}]", want: []string{
-			"tools[0].rate (f:1): 'rate' has invalid keys: per_minute",
+			"tools[0].rate.per_minute (f:1): unknown key",
 		}},
 		{name: "callback is no section", yaml: "tools: [{name: a, kind: fake, callback: true}]", want: []string{
 			`tools[0].callback (f:1): must be a section with secrets and window, not "true"`,
@@ -185,7 +184,7 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			"tools[0].callback (f:1): secrets: must name at least one: without a secret nobody can be believed",
 		}},
 		{name: "callback with the secret itself", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{value: hunter2}]}}]", want: []string{
-			"tools[0].callback (f:1): 'callback.secrets[0]' has invalid keys: value",
+			"tools[0].callback.secrets[0].value (f:1): unknown key",
 		}},
 		{name: "callback secret in two places", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{env: A, file: b}]}}]", want: []string{
 			"tools[0].callback (f:1): secrets[0]: must have env or file, one of the two",
@@ -194,16 +193,16 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			"tools[0].callback (f:1): window: must be between 1s and 1h, not 24h",
 		}},
 		{name: "callback key that is none", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{env: A}], windw: 5m}}]", want: []string{
-			"tools[0].callback (f:1): 'callback' has invalid keys: windw",
+			"tools[0].callback.windw (f:1): unknown key (did you mean window?)",
 		}},
 		{name: "duration without a unit", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 30}}]", want: []string{
-			"tools.a (f:1): 'config.timeout' a duration needs a unit, such as 500ms, 30s or 5m: not 30",
+			`tools.a.config.timeout (f:1): must be a duration with a unit, such as 500ms, 30s, 5m, 2h or 7d, not "30"`,
 		}},
 		{name: "text for a number", yaml: "tools: [{name: a, kind: fake, config: {url: x, retries: many}}]", want: []string{
-			"tools.a (f:1): 'config.retries' expected type 'int', got unconvertible type 'string'",
+			`tools.a.config.retries (f:1): must be a whole number, not "many"`,
 		}},
 		{name: "fraction for a number", yaml: "tools: [{name: a, kind: fake, config: {url: x, retries: 2.5}}]", want: []string{
-			"tools.a (f:1): 'config.retries' must be a whole number, not 2.5",
+			`tools.a.config.retries (f:1): must be a whole number, not "2.5"`,
 		}},
 		{name: "the kind's own judgement, and every tool's", yaml: "tools: [{name: a, kind: fake}, {name: b, kind: fake}]", want: []string{
 			"tools.a (f:1): url is missing", "tools.a (f:1): a is unusable",

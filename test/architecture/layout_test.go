@@ -95,8 +95,18 @@ var house = []place{
 		why: "one way to keep results until they are stored, shared by dispatcher and reconciler",
 	},
 	{
+		dir: "internal/document",
+		may: []string{"pkg/protocol"},
+		why: "it reads YAML and JSON for every kind of file, so it knows none of them",
+	},
+	{
+		dir: "internal/taskspec",
+		may: []string{"internal/document", "pkg/protocol", "pkg/store", "pkg/tools/datapolicy", "pkg/workflow/plan"},
+		why: "the CLI and the API share one definition of a valid task",
+	},
+	{
 		dir: "internal/config",
-		may: []string{"pkg/protocol", "pkg/tools", "pkg/tools/..."},
+		may: []string{"internal/document", "pkg/protocol", "pkg/tools", "pkg/tools/..."},
 		why: "configuration is read before anything runs, so it depends on nothing that runs",
 	},
 	{
@@ -126,7 +136,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/api",
-		may: []string{"internal/access", "internal/control", "pkg/store", "pkg/tools", "pkg/protocol"},
+		may: []string{"internal/access", "internal/control", "internal/taskspec", "pkg/store", "pkg/tools", "pkg/protocol"},
 		// Its tests call it as programs do.
 		tests: []string{"internal/testutil/ledgertest", "pkg/client"},
 		why:   "what programs reach must be small: who may come in, and how it is started, is told to it",
@@ -224,7 +234,7 @@ why: "it only reads Markdown, so any package's tests can use it",
 		dir: "internal/cli",
 		may: []string{
 			"internal/httpserver", "pkg/...", "internal/access", "internal/api", "internal/app", "internal/archivefile", "internal/config", "internal/console", "internal/contract",
-			"internal/control",
+			"internal/control", "internal/document", "internal/taskspec",
 			"internal/sizing", "internal/telemetry", "pkg/tracing", "internal/localpg", "migrations",
 		},
 		tests: []string{"internal/testutil/ledgertest"},

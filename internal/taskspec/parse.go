@@ -1,0 +1,147 @@
+// Package taskspec parses and validates task definitions for the CLI and the
+// HTTP API, so that a definition means the same in both. It creates nothing.
+package taskspec
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// maxProblems limits how many mistakes are reported at once.
+const maxProblems = 20
+
+// Parse reads one task from JSON and checks the names, types and ranges of its
+// fields. Names are case-insensitive, and null stands for the default.
+// [Problems] lists the mistakes in its error.
+func Parse(raw []byte) (store.NewTask, error) {
+	var t store.NewTask
+	// The input is checked later, by NewTask.Validate, so that in a batch it fails only its own task.
+	dec := jsontext.NewDecoder(bytes.NewBuffer(raw), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if token, err := dec.ReadToken(); err != nil || token.Kind() != jsontext.KindBeginObject {
+		return t, &protocol.FieldError{Err: errors.New("a task must be an object with task_id and workflow")}
+	}
+	var errs []error
+	seen := map[string]bool{}
+	for dec.PeekKind() != jsontext.KindEndObject {
+		token, err := dec.ReadToken()
+		if err != nil {
+			return t, &protocol.FieldError{Err: err}
+		}
+		written := token.String()
+		value, err := dec.ReadValue()
+		if err != nil {
+			return t, &protocol.FieldError{Field: written, Err: err}
+		}
+		name := strings.ToLower(written)
+		if name == "tenant" {
+			name = "tenant_id"
+		}
+		if err = setField(&t, name, value); seen[name] {
+			err = fmt.Errorf("%.40q is defined twice", name)
+		}
+		seen[name] = true
+		if err == nil {
+			continue
+		}
+		if errs = append(errs, &protocol.FieldError{Field: written, Err: err}); len(errs) == maxProblems {
+			return t, errors.Join(errs...)
+		}
+	}
+	for _, name := range []string{"task_id", "workflow"} {
+		if !seen[name] {
+			errs = append(errs, &protocol.FieldError{Field: name, Err: errRequired})
+		}
+	}
+	return t, errors.Join(errs...)
+}
+
+var errRequired = errors.New("must be given")
+
+func setField(t *store.NewTask, name string, value jsontext.Value) (err error) {
+	switch name {
+	case "task_id":
+		var id string
+		id, err = requiredText(value)
+		t.TaskID = protocol.TaskID(id)
+	case "workflow":
+		t.Workflow, err = requiredText(value)
+	case "tenant_id":
+		t.Tenant, err = text(value)
+	case "queue":
+		t.Queue, err = text(value)
+	case "traceparent":
+		t.TraceParent, err = text(value)
+	case "input":
+		t.Input = json.RawMessage(value.Clone())
+	case "priority":
+		t.Priority, err = integer(value, math.MinInt32, math.MaxInt32)
+	case "max_attempts":
+		t.MaxAttempts, err = integer(value, 0, store.MaxTaskAttempts)
+	case "deadline":
+		t.Deadline, err = timestamp(value)
+	case "available_at":
+		t.AvailableAt, err = timestamp(value)
+	case "run_id":
+		err = errors.New("is assigned by Leasehold and cannot be set")
+	default:
+		err = errors.New("unknown field; a task has task_id, workflow, input, tenant_id, queue, priority, max_attempts, deadline, available_at and traceparent")
+	}
+	return err
+}
+
+func text(value jsontext.Value) (string, error) {
+	if value.Kind() == jsontext.KindNull {
+		return "", nil
+	}
+	if value.Kind() != jsontext.KindString {
+		return "", errors.New("must be text: put it in quotes")
+	}
+	plain, err := jsontext.AppendUnquote(nil, value)
+	if err != nil {
+		return "", errors.New("is not valid Unicode")
+	}
+	return string(plain), nil
+}
+
+func requiredText(value jsontext.Value) (string, error) {
+	s, err := text(value)
+	if err == nil && s == "" {
+		return "", errRequired
+	}
+	return s, err
+}
+
+func integer(value jsontext.Value, low, high int) (int, error) {
+	if value.Kind() == jsontext.KindNull {
+		return 0, nil
+	}
+	canonical, _ := protocol.Canonical(value) // 5.0 is 5; an error leaves nothing to parse
+	n, err := strconv.Atoi(string(canonical))
+	if err != nil || n < low || n > high {
+		return 0, fmt.Errorf("must be a whole number between %d and %d, not %.40s", low, high, value)
+	}
+	return n, nil
+}
+
+func timestamp(value jsontext.Value) (time.Time, error) {
+	if value.Kind() == jsontext.KindNull {
+		return time.Time{}, nil
+	}
+	s, _ := text(value) // an error leaves nothing to parse
+	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(s), " ", "T", 1))
+	if err != nil {
+		return t, fmt.Errorf("must be a date with time and zone, such as 2030-01-31T17:00:00Z, not %.40s", value)
+	}
+	return t, nil
+}

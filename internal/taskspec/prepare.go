@@ -1,0 +1,59 @@
+package taskspec
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+	"github.com/leasehold/leasehold/pkg/workflow/plan"
+)
+
+// Preparer checks plans and encrypts their sensitive fields. The zero value
+// accepts any tool name and encrypts nothing.
+type Preparer struct {
+	Tools  []string
+	Sealer *datapolicy.Requests
+}
+
+// Prepare makes t ready to be stored. It leaves tasks of other workflows than plan unchanged.
+func (p Preparer) Prepare(t *store.NewTask) error {
+	if t.Workflow != plan.Name {
+		return nil
+	}
+	err := errRequired
+	if len(t.Input) > 0 {
+		err = plan.Validate(t.Input, p.Tools...)
+	}
+	if err == nil && p.Sealer != nil {
+		t.Input, err = p.Sealer.SealPlan(t.TaskID, cmp.Or(t.Tenant, "default"), t.Input)
+	}
+	var errs []error
+	for _, problem := range Problems(err) {
+		errs = append(errs, &protocol.FieldError{Field: strings.TrimSuffix("input."+problem.Field, "."), Err: errors.New(problem.Cause)})
+	}
+	return errors.Join(errs...)
+}
+
+// Problem is one mistake in a task. Field is empty if it concerns the whole task.
+type Problem struct{ Field, Cause string }
+
+// Problems lists the mistakes in an error of Parse, Prepare or NewTask.Validate.
+func Problems(err error) []Problem {
+	if err == nil {
+		return nil
+	}
+	field, ok := errors.AsType[*protocol.FieldError](err)
+	if !ok {
+		field = &protocol.FieldError{Err: err}
+	} else if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		var list []Problem
+		for _, err := range joined.Unwrap() {
+			list = append(list, Problems(err)...)
+		}
+		return list
+	}
+	return []Problem{{field.Field, strings.ReplaceAll(field.Err.Error(), protocol.ErrInvalid.Error()+": ", "")}}
+}
