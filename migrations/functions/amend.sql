@@ -53,9 +53,7 @@ DECLARE
   v_version integer;
   v_new     text;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   -- The run's lock keeps its own commits and its end away: neither must see the
   -- step without its operation, or miss the new one.
   SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;

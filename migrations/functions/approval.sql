@@ -21,27 +21,17 @@ DECLARE
   v_at    timestamptz;
   v_until timestamptz;
   v_op    tool_operations;
+  v_outcome text;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF p_approve AND (p_valid_ms <= 0 OR p_valid_ms > 30 * 86400000::bigint) THEN
     RAISE EXCEPTION 'an approval is valid for above zero and at most 30 days, not % ms', p_valid_ms USING ERRCODE = 'LH003';
   END IF;
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(false);
+  v_op := lock_for_decision(p_id);
   v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', NULL::text, NULL::bigint;
-    RETURN;
-  END IF;
-  IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-    RETURN QUERY SELECT 'terminal', v_op.status, v_op.revision;
-    RETURN;
-  END IF;
-  IF v_op.request_digest IS DISTINCT FROM p_digest THEN
-    RETURN QUERY SELECT 'conflict', v_op.status, v_op.revision;
+  v_outcome := decision_outcome(v_op, v_op.request_digest IS DISTINCT FROM p_digest);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
   END IF;
   IF NOT needs_approval(v_op, v_at) THEN

@@ -42,9 +42,7 @@ DECLARE
   v_seen record;
   v_has  text;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF octet_length(p_to) NOT BETWEEN 1 AND 200 THEN
     RAISE EXCEPTION 'assignee must have 1 to 200 bytes' USING ERRCODE = 'LH003';
   END IF;
@@ -81,9 +79,7 @@ DECLARE
   v_seen  record;
   v_until timestamptz;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF (p_until IS NULL) = (p_for_ms IS NULL) THEN
     RAISE EXCEPTION 'exactly one of until and for must be given' USING ERRCODE = 'LH003';
   END IF;

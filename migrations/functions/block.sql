@@ -28,9 +28,7 @@ DECLARE
   v_task     text;
   v_mismatch jsonb;
 BEGIN
-  IF coalesce(btrim(p_reason), '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(btrim(p_reason));
   SELECT r.task_id INTO v_task FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
   SELECT e.payload -> 'blocked' INTO v_mismatch FROM last_entry(p_run) e;

@@ -20,9 +20,7 @@ DECLARE
   v_run    uuid;
   v_unseen bigint;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   -- Two people do not acknowledge the same one.
   SELECT o.run_id INTO v_run FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
   PERFORM enter_gate(false);

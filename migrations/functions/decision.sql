@@ -36,3 +36,29 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.same_person(p_one text, p_other text) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(lower(btrim(p_one)) = lower(btrim(p_other)), true) $$;
+
+-- require_reason rejects an operator action that has no reason for the audit log.
+CREATE OR REPLACE FUNCTION leasehold.require_reason(p_reason text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  IF coalesce(p_reason, '') = '' THEN
+    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
+  END IF;
+END $$;
+
+-- lock_for_decision locks an operation, enters the gate, and only then reads the row (null if missing).
+CREATE OR REPLACE FUNCTION leasehold.lock_for_decision(p_id text) RETURNS leasehold.tool_operations
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
+  PERFORM enter_gate(false);
+  RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
+END $$;
+
+-- decision_outcome is 'ok' if an operation is open and has not changed since the operator read it.
+CREATE OR REPLACE FUNCTION leasehold.decision_outcome(p leasehold.tool_operations, p_changed boolean) RETURNS text
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT CASE WHEN p.operation_id IS NULL THEN 'missing'
+              WHEN p.status IN ('succeeded','failed_final','cancelled') THEN 'terminal'
+              WHEN p_changed THEN 'conflict' ELSE 'ok' END
+$$;

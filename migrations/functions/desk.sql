@@ -29,24 +29,14 @@ DECLARE
   v_op  tool_operations;
   v_why text;
   v_second text;
+  v_outcome text;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(false);
+  PERFORM require_reason(p_reason);
+  v_op := lock_for_decision(p_id);
   v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', NULL::text, NULL::bigint, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-    RETURN QUERY SELECT 'terminal', v_op.status, v_op.revision, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.revision <> p_revision THEN
-    RETURN QUERY SELECT 'conflict', v_op.status, v_op.revision, NULL::text;
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision, NULL::text;
     RETURN;
   END IF;
   v_why := CASE
@@ -96,27 +86,17 @@ DECLARE
   v_op  tool_operations;
   v_why text;
   v_second text;
+  v_outcome text;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF (coalesce(p_by, '') = '') = (coalesce(p_external, '') = '') THEN
     RAISE EXCEPTION 'exactly one of the compensating operation and an external reference must be given' USING ERRCODE = 'LH003';
   END IF;
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(false);
+  v_op := lock_for_decision(p_id);
   v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', NULL::text, NULL::bigint, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-    RETURN QUERY SELECT 'terminal', v_op.status, v_op.revision, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.revision <> p_revision THEN
-    RETURN QUERY SELECT 'conflict', v_op.status, v_op.revision, NULL::text;
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision, NULL::text;
     RETURN;
   END IF;
   v_why := CASE
@@ -164,9 +144,7 @@ DECLARE
   v_named  boolean := coalesce(cardinality(p_ids), 0) > 0;
   v_locked text[];
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF p_limit < 1 OR p_limit > 1000 OR cardinality(p_ids) > 1000 THEN
     RAISE EXCEPTION 'at most 1000 operations are asked about at a time' USING ERRCODE = 'LH003';
   END IF;

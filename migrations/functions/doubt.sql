@@ -245,7 +245,6 @@ DECLARE
   v_revision bigint[];
   v_ok       integer[];
   v_final    integer[];
-  v_lost     integer[];
 BEGIN
   IF EXISTS (SELECT FROM unnest(p_status, p_resolved_by) AS s(v, b)
              WHERE s.v NOT IN ('succeeded','failed_final','unknown')
@@ -345,21 +344,9 @@ BEGIN
     PERFORM wake_waiters(ARRAY(SELECT p_id[k.i] FROM unnest(v_final) AS k(i)));
   END IF;
 
-  v_lost := ARRAY(SELECT o.i FROM unnest(v_outcome) WITH ORDINALITY AS o(outcome, i)
-                  WHERE o.outcome IN ('claim_lost','missing'));
-  IF cardinality(v_lost) > 0 THEN
-    PERFORM keep_evidence(
-      ARRAY(SELECT p_id[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_owner[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_revision[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_call[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_digest[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_status[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_remote_id[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_result[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_basis[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_evidence[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      v_locked, v_at);
+  IF v_outcome && ARRAY['claim_lost','missing'] THEN
+    PERFORM keep_late_results(v_outcome, p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result,
+                              p_basis, p_evidence, v_locked, v_at);
   END IF;
 
   RETURN QUERY
@@ -382,27 +369,17 @@ DECLARE
   v_at timestamptz;
   v_op tool_operations;
   v_second text;
+  v_outcome text;
 BEGIN
   IF p_status NOT IN ('succeeded','failed_final') THEN
     RAISE EXCEPTION 'status must be succeeded or failed_final, got %', p_status USING ERRCODE = 'LH003';
   END IF;
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(false);
+  PERFORM require_reason(p_reason);
+  v_op := lock_for_decision(p_id);
   v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', NULL::text, NULL::bigint;
-    RETURN;
-  END IF;
-  IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-    RETURN QUERY SELECT 'terminal', v_op.status, v_op.revision;
-    RETURN;
-  END IF;
-  IF v_op.revision <> p_revision THEN
-    RETURN QUERY SELECT 'conflict', v_op.status, v_op.revision;
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
   END IF;
   -- While a sender may be alive, "it did not happen" is a guess.

@@ -43,9 +43,7 @@ BEGIN
   IF p_durability NOT IN ('asynchronous', 'synchronous') THEN
     RAISE EXCEPTION 'durability must be asynchronous or synchronous, got %', p_durability USING ERRCODE = 'LH003';
   END IF;
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   UPDATE database_gate SET durability = p_durability, updated_at = clock_timestamp();
   PERFORM write_audit(p_actor, 'durability', NULL, NULL, NULL, p_reason, jsonb_build_object('durability', p_durability));
 END $$;
@@ -85,9 +83,7 @@ DECLARE
   v_raised bigint;
   v_held   bigint := 0;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF pg_is_in_recovery() THEN
     RETURN QUERY SELECT 'standby', NULL::bigint, 0::bigint, 0::bigint, 0::bigint;
     RETURN;
@@ -179,9 +175,7 @@ DECLARE
   v_ids text[];
   v_at  timestamptz;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   v_ids := ARRAY(SELECT o.operation_id FROM tool_operations o
                  WHERE o.status = 'prepared' AND o.hold = 'failover' AND (p_tool = '' OR o.tool_name = p_tool)
                  ORDER BY o.operation_id FOR NO KEY UPDATE);

@@ -223,7 +223,6 @@ DECLARE
   v_ok       integer[];
   v_torn     integer[];
   v_item     integer;
-  v_lost     integer[];
 BEGIN
   IF EXISTS (SELECT FROM unnest(p_status) AS s(v) WHERE s.v NOT IN ('succeeded','failed_final','unknown')) THEN
     RAISE EXCEPTION 'status must be succeeded, failed_final or unknown' USING ERRCODE = 'LH003';
@@ -313,21 +312,9 @@ BEGIN
     v_woke := wake_waiters(ARRAY(SELECT p_id[k.i] FROM unnest(v_ok) AS k(i) WHERE p_status[k.i] <> 'unknown'));
   END IF;
 
-  v_lost := ARRAY(SELECT o.i FROM unnest(v_outcome) WITH ORDINALITY AS o(outcome, i)
-                  WHERE o.outcome IN ('claim_lost','missing'));
-  IF cardinality(v_lost) > 0 THEN
-    PERFORM keep_evidence(
-      ARRAY(SELECT p_id[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_owner[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_revision[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_call[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_digest[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_status[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_remote_id[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_result[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_basis[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      ARRAY(SELECT p_evidence[k.i] FROM unnest(v_lost) AS k(i) ORDER BY k.i),
-      v_locked, v_at);
+  IF v_outcome && ARRAY['claim_lost','missing'] THEN
+    PERFORM keep_late_results(v_outcome, p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result,
+                              p_basis, p_evidence, v_locked, v_at);
   END IF;
 
   RETURN QUERY
@@ -398,6 +385,18 @@ BEGIN
     AND EXISTS (SELECT FROM operation_journal d
                 WHERE d.operation_id = q.id AND d.entry > 0 AND d.trusted AND d.to_status = q.status OFFSET 0);
 END $$;
+
+-- keep_late_results stores, as evidence, the results of a batch whose claim or operation is gone.
+CREATE OR REPLACE FUNCTION leasehold.keep_late_results(
+  p_outcome text[], p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
+  p_remote_id text[], p_result jsonb[], p_basis text[], p_evidence jsonb[], p_locked text[], p_at timestamptz
+) RETURNS void
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT keep_evidence(array_agg(p_id[i]), array_agg(p_owner[i]), array_agg(p_revision[i]), array_agg(p_call[i]),
+    array_agg(p_digest[i]), array_agg(p_status[i]), array_agg(p_remote_id[i]), array_agg(p_result[i]),
+    array_agg(p_basis[i]), array_agg(p_evidence[i]), p_locked, p_at)
+  FROM generate_subscripts(p_outcome, 1) AS i WHERE p_outcome[i] IN ('claim_lost','missing')
+$$;
 
 -- record_evidence keeps what was learnt, whatever the state of the gate and
 -- whether or not the operation is known here.

@@ -19,9 +19,7 @@ SET lock_timeout = '5s' AS $$
 DECLARE
   v_since timestamptz;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF coalesce(octet_length(p_queue), 0) NOT BETWEEN 1 AND 200 THEN
     RAISE EXCEPTION 'queue must have 1 to 200 bytes' USING ERRCODE = 'LH003';
   END IF;
@@ -45,9 +43,7 @@ SET lock_timeout = '5s' AS $$
 DECLARE
   v_since timestamptz;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   DELETE FROM queue_pauses s WHERE s.queue = p_queue RETURNING s.paused_at INTO v_since;
   IF v_since IS NULL THEN
     RETURN false;

@@ -10,9 +10,7 @@ DECLARE
   v_at    timestamptz := clock_timestamp();
   v_until timestamptz;
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   IF coalesce(p_tool, '') = '' THEN
     RAISE EXCEPTION 'tool must be given' USING ERRCODE = 'LH003';
   END IF;
@@ -39,9 +37,7 @@ CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_r
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 BEGIN
-  IF coalesce(p_reason, '') = '' THEN
-    RAISE EXCEPTION 'reason must be given' USING ERRCODE = 'LH003';
-  END IF;
+  PERFORM require_reason(p_reason);
   UPDATE tool_state s SET paused_until = clock_timestamp(), held_at = NULL, reason = left(p_actor || ': ' || p_reason, 500),
     updated_at = clock_timestamp()
   WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();

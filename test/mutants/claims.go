@@ -32,7 +32,7 @@ func claims() []mutant {
 		},
 		{
 			"approval: request", "an approval counts for another request than the one that was seen",
-			[]edit{{file: approvalSQL, old: "IF v_op.request_digest IS DISTINCT FROM p_digest THEN", new: "IF false THEN"}},
+			[]edit{{file: approvalSQL, old: "v_op.request_digest IS DISTINCT FROM p_digest", new: "false"}},
 			store("TestAnApprovalOfAnotherRequestIsRefused"),
 		},
 		{

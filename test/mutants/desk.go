@@ -19,7 +19,7 @@ func desk() []mutant {
 		},
 		{
 			"authorised re-send: revision", "a person has something sent again that has moved on since",
-			[]edit{{file: deskSQL, in: "FUNCTION leasehold.authorize_resend(", old: "IF v_op.revision <> p_revision THEN", new: "IF false THEN"}},
+			[]edit{{file: deskSQL, in: "FUNCTION leasehold.authorize_resend(", old: "v_op.revision <> p_revision", new: "false"}},
 			refused,
 		},
 		{

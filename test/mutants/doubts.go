@@ -146,13 +146,13 @@ func conclusions() []mutant {
 		},
 		{
 			"decision: revision", "a person decides on a card that is out of date",
-			[]edit{{file: doubtSQL, in: decide, old: "IF v_op.revision <> p_revision THEN", new: "IF false THEN"}},
+			[]edit{{file: doubtSQL, in: decide, old: "v_op.revision <> p_revision", new: "false"}},
 			verdict,
 		},
 		{
 			"decision: final state", "a second person changes what is final",
 			[]edit{
-				{file: doubtSQL, in: decide, old: "IF v_op.status IN ('succeeded','failed_final','cancelled') THEN", new: "IF false THEN"},
+				{file: "migrations/functions/decision.sql", old: "p.status IN ('succeeded','failed_final','cancelled')", new: "false"},
 				trigger("tool_operations_transition"),
 			},
 			verdict,
