@@ -22,6 +22,9 @@ type Options struct {
 	Wait time.Duration
 	// Log receives what happens. Nil: nothing.
 	Log *slog.Logger
+	// Repair reinstalls roles, functions and triggers even if their recorded version is current.
+	// It does nothing on a database that a newer release has migrated.
+	Repair bool
 }
 
 // Report says what [Up] did.
@@ -73,7 +76,7 @@ func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report
 	if err != nil {
 		return Report{}, err
 	}
-	if before.Current() || before.Newer() {
+	if (before.Current() && !opts.Repair) || before.Newer() {
 		return Report{From: before.Version, To: before.Version, Newer: before.Newer()}, before.Serves()
 	}
 	if holder, found := lockHolder(ctx, conn, upLockID); found {
@@ -103,7 +106,7 @@ func (r run) all(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	report := Report{From: before.Version, To: before.Version, Newer: before.Newer()}
-	if before.Current() || before.Newer() {
+	if (before.Current() && !r.opts.Repair) || before.Newer() {
 		return report, before.Serves()
 	}
 	if err := r.roles(ctx); err != nil {
@@ -117,7 +120,7 @@ func (r run) all(ctx context.Context) (Report, error) {
 		return report, err
 	}
 	report.To = after.Version
-	if after.FunctionsCurrent {
+	if after.FunctionsCurrent && !r.opts.Repair {
 		return report, nil
 	}
 	if err := r.functions(ctx, after.Version); err != nil {

@@ -38,7 +38,7 @@ Every check is a read-only query whose rows are violations. All see the same
 moment; nothing is locked or changed, so it may run at any time, on a standby
 too. The role needs to read all tables: leasehold_auditor or leasehold_operator.
 Without --ledger or --privileges both are checked. --quick leaves out the checks
-that read whole tables. docs/doctor.md explains each check.
+that read whole tables. docs/reference/doctor.md explains each check.
 
 Exit code 4 if a check found an error, 1 if a check could not be finished;
 warnings and information alone are 0.`,

@@ -106,3 +106,29 @@ func TestDoctorDoesNotCallHealthyWhatItCouldNotSee(t *testing.T) {
 		t.Fatalf("an error, and one table closed: %d %q %q", code, out, err)
 	}
 }
+
+func TestMigrateRepairFixesWhatDoctorRecommendsItFor(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]string{
+		"dropped trigger":   `DROP TRIGGER run_journal_append_only ON leasehold.run_journal`,
+		"disabled trigger":  `ALTER TABLE leasehold.agent_runs DISABLE TRIGGER agent_runs_transition`,
+		"dropped function":  `DROP FUNCTION leasehold.worker_leases_term CASCADE`,
+		"unpinned function": `ALTER FUNCTION leasehold.ledger_stats RESET search_path`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			x := examine(t)
+			x.exec(damage)
+			if code, _, advice := x.doctor("auditor", "--quick"); code != cli.ExitConflict || !strings.Contains(advice, "`leasehold migrate up --repair`") {
+				t.Fatalf("doctor before the repair: exit %d, %s", code, advice)
+			}
+			if code := cli.Main(t.Context(), []string{"--set", "database.dsn=" + x.db.DSN(""), "migrate", "up", "--repair"},
+				cli.Streams{In: strings.NewReader(""), Out: t.Output(), Err: t.Output()}, runner.Program{}); code != cli.ExitOK {
+				t.Fatalf("repair: exit %d", code)
+			}
+			if code, out, _ := x.doctor("auditor", "--quick"); code != cli.ExitOK {
+				t.Errorf("doctor after the repair: exit %d, %s", code, out)
+			}
+		})
+	}
+}

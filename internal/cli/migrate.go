@@ -32,7 +32,8 @@ func (e *env) migratorDSN() (string, error) {
 }
 
 func (e *env) migrateUp() *cobra.Command {
-	return &cobra.Command{
+	var repair bool
+	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Apply migrations, roles and functions",
 		Long: `Apply what is missing: roles, versioned migrations, functions. Safe to start
@@ -49,7 +50,7 @@ If the login lacks a privilege, the error gives the SQL that grants it.`,
 				return err
 			}
 			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{Log: log})
+			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{Log: log, Repair: repair})
 			if err != nil {
 				return err
 			}
@@ -66,6 +67,8 @@ If the login lacks a privilege, the error gives the SQL that grants it.`,
 			}, []string{"version", "name", "took"}, rows)
 		},
 	}
+	cmd.Flags().BoolVar(&repair, "repair", false, "reinstall functions, triggers and grants even if the schema is up to date")
+	return cmd
 }
 
 func (e *env) migrateStatus() *cobra.Command {

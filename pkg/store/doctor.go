@@ -30,7 +30,7 @@ const (
 )
 
 // DoctorCheck is one invariant as a read-only query: every row that it returns
-// breaks it. docs/doctor.md lists them all.
+// breaks it. docs/reference/doctor.md lists them all.
 type DoctorCheck struct {
 	Code     string      `json:"check"`
 	Group    DoctorGroup `json:"group"`

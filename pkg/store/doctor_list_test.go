@@ -1,9 +1,10 @@
 package store_test
 
 import (
+	"bytes"
+	"flag"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,35 +13,33 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
-func TestTheDocumentListsEveryCheck(t *testing.T) {
+var update = flag.Bool("update", false, "regenerate docs/reference/doctor.md")
+
+func TestDoctorReferenceListsEveryCheck(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile("../../docs/doctor.md")
+	const (
+		path    = "../../docs/reference/doctor.md"
+		command = "go test ./pkg/store -run TestDoctorReference -update"
+		marker  = "<!-- generated: " + command + " -->\n"
+	)
+	got, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var listed []string
-	for line := range strings.Lines(string(raw)) {
-		if strings.HasPrefix(line, "| `") {
-			listed = append(listed, strings.TrimSpace(line))
-		}
-	}
-	var want []string
+	intro, _, _ := strings.Cut(string(got), marker)
+	want := []byte(intro + marker + "\n| Check | Severity | Finding | Meaning | Action | Full scans |\n|---|---|---|---|---|---|\n")
 	for _, c := range store.DoctorChecks() {
-		scans := c.Scans
 		if c.ByClock {
-			scans = strings.TrimPrefix(scans+"; by the clock", "; ")
+			c.Title += " (*clock*)"
 		}
-		want = append(want, strings.Join([]string{
-			"| `" + c.Code + "`", string(c.Severity), c.Title, c.Meaning, c.Action, scans + " |",
-		}, " | "))
+		want = fmt.Appendf(want, "| `%s` | %s | %s | %s | %s | %s |\n", c.Code, c.Severity, c.Title, c.Meaning, c.Action, c.Scans)
 	}
-	for _, w := range want {
-		if !slices.Contains(listed, w) {
-			t.Errorf("docs/doctor.md lacks or misstates:\n%s", w)
+	if *update {
+		if err := os.WriteFile(path, want, 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if len(listed) != len(want) {
-		t.Errorf("docs/doctor.md lists %d checks, there are %d", len(listed), len(want))
+	} else if !bytes.Equal(got, want) {
+		t.Errorf("%s is out of date; run: %s", path, command)
 	}
 }
 

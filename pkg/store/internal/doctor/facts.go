@@ -2,8 +2,8 @@ package doctor
 
 // -- name: DoctorSuccessWithoutEvidence
 const successWithoutEvidenceSQL = `
-  SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, 'nobody')
-      || CASE WHEN o.result IS NULL THEN ', without a result' ELSE ', without a journaled answer that says so' END
+  SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, '(none)')
+      || CASE WHEN o.result IS NULL THEN ', without a result' ELSE ', without a recorded response' END
   FROM leasehold.tool_operations o
   WHERE o.status = 'succeeded' AND (o.result IS NULL OR NOT EXISTS (
     SELECT FROM leasehold.operation_journal j
@@ -17,9 +17,9 @@ const successWithoutEvidenceSQL = `
 //
 // -- name: DoctorFailureWithoutFact
 const failureWithoutFactSQL = `
-  SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, 'nobody') || ', on the basis of '
-      || coalesce((SELECT coalesce(j.basis, 'nothing') || ' at ' || j.created_at FROM leasehold.operation_journal j
-                   WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' LIMIT 1), 'nothing')
+  SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, '(none)') || ', on the basis of '
+      || coalesce((SELECT coalesce(j.basis, '(none)') || ' at ' || j.created_at FROM leasehold.operation_journal j
+                   WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' LIMIT 1), '(none)')
   FROM leasehold.tool_operations o
   CROSS JOIN LATERAL (SELECT coalesce(o.last_send_until, o.created_at)
     + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond' AS dead) s
@@ -58,7 +58,7 @@ const unexplainedAttemptSQL = `
     JOIN leasehold.operation_journal j ON j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry = 0
     WHERE o.status = 'failed_final' AND o.attempts > 1 AND j.basis = 'rejected' AND NOT o.capabilities @> '{"read_only":true}'
   )
-  SELECT f.operation_id, 'resolved by ' || coalesce(f.resolved_by, 'nobody') || '; the attempt at ' || s.unexplained || ' may have taken effect'
+  SELECT f.operation_id, 'resolved by ' || coalesce(f.resolved_by, '(none)') || '; the attempt at ' || s.unexplained || ' may have taken effect'
   FROM failures f CROSS JOIN LATERAL (
     SELECT min(d.created_at) FILTER (WHERE NOT d.rejected AND d.covered IS NOT TRUE) AS unexplained,
            bool_or(d.accepted) AS accepted, max(d.revision) AS last,
@@ -89,7 +89,7 @@ const unexplainedAttemptSQL = `
 //
 // -- name: DoctorFailureAgainstEvidence
 const failureAgainstEvidenceSQL = `
-  SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, 'nobody')
+  SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
   FROM leasehold.operation_journal e JOIN leasehold.tool_operations o USING (operation_id)
   WHERE e.trusted AND e.to_status = 'succeeded' AND o.status = 'failed_final'
     AND (e.kind <> 'contradiction' OR o.resolved_by IS DISTINCT FROM 'operator')`
@@ -109,7 +109,7 @@ const trustedWithoutClaimSQL = `
 
 // -- name: DoctorCallbackWithoutMessage
 const callbackWithoutMessageSQL = `
-  SELECT o.operation_id, 'is ' || o.status || ' by a callback, and no trusted message says so'
+  SELECT o.operation_id, 'is ' || o.status || ' by a callback without a trusted message'
   FROM leasehold.tool_operations o
   WHERE o.resolved_by = 'callback' AND NOT EXISTS (
     SELECT FROM leasehold.operation_journal j
@@ -120,44 +120,44 @@ func factChecks() []Check {
 	return []Check{
 		{
 			Code: "success-without-evidence", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation succeeded without an answer that says so",
-			Meaning: "The run goes on as if the effect existed, and nothing on record shows that it does.",
-			Action:  "Look at the remote under this id; if the effect is not there, it has to be made under a new version.",
+			Title:   "an operation succeeded without a recorded response",
+			Meaning: "The run assumes an effect for which there is no evidence.",
+			Action:  "Check the remote service. If the effect is missing, request it again with a new effect version.",
 			sql:     successWithoutEvidenceSQL,
 		},
 		{
 			Code: "failure-without-fact", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation failed for good without a verified fact",
-			Meaning: "Patience ran out somewhere, or absence was concluded too early: the effect may exist, and be asked for once more.",
-			Action:  "Look at the remote under this id before the task is retried.",
+			Title:   "an operation failed without conclusive evidence",
+			Meaning: "The effect may exist, and a task retry would repeat it.",
+			Action:  "Check the remote service before retrying the task.",
 			sql:     failureWithoutFactSQL,
 		},
 		{
 			Code: "failure-with-unexplained-attempt", Group: Ledger, Severity: Warning, Scans: "tool_operations",
 			Title:   "an operation failed on a rejection that does not cover all of its attempts",
 			Meaning: "The outcome of another attempt is unknown, so the effect may exist and a task retry would repeat it.",
-			Action:  "Check the remote for this operation id before retrying the task. If it was already retried, check for a duplicate.",
+			Action:  "Check the remote service before retrying the task. If it was already retried, check for a duplicate.",
 			sql:     unexplainedAttemptSQL,
 		},
 		{
 			Code: "failure-against-evidence", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an operation failed for good although there is trusted evidence of its success",
-			Meaning: "The effect exists and the ledger says that it never will.",
-			Action:  "Compensate the effect or adopt it by hand; a retry of the task would cause it again.",
+			Title:   "an operation failed despite trusted evidence of success",
+			Meaning: "The effect exists but is recorded as failed.",
+			Action:  "Compensate or keep the effect manually. A task retry would repeat it.",
 			sql:     failureAgainstEvidenceSQL,
 		},
 		{
 			Code: "trusted-without-claim", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an answer is trusted that belongs to no journaled claim",
-			Meaning: "Somebody who did not send the request could have said how it ended.",
-			Action:  "Look at the remote under this id, and check keep_evidence and who may record evidence.",
+			Title:   "trusted evidence has no matching claim",
+			Meaning: "The outcome may have been reported by a process that did not send the request.",
+			Action:  "Check the remote service for this operation. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     trustedWithoutClaimSQL,
 		},
 		{
 			Code: "callback-without-message", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation ended by a callback of which there is no message",
-			Meaning: "Nothing that its tool signed says how it ended; somebody concluded it past the check of resolve_operations.",
-			Action:  "Look at the remote under this id, and check resolve_operations and who may call it.",
+			Title:   "an operation was resolved by a callback that is not recorded",
+			Meaning: "No signed message supports the outcome.",
+			Action:  "Check the remote service for this operation. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     callbackWithoutMessageSQL,
 		},
 	}

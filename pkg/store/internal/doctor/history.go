@@ -10,14 +10,14 @@ const writeAfterEndSQL = `
 // -- name: DoctorWriteWithoutTerm
 const writeWithoutTermSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' (' || j.kind || ') under epoch ' || coalesce(j.epoch::text, 'none')
-      || CASE WHEN t.epoch IS NULL THEN ', which nobody was given' ELSE ', by another than its owner' END
+      || CASE WHEN t.epoch IS NULL THEN ', which was never granted' ELSE ', by a different owner' END
   FROM leasehold.run_journal j
   LEFT JOIN leasehold.lease_journal t ON t.run_id = j.run_id AND t.epoch = j.epoch
   WHERE CASE WHEN j.owner IS NULL THEN j.kind <> 'cancel' ELSE t.owner IS DISTINCT FROM j.owner END`
 
 // -- name: DoctorWriteOfOldTerm
 const writeOfOldTermSQL = `
-  SELECT w.run_id::text, 'revision ' || w.revision || ' is of epoch ' || w.epoch || ', after one of epoch ' || w.newest
+  SELECT w.run_id::text, 'revision ' || w.revision || ' has epoch ' || w.epoch || ', after one of epoch ' || w.newest
   FROM (SELECT j.run_id, j.revision, j.epoch, max(j.epoch) OVER (
           PARTITION BY j.run_id ORDER BY j.revision ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS newest
         FROM leasehold.run_journal j) w
@@ -38,7 +38,7 @@ const writeAfterTakeoverSQL = `
 
 // -- name: DoctorLeaseTakenEarly
 const leaseTakenEarlySQL = `
-  SELECT t.run_id::text, 'epoch ' || t.epoch || ' began at ' || t.created_at || ', the one before ran until ' || t.previous_expires_at
+  SELECT t.run_id::text, 'epoch ' || t.epoch || ' began at ' || t.created_at || ', the previous lease was valid until ' || t.previous_expires_at
   FROM leasehold.lease_journal t
   WHERE t.kind = 'acquire' AND t.previous_expires_at > t.created_at`
 
@@ -71,51 +71,51 @@ func historyChecks() []Check {
 	return []Check{
 		{
 			Code: "write-after-end", Group: Ledger, Severity: Error, Scans: "run_journal",
-			Title:   "a run was written after its final state",
-			Meaning: "A final state is not final: whoever acted on it was misled.",
-			Action:  "Take the first final row as the truth; find the writer by the later row's owner and epoch.",
+			Title:   "a run was written to after it finished",
+			Meaning: "Callers may have acted on a final status that later changed.",
+			Action:  "Treat the first final entry as correct. Identify the writer from the later entry's owner and epoch.",
 			sql:     writeAfterEndSQL,
 		},
 		{
 			Code: "write-without-term", Group: Ledger, Severity: Error, Scans: "run_journal, lease_journal",
-			Title:   "a run was written by somebody who did not own that epoch",
-			Meaning: "A write was accepted without the lease, or the journal of leases lost a term.",
-			Action:  "Treat the run's state from that revision on as unproven; check the fencing of commit_runs and who else can write.",
+			Title:   "a run was written to by a worker that did not own the epoch",
+			Meaning: "A write was accepted without a lease, or a lease journal entry is missing.",
+			Action:  "Do not trust the run's state from that revision on. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     writeWithoutTermSQL,
 		},
 		{
 			Code: "write-of-old-term", Group: Ledger, Severity: Error, Scans: "run_journal",
 			Title:   "an older epoch wrote after a newer one",
-			Meaning: "A stale worker got through: the one thing that a lease is for.",
-			Action:  "Treat the run's state from that revision on as unproven, stop the workers, and check commit_runs and its triggers.",
+			Meaning: "Fencing failed to reject a stale worker.",
+			Action:  "Stop the workers and do not trust the run's state from that revision on. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     writeOfOldTermSQL,
 		},
 		{
 			Code: "write-after-takeover", Group: Ledger, Severity: Error, Scans: "run_journal, lease_journal", ByClock: true,
-			Title:   "an older epoch wrote after a newer one had begun",
-			Meaning: "A stale worker got through before the new owner's first write, or the database's clock was set back in between.",
-			Action:  "If the clock did not go back, treat the run's state from that revision on as unproven, stop the workers, and check commit_runs.",
+			Title:   "an older epoch wrote after a takeover",
+			Meaning: "Fencing failed to reject a stale worker, or the database clock moved backward.",
+			Action:  "If the clock was correct, stop the workers and do not trust the run's state from that revision on. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     writeAfterTakeoverSQL,
 		},
 		{
 			Code: "lease-taken-early", Group: Ledger, Severity: Error, Scans: "lease_journal",
-			Title:   "a lease was taken while another owner held it",
-			Meaning: "Two workers could believe in the same run at the same time; the later one wrote over the earlier one's right.",
-			Action:  "Stop the workers and check acquire_runs and acquire_lease; the terms after that one are in order again.",
+			Title:   "a lease was taken over before it expired",
+			Meaning: "Two workers may have executed the run at the same time.",
+			Action:  "Stop the workers. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     leaseTakenEarlySQL,
 		},
 		{
 			Code: "lease-term-gap", Group: Ledger, Severity: Error, Scans: "lease_journal",
 			Title:   "a run's epochs are not consecutive",
-			Meaning: "A term of ownership is missing, and was not skipped by a journaled raise; it may have been lost in a failover.",
-			Action:  "Compare with a backup or the old primary; what the missing owner wrote may be missing too.",
+			Meaning: "A lease journal entry is missing, and that owner's writes may be missing too.",
+			Action:  "Compare with a backup or the old primary.",
 			sql:     termGapSQL,
 		},
 		{
 			Code: "person-unaudited", Group: Ledger, Severity: Error, Scans: "operation_journal, run_journal, audit_log",
-			Title:   "a decision or a cancellation is not in the audit log",
-			Meaning: "A person's act has no name and no reason: it was made past the functions, or its audit row was removed.",
-			Action:  "Find the session in the server's log by the time shown, and record by hand who it was and why.",
+			Title:   "a decision or cancellation is missing from the audit log",
+			Meaning: "It was written directly to the tables, or its audit entry was deleted.",
+			Action:  "Find the session in the PostgreSQL log by the time shown, and record the operator and reason manually.",
 			sql:     unauditedSQL,
 		},
 	}

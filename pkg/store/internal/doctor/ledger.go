@@ -7,25 +7,25 @@ const operationShapeSQL = `
   SELECT x.operation_id, x.fault FROM (
     SELECT o.operation_id, CASE
       WHEN (o.status = 'dispatching') <> (o.dispatch_until IS NOT NULL) THEN o.status || ', end of claim: ' || coalesce(o.dispatch_until::text, 'none')
-      WHEN o.status = 'dispatching' AND o.dispatch_owner IS NULL THEN 'dispatching, and nobody has claimed it'
-      WHEN o.status = 'unknown' AND o.unknown_since IS NULL THEN 'unknown, with no date of doubt'
-      WHEN (o.status IN ('succeeded','failed_final')) <> (o.resolved_by IS NOT NULL) THEN o.status || ', resolved by ' || coalesce(o.resolved_by, 'nobody')
+      WHEN o.status = 'dispatching' AND o.dispatch_owner IS NULL THEN 'dispatching without an owner'
+      WHEN o.status = 'unknown' AND o.unknown_since IS NULL THEN 'unknown without unknown_since'
+      WHEN (o.status IN ('succeeded','failed_final')) <> (o.resolved_by IS NOT NULL) THEN o.status || ', resolved by ' || coalesce(o.resolved_by, '(none)')
       WHEN o.status NOT IN ('succeeded','failed_final') AND o.result IS NOT NULL THEN o.status || ', with a result'
       WHEN (o.status IN ('prepared','cancelled')) <> (o.attempts = 0) THEN o.status || ' after ' || o.attempts || ' sends'
       WHEN (o.attempts = 0) <> (o.first_send_at IS NULL) OR (o.attempts = 0) <> (o.last_send_until IS NULL) THEN o.attempts || ' sends, the first at '
-           || coalesce(o.first_send_at::text, 'no time') || ', the last until ' || coalesce(o.last_send_until::text, 'no time')
+           || coalesce(o.first_send_at::text, '(none)') || ', the last until ' || coalesce(o.last_send_until::text, '(none)')
       WHEN o.hold IS NOT NULL AND o.status <> 'prepared' THEN o.status || ' in spite of hold ' || o.hold
-      WHEN (o.reconcile_owner IS NULL) <> (o.reconcile_until IS NULL) THEN 'half taken up by a reconciler'
+      WHEN (o.reconcile_owner IS NULL) <> (o.reconcile_until IS NULL) THEN 'only one of reconcile_owner and reconcile_until is set'
       WHEN o.status <> 'unknown' AND (o.reconcile_owner IS NOT NULL OR o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
-        THEN o.status || ', with a doubt''s next step'
+        THEN o.status || ', with reconciliation columns set'
     END AS fault FROM leasehold.tool_operations o) x
   WHERE x.fault IS NOT NULL`
 
 // -- name: DoctorOperationArc
 const operationArcSQL = `
   WITH arc(kind, was, became) AS (VALUES ` + Transitions + `)
-  SELECT j.operation_id, 'revision ' || j.revision || ': ' || j.kind || ' from ' || coalesce(j.from_status, 'nothing')
-      || ' to ' || coalesce(j.to_status, 'nothing') || ', as number ' || j.nth || ', after ' || j.was
+  SELECT j.operation_id, 'revision ' || j.revision || ': ' || j.kind || ' from ' || coalesce(j.from_status, '(none)')
+      || ' to ' || coalesce(j.to_status, '(none)') || ', as number ' || j.nth || ', after ' || j.was
   FROM (SELECT e.operation_id, e.revision, e.kind, e.from_status, e.to_status,
           lag(e.to_status, 1, 'prepared') OVER w AS was, row_number() OVER w AS nth
         FROM leasehold.operation_journal e WHERE e.entry = 0
@@ -46,7 +46,7 @@ const Transitions = `
 // -- name: DoctorOperationState
 const operationStateSQL = `
   SELECT o.operation_id, 'is ' || o.status || ' at revision ' || o.revision || ', its journal ends in '
-      || coalesce(j.to_status, 'nothing') || ' at ' || coalesce(j.revision, 0)
+      || coalesce(j.to_status, '(none)') || ' at ' || coalesce(j.revision, 0)
   FROM leasehold.tool_operations o
   LEFT JOIN LATERAL (SELECT e.to_status, e.revision FROM leasehold.operation_journal e
                      WHERE e.operation_id = o.operation_id AND e.entry = 0 ORDER BY e.revision DESC LIMIT 1) j ON true
@@ -65,30 +65,30 @@ func ledgerChecks() []Check {
 	return []Check{
 		{
 			Code: "operation-shape", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation's columns contradict its state",
-			Meaning: "A claim without an end or a holder, a doubt without a date, a send that was not counted: whoever acts on such a row acts on nonsense.",
-			Action:  "Restore the columns from operation_journal, as leasehold_owner, and find who wrote the row past the functions.",
+			Title:   "an operation's columns are inconsistent with its status",
+			Meaning: "Dispatchers and reconcilers may handle the operation incorrectly.",
+			Action:  "Restore the columns from operation_journal and find out what wrote to the row directly.",
 			sql:     operationShapeSQL,
 		},
 		{
 			Code: "operation-arc", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an operation's journal has an illegal transition or a gap",
-			Meaning: "What may have been sent was put back, a final state was left, or a transition is missing.",
-			Action:  "Look at the remote under this id before anything is sent or concluded; compare with a backup or the old primary.",
+			Title:   "an operation's journal has an invalid transition or a gap",
+			Meaning: "The operation returned to an earlier status, or a journal entry is missing.",
+			Action:  "Check the remote service before resending or resolving the operation. Compare with a backup or the old primary.",
 			sql:     operationArcSQL,
 		},
 		{
 			Code: "operation-state", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation's state is not the one that its journal ends in",
-			Meaning: "The row or its journal was changed past the functions, or part of one transaction is missing.",
-			Action:  "Believe the journal, and look at the remote under this id.",
+			Title:   "an operation's status does not match its journal",
+			Meaning: "The operation or its journal was edited directly, or data was lost.",
+			Action:  "Treat the journal as correct. Check the remote service for this operation.",
 			sql:     operationStateSQL,
 		},
 		{
 			Code: "send-count", Group: Ledger, Severity: Error, Scans: "tool_operations, operation_journal",
-			Title:   "an operation counts another number of sends than its journal",
-			Meaning: "There was a claim or a re-send that is not recorded, or the record of one is lost.",
-			Action:  "Look at the remote under this id for more arrivals than the journal has rows.",
+			Title:   "an operation's attempt count does not match its journal",
+			Meaning: "A claim or resend was not recorded, or its entry was lost.",
+			Action:  "Check the remote service for requests that are not in the journal.",
 			sql:     sendCountSQL,
 		},
 	}

@@ -13,7 +13,7 @@ const intentTwiceSQL = `
 
 // -- name: DoctorIntentRepeated
 const intentRepeatedSQL = `
-  SELECT b.operation_id, 'asks ' || b.tool_name || ' for the same as ' || a.operation_id
+  SELECT b.operation_id, 'sends ' || b.tool_name || ' the same request as ' || a.operation_id
   FROM leasehold.tool_operations a
   JOIN leasehold.tool_operations b ON b.run_id = a.run_id AND b.step_id = a.step_id AND b.effect_version > a.effect_version
    AND b.tool_name = a.tool_name AND b.request_digest = a.request_digest
@@ -31,7 +31,7 @@ const intentAfterSuccessSQL = `
     UNION
     SELECT l.run_id, r.resumed_from FROM line l JOIN leasehold.agent_runs r ON r.run_id = l.ancestor
     WHERE r.resumed_from IS NOT NULL)
-  SELECT n.operation_id, 'asks again for what ' || o.operation_id || ' has done'
+  SELECT n.operation_id, 'repeats ' || o.operation_id
   FROM line l
   CROSS JOIN LATERAL (
     SELECT s.operation_id, s.step_id, s.effect_version FROM leasehold.tool_operations s
@@ -62,7 +62,7 @@ const preparedOnEndedRunSQL = `
 //
 // -- name: DoctorOpenOnSucceededRun
 const openOnSucceededRunSQL = `
-  SELECT o.operation_id, 'is ' || o.status || ', its run succeeded at ' || coalesce(r.finished_at::text, 'no time')
+  SELECT o.operation_id, 'is ' || o.status || ', its run succeeded at ' || coalesce(r.finished_at::text, '(none)')
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)
   WHERE r.status = 'succeeded' AND (o.status = 'dispatching'
     OR (o.status = 'unknown' AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)))`
@@ -72,51 +72,51 @@ func operationChecks() []Check {
 	return []Check{
 		{
 			Code: "operation-id", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "an operation's id is not made of its own parts",
-			Meaning: "The key that the tool was given is not the key of this intent, so the tool cannot recognise its repetition.",
-			Action:  "Stop dispatching (`set_gate('no_dispatch', who, why)`) and find who inserted the row past commit_runs.",
+			Title:   "an operation's id does not match its tenant, run, step and version",
+			Meaning: "The remote service may not recognize a repeated request.",
+			Action:  "Stop writes with `leasehold failover close` and find out what inserted the row.",
 			sql:     operationIDSQL,
 		},
 		{
 			Code: "intent-twice", Group: Ledger, Severity: Error, Scans: "tool_operations",
-			Title:   "one intent has two operations",
-			Meaning: "Both may be sent, under two keys: the effect may happen twice; the unique constraint that forbids it is gone or was bypassed.",
-			Action:  "Stop dispatching, look at the remote for both ids, and decide which of the two is the operation.",
+			Title:   "two operations have the same run, step and version",
+			Meaning: "The unique constraint is missing or was bypassed, so the effect may be duplicated.",
+			Action:  "Stop writes with `leasehold failover close`, check the remote service for both ids and decide which to keep.",
 			sql:     intentTwiceSQL,
 		},
 		{
 			Code: "intent-repeated", Group: Ledger, Severity: Warning, Scans: "tool_operations",
-			Title:   "a step asks for the same effect under a second version",
-			Meaning: "The version of an effect is raised when the effect is changed; here the request is the same and the first one did not fail, so it may happen twice.",
-			Action:  "Ask the workflow's author whether a second effect was meant.",
+			Title:   "a step repeats the same request under a new effect version",
+			Meaning: "The first operation did not fail, so the effect may be duplicated.",
+			Action:  "Ask the workflow's author whether the second effect is intended.",
 			sql:     intentRepeatedSQL,
 		},
 		{
 			Code: "intent-after-success", Group: Ledger, Severity: Error, Scans: "agent_runs",
-			Title:   "a resumed run asks again for what an earlier run has done",
-			Meaning: "The workflow did not take the stored result of a step that had succeeded; the effect may happen twice.",
-			Action:  "Look at the remote for both ids, and at what changed in the workflow between the two runs.",
+			Title:   "a resumed run repeats an operation that had succeeded",
+			Meaning: "The workflow did not use the stored result, so the effect may be duplicated.",
+			Action:  "Check the remote service for both ids and review workflow changes between the two runs.",
 			sql:     intentAfterSuccessSQL,
 		},
 		{
 			Code: "operation-unplanned", Group: Ledger, Severity: Error, Scans: "tool_operations, run_journal",
-			Title:   "an operation was not registered by a plan of its run",
-			Meaning: "Nobody with a lease asked for this effect.",
-			Action:  "Stop dispatching and find who inserted the row past commit_runs.",
+			Title:   "an operation has no entry in its run's journal",
+			Meaning: "No lease holder requested this operation.",
+			Action:  "Stop writes with `leasehold failover close` and find out what inserted the row.",
 			sql:     operationUnplannedSQL,
 		},
 		{
 			Code: "prepared-on-ended-run", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "a finished run has a prepared operation",
-			Meaning: "What ended the run did not cancel what it had only planned; a cancellation that was acknowledged would not hold.",
-			Action:  "No dispatcher claims it while the run is finished; check cancel_prepared and its callers before anything else.",
+			Meaning: "The operation should have been cancelled when the run ended. Dispatchers will not claim it.",
+			Action:  "Find out how the run was ended. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     preparedOnEndedRunSQL,
 		},
 		{
 			Code: "open-on-succeeded-run", Group: Ledger, Severity: Error,
-			Title:   "a run succeeded before all of its operations had ended",
-			Meaning: "Its result was computed without knowing whether an effect exists.",
-			Action:  "Let the operation end, or decide it; then compare its outcome with the run's result, and check commit_runs.",
+			Title:   "a successful run has an open operation",
+			Meaning: "The run's result was computed before the operation's outcome was known.",
+			Action:  "Wait for the operation or resolve it, then compare its outcome with the run's result.",
 			sql:     openOnSucceededRunSQL,
 		},
 	}

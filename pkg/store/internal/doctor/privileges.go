@@ -86,7 +86,7 @@ const twoRolesSQL = reach + `
   GROUP BY r.member HAVING count(DISTINCT r.role) > 1
   UNION ALL
   SELECT g.rolname::text, 'is an application role, and ' || CASE WHEN g.rolcanlogin THEN 'may log in' WHEN g.rolcreaterole THEN 'may create roles'
-      WHEN g.rolbypassrls THEN 'is above row security' WHEN g.rolreplication THEN 'may copy the whole server' ELSE 'is a superuser' END
+      WHEN g.rolbypassrls THEN 'has BYPASSRLS' WHEN g.rolreplication THEN 'has REPLICATION' ELSE 'is a superuser' END
   FROM pg_roles g
   WHERE g.rolname IN ` + applicationRoles + `
     AND (g.rolsuper OR g.rolcreaterole OR g.rolbypassrls OR g.rolreplication OR g.rolcanlogin)`
@@ -108,44 +108,44 @@ func privilegeChecks() []Check {
 	return []Check{
 		{
 			Code: "acts-as-owner", Group: Privileges, Severity: Error,
-			Title:   "a role has the rights of leasehold_owner, or can take them",
-			Meaning: "It can write every table, replace every function and drop every trigger.",
-			Action:  "REVOKE the membership that is named; only the migrator, who owns the database and is no process's login, has it.",
+			Title:   "a role has or can obtain the privileges of leasehold_owner",
+			Meaning: "It can write any table, replace any function and drop any trigger.",
+			Action:  "Revoke the membership shown and keep leasehold_owner NOLOGIN. Only the migrator, which owns the database, needs this membership.",
 			sql:     actsAsOwnerSQL,
 		},
 		{
 			Code: "writes-all-data", Group: Privileges, Severity: Error,
-			Title:   "a role may write every table or file of the server",
-			Meaning: "Neither grants nor functions bind it; with files it can make itself a superuser.",
-			Action:  "REVOKE the membership that is named.",
+			Title:   "a role can write any table or file on the server",
+			Meaning: "It bypasses table grants. With file access it can become a superuser.",
+			Action:  "Revoke the membership shown.",
 			sql:     writesAllDataSQL,
 		},
 		{
 			Code: "default-grant", Group: Privileges, Severity: Error,
 			Title:   "default privileges give other roles access to new objects",
 			Meaning: "A migration's new table or function is writable or callable without an explicit grant.",
-			Action:  "ALTER DEFAULT PRIVILEGES … REVOKE; `leasehold migrate roles --apply` restores what the installation made.",
+			Action:  "Run ALTER DEFAULT PRIVILEGES FOR ROLE … REVOKE for the privilege shown.",
 			sql:     defaultGrantSQL,
 		},
 		{
 			Code: "two-roles", Group: Privileges, Severity: Error,
-			Title:   "a role can act as more than one application role, or one of these is more than a group",
-			Meaning: "Whoever has that one credential may do what is kept apart, such as to plan an effect and to say how it ended.",
-			Action:  "Give each process a login that is a member of exactly one application role; REVOKE the other memberships.",
+			Title:   "a role has several application roles, or an application role has extra attributes",
+			Meaning: "One credential can bypass the separation of roles, for example to request an operation and record its outcome.",
+			Action:  "Give each login exactly one application role. Revoke other memberships, and remove extra attributes with ALTER ROLE.",
 			sql:     twoRolesSQL,
 		},
 		{
 			Code: "acts-as", Group: Privileges, Severity: Info, OnRequest: true,
 			Title:   "a role can act as an application role",
-			Meaning: "Its credential may call that role's functions.",
-			Action:  "Compare with the logins that you have given out.",
+			Meaning: "It can call that role's functions.",
+			Action:  "Check that you expect each login listed.",
 			sql:     actsAsSQL,
 		},
 		{
 			Code: "above-the-walls", Group: Privileges, Severity: Info, OnRequest: true,
-			Title:   "a role is trusted with everything",
-			Meaning: "No grant and no trigger binds it; what it does is seen in the server's log only.",
-			Action:  "Keep its credential out of every process, and its sessions in the log.",
+			Title:   "a role has unrestricted access",
+			Meaning: "It can bypass grants and triggers. Its direct writes are not in the audit log.",
+			Action:  "Do not give its credentials to application processes, and log its sessions.",
 			sql:     aboveTheWallsSQL,
 		},
 	}

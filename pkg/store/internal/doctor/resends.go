@@ -7,7 +7,7 @@ package doctor
 //
 // -- name: DoctorResendTooEarly
 const resendTooEarlySQL = `
-  SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier sender may have been alive until '
+  SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until '
       || s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
           CASE WHEN e.kind IN ('claim','resend') AND EXISTS (
@@ -30,7 +30,7 @@ const resendTooEarlySQL = `
 // -- name: DoctorResendNotAllowed
 const resendNotAllowedSQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || ', of class '
-      || coalesce(o.capabilities ->> 'class', 'none') || ', first sent at ' || coalesce(o.first_send_at::text, 'no time')
+      || coalesce(o.capabilities ->> 'class', 'none') || ', first sent at ' || coalesce(o.first_send_at::text, '(none)')
   FROM leasehold.operation_journal s JOIN leasehold.tool_operations o USING (operation_id)
   WHERE s.kind = 'resend'
     AND NOT coalesce((o.capabilities ->> 'read_only')::boolean, false)
@@ -71,23 +71,23 @@ func resendChecks() []Check {
 	return []Check{
 		{
 			Code: "resend-too-early", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an operation was sent again while an earlier sender could be alive",
-			Meaning: "Two requests under one id may have been under way at once, which not every tool that recognises a repetition survives.",
-			Action:  "Look at the remote under this id for two effects; check sender_dead_at and the tool's max_request.",
+			Title:   "an operation was resent while an earlier request could be in flight",
+			Meaning: "Some services do not deduplicate concurrent requests.",
+			Action:  "Check the remote service for a duplicate effect and review the tool's maximum request time.",
 			sql:     resendTooEarlySQL,
 		},
 		{
 			Code: "resend-not-allowed", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an operation was sent again to a tool that could not recognise it",
-			Meaning: "The effect may have happened twice: the tool has no key or id, or had forgotten it, and the attempts before are not proven harmless.",
-			Action:  "Look at the remote for two effects and compensate one; check grant_resend before anything else is sent.",
+			Title:   "an operation was resent without protection against duplicates",
+			Meaning: "The tool had no valid idempotency key or deterministic id, and an earlier attempt may have taken effect.",
+			Action:  "Check the remote service and compensate any duplicate. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     resendNotAllowedSQL,
 		},
 		{
 			Code: "cancel-not-allowed", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "a tool was asked to give up an operation that it should have kept, or that is called done without its word",
-			Meaning: "The effect may be gone although the run or the ledger counts on it.",
-			Action:  "Look at the remote under this id; if the effect is gone, make it again under a new version.",
+			Title:   "a remote cancellation was not permitted, or success after it is unconfirmed",
+			Meaning: "An effect that the run relies on may have been cancelled.",
+			Action:  "Check the remote service. If the effect is gone, request it again with a new effect version.",
 			sql:     cancelNotAllowedSQL,
 		},
 	}

@@ -4,7 +4,7 @@ package doctor
 const activeRunSQL = `
   SELECT t.task_id, CASE WHEN t.active_run_id IS NULL THEN 'has no active run'
       WHEN r.run_id IS NULL THEN 'active run ' || t.active_run_id || ' does not exist'
-      ELSE 'active run ' || r.run_id || ' is of task ' || r.task_id END
+      ELSE 'active run ' || r.run_id || ' belongs to task ' || r.task_id END
   FROM leasehold.agent_tasks t LEFT JOIN leasehold.agent_runs r ON r.run_id = t.active_run_id
   WHERE r.task_id IS DISTINCT FROM t.task_id
     AND NOT EXISTS (SELECT FROM leasehold.archived_runs a WHERE a.run_id = t.active_run_id AND a.task_id = t.task_id)
@@ -23,7 +23,7 @@ const twoLiveRunsSQL = `
 
 // -- name: DoctorRunState
 const runStateSQL = `
-  SELECT r.run_id::text, 'is ' || r.status || ', its journal ends in ' || coalesce(j.kind, 'nothing')
+  SELECT r.run_id::text, 'is ' || r.status || ', its journal ends in ' || coalesce(j.kind, '(none)')
       || CASE WHEN r.finished_at IS NULL THEN '' ELSE ', finished at ' || r.finished_at END
       || CASE WHEN r.result IS NULL THEN '' ELSE ', has a result' END
       || CASE WHEN r.failure IS NULL THEN '' ELSE ', has a failure' END
@@ -130,50 +130,50 @@ func runChecks() []Check {
 		{
 			Code: "run-two-live", Group: Ledger, Severity: Error,
 			Title:   "a task has two live runs",
-			Meaning: "Two executions of one piece of work may cause its effects twice; the unique index that forbids it is gone or was bypassed.",
-			Action:  "Cancel the run that is not the task's active one, then restore the index.",
+			Meaning: "The unique index on live runs is missing or was bypassed, so effects may be duplicated.",
+			Action:  "Cancel the run that is not the task's active run, then recreate the index.",
 			sql:     twoLiveRunsSQL,
 		},
 		{
 			Code: "run-not-active", Group: Ledger, Severity: Error, Scans: "agent_tasks",
-			Title:   "a task's active run is missing, another task's, or not the live one",
-			Meaning: "A retry looks at the active run to see whether the task is still being executed, and would look at the wrong one.",
-			Action:  "Do not retry the task; find out who wrote agent_tasks past the functions, and set active_run_id to the task's newest run.",
+			Title:   "a task's active_run_id is missing or wrong",
+			Meaning: "A task retry would check the wrong run.",
+			Action:  "Do not retry the task. Set active_run_id to its newest run and find out what wrote to agent_tasks directly.",
 			sql:     activeRunSQL,
 		},
 		{
 			Code: "run-state", Group: Ledger, Severity: Error, Scans: "agent_runs",
-			Title:   "a run's state is not the one that its journal ends in",
-			Meaning: "The run's row or its journal was changed past the functions, or part of one transaction is missing.",
-			Action:  "Believe the journal; restore the row from it, and look for what else that hand or that failover touched.",
+			Title:   "a run's status does not match its journal",
+			Meaning: "The run or its journal was edited directly, or data was lost.",
+			Action:  "Restore the row from the journal and check for other changes from that time.",
 			sql:     runStateSQL,
 		},
 		{
 			Code: "run-revision", Group: Ledger, Severity: Error, Scans: "agent_runs, run_journal",
-			Title:   "a run's journal does not count from 1 to its revision without a gap",
-			Meaning: "An accepted write is missing, or one was made that no journal row stands for.",
-			Action:  "Cancel the run if it is live; compare with a backup or the old primary, since a gap is what a failover that lost commits leaves.",
+			Title:   "a run's revision does not match its journal",
+			Meaning: "A journal entry is missing, or a write was not journaled.",
+			Action:  "Cancel the run if it is live. Compare with a backup or the old primary.",
 			sql:     runRevisionSQL,
 		},
 		{
 			Code: "row-without-run", Group: Ledger, Severity: Error, Scans: "every table",
-			Title:   "a row belongs to a run or an operation that does not exist",
-			Meaning: "Runs and operations leave only for the archive, and with all that is theirs, so somebody deleted one, or a restore was partial; an effect may have lost its record.",
-			Action:  "Stop dispatching (`set_gate('no_dispatch', who, why)`) until the missing rows are restored.",
+			Title:   "a row refers to a missing run or operation",
+			Meaning: "Rows were deleted or a restore was incomplete, so an effect may have no record.",
+			Action:  "Stop writes with `leasehold failover close` and restore the missing rows.",
 			sql:     rowWithoutRunSQL,
 		},
 		{
 			Code: "not-compensated", Group: Ledger, Severity: Error, Scans: "run_journal",
-			Title:   "a failed or cancelled run has effects to undo, and nothing undoes them",
-			Meaning: "Its workflow registered how to undo them, and the run that does so is created with the end of the run, or not at all.",
-			Action:  "Undo them by hand, the last one first, and find out how the run was ended.",
+			Title:   "a failed or cancelled run has no compensation run",
+			Meaning: "The workflow registered compensations, but they will never start.",
+			Action:  "Undo the effects manually in reverse order and find out how the run was ended.",
 			sql:     notCompensatedSQL,
 		},
 		{
 			Code: "skipped-effect", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations",
-			Title:   "a run ended without reaching an effect that it had caused",
+			Title:   "a run ended after its replay skipped a recorded effect",
 			Meaning: "The code changed or took another path on replay, so the effect may exist twice or be unused. For runs from before protocol 2, the check lists candidates only.",
-			Action:  "Compare the run's operations with the workflow's code, and undo an unwanted effect at the provider.",
+			Action:  "Compare the run's operations with the workflow code and undo any unwanted effect at the remote service.",
 			sql:     skippedEffectSQL,
 		},
 	}

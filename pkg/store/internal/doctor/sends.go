@@ -17,7 +17,7 @@ const sendBeforeRowSQL = `
 const sendWindowSQL = `
   SELECT o.operation_id, 'sent from ' || o.first_send_at || ' until ' || o.last_send_until
       || coalesce(', claimed until ' || o.dispatch_until, '') || '; its journal has a claim at '
-      || coalesce(j.first::text, 'no time') || ' and the last send at ' || j.last
+      || coalesce(j.first::text, '(none)') || ' and the last send at ' || j.last
   FROM leasehold.tool_operations o
   JOIN (SELECT e.operation_id, min(e.created_at) FILTER (WHERE e.kind = 'claim') AS first,
           (array_agg(e.created_at ORDER BY e.revision DESC))[1] AS last
@@ -70,37 +70,37 @@ func sendChecks() []Check {
 	return []Check{
 		{
 			Code: "claim-not-expired", Group: Ledger, Severity: Warning,
-			Title:   "a claim ran out and its operation was not turned into a doubt",
-			Meaning: "No reconciler has swept for that long; nobody asks the remote what became of the request.",
-			Action:  "See whether a reconciler runs and whether its sweeps fail (`/readyz`, its log).",
+			Title:   "a claim expired and its operation is still dispatching",
+			Meaning: "No reconciler has swept expired claims within the grace period.",
+			Action:  "Check that a reconciler is running, and check its `/readyz` endpoint and log.",
 			sql:     claimNotExpiredSQL,
 		},
 		{
 			Code: "send-before-row", Group: Ledger, Severity: Error, Scans: "tool_operations", ByClock: true,
-			Title:   "an operation was sent before it was in the ledger",
-			Meaning: "The request could have left without a record of it, or the database's clock was set back between plan and claim.",
-			Action:  "If the clock did not go back, look at the remote for arrivals before the row, and find who sends past the ledger.",
+			Title:   "an operation was sent before it was registered",
+			Meaning: "The request had no record when it was sent, or the database clock moved backward.",
+			Action:  "If the clock was correct, check the remote service for earlier requests and identify their sender.",
 			sql:     sendBeforeRowSQL,
 		},
 		{
 			Code: "send-window", Group: Ledger, Severity: Error, Scans: "tool_operations, operation_journal",
-			Title:   "an operation's times of sending are not those of its journaled claims",
-			Meaning: "A claim was moved or lengthened past the functions; what waits for the last sender's end would wait too short.",
-			Action:  "Do not conclude absence for this operation by query; restore the times from the journal, as leasehold_owner.",
+			Title:   "an operation's send times do not match its journal",
+			Meaning: "A claim was edited directly, so a resend or decision may not wait for a request in flight.",
+			Action:  "Do not treat a not-found response as proof of failure. Restore the times from the journal.",
 			sql:     sendWindowSQL,
 		},
 		{
 			Code: "claim-after-retry", Group: Ledger, Severity: Error, Scans: "agent_runs", ByClock: true,
-			Title:   "an operation was claimed although its run had been seen as finished",
-			Meaning: "A cancelled run's effect may have been sent after the cancellation was acknowledged.",
-			Action:  "Look at the remote under this id; check that claim_operations reads the run after it locked the operation.",
+			Title:   "an operation was claimed after its task was retried",
+			Meaning: "The request may have been sent after the run's cancellation was confirmed.",
+			Action:  "Check the remote service for this operation. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
 			sql:     claimAfterRetrySQL,
 		},
 		{
 			Code: "claim-after-end", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations", ByClock: true,
-			Title:   "a claim or a re-send is dated over a second after its run's end",
-			Meaning: "Either the end's commit was slow and the claim came before it was visible, which is allowed, or the claim ignored it; the dates alone cannot tell.",
-			Action:  "Compare with when the cancellation was answered, and with the server's log of slow commits and standby waits at that time.",
+			Title:   "a claim or resend is dated over one second after its run ended",
+			Meaning: "Either the run's final commit was slow, which is harmless, or the claim ignored it.",
+			Action:  "Compare with the time at which the cancellation returned, and check the PostgreSQL log for slow commits and standby waits.",
 			sql:     claimAfterEndSQL,
 		},
 	}

@@ -11,7 +11,7 @@ const doubtForgottenSQL = `
 // -- name: DoctorDoubtOld
 const doubtOldSQL = `
   SELECT o.operation_id, 'unknown since ' || o.unknown_since || ' after ' || o.rounds || ' rounds; '
-      || coalesce('waits for a person: ' || o.attention, 'next attempt at ' || o.next_attempt_at)
+      || coalesce('needs manual review: ' || o.attention, 'next attempt at ' || o.next_attempt_at)
   FROM leasehold.tool_operations o
   WHERE o.status = 'unknown' AND o.settled_at IS NULL AND o.unknown_since < now() - $3
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)`
@@ -26,15 +26,15 @@ const doubtForPersonSQL = `
 //
 // -- name: DoctorContradiction
 const contradictionSQL = `
-  SELECT c.operation_id, 'is ' || coalesce(c.from_status, 'nothing') || ', an answer of ' || c.created_at || ' says '
-      || coalesce(c.to_status, 'nothing')
+  SELECT c.operation_id, 'is ' || coalesce(c.from_status, '(none)') || ', a response at ' || c.created_at || ' says '
+      || coalesce(c.to_status, '(none)')
   FROM leasehold.operation_journal c
   WHERE c.kind = 'contradiction' AND NOT EXISTS (
     SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)`
 
 // -- name: DoctorEvidenceOfNothing
 const evidenceOfNothingSQL = `
-  SELECT j.operation_id, count(*) || ' answers, the last at ' || max(j.created_at)
+  SELECT j.operation_id, count(*) || ' responses, the last at ' || max(j.created_at)
   FROM leasehold.operation_journal j
   WHERE j.entry > 0 AND NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id)
     AND NOT EXISTS (SELECT FROM leasehold.archived_operations o WHERE o.operation_id = j.operation_id)
@@ -42,7 +42,7 @@ const evidenceOfNothingSQL = `
 
 // -- name: DoctorDecidedByOne
 const decidedByOneSQL = `
-  SELECT d.operation_id, 'decided as ' || coalesce(d.to_status, 'nothing') || ' by ' || coalesce(d.evidence ->> 'actor', 'nobody')
+  SELECT d.operation_id, 'decided as ' || coalesce(d.to_status, '(none)') || ' by ' || coalesce(d.evidence ->> 'actor', '(none)')
   FROM leasehold.operation_journal d JOIN leasehold.tool_operations o USING (operation_id)
   WHERE d.kind = 'decide' AND (o.capabilities ->> 'second_person')::boolean AND NOT EXISTS (
     SELECT FROM leasehold.operation_journal p
@@ -53,7 +53,7 @@ const decidedByOneSQL = `
 
 // -- name: DoctorActUnaudited
 const actUnauditedSQL = `
-  SELECT j.operation_id, j.kind || ' by ' || coalesce(j.evidence ->> 'actor', 'nobody') || ' at ' || j.created_at
+  SELECT j.operation_id, j.kind || ' by ' || coalesce(j.evidence ->> 'actor', '(none)') || ' at ' || j.created_at
   FROM leasehold.operation_journal j
   WHERE j.kind IN ('assign','snooze','propose') AND NOT EXISTS (
     SELECT FROM leasehold.audit_log a
@@ -66,50 +66,50 @@ func doubtChecks() []Check {
 		{
 			Code: "doubt-forgotten", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an unknown operation has no next step",
-			Meaning: "No reconciler will take it up and no person is asked to.",
-			Action:  "Decide it with `leasehold operation resolve`, after looking at the remote; report it, with its journal.",
+			Meaning: "It is neither scheduled for reconciliation nor in manual review.",
+			Action:  "Check the remote service, then run `leasehold operation resolve`. Report a bug with the operation's journal.",
 			sql:     doubtForgottenSQL,
 		},
 		{
 			Code: "doubt-old", Group: Ledger, Severity: Warning,
-			Title:   "an operation is unknown for too long",
-			Meaning: "Its tool cannot be reached or does not say, or a person has not decided yet.",
-			Action:  "See `leasehold operation show`: the last evidence says what is tried and why it does not end.",
+			Title:   "an operation has been unknown for too long",
+			Meaning: "The remote service is unreachable or inconclusive, or an operator has not decided yet.",
+			Action:  "Run `leasehold operation show` and read the latest evidence.",
 			sql:     doubtOldSQL,
 		},
 		{
 			Code: "doubt-for-person", Group: Ledger, Severity: Info,
-			Title:   "an unknown operation waits for a person",
-			Meaning: "Nothing but a decision ends it.",
-			Action:  "Look at the remote, then `leasehold operation resolve`.",
+			Title:   "an unknown operation needs manual review",
+			Meaning: "The reconciler cannot resolve it.",
+			Action:  "Check the remote service, then run `leasehold operation resolve`.",
 			sql:     doubtForPersonSQL,
 		},
 		{
 			Code: "contradiction", Group: Ledger, Severity: Warning, Scans: "audit_log",
-			Title:   "a trusted answer contradicts an operation's final state, and nobody has looked at it",
-			Meaning: "The ledger says one thing about the effect and the remote another; the final state stays.",
-			Action:  "Look at the remote under this id, and compensate or adopt the effect by hand; then `leasehold operation acknowledge`.",
+			Title:   "an operation has an unacknowledged contradiction",
+			Meaning: "A trusted response disagrees with the final status, which does not change.",
+			Action:  "Check the remote service, compensate or keep the effect, then run `leasehold operation acknowledge`.",
 			sql:     contradictionSQL,
 		},
 		{
 			Code: "decided-by-one", Group: Ledger, Severity: Error, Scans: "operation_journal",
-			Title:   "an operation whose tool asks for a second person was decided by one",
-			Meaning: "Nobody else had proposed that decision at that revision in the 24 hours before it.",
-			Action:  "Look at the remote under this id, and find who wrote the decision past decide_operation.",
+			Title:   "one operator made a decision that requires two",
+			Meaning: "No other operator proposed it at that revision in the previous 24 hours.",
+			Action:  "Check the remote service and find out who wrote the decision directly.",
 			sql:     decidedByOneSQL,
 		},
 		{
 			Code: "act-unaudited", Group: Ledger, Severity: Error, Scans: "operation_journal, audit_log",
-			Title:   "a person's act about an operation is not in the audit log",
-			Meaning: "The functions write both in one transaction; somebody wrote the journal past them, or took the audit row away.",
-			Action:  "Compare the audit log with a backup, and find who owns it besides leasehold_owner.",
+			Title:   "an assignment, snooze or proposal is missing from the audit log",
+			Meaning: "It was written directly to the journal, or its audit entry was deleted.",
+			Action:  "Compare the audit log with a backup and run `leasehold doctor --privileges`.",
 			sql:     actUnauditedSQL,
 		},
 		{
 			Code: "evidence-of-nothing", Group: Ledger, Severity: Warning, Scans: "operation_journal",
-			Title:   "there is an answer about an operation that this database does not know",
-			Meaning: "Something was sent whose ledger row is gone: lost in a failover, or sent for another database.",
-			Action:  "Look at the remote under this id; compare with a backup or the old primary.",
+			Title:   "evidence refers to an operation that does not exist",
+			Meaning: "The operation was lost in a failover or belongs to another database.",
+			Action:  "Check the remote service for this operation. Compare with a backup or the old primary.",
 			sql:     evidenceOfNothingSQL,
 		},
 	}

@@ -28,7 +28,7 @@ const queueLeftOverSQL = `
 
 // -- name: DoctorTimerOverdue
 const timerOverdueSQL = `
-  SELECT q.run_id::text, 'was to be ready at ' || q.available_at
+  SELECT q.run_id::text, 'was due at ' || q.available_at
   FROM leasehold.run_queue q WHERE NOT q.ready AND q.available_at < now() - $2`
 
 // wakeChecks are about runs that nobody would ever look at again.
@@ -36,30 +36,30 @@ func wakeChecks() []Check {
 	return []Check{
 		{
 			Code: "run-asleep", Group: Ledger, Severity: Error,
-			Title:   "nothing will ever wake a live run",
-			Meaning: "It has no owned lease, no place in the queue, and waits for no open operation: a wake-up was lost.",
-			Action:  "Cancel the run and retry its task (finished steps keep their results); report it, with the run's journal.",
+			Title:   "a live run cannot resume",
+			Meaning: "A wake-up was lost: the run has no owner, no queue entry and no open operation to wait for.",
+			Action:  "Cancel the run and retry its task; finished steps keep their results. Report a bug with the run's journal.",
 			sql:     runAsleepSQL,
 		},
 		{
 			Code: "wait-count", Group: Ledger, Severity: Error,
-			Title:   "a parked run waits for another number of operations than are open",
-			Meaning: "It will be woken too early, or never, because somebody finished an operation without counting it down.",
-			Action:  "Cancel the run and retry its task if it does not wake by itself; report it, with the journals of its operations.",
+			Title:   "a waiting run's count of open operations is wrong",
+			Meaning: "The run will resume too early or never.",
+			Action:  "If it does not resume, cancel it and retry its task. Report a bug with the journals of its operations.",
 			sql:     waitCountSQL,
 		},
 		{
 			Code: "queue-left-over", Group: Ledger, Severity: Warning,
 			Title:   "a finished run is still in the queue",
-			Meaning: "A wake-up crossed the run's end; the row does no harm and the next worker of its workflow removes it.",
-			Action:  "See whether a worker serves that workflow and queue.",
+			Meaning: "A wake-up raced with the end of the run. The row is harmless and the next worker removes it.",
+			Action:  "Check that a worker serves the run's workflow and queue.",
 			sql:     queueLeftOverSQL,
 		},
 		{
 			Code: "timer-overdue", Group: Ledger, Severity: Warning,
-			Title:   "a timer or a retry is due and was not made ready",
-			Meaning: "No worker has asked for work for that long.",
-			Action:  "See whether workers run and can reach the database.",
+			Title:   "a timer or retry is overdue",
+			Meaning: "No worker has polled the queue within the grace period.",
+			Action:  "Check that workers are running and can reach the database.",
 			sql:     timerOverdueSQL,
 		},
 	}
