@@ -90,7 +90,7 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 	}
 	missing, err := lines(ctx, tx, missingPrivilegesSQL, groups, names)
 	if err != nil {
-		return nil, fmt.Errorf("look at one's own privileges: %w", err)
+		return nil, fmt.Errorf("check privileges: %w", err)
 	}
 	if len(missing) > 0 {
 		return nil, fmt.Errorf("role %s lacks %s: run these statements as an administrator", conn.Config().User, strings.Join(missing, ", "))

@@ -41,13 +41,13 @@ var loginName = regexp.MustCompile(`^[a-z_][a-z0-9_-]{0,62}$`)
 func (l Login) validate() error {
 	switch {
 	case !slices.Contains(Logins(), l.Group):
-		return fmt.Errorf("login %q: no role %q, only %s", l.Name, l.Group, strings.Join(Logins(), ", "))
+		return fmt.Errorf("login %q: unknown role %q; use one of %s", l.Name, l.Group, strings.Join(Logins(), ", "))
 	case !loginName.MatchString(l.Name):
-		return fmt.Errorf("login %q: a name has up to 63 of a-z, 0-9, _ and -, and begins with a letter or _", l.Name)
+		return fmt.Errorf("login %q: a name must have up to 63 characters of a-z, 0-9, _ and -, and begin with a letter or _", l.Name)
 	case strings.HasPrefix(l.Name, "pg_"):
-		return fmt.Errorf("login %q: names that begin with pg_ are PostgreSQL's", l.Name)
+		return fmt.Errorf("login %q: the prefix pg_ is reserved by PostgreSQL", l.Name)
 	case l.Name == owner || slices.Contains(Logins(), strings.TrimPrefix(l.Name, "leasehold_")) && strings.HasPrefix(l.Name, "leasehold_"):
-		return fmt.Errorf("login %q is a group role, which nobody logs in with", l.Name)
+		return fmt.Errorf("login %q: the name is reserved for a group role", l.Name)
 	case l.Password != "":
 		if err := checkPassword(l.Password); err != nil {
 			return fmt.Errorf("login %q: %w", l.Name, err)
@@ -63,7 +63,7 @@ func validateLogins(logins []Login) error {
 			return err
 		}
 		if seen[l.Name] {
-			return fmt.Errorf("login %q is given twice, and has one role", l.Name)
+			return fmt.Errorf("login %q is given twice; a login can have only one role", l.Name)
 		}
 		seen[l.Name] = true
 	}

@@ -48,7 +48,7 @@ func thisRelease() release { return release{files: files, protocol: Protocol, mi
 func (s State) Serves() error {
 	switch {
 	case s.Speaks < s.Minimum:
-		return fmt.Errorf("%w (it speaks protocol %d, and %d is the least that the database serves)", ErrProgramOld, s.Speaks, s.Minimum)
+		return fmt.Errorf("%w (it uses protocol %d; the database requires at least %d)", ErrProgramOld, s.Speaks, s.Minimum)
 	case s.Newer():
 		return nil
 	case s.Version < s.Target || s.Protocol < s.Speaks:

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-const rolesHeader = `-- The database roles of Leasehold: groups, schema, grants and logins.
+const rolesHeader = `-- Leasehold's group roles, schema, grants and logins.
 --
--- Run it as a superuser, or as the migrator that docs/operations/deploy.md describes, in the
--- database of Leasehold. It may be repeated. It takes nothing away that somebody
--- else has granted: "leasehold doctor --privileges" finds that.
+-- Run this in Leasehold's database as a superuser, or as the migrator described
+-- in docs/operations/deploy.md. It is safe to repeat. It does not revoke
+-- extra grants; "leasehold doctor --privileges" reports them.
 `
 
 var grantStatement = regexp.MustCompile(`(?ms)^GRANT .*?;`)
@@ -33,7 +33,7 @@ func RolesScript(logins []Login) (string, error) {
 		fmt.Fprintf(&script, "\n-- ## %s\n\n%s", s.does, s.sql)
 	}
 	for _, l := range logins {
-		fmt.Fprintf(&script, "-- Its password, in psql: \\password %s\n", l.Name)
+		fmt.Fprintf(&script, "-- Set the password in psql: \\password %s\n", l.Name)
 	}
 	return script.String(), nil
 }
@@ -50,7 +50,7 @@ func roleSteps(logins []Login) ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := []step{{"group roles and schema", src.roles.text}, {"who may call and read what", grants}}
+	steps := []step{{"group roles and schema", src.roles.text}, {"function and table grants", grants}}
 	for _, l := range logins {
 		steps = append(steps, step{"login " + l.Name + " of role " + l.Group, l.script()})
 	}

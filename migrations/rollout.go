@@ -52,7 +52,7 @@ type Inventory struct {
 
 // ErrOldWriters means that somebody still writes tables of the ledger itself. It is a
 // protocol.ErrConflict.
-var ErrOldWriters error = refusal("the ledger is still written past its functions")
+var ErrOldWriters error = refusal("tables can still be written directly")
 
 // directWriters are the roles that can write tables of the ledger themselves, over
 // memberships of memberships: whoever may become a role may do what it does. The
@@ -139,11 +139,11 @@ func inventory(ctx context.Context, conn *pgx.Conn) (list Inventory, err error) 
 func writers(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
 	rows, err := conn.Query(ctx, writersSQL)
 	if err != nil {
-		return nil, fmt.Errorf("list who writes: %w", err)
+		return nil, fmt.Errorf("list roles with write access: %w", err)
 	}
 	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Writer])
 	if err != nil {
-		return nil, fmt.Errorf("list who writes: %w", err)
+		return nil, fmt.Errorf("list roles with write access: %w", err)
 	}
 	return list, nil
 }
@@ -203,7 +203,7 @@ func Enforce(ctx context.Context, dsn string, o EnforceOptions) (Enforced, error
 		return Enforced{}, fmt.Errorf("%w: actor and reason must be given", protocol.ErrInvalid)
 	}
 	if slices.Contains(o.Except, "") {
-		return Enforced{}, fmt.Errorf("%w: a session without a name may be anybody's, and no exception", protocol.ErrInvalid)
+		return Enforced{}, fmt.Errorf("%w: an excepted application name must not be empty", protocol.ErrInvalid)
 	}
 	conn, err := migrator(ctx, dsn)
 	if err != nil {
@@ -230,7 +230,7 @@ func Enforce(ctx context.Context, dsn string, o EnforceOptions) (Enforced, error
 		return Enforced{}, err
 	}
 	if err := drained(ctx, conn, roles, o.Except, deadline); err != nil {
-		return done, fmt.Errorf("what they could do is taken away, but a statement that began before may still end: %w", err)
+		return done, fmt.Errorf("write access was revoked, but a running statement may still commit: %w", err)
 	}
 	return done, nil
 }
@@ -259,7 +259,7 @@ func drained(ctx context.Context, conn *pgx.Conn, roles, except []string, deadli
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%w, or can be, by %s: stop them, and enforce again", ErrOldWriters, strings.Join(alive, ", "))
+			return fmt.Errorf("%w by %s: stop these sessions and try again", ErrOldWriters, strings.Join(alive, ", "))
 		}
 		select {
 		case <-ctx.Done():
@@ -337,7 +337,7 @@ func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceO
 		return err
 	}
 	if _, err := tx.Exec(ctx, auditEnforceSQL, o.Actor, o.Reason, statements, o.Except); err != nil {
-		return fmt.Errorf("note it in the audit log: %w", lacking(conn, err))
+		return fmt.Errorf("write audit entry: %w", lacking(conn, err))
 	}
 	if err := tx.Commit(ctx); err != nil {
 		return fmt.Errorf("enforce: %w: %w", protocol.ErrOutcomeUnknown, err)
@@ -353,7 +353,7 @@ func stillWriting(left []Writer) error {
 	for i, w := range left {
 		names[i] = fmt.Sprintf("%s (by %s)", w.Role, w.Via)
 	}
-	return fmt.Errorf("%w: %s can still write, by rights that are not this database's to take away; revoke them, and enforce again",
+	return fmt.Errorf("%w: %s can still write through privileges granted outside this database; revoke them and try again",
 		ErrOldWriters, strings.Join(names, ", "))
 }
 
@@ -377,9 +377,9 @@ func CheckRollback(ctx context.Context, dsn, login string) (roles []string, err 
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, fmt.Errorf("%w: no role %q", protocol.ErrNotFound, login)
 	case err != nil:
-		return nil, fmt.Errorf("look at role %q: %w", login, err)
+		return nil, fmt.Errorf("read role %q: %w", login, err)
 	case super:
-		return nil, fmt.Errorf("%w: role %q is a superuser, whom nothing holds back", ErrOldWriters, login)
+		return nil, fmt.Errorf("%w: role %q is a superuser", ErrOldWriters, login)
 	}
 	list, err := writers(ctx, conn)
 	if err != nil {

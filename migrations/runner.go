@@ -147,7 +147,7 @@ func (r run) roles(ctx context.Context) error {
 		if err := runScript(ctx, conn, r.want.roles); err != nil {
 			return err
 		}
-		return asOwner(ctx, conn, script{name: "table of the digest", text: createDigestSQL})
+		return asOwner(ctx, conn, script{name: "digest table", text: createDigestSQL})
 	})
 }
 

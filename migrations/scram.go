@@ -20,11 +20,11 @@ const scramRounds = 4096
 // different ways before they hash them.
 func checkPassword(password string) error {
 	if len(password) < 12 || len(password) > 256 {
-		return errors.New("a password has 12 to 256 characters")
+		return errors.New("a password must have 12 to 256 characters")
 	}
 	for _, c := range []byte(password) {
 		if c < ' ' || c > '~' {
-			return errors.New("a password has printable ASCII characters only")
+			return errors.New("a password must contain only printable ASCII characters")
 		}
 	}
 	return nil

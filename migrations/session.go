@@ -28,7 +28,7 @@ func refusePooler(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil || !lent {
 		return err
 	}
-	return fmt.Errorf("%w: %s:%d is a pooler in transaction mode: connect to PostgreSQL itself", ErrPooled, config.Host, config.Port)
+	return fmt.Errorf("%w: %s:%d is a pooler in transaction mode: connect directly to PostgreSQL", ErrPooled, config.Host, config.Port)
 }
 
 // openSessions prepares connections for a migration. role, when given, is taken on by each.

@@ -43,7 +43,7 @@ func New(_ context.Context, cfg Config) (*Access, error) {
 		return nil, err
 	}
 	if len(cfg.Users)+len(cfg.Tokens) == 0 && cfg.OIDC == nil && cfg.Loopback.Name == "" {
-		return nil, errors.New("nobody could come in: set console.users, console.tokens or console.oidc")
+		return nil, errors.New("no authentication is configured: set console.users, console.tokens or console.oidc")
 	}
 	a := &Access{
 		users: map[string]User{}, tokens: map[string]Token{}, lifetime: cfg.SessionLifetime, loopback: cfg.Loopback,
@@ -97,9 +97,9 @@ func (a *Access) Guard(least Role, next http.Handler) http.Handler {
 		case !ok:
 			refuse(w, http.StatusUnauthorized, "Sign in first. Nothing was done.")
 		case !byToken && !a.sameOrigin(r):
-			a.forbid(w, r, "this did not come from a page of this server; nothing was done")
+			a.forbid(w, r, "cross-origin request rejected; nothing was done")
 		case least < Viewer || p.Role < least:
-			a.forbid(w, r, fmt.Sprintf("%s is %s, and this takes %s; nothing was done", p.Name, p.Role, least))
+			a.forbid(w, r, fmt.Sprintf("%s has the %s role, but this action requires %s; nothing was done", p.Name, p.Role, least))
 		default:
 			still := func() bool {
 				now, _, ok := a.who(r)

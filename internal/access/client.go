@@ -12,7 +12,7 @@ const (
 	maxProviderAnswer  = 1 << 20
 )
 
-var errProviderAnswer = errors.New("the provider's answer is longer than a megabyte")
+var errProviderAnswer = errors.New("the provider's response exceeds 1 MiB")
 
 // newProviderClient asks a provider and nobody whom it names instead: followed, a
 // redirect would carry our client's secret to a place that nobody configured.

@@ -103,7 +103,7 @@ func parseLines(text, form string, f func(name string, role Role, secret string)
 			err = f(fields[0], role, fields[2])
 		}
 		if err == nil && seen[fields[0]] {
-			err = fmt.Errorf("%q is there twice", fields[0])
+			err = fmt.Errorf("%q is listed twice", fields[0])
 		}
 		seen[fields[0]] = true
 		if err != nil {
@@ -146,27 +146,27 @@ func (c Config) validate() error {
 	}
 	for _, k := range c.CookieKeys {
 		if len(k) != keySize {
-			errs = append(errs, fmt.Errorf("cookie_keys: a key has %d bytes, not %d", len(k), keySize))
+			errs = append(errs, fmt.Errorf("cookie_keys: a key must have %d bytes, not %d", len(k), keySize))
 		}
 	}
 	if c.SessionLifetime < time.Minute {
 		errs = append(errs, fmt.Errorf("session_lifetime: must be at least 1m, not %s", c.SessionLifetime))
 	}
 	if c.PublicURL != "" && !isSite(c.PublicURL) {
-		errs = append(errs, fmt.Errorf("public_url: must be such as https://leasehold.example, not %q", c.PublicURL))
+		errs = append(errs, fmt.Errorf("public_url: must be a URL such as https://leasehold.example, not %q", c.PublicURL))
 	}
 	if o := c.OIDC; o != nil {
 		if u, err := url.Parse(o.Issuer); err != nil || u.Host == "" || u.Scheme != "https" && !isLoopback(u.Hostname()) {
-			errs = append(errs, fmt.Errorf("oidc.issuer: must be a URL of https, not %q", o.Issuer))
+			errs = append(errs, fmt.Errorf("oidc.issuer: must be an https URL, not %q", o.Issuer))
 		}
 		if o.ClientID == "" {
 			errs = append(errs, errors.New("oidc.client_id: must be given"))
 		}
 		if len(o.Roles) == 0 {
-			errs = append(errs, errors.New("oidc: nobody has a role: set oidc.viewers, oidc.operators or oidc.admins"))
+			errs = append(errs, errors.New("oidc: no roles are assigned: set oidc.viewers, oidc.operators or oidc.admins"))
 		}
 		if c.PublicURL == "" {
-			errs = append(errs, errors.New("public_url: must be given with oidc: the provider sends people back to it"))
+			errs = append(errs, errors.New("public_url: must be given with oidc, which needs a redirect URL"))
 		}
 	}
 	return errors.Join(errs...)

@@ -67,8 +67,8 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 	}
 	if !a.tries.allow(r.RemoteAddr, name) {
 		w.Header().Set("Retry-After", "10")
-		a.logger.WarnContext(r.Context(), "sign-in is refused after too many tries", "user", name, "remote", r.RemoteAddr)
-		a.page(w, http.StatusTooManyRequests, next, "Too many tries. Wait ten seconds.")
+		a.logger.WarnContext(r.Context(), "sign-in rate limit exceeded", "user", name, "remote", r.RemoteAddr)
+		a.page(w, http.StatusTooManyRequests, next, "Too many attempts. Wait ten seconds.")
 		return
 	}
 	u, ok := a.users[name]
@@ -83,7 +83,7 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 	}
 	if right := verify(u.Hash, r.PostFormValue("password")); !ok || !right {
 		a.logger.WarnContext(r.Context(), "sign-in failed", "user", name, "remote", r.RemoteAddr)
-		a.page(w, http.StatusUnauthorized, next, "Name or password is wrong.")
+		a.page(w, http.StatusUnauthorized, next, "Incorrect name or password.")
 		return
 	}
 	a.tries.succeeded(r.RemoteAddr, name)
@@ -92,8 +92,8 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 
 func (a *Access) welcome(w http.ResponseWriter, r *http.Request, p Person, mark, next string) {
 	if err := a.begin(w, p, mark); err != nil {
-		a.logger.ErrorContext(r.Context(), "session could not be begun", "user", p.Name, "error", err)
-		a.page(w, http.StatusInternalServerError, next, "You could not be signed in; the log has the reason.")
+		a.logger.ErrorContext(r.Context(), "failed to create session", "user", p.Name, "error", err)
+		a.page(w, http.StatusInternalServerError, next, "Sign-in failed. See the server log for details.")
 		return
 	}
 	a.logger.InfoContext(r.Context(), "signed in", "user", p.Name, "role", p.Role.String(), "remote", r.RemoteAddr)
@@ -102,7 +102,7 @@ func (a *Access) welcome(w http.ResponseWriter, r *http.Request, p Person, mark,
 
 func (a *Access) logout(w http.ResponseWriter, r *http.Request) {
 	if !a.sameOrigin(r) {
-		refuse(w, http.StatusForbidden, "this did not come from a page of this server; nothing was done")
+		refuse(w, http.StatusForbidden, "cross-origin request rejected; nothing was done")
 		return
 	}
 	if p, ok := a.signedIn(r); ok {

@@ -62,7 +62,7 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
 		// The library keeps the context for its keys: not that of one request.
 		got, err := oidc.NewProvider(oidc.ClientContext(context.WithoutCancel(ctx), p.client), p.cfg.Issuer)
 		if err != nil {
-			return nil, fmt.Errorf("ask the OpenID provider about itself: %w", err)
+			return nil, fmt.Errorf("discover OpenID provider: %w", err)
 		}
 		p.found = got
 	}
@@ -79,14 +79,14 @@ func (p *provider) oauth(found *oidc.Provider) *oauth2.Config {
 func (a *Access) toProvider(w http.ResponseWriter, r *http.Request) {
 	found, err := a.oidc.discover(r.Context())
 	if err != nil {
-		a.logger.ErrorContext(r.Context(), "OpenID provider is away", "error", err)
-		a.page(w, http.StatusBadGateway, r.URL.Query().Get("next"), "Your organisation's sign-in does not answer.")
+		a.logger.ErrorContext(r.Context(), "OpenID provider is unavailable", "error", err)
+		a.page(w, http.StatusBadGateway, r.URL.Query().Get("next"), "The identity provider is unavailable.")
 		return
 	}
 	j := journey{rand.Text(), rand.Text(), oauth2.GenerateVerifier(), local(r.URL.Query().Get("next")), time.Now().Add(loginWindow)}
 	if err := a.setCookie(w, "login", j, loginWindow); err != nil {
-		a.logger.ErrorContext(r.Context(), "sign-in could not be begun", "error", err)
-		a.page(w, http.StatusInternalServerError, "", "You could not be signed in; the log has the reason.")
+		a.logger.ErrorContext(r.Context(), "failed to start sign-in", "error", err)
+		a.page(w, http.StatusInternalServerError, "", "Sign-in failed. See the server log for details.")
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
@@ -99,17 +99,17 @@ func (a *Access) fromProvider(w http.ResponseWriter, r *http.Request) {
 	known := a.readCookie(r, "login", &j)
 	a.dropCookie(w, "login")
 	if !known || j.State == "" || time.Now().After(j.Ends) || r.URL.Query().Get("state") != j.State {
-		a.page(w, http.StatusBadRequest, "", "This sign-in was not begun here, or long ago. Try again.")
+		a.page(w, http.StatusBadRequest, "", "This sign-in request is invalid or has expired. Try again.")
 		return
 	}
 	p, err := a.oidc.person(r.Context(), r.URL.Query().Get("code"), j)
 	switch {
 	case errors.Is(err, errNoRole):
 		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", r.RemoteAddr, "error", err)
-		a.page(w, http.StatusForbidden, j.Next, "Your organisation knows you, and nothing here gives you a role.")
+		a.page(w, http.StatusForbidden, j.Next, "Your account has no role in this console.")
 	case err != nil:
 		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", r.RemoteAddr, "error", err)
-		a.page(w, http.StatusUnauthorized, j.Next, "Your organisation did not vouch for you; the log has the reason.")
+		a.page(w, http.StatusUnauthorized, j.Next, "Your identity could not be verified. See the server log for details.")
 	default:
 		a.welcome(w, r, p, "", j.Next)
 	}
@@ -135,7 +135,7 @@ func (p *provider) person(ctx context.Context, code string, j journey) (Person, 
 		return Person{}, fmt.Errorf("verify id token: %w", err)
 	}
 	if id.Nonce != j.Nonce {
-		return Person{}, errors.New("the id token answers another sign-in")
+		return Person{}, errors.New("the id token's nonce does not match")
 	}
 	claims := map[string]any{}
 	if err := id.Claims(&claims); err != nil {
@@ -143,7 +143,7 @@ func (p *provider) person(ctx context.Context, code string, j journey) (Person, 
 	}
 	name, _ := claims[p.cfg.NameClaim].(string)
 	if name = strings.TrimSpace(name); name == "" {
-		return Person{}, fmt.Errorf("the id token has no claim %q to name the person by", p.cfg.NameClaim)
+		return Person{}, fmt.Errorf("the id token lacks the name claim %q", p.cfg.NameClaim)
 	}
 	if v, said := claims["email_verified"].(bool); p.cfg.NameClaim == "email" && said && !v {
 		return Person{}, errors.New("the provider has not verified the e-mail address")
@@ -153,7 +153,7 @@ func (p *provider) person(ctx context.Context, code string, j journey) (Person, 
 		best = max(best, p.cfg.Roles[value])
 	}
 	if best < Viewer {
-		return Person{}, fmt.Errorf("%w: %s has none by claim %q", errNoRole, name, p.cfg.RoleClaim)
+		return Person{}, fmt.Errorf("%w: user %s, claim %q", errNoRole, name, p.cfg.RoleClaim)
 	}
 	return Person{name, best}, nil
 }

@@ -25,7 +25,7 @@ func digestOf(token string) string {
 
 func checkDigest(digest string) error {
 	if b, err := hex.DecodeString(digest); err != nil || len(b) != sha256.Size || digest != strings.ToLower(digest) {
-		return errors.New("a token's SHA256 must be 64 small hexadecimal digits, as `leasehold console new-token` prints it")
+		return errors.New("a token's SHA256 must be 64 lowercase hexadecimal digits, as printed by `leasehold console new-token`")
 	}
 	return nil
 }

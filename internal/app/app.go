@@ -93,7 +93,7 @@ func (p Prepared) close(ctx context.Context, log *slog.Logger) {
 		return
 	}
 	if err := p.Close(); err != nil {
-		log.WarnContext(ctx, "what the role held could not be given back in order", "error", err)
+		log.WarnContext(ctx, "failed to release the role's resources", "error", err)
 	}
 }
 

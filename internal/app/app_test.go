@@ -97,7 +97,7 @@ func TestWhatARoleEndsWithIsTheExitCode(t *testing.T) {
 		want string
 	}{
 		{"an error", errors.New("no more"), "run worker: no more"},
-		{"nothing, before it was told to stop", nil, "role ended by itself"},
+		{"nothing, before it was told to stop", nil, "role stopped unexpectedly"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -128,7 +128,7 @@ func TestAProcessWaitsForADatabaseThatIsNotThereAndSaysSo(t *testing.T) {
 	if _, body := get(t, probe+"/readyz"); strings.Contains(body, "hunter2") {
 		t.Errorf("/readyz shows the password: %s", body)
 	}
-	p.log.wait(t, "database cannot be used yet")
+	p.log.wait(t, "database is not ready")
 	p.signal(syscall.SIGTERM)
 	if code := p.exit(t); code != ExitOK {
 		t.Errorf("exit code %d", code)

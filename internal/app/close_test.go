@@ -196,7 +196,7 @@ func TestHoweverARoleEndsItsToolsAreClosed(t *testing.T) {
 			}},
 			{"without a database", func(t *testing.T, role Role) {
 				p := inProcess(t, role, "--config", configFile(t, nowhere))
-				p.log.wait(t, "database cannot be used yet")
+				p.log.wait(t, "database is not ready")
 				p.signal(syscall.SIGTERM)
 				p.exit(t)
 			}},

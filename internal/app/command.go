@@ -37,7 +37,7 @@ func execute(ctx context.Context, role Role, args []string, o Options) int {
 	var err error
 	cmd := &cobra.Command{
 		Use:     "leasehold-" + string(role.Name),
-		Short:   fmt.Sprintf("The %s of Leasehold", role.Name),
+		Short:   fmt.Sprintf("Run the Leasehold %s", role.Name),
 		Version: Build(role.Name).Version,
 		Args:    cobra.NoArgs,
 		// Errors are printed below, once, without the usage.
@@ -49,9 +49,9 @@ func execute(ctx context.Context, role Role, args []string, o Options) int {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&o.ConfigFile, "config", "", "configuration file (default: the one LEASEHOLD_CONFIG names, or none)")
-	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "set a key over file and environment, such as worker.slots=20 (repeatable)")
-	cmd.Flags().BoolVar(&o.Check, "check", false, "check the configuration and end: exit code 2 and every mistake if it is not valid")
+	cmd.Flags().StringVar(&o.ConfigFile, "config", "", "configuration file (default: $LEASEHOLD_CONFIG)")
+	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "override a configuration key, such as worker.slots=20 (repeatable)")
+	cmd.Flags().BoolVar(&o.Check, "check", false, "validate the configuration and exit, with code 2 if it is invalid")
 	cmd.SetArgs(args)
 	cmd.SetOut(o.Stdout)
 	cmd.SetErr(o.Stderr)

@@ -22,7 +22,7 @@ const (
 	connectCap  = 5 * time.Second
 )
 
-var errNotTried = errors.New("no attempt to connect has ended yet")
+var errNotTried = errors.New("still connecting to the database")
 
 // database is the way to the database of one process.
 type database struct {
@@ -71,7 +71,7 @@ func (d *database) connect(ctx context.Context) (*store.Store, error) {
 		}
 		pause := backoff.Delay(connectBase, connectCap, attempt)
 		if attempt&(attempt-1) == 0 { // The 1st, 2nd, 4th, 8th time.
-			d.log.WarnContext(ctx, "database cannot be used yet", "error", err, "attempt", attempt)
+			d.log.WarnContext(ctx, "database is not ready", "error", err, "attempt", attempt)
 		}
 		timer := time.NewTimer(pause)
 		select {
@@ -136,7 +136,7 @@ func (d *database) ready(ctx context.Context) error {
 func (d *database) gateOpen(ctx context.Context) error {
 	state, err := d.gateState(ctx)
 	if err == nil && state == "closed" {
-		err = errors.New("the database gate is closed: nothing is written until an operator opens it")
+		err = errors.New("the database gate is closed: writes are blocked until it is reopened")
 	}
 	return err
 }

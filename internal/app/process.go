@@ -20,7 +20,7 @@ import (
 const stopGrace = 15 * time.Second
 
 var (
-	errStopped    = errors.New("told to stop")
+	errStopped    = errors.New("shutdown requested")
 	errNotDrained = errors.New("role did not stop in time")
 )
 
@@ -135,7 +135,7 @@ func (p *process) supervise(
 			}
 		case err := <-worked:
 			if err == nil && tooLate == nil {
-				err = errors.New("role ended by itself")
+				err = errors.New("role stopped unexpectedly")
 			}
 			return errors.Join(failure, err)
 		case <-tooLate:

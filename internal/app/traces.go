@@ -51,7 +51,7 @@ func (t *traces) start(ctx context.Context) (*tracing.Tracer, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.log.InfoContext(ctx, "runs are traced", "endpoint", t.cfg.Endpoint, "one_in", t.cfg.SampleOneIn)
+	t.log.InfoContext(ctx, "tracing is enabled", "endpoint", t.cfg.Endpoint, "one_in", t.cfg.SampleOneIn)
 	return t.provider.Tracer(), nil
 }
 
@@ -61,6 +61,6 @@ func (t *traces) stop(ctx context.Context) {
 		return
 	}
 	if err := t.provider.Stop(ctx); err != nil {
-		t.log.WarnContext(ctx, "last spans are lost", "error", err)
+		t.log.WarnContext(ctx, "failed to export remaining spans", "error", err)
 	}
 }

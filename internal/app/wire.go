@@ -25,9 +25,9 @@ func Exposed(dsn string) string {
 		switch {
 		case onThisMachine(way.Host):
 		case way.TLSConfig == nil:
-			return fmt.Sprintf("connections to %s may go in the clear: who is in between reads and changes what is stored (set sslmode=verify-full)", way.Host)
+			return fmt.Sprintf("connections to %s may be unencrypted (set sslmode=verify-full)", way.Host)
 		case way.TLSConfig.InsecureSkipVerify && way.TLSConfig.VerifyPeerCertificate == nil:
-			unverified = fmt.Sprintf("connections to %s are encrypted, but nobody checks with whom (set sslmode=verify-full)", way.Host)
+			unverified = fmt.Sprintf("connections to %s are encrypted, but the server's identity is not verified (set sslmode=verify-full)", way.Host)
 		}
 	}
 	return unverified
@@ -45,6 +45,6 @@ func (d *database) warnOfExposure(ctx context.Context) {
 		return // it may come yet; connecting says what is wrong
 	}
 	if why := Exposed(dsn.Reveal()); why != "" {
-		d.log.WarnContext(ctx, "database is reached unprotected", "role", d.role, "reason", why)
+		d.log.WarnContext(ctx, "database connection is insecure", "role", d.role, "reason", why)
 	}
 }

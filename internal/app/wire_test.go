@@ -11,7 +11,7 @@ import (
 
 func TestAWayToTheDatabaseThatCanBeOverheardIsCalledSo(t *testing.T) {
 	t.Parallel()
-	const clear, unverified = "db.example may go in the clear", "db.example are encrypted, but nobody checks with whom"
+	const clear, unverified = "db.example may be unencrypted", "db.example are encrypted, but the server's identity is not verified"
 	tests := []struct{ name, dsn, want string }{
 		{"in the clear", "postgres://w:hush@db.example/l?sslmode=disable", clear},
 		{"in the clear if told so", "postgres://w:hush@db.example/l", clear},
@@ -44,7 +44,7 @@ func TestAProcessSaysAtStartThatItsDatabaseIsReachedUnprotected(t *testing.T) {
 	cfg := config.Database{DSN: config.NewSecret("postgres://w:hush@db.example/l?sslmode=disable")}
 	d := newDatabase(cfg, config.RoleWorker, slog.New(slog.NewJSONHandler(&log, nil)), told{})
 	d.warnOfExposure(t.Context())
-	if !strings.Contains(log.String(), `"level":"WARN"`) || !strings.Contains(log.String(), "db.example may go in the clear") || strings.Contains(log.String(), "hush") {
+	if !strings.Contains(log.String(), `"level":"WARN"`) || !strings.Contains(log.String(), "db.example may be unencrypted") || strings.Contains(log.String(), "hush") {
 		t.Errorf("it says %s", &log)
 	}
 }

@@ -33,7 +33,7 @@ type Folder struct {
 }
 
 // ErrInUse: another export writes to the folder.
-var ErrInUse = errors.New("another export is writing to this folder")
+var ErrInUse = errors.New("another export is writing to this directory")
 
 // Open opens a folder to go on with its export; it is made if it is not there. What
 // an export that was broken off has left behind the last whole line of the manifest
@@ -66,10 +66,10 @@ func (f *Folder) begin() error {
 		return err
 	}
 	if err := f.list.Truncate(int64(whole)); err != nil {
-		return fmt.Errorf("drop half a line of the manifest: %w", err)
+		return fmt.Errorf("truncate incomplete manifest line: %w", err)
 	}
 	if _, err := f.list.Seek(int64(whole), io.SeekStart); err != nil {
-		return fmt.Errorf("go to the manifest's end: %w", err)
+		return fmt.Errorf("seek to end of manifest: %w", err)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func parse(content []byte) (list []Entry, err error) {
 		}
 		var e Entry
 		if err := json.Unmarshal(line, &e); err != nil || e.File == "" || e.File != filepath.Base(e.File) {
-			return nil, fmt.Errorf("line %d of the manifest is not one of an export: %w", n+1, errors.Join(err, errors.New("no file is named")))
+			return nil, fmt.Errorf("line %d of the manifest is invalid: %w", n+1, errors.Join(err, errors.New("missing file name")))
 		}
 		list = append(list, e)
 	}

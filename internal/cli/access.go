@@ -93,9 +93,9 @@ func signedIn(r *http.Request) (access.Person, bool) {
 func (e *env) hashPasswordCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
-		Short: "Print what console.users has of a password",
-		Long: `Print what console.users has of a password. It is asked for on a terminal, else
-read from standard input.`,
+		Short: "Hash a password for console.users",
+		Long: `Hash a password for console.users. The command prompts for the password on a
+terminal and otherwise reads standard input.`,
 		Example: `  leasehold console hash-password`,
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -126,9 +126,10 @@ func (e *env) readPassword() (string, error) {
 func (e *env) newTokenCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "new-token NAME ROLE",
-		Short: "Make a token for a program, and the line that console.tokens needs",
-		Long: `Make a token for a program. The token goes to standard output and is not kept
-anywhere; the line for console.tokens, which is no secret, goes to standard error.`,
+		Short: "Generate an API token and its console.tokens entry",
+		Long: `Generate an API token. The token is written to standard output and is not
+stored. Its console.tokens entry, which is not secret, is written to standard
+error.`,
 		Example: `  leasehold console new-token deploys operator > deploys.token`,
 		Args:    exactArgs("NAME", "ROLE"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -146,7 +147,7 @@ anywhere; the line for console.tokens, which is no secret, goes to standard erro
 
 func (e *env) newKeyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "new-cookie-key", Short: "Make a key for console.cookie_keys", Example: `  leasehold console new-cookie-key > cookie-keys`,
+		Use: "new-cookie-key", Short: "Generate a key for console.cookie_keys", Example: `  leasehold console new-cookie-key > cookie-keys`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprintln(e.Out, base64.StdEncoding.EncodeToString(access.NewCookieKey()))

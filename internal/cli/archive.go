@@ -15,7 +15,7 @@ import (
 )
 
 func (e *env) archiveCommand() *cobra.Command {
-	return group("archive", "Move tasks that are over out of the live tables, and look at what was moved",
+	return group("archive", "Archive, export and verify finished tasks",
 		e.archiveRun(), e.archiveStatus(), e.archiveCheck(), e.archiveShow(), e.archiveExport(), e.archiveVerify())
 }
 
@@ -36,14 +36,15 @@ func (e *env) archiveRun() *cobra.Command {
 	var after time.Duration
 	cmd := &cobra.Command{
 		Use:   "run [--after DURATION]",
-		Short: "Archive once what the retention says, as reconcilers do",
-		Long: `Archive once what the retention says, as reconcilers do.
+		Short: "Archive tasks that are past their retention period",
+		Long: `Archive tasks that are past their retention period. Reconcilers also do this
+automatically.
 
-One pass over all runs, in small transactions. A task goes whole, with its runs,
-their steps, operations and evidence, and with the tasks that undid its effects.
-Nothing goes that is not over: docs/operations/retention.md says what is kept, and
-leasehold archive show says why. A pass that is broken off is begun again at any
-time; it loses nothing and moves nothing twice.`,
+Each task moves with its runs, steps, operations, evidence and compensation
+tasks. The command uses small transactions and is safe to interrupt and repeat.
+
+Unfinished tasks are never archived. "leasehold archive show" explains why a
+task is kept; docs/operations/retention.md has the rules.`,
 		Example: `  leasehold archive run
   leasehold archive run --after 720h`,
 		Args: noArgs,
@@ -56,14 +57,14 @@ time; it loses nothing and moves nothing twice.`,
 				return err
 			}
 			if !rules.Ends() {
-				return usageError{fmt.Errorf("retention.rules keeps everything: set it, or give --after")}
+				return usageError{fmt.Errorf("no retention period is configured: set retention.rules or use --after")}
 			}
 			return e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 				return e.archivePass(ctx, st, cfg.Retention, rules)
 			})(cmd, args)
 		},
 	}
-	cmd.Flags().DurationVar(&after, "after", 0, "archive every task this long after its last run ended, whatever retention.rules says")
+	cmd.Flags().DurationVar(&after, "after", 0, "archive tasks that finished at least this long ago (overrides retention.rules)")
 	return cmd
 }
 
@@ -96,7 +97,7 @@ func (e *env) archivePass(ctx context.Context, st *store.Store, pace config.Rete
 
 func (e *env) archiveStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show the retention in force and how much is archived", Example: `  leasehold archive status`,
+		Use: "status", Short: "Show the retention rules and the size of the archive", Example: `  leasehold archive status`,
 		Args: noArgs,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 			cfg, rules, err := e.retention(0)
@@ -134,11 +135,11 @@ const checkedAtOnce = 50
 func (e *env) archiveCheck() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Read the whole archive and compare it with the digests of what was archived",
-		Long: `Read the whole archive and compare it with the digests of what was archived.
+		Short: "Verify archived tasks against their digests",
+		Long: `Verify all archived tasks against their digests. Run this after a restore.
 
-Made after a restore too: an archived task has all its rows, as they were, or it is
-listed. Exit code 4 if one is.`,
+Lists tasks with missing or changed rows, and exits with code 4 if there are
+any.`,
 		Example: `  leasehold archive check`,
 		Args:    noArgs,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
@@ -165,7 +166,7 @@ listed. Exit code 4 if one is.`,
 				return err
 			}
 			if n := len(found.Faults); n > 0 {
-				return fmt.Errorf("%w: %d archived task(s) are not what was archived", protocol.ErrConflict, n)
+				return fmt.Errorf("%w: %d archived task(s) do not match their digests", protocol.ErrConflict, n)
 			}
 			return nil
 		}),
@@ -174,7 +175,7 @@ listed. Exit code 4 if one is.`,
 
 func (e *env) archiveShow() *cobra.Command {
 	return &cobra.Command{
-		Use: "show RUN", Short: "Show whether a run is archived, and why it is not", Example: `  leasehold archive show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
+		Use: "show RUN", Short: "Show whether a run is archived, or why it is kept", Example: `  leasehold archive show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
 		Args: exactArgs("RUN"),
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
 			id, err := protocol.ParseRunID(args[0])

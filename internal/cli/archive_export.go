@@ -25,16 +25,16 @@ func (e *env) archiveExport() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "export --to DIR",
-		Short: "Copy what is archived, and is not in DIR yet, into files",
-		Long: `Copy what is archived, and is not in DIR yet, into files.
+		Short: "Export archived tasks to files",
+		Long: `Export the archived tasks that are not yet in DIR. Nothing is deleted from the
+database.
 
-Compressed lines of JSON, one for each task and one for each of its rows, in files
-that are never changed again; manifest.ndjson names each with its SHA-256. A file is
-named there once it was written, flushed and read back. An export that is broken off
-goes on where the last file ends. Nothing is deleted from the database.
+The files are compressed JSON Lines, with one line per task and per row. Each
+file is flushed and read back, then listed with its SHA-256 in manifest.ndjson
+and never changed. An interrupted export resumes after the last complete file.
 
-The files hold what the database holds: what a data policy encrypts is encrypted in
-them, and all else can be read. Keep them as you keep a dump.`,
+Only fields that a data policy encrypts are encrypted in the files. Protect them
+like a database dump.`,
 		Example: `  leasehold archive export --to /srv/archive`,
 		Args:    noArgs,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
@@ -44,7 +44,7 @@ them, and all else can be read. Keep them as you keep a dump.`,
 			case perFile < 1:
 				return usageError{fmt.Errorf("--tasks-per-file must be at least 1, not %d", perFile)}
 			case settled < 0:
-				return usageError{fmt.Errorf("--settled must not be below zero, but is %s", settled)}
+				return usageError{fmt.Errorf("--settled must not be negative, got %s", settled)}
 			}
 			folder, err := archivefile.Open(dir)
 			if err != nil {
@@ -53,9 +53,9 @@ them, and all else can be read. Keep them as you keep a dump.`,
 			return errors.Join(e.exportInto(ctx, st, folder, perFile, settled), folder.Close())
 		}),
 	}
-	cmd.Flags().StringVar(&dir, "to", "", "folder of the files; it is made if it is not there")
-	cmd.Flags().IntVar(&perFile, "tasks-per-file", 1000, "tasks in one file")
-	cmd.Flags().DurationVar(&settled, "settled", 10*time.Minute, "leave what was archived less than this ago for the next time; longer than a step of archiving takes")
+	cmd.Flags().StringVar(&dir, "to", "", "output directory, created if missing")
+	cmd.Flags().IntVar(&perFile, "tasks-per-file", 1000, "maximum number of tasks per file")
+	cmd.Flags().DurationVar(&settled, "settled", 10*time.Minute, "skip tasks archived more recently than this; must exceed the duration of an archive transaction")
 	return cmd
 }
 
@@ -112,7 +112,8 @@ func (x *exporter) sameLedger(ctx context.Context, last archivefile.Place) error
 		return err
 	}
 	if len(found) == 0 || !found[0].ArchivedAt.Equal(last.ArchivedAt) {
-		return fmt.Errorf("%w: task %q, the last in this folder, was not archived in this database at %s: is it another's, or was it restored? Take another folder",
+		return fmt.Errorf("%w: the last exported task, %q, was not archived in this database at %s; if the database is different or "+
+			"was restored, use a new directory",
 			protocol.ErrConflict, last.TaskID, stamp(last.ArchivedAt))
 	}
 	return nil
@@ -144,13 +145,12 @@ func (x *exporter) next(ctx context.Context) (archivefile.Task, bool, error) {
 func (e *env) archiveVerify() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Read an export and compare it with its manifest and with the database",
-		Long: `Read an export and compare it with its manifest and with the database.
+		Short: "Verify an export against its manifest and the database",
+		Long: `Verify each exported file against its SHA-256 in the manifest, and each task
+against its digest in the database. Exits with code 4 on a mismatch.
 
-Each file has the SHA-256 that the manifest says, each task the rows that it had when
-it was archived, by the digest that the database took then and still has. Exit code 4
-if one has not. "not exported" counts what the database has archived and no file
-holds: the newest, unless an export missed something.`,
+"not exported" counts archived tasks that are in no file, normally those
+archived since the last export.`,
 		Example: `  leasehold archive verify /srv/archive`,
 		Args:    exactArgs("DIR"),
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
@@ -186,7 +186,7 @@ holds: the newest, unless an export missed something.`,
 				return err
 			}
 			if n := len(read.Faults); n > 0 {
-				return fmt.Errorf("%w: %d fault(s) in the export", protocol.ErrConflict, n)
+				return fmt.Errorf("%w: %d error(s) in the export", protocol.ErrConflict, n)
 			}
 			return nil
 		}),

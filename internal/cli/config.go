@@ -12,12 +12,12 @@ import (
 )
 
 func (e *env) configCommand() *cobra.Command {
-	return group("config", "Look at the configuration in force", e.configPrint(), e.configValidate())
+	return group("config", "Print and validate the configuration", e.configPrint(), e.configValidate())
 }
 
 func (e *env) configPrint() *cobra.Command {
 	return &cobra.Command{
-		Use: "print", Short: "Print every key in force, where it came from, and no secret", Example: `  leasehold config print
+		Use: "print", Short: "Print each setting and its source, with secrets masked", Example: `  leasehold config print
   leasehold config print --config leasehold.yaml | grep worker`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -48,7 +48,7 @@ func (e *env) configPrint() *cobra.Command {
 
 func (e *env) configValidate() *cobra.Command {
 	return &cobra.Command{
-		Use: "validate", Short: "Check the configuration and every tool in it, all mistakes at once", Example: `  leasehold config validate --config leasehold.yaml`,
+		Use: "validate", Short: "Validate the configuration and its tools, and report all errors", Example: `  leasehold config validate --config leasehold.yaml`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			n, err := e.checkTools()

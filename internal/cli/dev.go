@@ -32,24 +32,24 @@ func (e *env) devCommand() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run everything on this machine: PostgreSQL, worker, dispatcher, reconciler, console",
-		Long: `Run everything on this machine: a private PostgreSQL (as an unprivileged user,
-even when started by root), a worker, a dispatcher, a reconciler and the console as
-processes of their own, and say where each listens. Ctrl-C drains and stops all of them.
+		Short: "Run PostgreSQL, a worker, a dispatcher, a reconciler and the console locally",
+		Long: `Run PostgreSQL, a worker, a dispatcher, a reconciler and the console as local
+processes, and print their addresses. PostgreSQL runs as an unprivileged user.
+Ctrl-C drains and stops all processes.
 
---config names a file with your tools and settings; its database section is
-replaced. Commands such as ` + "`leasehold task create`" + ` in the same folder find the
-database by themselves. Data is kept in --dir unless --ephemeral.`,
+Use --config for your tools and settings; its database section is ignored.
+Commands such as ` + "`leasehold task create`" + ` in the same directory connect
+automatically. Data is kept in --dir unless --ephemeral is set.`,
 		Example: `  leasehold dev
   leasehold dev --config leasehold.yaml`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return e.dev(cmd.Context(), o) },
 	}
-	cmd.Flags().StringVar(&o.dir, "dir", ".leasehold", "folder for data, logs and the configuration in use")
-	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false, "keep no data: a new database each time")
-	cmd.Flags().StringVar(&o.pgBin, "postgres-bin", "", "folder of PostgreSQL's server binaries (default: found, else fetched)")
+	cmd.Flags().StringVar(&o.dir, "dir", ".leasehold", "directory for data, logs and the generated configuration")
+	cmd.Flags().BoolVar(&o.ephemeral, "ephemeral", false, "use a temporary database that is deleted on exit")
+	cmd.Flags().StringVar(&o.pgBin, "postgres-bin", "", "directory of the PostgreSQL server binaries (default: search, then download)")
 	cmd.Flags().BoolVar(&o.noFetch, "no-fetch", false, "do not download PostgreSQL if none is found")
-	cmd.Flags().IntVar(&o.pgPort, "postgres-port", 0, "port of PostgreSQL (default: a free one)")
+	cmd.Flags().IntVar(&o.pgPort, "postgres-port", 0, "PostgreSQL port (default: a free port)")
 	return cmd
 }
 
@@ -64,7 +64,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	}
 	// The server's unprivileged user passes through it.
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("make --dir: %w", err)
+		return fmt.Errorf("create --dir: %w", err)
 	}
 	e.say("starting PostgreSQL …")
 	opts := localpg.Options{Port: o.pgPort, Find: localpg.FindOptions{Dir: o.pgBin, NoFetch: o.noFetch}}
@@ -116,7 +116,7 @@ func (e *env) dataFolder(dir string) string {
 	}
 	sum := sha256.Sum256([]byte(dir))
 	other := filepath.Join("/var/lib/leasehold", hex.EncodeToString(sum[:6]))
-	e.say("%s cannot be entered by PostgreSQL's user: its data is in %s", dir, other)
+	e.say("the PostgreSQL user cannot access %s; storing data in %s", dir, other)
 	return other
 }
 
@@ -140,7 +140,7 @@ const devLogin = "dev_"
 func (e *env) announce(cluster *localpg.Cluster, file, dir string, ephemeral bool, children []*devProcess) {
 	kept := "kept in " + dir
 	if ephemeral {
-		kept = "dropped at the end"
+		kept = "deleted on exit"
 	}
 	e.say("PostgreSQL   %s   (data %s, log %s)", config.MaskDSN(cluster.DSN(devDatabase, devLogin+"operator")), kept, cluster.LogFile())
 	e.say("Configuration %s", file)

@@ -86,14 +86,14 @@ func superviseDev(ctx context.Context, children []*devProcess, database <-chan s
 	for _, c := range children {
 		go func() {
 			err := <-c.done
-			died <- fmt.Errorf("%s ended by itself (%w): see %s", c.role, orExit(err), c.log)
+			died <- fmt.Errorf("%s exited unexpectedly (%w): see %s", c.role, orExit(err), c.log)
 		}()
 	}
 	var cause error
 	select {
 	case <-ctx.Done():
 	case <-database:
-		cause = errors.New("PostgreSQL ended by itself")
+		cause = errors.New("PostgreSQL exited unexpectedly")
 	case cause = <-died:
 	}
 	return errors.Join(cause, stopDev(ctx, children))

@@ -31,17 +31,16 @@ func (e *env) doctorCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "doctor [--ledger] [--privileges]",
-		Short: "Check the invariants of the ledger, and who could break them",
-		Long: `Check the invariants of the ledger, and who could break them.
+		Short: "Check data consistency and database privileges",
+		Long: `Check data consistency (--ledger) and database privileges (--privileges). The
+default is both.
 
-Every check is a read-only query whose rows are violations. All see the same
-moment; nothing is locked or changed, so it may run at any time, on a standby
-too. The role needs to read all tables: leasehold_auditor or leasehold_operator.
-Without --ledger or --privileges both are checked. --quick leaves out the checks
-that read whole tables. docs/reference/doctor.md explains each check.
+The checks are read-only and share one snapshot, so they can run on a live
+database or a standby. The login needs the leasehold_auditor or
+leasehold_operator role. docs/reference/doctor.md describes each check.
 
-Exit code 4 if a check found an error, 1 if a check could not be finished;
-warnings and information alone are 0.`,
+Exits with code 4 if a check finds an error, or 1 if a check cannot finish.
+Warnings do not affect the exit code.`,
 		Example: `  leasehold doctor
   leasehold doctor --ledger -o json
   LEASEHOLD_DATABASE_DSN=postgres://auditor@standby/app leasehold doctor --timeout 10m`,
@@ -75,12 +74,12 @@ warnings and information alone are 0.`,
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&ledger, "ledger", false, "check tasks, runs, leases, operations and their journals")
-	flags.BoolVar(&privileges, "privileges", false, "check functions, grants, owners, triggers and memberships, and list who is trusted")
-	flags.BoolVar(&o.Quick, "quick", false, "leave out the checks that read whole tables")
-	flags.BoolVar(&list, "list", false, "list the checks instead of making them")
-	flags.IntVar(&o.Samples, "samples", 20, "show at most so many violations of one check")
-	flags.DurationVar(&o.Grace, "grace", 0, "how late a sweep may be before that is a warning (default 1m)")
-	flags.DurationVar(&o.DoubtAge, "doubt-age", 0, "how long an operation may be in doubt before that is a warning (default 15m)")
+	flags.BoolVar(&privileges, "privileges", false, "check functions, grants, owners, triggers and memberships, and list trusted roles")
+	flags.BoolVar(&o.Quick, "quick", false, "skip checks that scan whole tables")
+	flags.BoolVar(&list, "list", false, "list the checks without running them")
+	flags.IntVar(&o.Samples, "samples", 20, "maximum number of violations to show per check")
+	flags.DurationVar(&o.Grace, "grace", 0, "warn about sweeps that are overdue by this long (default 1m)")
+	flags.DurationVar(&o.DoubtAge, "doubt-age", 0, "warn about operations that are unknown for this long (default 15m)")
 	flags.DurationVar(&o.StatementTimeout, "timeout", 0, "time limit of each check (default 30s)")
 	return cmd
 }
@@ -116,7 +115,7 @@ func (e *env) printFindings(o store.DoctorOptions, found []store.Finding, unfini
 	if err := e.print(report, []string{"what", "check", "severity", "detail"}, rows); err != nil {
 		return err
 	}
-	e.say("%d checks: %d found errors, %d warnings, %d something to know", report.Checks,
+	e.say("%d checks: %d found errors, %d warnings, %d informational", report.Checks,
 		count[store.SeverityError], count[store.SeverityWarning], count[store.SeverityInfo])
 	switch n := count[store.SeverityError]; {
 	case n > 0 && unfinished != nil:
@@ -132,5 +131,5 @@ func (e *env) printChecks(checks []store.DoctorCheck) error {
 	for _, c := range checks {
 		rows = append(rows, []string{c.Code, string(c.Group), string(c.Severity), c.Title, c.Scans})
 	}
-	return e.print(checks, []string{"check", "group", "severity", "what it finds", "reads in full"}, rows)
+	return e.print(checks, []string{"check", "group", "severity", "finding", "full scans"}, rows)
 }

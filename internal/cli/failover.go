@@ -17,7 +17,7 @@ import (
 )
 
 func (e *env) failoverCommand() *cobra.Command {
-	return group("failover", "Move the ledger to another server, or accept that it has moved",
+	return group("failover", "Manage database switchovers, failovers and restores",
 		e.failoverStatus(), e.failoverClose(), e.failoverOpen(), e.failoverAcknowledge(), e.failoverAudit(), e.failoverRelease(), e.failoverDurability())
 }
 
@@ -89,12 +89,12 @@ func (s standing) acknowledgeable() bool {
 
 func (e *env) failoverStatus() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Say which server the ledger is on, and whether it may be written", Example: `  leasehold failover status`,
+		Use: "status", Short: "Show the database server's identity and whether writes are allowed", Example: `  leasehold failover status`,
 		Args: noArgs,
-		Long: `Say which server the ledger is on, whether it may be written, how far the witness
-saw it come, and what a failover left for a person.
+		Long: `Show the database server's identity, the gate's state, the last WAL position
+recorded by the witness, and the operations held after a failover.
 
-Exit code 4 if something keeps the ledger from being written.`,
+Exits with code 4 if writes or sends are blocked.`,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 			s, _, err := e.standing(ctx, st)
 			if err != nil {
@@ -104,7 +104,7 @@ Exit code 4 if something keeps the ledger from being written.`,
 				return err
 			}
 			if s.Loss != nil && s.Loss.Verdict != contract.LossNone {
-				e.say("before it is acknowledged, compare the remotes' records with the ledger: failover audit")
+				e.say("before you acknowledge the failover, compare with the remote services: leasehold failover audit")
 			}
 			if s.Broken != "" {
 				return fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
@@ -168,12 +168,12 @@ func (e *env) failoverClose() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "close --reason REASON", Short: "Stop all writes before a planned switchover", Example: `  leasehold failover close --reason "switchover to db-2"`,
 		Args: noArgs,
-		Long: `Stop all writes before a planned switchover, and wait until those that were let
-in have ended. What the new primary then has of the log up to the place shown is
-everything; acknowledge will say that nothing is lost. To call it off: failover open.
+		Long: `Close the gate before a planned switchover and wait for writes in progress. No
+data is lost if the new primary has the WAL up to the position shown. To cancel
+the switchover, run "leasehold failover open".
 
-Exit code 4 if writes were still under way after --wait: the gate stays closed,
-try again.`,
+Exits with code 4 if writes are still in progress after --wait. The gate then
+stays closed, and you can repeat the command.`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		if e.reason == "" {
@@ -204,10 +204,10 @@ try again.`,
 		if err != nil {
 			return err
 		}
-		e.say("the gate is closed and nothing is under way; the ledger ends at %s", c.LSN)
+		e.say("the gate is closed and all writes have finished; WAL position %s", c.LSN)
 		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {"log", c.LSN}, {"beat", strconv.FormatInt(c.Beat.Number, 10)}})
 	})
-	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long writes that are under way may take to end")
+	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for writes in progress")
 	return cmd
 }
 
@@ -230,7 +230,7 @@ func drained(ctx context.Context, look func(context.Context) (int64, bool, error
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %d transactions that began before the gate was closed have not ended", protocol.ErrBusy, left)
+			return fmt.Errorf("%w: %d transactions that began before the gate was closed are still running", protocol.ErrBusy, left)
 		case <-tick.C:
 		}
 	}
@@ -238,11 +238,10 @@ func drained(ctx context.Context, look func(context.Context) (int64, bool, error
 
 func (e *env) failoverOpen() *cobra.Command {
 	return &cobra.Command{
-		Use: "open --reason REASON", Short: "Open the gate again on the server that it knows", Example: `  leasehold failover open --reason "switchover called off"`,
+		Use: "open --reason REASON", Short: "Reopen the gate on the same server", Example: `  leasehold failover open --reason "switchover called off"`,
 		Args: noArgs,
-		Long: `Open the gate again on the server that it knows: a switchover was called off, or
-what it was closed for is settled. A server that took another's place is opened by
-acknowledge alone.`,
+		Long: `Reopen the gate on the same server, for example after a cancelled switchover. On
+a new primary, use "leasehold failover acknowledge".`,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
@@ -267,19 +266,22 @@ func (e *env) failoverRelease() *cobra.Command {
 	var tool string
 	var all bool
 	cmd := &cobra.Command{
-		Use: "release (--tool TOOL | --all) --reason REASON", Short: "Let go what a failover held", Example: `  leasehold failover release --tool payments --reason "compared with their statement"
+		Use: "release (--tool TOOL | --all) --reason REASON", Short: "Release operations held after a failover", Example: `  leasehold failover release --tool payments --reason "compared with their statement"
   leasehold failover release --all --reason "compared with all remotes"`,
 		Args: noArgs,
-		Long: `Let go what a failover held: somebody has compared the remote's history with the
-ledger. With --tool, the held operations of that tool; with --all, those of every
-tool, and what the same tasks go on to plan. One by one: operation approve, deny.`,
+		Long: `Release operations held after a failover. First check at the remote service that
+they were not already executed.
+
+--tool releases one tool's operations. --all releases all of them and stops
+holding new operations of the affected tasks. For a single operation, use
+"leasehold operation approve" or "leasehold operation deny".`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		switch {
 		case e.reason == "":
 			return usageError{errors.New("--reason must be given")}
 		case all == (tool != ""):
-			return usageError{errors.New("--tool or --all must be given, and not both")}
+			return usageError{errors.New("exactly one of --tool and --all must be given")}
 		}
 		n, err := st.ReleaseFailoverHolds(ctx, tool, e.by())
 		if err != nil {
@@ -287,16 +289,17 @@ tool, and what the same tasks go on to plan. One by one: operation approve, deny
 		}
 		return e.printPairs(map[string]int64{"released": n}, []pair{{"released", strconv.FormatInt(n, 10)}})
 	})
-	cmd.Flags().StringVar(&tool, "tool", "", "only operations of this tool")
-	cmd.Flags().BoolVar(&all, "all", false, "operations of every tool, and what the held tasks plan from now on")
+	cmd.Flags().StringVar(&tool, "tool", "", "release only this tool's operations")
+	cmd.Flags().BoolVar(&all, "all", false, "release all held operations and stop holding new ones")
 	return cmd
 }
 
 func (e *env) failoverDurability() *cobra.Command {
 	return &cobra.Command{
-		Use: "durability synchronous|asynchronous --reason REASON", Short: "Say whether claims wait for a standby",
-		Long: `Say whether claims wait for a standby. With asynchronous a failover may lose what
-was acknowledged; processes that are configured as synchronous stay not ready.`,
+		Use: "durability synchronous|asynchronous --reason REASON", Short: "Set whether claims require a synchronous standby",
+		Long: `Set whether claims require a synchronous standby. With asynchronous, a failover
+can lose committed data, and processes configured as synchronous report not
+ready.`,
 		Example: `  leasehold failover durability asynchronous --reason "one server for the weekend"`,
 		Args:    exactArgs("synchronous or asynchronous"),
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {

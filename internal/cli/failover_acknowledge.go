@@ -16,30 +16,33 @@ import (
 func (e *env) failoverAcknowledge() *cobra.Command {
 	var fenced, despite bool
 	cmd := &cobra.Command{
-		Use: "acknowledge --fenced --reason REASON", Short: "Begin a new life of the ledger on this server", Example: `  leasehold failover status
+		Use: "acknowledge --fenced --reason REASON", Short: "Accept this server as the primary and resume writes", Example: `  leasehold failover status
   leasehold failover audit --since 1h
   leasehold failover acknowledge --fenced --reason "db-1 has no power"`,
 		Args: noArgs,
-		Long: `Begin a new life of the ledger on this server, after a failover, a restore, or a
-restart that was not recognised.
+		Long: `Accept this server as the primary after a failover, a restore or an unrecognized
+restart.
 
-First make sure that the old primary cannot be written any more, by anybody: it
-has no power, no network or no data. --fenced says that you did; nothing here can
-check it. Then: the incarnation grows, in the witness first; what was being sent
-is in doubt; every lease ends and its epoch is raised past all that were given
-out. If anything acknowledged is or may be lost, operations of tools that might act
-twice (class none and operation_query) are held for a person: those that wait, and
-those that tasks with a live run plan from now on. Doctor must find no error.
+First fence the old primary: power it off, disconnect it or remove its data.
+Confirm this with --fenced; Leasehold cannot verify it.
 
-Exit code 4 if there is nothing to acknowledge, doctor objects, or commits of this
-server wait for a standby that is not there.`,
+The command runs doctor, increments the incarnation (in the witness first),
+marks dispatching operations as unknown, ends all leases and raises their
+epochs.
+
+If committed data may be lost, it holds operations for approval when their tools
+cannot deduplicate requests (classes none and operation_query). This covers
+prepared operations and future operations of tasks that have a live run.
+
+Exits with code 4 if there is nothing to acknowledge, doctor finds an error, or
+commits are waiting for a missing standby.`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		switch {
 		case e.reason == "":
 			return usageError{errors.New("--reason must be given")}
 		case !fenced:
-			return usageError{errors.New("--fenced must be given: make sure first that the old primary cannot be written any more")}
+			return usageError{errors.New("--fenced must be given: first make sure that the old primary cannot accept writes")}
 		}
 		s, w, err := e.standing(ctx, st)
 		if err != nil {
@@ -57,7 +60,7 @@ server wait for a standby that is not there.`,
 			return fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
 		}
 		if err := e.examine(ctx, st); err != nil && !despite {
-			return fmt.Errorf("%w (--despite-doctor to go on)", err)
+			return fmt.Errorf("%w (use --despite-doctor to continue)", err)
 		}
 		lost := s.Loss.Verdict != contract.LossNone
 		if lost {
@@ -73,10 +76,10 @@ server wait for a standby that is not there.`,
 		if err != nil {
 			return err
 		}
-		e.say("incarnation %d begins: %d operations in doubt, %d leases raised, %d operations held", done.Incarnation,
+		e.say("started incarnation %d: %d operations marked unknown, %d lease epochs raised, %d operations held", done.Incarnation,
 			done.Doubts, done.Raised, done.Held)
 		if lost {
-			e.say("what is held waits for you: operation list --needs-approval, failover audit, failover release")
+			e.say("review the held operations with: operation list --needs-approval, failover audit, failover release")
 		}
 		return e.printPairs(done, []pair{
 			{"incarnation", strconv.FormatInt(int64(done.Incarnation), 10)},
@@ -85,8 +88,8 @@ server wait for a standby that is not there.`,
 			{"held", strconv.FormatInt(done.Held, 10)},
 		})
 	})
-	cmd.Flags().BoolVar(&fenced, "fenced", false, "the old primary cannot be written any more, and you have made sure")
-	cmd.Flags().BoolVar(&despite, "despite-doctor", false, "go on although doctor finds errors")
+	cmd.Flags().BoolVar(&fenced, "fenced", false, "confirm that the old primary cannot accept writes")
+	cmd.Flags().BoolVar(&despite, "despite-doctor", false, "continue even if doctor finds errors")
 	return cmd
 }
 
@@ -95,15 +98,15 @@ server wait for a standby that is not there.`,
 func (e *env) nameUnauditable(ctx context.Context, st *store.Store) {
 	reg, err := e.remotes()
 	if err != nil {
-		e.say("no tool can be audited from here: %v", err)
+		e.say("cannot audit any tool with this configuration: %v", err)
 		return
 	}
 	found, err := unauditable(ctx, st, reg)
 	if err := errors.Join(err, reg.Close()); err != nil {
-		e.say("which tools cannot be audited is not known: %v", err)
+		e.say("cannot determine which tools support an audit: %v", err)
 	}
 	for _, d := range found {
-		e.say("%s cannot be audited, compare it by hand: it %s", d.Tool, d.Detail)
+		e.say("%s cannot be audited and needs a manual comparison: it %s", d.Tool, d.Detail)
 	}
 }
 

@@ -39,22 +39,22 @@ type difference struct {
 func (e *env) failoverAudit() *cobra.Command {
 	var since time.Duration
 	cmd := &cobra.Command{
-		Use: "audit", Short: "Compare the remotes' own records with the ledger", Example: `  leasehold failover audit --since 1h`,
+		Use: "audit", Short: "Compare remote services' records with recorded operations", Example: `  leasehold failover audit --since 1h`,
 		Args: noArgs,
-		Long: `Compare the remotes' own records with the ledger, after a failover that lost
-something or a restore: before failover acknowledge, while nothing is sent, and
-again for what that has held. It asks each configured tool that can list, and needs
-its credentials; it changes nothing.
+		Long: `Compare remote services' records with recorded operations after a restore or a
+failover with data loss. Run it before "leasehold failover acknowledge", and
+again afterwards for the held operations. It is read-only and needs the tools'
+credentials.
 
-  orphan       the remote did it, and the ledger does not know the operation
-  unrecorded   the remote did it, and the ledger does not say succeeded
-  happened     held since the failover, and the remote did it: deny it
-  not listed   held since the failover, and not on the remote's list: if the list
-               goes far enough back, it may be approved
-  unauditable  the tool has no list (docs/guides/tools.md), or is not configured here:
-               compare by hand
+  orphan       executed remotely, but missing from the database
+  unrecorded   executed remotely, but not recorded as succeeded
+  happened     held, but already executed remotely: deny it
+  not listed   held and not found remotely: approve it if the listing
+               covers the lost period
+  unauditable  the tool cannot list operations or is not configured here:
+               compare manually
 
-Exit code 1 if a tool that can list could not be asked.`,
+Exits with code 1 if a listing fails.`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		if since <= 0 {
@@ -65,7 +65,7 @@ Exit code 1 if a tool that can list could not be asked.`,
 			return err
 		}
 		if len(reg.Names()) == 0 {
-			e.say("no tool is configured here: nothing is compared")
+			e.say("no tool is configured, so there is nothing to compare")
 		}
 		found, failed := audit(ctx, st, reg, time.Now().Add(-since))
 		rows := make([][]string, 0, len(found))
@@ -79,7 +79,7 @@ Exit code 1 if a tool that can list could not be asked.`,
 		err = e.print(found, []string{"operation", "tool", "verdict", "ledger", "remote id", "at", "detail"}, rows)
 		return errors.Join(err, failed, reg.Close())
 	})
-	cmd.Flags().DurationVar(&since, "since", 24*time.Hour, "how far back the remotes are asked; further than what may be lost")
+	cmd.Flags().DurationVar(&since, "since", 24*time.Hour, "how far back to list remote records; must cover the lost period")
 	return cmd
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 func (e *env) keysCommand() *cobra.Command {
-	return group("keys", "Make the keys of data policies, and seal values with them", e.keysNew(), e.keysRotate(), e.keysSeal())
+	return group("keys", "Manage encryption keys and encrypt values", e.keysNew(), e.keysRotate(), e.keysSeal())
 }
 
 // The files of a set of keys, named like the keys of the configuration.
@@ -27,9 +27,10 @@ func (e *env) keysNew() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "new --dir DIR",
-		Short: "Make keys: seal_keyset, open_keyset and digest_keyset",
-		Long: `Make keys: seal_keyset (public: encrypts), open_keyset (private: decrypts; for
-dispatchers and reconcilers alone) and digest_keyset. No file is overwritten.`,
+		Short: "Generate seal_keyset, open_keyset and digest_keyset",
+		Long: `Generate seal_keyset (public, encrypts), open_keyset (private, decrypts) and
+digest_keyset. Give open_keyset only to dispatchers and reconcilers. Existing
+files are not overwritten.`,
 		Example: `  leasehold keys new --dir keys`,
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -40,7 +41,7 @@ dispatchers and reconcilers alone) and digest_keyset. No file is overwritten.`,
 			return e.writeKeys(dir, map[string][]byte{sealFile: k.Seal, openFile: k.Open, digestFile: k.Digest})
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "an existing folder for the files")
+	cmd.Flags().StringVar(&dir, "dir", "", "existing directory for the key files")
 	return cmd
 }
 
@@ -48,11 +49,13 @@ func (e *env) keysRotate() *cobra.Command {
 	var open, dir string
 	cmd := &cobra.Command{
 		Use:   "rotate --open FILE --dir DIR",
-		Short: "Add a key to an open_keyset, and write it with the new seal_keyset",
-		Long: `Add a key to an open_keyset, and write the result and the seal_keyset that goes with
-it. The old keys stay, so what is encrypted already can still be read. Give the new
-open_keyset to all dispatchers and reconcilers first, and the new seal_keyset to
-everybody after that; no process has to stop for it. The digest_keyset stays.`,
+		Short: "Add a key to an open_keyset and write the matching seal_keyset",
+		Long: `Add a key to an open_keyset and write it with the matching seal_keyset. Old keys
+are kept, so existing data can still be decrypted. The digest_keyset does not
+change.
+
+Deploy the new open_keyset to all dispatchers and reconcilers first, then deploy
+the new seal_keyset everywhere. No downtime is needed.`,
 		Example: `  leasehold keys rotate --open keys/open_keyset --dir newer`,
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -67,8 +70,8 @@ everybody after that; no process has to stop for it. The digest_keyset stays.`,
 			return e.writeKeys(dir, map[string][]byte{sealFile: k.Seal, openFile: k.Open})
 		},
 	}
-	cmd.Flags().StringVar(&open, "open", "", "the open_keyset in force, not encrypted; - for standard input")
-	cmd.Flags().StringVar(&dir, "dir", "", "an existing folder for the files")
+	cmd.Flags().StringVar(&open, "open", "", "current unencrypted open_keyset, or - for standard input")
+	cmd.Flags().StringVar(&dir, "dir", "", "existing directory for the key files")
 	return cmd
 }
 
@@ -76,15 +79,16 @@ func (e *env) keysSeal() *cobra.Command {
 	var task, tenant, at string
 	cmd := &cobra.Command{
 		Use:   "seal --task TASK --at POINTER < INPUT",
-		Short: "Encrypt one value of a task's input, for a workflow of your own",
-		Long: `Encrypt the value at a JSON Pointer in the input of a task, which is read from
-standard input, and print the input with it. A workflow passes the value on as it
-is. ` + "`task create`" + ` does this by itself for the workflow "plan".`,
+		Short: "Encrypt a value in a task's input for a custom workflow",
+		Long: `Read a task's input from standard input, encrypt the value at a JSON Pointer and
+print the result. The workflow must pass the encrypted value on unchanged.
+
+` + "`task create`" + ` does this automatically for the "plan" workflow.`,
 		Example: `  leasehold keys seal --task order-1 --at /card/number < input.json`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if task == "" {
-				return usageError{errors.New("--task must be given: the value is bound to it")}
+				return usageError{errors.New("--task must be given: an encrypted value is bound to one task")}
 			}
 			sealer, _, err := e.sealer(cmd.Context())
 			if err == nil && sealer == nil {
@@ -105,9 +109,9 @@ is. ` + "`task create`" + ` does this by itself for the workflow "plan".`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&task, "task", "", "the task that it is for")
+	cmd.Flags().StringVar(&task, "task", "", "id of the task that will use the value")
 	cmd.Flags().StringVar(&tenant, "tenant", "default", "the task's tenant")
-	cmd.Flags().StringVar(&at, "at", "", "JSON Pointer to the value; the whole input if it is left out")
+	cmd.Flags().StringVar(&at, "at", "", "JSON Pointer to the value (default: the whole input)")
 	return cmd
 }
 

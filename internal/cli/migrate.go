@@ -15,7 +15,7 @@ import (
 )
 
 func (e *env) migrateCommand() *cobra.Command {
-	return group("migrate", "Bring the database to this release's schema", e.migrateUp(), e.migrateStatus(), e.migrateRoles())
+	return group("migrate", "Manage the database schema and roles", e.migrateUp(), e.migrateStatus(), e.migrateRoles())
 }
 
 // migratorDSN is the migrator's connection string, else the general one.
@@ -36,12 +36,14 @@ func (e *env) migrateUp() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Apply migrations, roles and functions",
-		Long: `Apply what is missing: roles, versioned migrations, functions. Safe to start
-from many places at once, and to kill: one migrates, the others wait for it.
-What a later release has migrated is left as it is; exit code 4 if that no longer
-serves this release.
-It may run under load: a step whose tables are in use is retried for five minutes.
-If the login lacks a privilege, the error gives the SQL that grants it.`,
+		Long: `Apply pending roles, migrations and functions. The command is safe to interrupt,
+to run concurrently and to run under load. A step that cannot lock its tables is
+retried for five minutes.
+
+A database migrated by a newer release is left unchanged, even with --repair.
+The exit code is 4 if it no longer supports this release.
+
+If the login lacks a privilege, the error shows the SQL that grants it.`,
 		Example: `  leasehold migrate up`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,9 +61,9 @@ If the login lacks a privilege, the error gives the SQL that grants it.`,
 				rows = append(rows, []string{strconv.FormatInt(a.Version, 10), a.Name, a.Took.String()})
 			}
 			if report.Newer {
-				e.say("a later release has migrated this database, which serves this one too: nothing is changed")
+				e.say("a later release has migrated this database and supports this one; nothing was changed")
 			}
-			e.say("schema version %d (was %d), functions renewed: %v", report.To, report.From, report.Functions)
+			e.say("schema version %d (was %d), functions installed: %v", report.To, report.From, report.Functions)
 			return e.print(map[string]any{
 				"from": report.From, "to": report.To, "applied": len(report.Applied), "functions": report.Functions,
 			}, []string{"version", "name", "took"}, rows)
@@ -74,13 +76,12 @@ If the login lacks a privilege, the error gives the SQL that grants it.`,
 func (e *env) migrateStatus() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use: "status", Short: "Compare the database with this release",
-		Long: `Compare the database with this release. Any login of Leasehold's may ask.
+		Use: "status", Short: "Show whether the schema supports this release",
+		Long: `Show whether the schema supports this release. Any Leasehold login can run this
+command, so a process can use --wait to wait for a migration before it starts.
 
-It exits 0 if this release can work on the database: it was migrated by this one,
-or by a later one that still serves it. With --wait it looks again until it can, and
-exits 1 when the time is over: what is to start after a migration waits here, without
-a right to migrate. It exits 4 at once if only a newer release can work on it.`,
+Exits with code 0 if the schema is compatible, 1 if it still needs a migration,
+or 4 (without waiting) if it requires a newer release.`,
 		Example: `  leasehold migrate status
   leasehold migrate status --wait 15m   # before a process of this release starts`,
 		Args: noArgs,
@@ -99,7 +100,7 @@ a right to migrate. It exits 4 at once if only a newer release can work on it.`,
 			return st.Serves()
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 0, "look again for so long until the schema is this release's")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for a compatible schema")
 	return cmd
 }
 

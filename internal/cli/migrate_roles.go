@@ -22,19 +22,18 @@ func (e *env) migrateRoles() *cobra.Command {
 	var f rolesFlags
 	cmd := &cobra.Command{
 		Use:   "roles (--print|--apply) [--login ROLE=NAME]…",
-		Short: "Make the database roles, or print the SQL that does",
-		Long: `Make the database roles, or print the SQL that does: the group roles, the schema,
-who may call and read what, and a login for each --login, with its settings.
-Safe to repeat; nothing that somebody else has granted is taken away
-(` + "`leasehold doctor --privileges`" + ` finds it).
+		Short: "Create the database roles or print their SQL",
+		Long: `Create the group roles, the schema, the grants and a login for each --login. The
+command is safe to repeat. It does not revoke extra grants
+(` + "`leasehold doctor --privileges`" + ` reports them).
 
---print needs no database. --apply says what it changed; the role must be a
-superuser, or the migrator that docs/operations/deploy.md describes.
+--print needs no database. --apply reports its changes and needs a superuser or
+the migrator described in docs/operations/deploy.md.
 
-A password is never typed here: let \password in psql set it, or have --apply
-read it from a file or an environment variable. Only its SCRAM verifier is sent.
+Set passwords with \password in psql, or let --apply read them from a file or an
+environment variable. Only the SCRAM verifier is sent to the server.
 
-` + fmt.Sprintf("ROLE is one of %s. A login has one.", strings.Join(migrations.Logins(), ", ")),
+` + fmt.Sprintf("ROLE is one of %s.\nEach login has one role.", strings.Join(migrations.Logins(), ", ")),
 		Example: `  leasehold migrate roles --print --login worker=app_worker | psql -1 "$ADMIN_DSN"
   leasehold migrate roles --apply --login worker=app_worker --password-file app_worker=/run/secrets/worker`,
 		Args: noArgs,
@@ -73,10 +72,10 @@ read it from a file or an environment variable. Only its SCRAM verifier is sent.
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.print, "print", false, "write the SQL to standard output")
-	flags.BoolVar(&f.apply, "apply", false, "make the roles in the database")
-	flags.StringArrayVar(&f.logins, "login", nil, "a login of a role, ROLE=NAME (repeatable)")
-	flags.StringArrayVar(&f.files, "password-file", nil, "a file with a login's password, NAME=PATH (repeatable)")
-	flags.StringArrayVar(&f.variables, "password-env", nil, "an environment variable with a login's password, NAME=VARIABLE (repeatable)")
+	flags.BoolVar(&f.apply, "apply", false, "create the roles in the database")
+	flags.StringArrayVar(&f.logins, "login", nil, "login to create, as ROLE=NAME (repeatable)")
+	flags.StringArrayVar(&f.files, "password-file", nil, "read a login's password from a file, as NAME=PATH (repeatable)")
+	flags.StringArrayVar(&f.variables, "password-env", nil, "read a login's password from the environment, as NAME=VARIABLE (repeatable)")
 	return cmd
 }
 
@@ -86,7 +85,7 @@ func (f rolesFlags) parse() ([]migrations.Login, error) {
 		return nil, errors.New("exactly one of --print and --apply must be given")
 	}
 	if f.print && len(f.files)+len(f.variables) > 0 {
-		return nil, errors.New("--print writes no passwords: --password-file and --password-env go with --apply")
+		return nil, errors.New("--password-file and --password-env require --apply")
 	}
 	logins := make([]migrations.Login, 0, len(f.logins))
 	for _, text := range f.logins {
@@ -99,7 +98,7 @@ func (f rolesFlags) parse() ([]migrations.Login, error) {
 	set := func(flag, text string, read func(string) (string, error)) error {
 		name, at, ok := strings.Cut(text, "=")
 		if !ok || at == "" {
-			return fmt.Errorf("--%s must be NAME and where its password is, NAME=…", flag)
+			return fmt.Errorf("--%s must be NAME=SOURCE", flag)
 		}
 		for i := range logins {
 			if logins[i].Name != name {
@@ -110,7 +109,7 @@ func (f rolesFlags) parse() ([]migrations.Login, error) {
 			}
 			password, err := read(at)
 			if err == nil && password == "" {
-				err = errors.New("it is empty")
+				err = errors.New("the password is empty")
 			}
 			if err != nil {
 				return fmt.Errorf("--%s %s: %w", flag, name, err)

@@ -37,37 +37,37 @@ func nextStep(err error, path string) string {
 	)
 	switch {
 	case errors.Is(err, protocol.ErrOutcomeUnknown):
-		return "look whether it was done (`leasehold " + noun + " " + look + "`) before you repeat it"
+		return "check whether the change was applied (`leasehold " + noun + " " + look + "`) before retrying"
 	case errors.Is(err, config.ErrNoDSN):
-		return "name a database with --config FILE or LEASEHOLD_DATABASE_DSN; `leasehold dev` starts one on this machine"
+		return "set the database with --config FILE or LEASEHOLD_DATABASE_DSN, or start a local one with `leasehold dev`"
 	case config.IsInvalid(err):
-		return "`leasehold config validate` names all mistakes at once; docs/configuration.md has every key"
+		return "`leasehold config validate` lists all errors; docs/reference/configuration.md describes each key"
 	case errors.As(err, &usage), errors.Is(err, protocol.ErrInvalid):
 		return "`" + path + " --help` has examples"
 	case errors.As(err, &away):
-		return "is it up, and is the login right? `leasehold config print` says where the connection string comes from"
+		return "check that the database is running and the login is correct; `leasehold config print` shows the connection string's source"
 	case errors.Is(err, protocol.ErrNotFound):
-		return "`leasehold " + noun + " list` has those that there are, newest first"
+		return "`leasehold " + noun + " list` shows the existing ones"
 	case errors.Is(err, protocol.ErrRunLive):
-		return "wait for its run (`leasehold run watch RUN`), or end it (`leasehold run cancel RUN`)"
+		return "wait for the run (`leasehold run watch RUN`) or cancel it (`leasehold run cancel RUN`)"
 	case errors.Is(err, protocol.ErrOpenOperations):
-		return "`leasehold operation list --status unknown` has what is in doubt; it ends by itself, or by `leasehold operation resolve`"
+		return "wait for the open operations (`leasehold operation list --status unknown`) or use `leasehold operation resolve`"
 	case errors.Is(err, protocol.ErrTaskConflict):
-		return "compare it with `leasehold task show TASK`; another definition needs another task_id"
+		return "compare with `leasehold task show TASK`; a different definition needs a new task_id"
 	case errors.Is(err, protocol.ErrSecondPerson):
-		return "have another person run the same command, under their own --actor"
+		return "ask a second operator to run the same command with their own --actor"
 	case errors.Is(err, protocol.ErrGateClosed):
-		return "`leasehold failover status` says why, and what opens it"
+		return "`leasehold failover status` shows why the gate is closed"
 	case errors.Is(err, protocol.ErrBusy):
-		return "nothing was changed: run it again"
+		return "nothing was changed; try again"
 	case errors.Is(err, protocol.ErrTerminal):
-		return "it has ended: `leasehold " + noun + " show` says how; `leasehold task retry` gives its task a new run"
+		return "`leasehold " + noun + " show` shows the outcome; `leasehold task retry` starts a new run"
 	case errors.Is(err, protocol.ErrNotAllowed), errors.Is(err, protocol.ErrIntentMismatch):
-		return "`leasehold operation show OPERATION` says what may be done, and why the rest may not"
+		return "`leasehold operation show OPERATION` lists the available actions"
 	case errors.Is(err, protocol.ErrConflict):
-		return "it has changed since: look again (`leasehold " + noun + " show`), and decide anew"
+		return "check the current state (`leasehold " + noun + " show`) before trying again"
 	case errors.Is(err, errRunFailed), errors.Is(err, errRunCancelled):
-		return "`leasehold run show RUN` has its history; `leasehold task retry TASK` goes on from its finished steps"
+		return "`leasehold run show RUN` shows the history; `leasehold task retry TASK` resumes after the finished steps"
 	}
 	return ""
 }

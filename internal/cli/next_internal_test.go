@@ -17,7 +17,7 @@ func TestEveryRefusalSaysWhatToDoNext(t *testing.T) {
 		path string
 		want string
 	}{
-		{protocol.ErrOutcomeUnknown, "leasehold task create", "before you repeat it"},
+		{protocol.ErrOutcomeUnknown, "leasehold task create", "before retrying"},
 		{config.ErrNoDSN, "leasehold run list", "leasehold dev"},
 		{usageError{errors.New("x")}, "leasehold run list", "`leasehold run list --help`"},
 		{usageError{fmt.Errorf("x: %w", config.ErrNoDSN)}, "leasehold run list", "--config"},
@@ -30,7 +30,7 @@ func TestEveryRefusalSaysWhatToDoNext(t *testing.T) {
 		{protocol.ErrTaskConflict, "leasehold task create", "task show"},
 		{protocol.ErrSecondPerson, "leasehold operation resolve", "--actor"},
 		{protocol.ErrGateClosed, "leasehold run cancel", "failover status"},
-		{protocol.ErrBusy, "leasehold run cancel", "run it again"},
+		{protocol.ErrBusy, "leasehold run cancel", "try again"},
 		{protocol.ErrTerminal, "leasehold run cancel", "task retry"},
 		{protocol.ErrNotAllowed, "leasehold operation resend", "operation show"},
 		{protocol.ErrIntentMismatch, "leasehold operation amend", "operation show"},

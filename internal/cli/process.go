@@ -16,7 +16,7 @@ import (
 // of its own (package command) is all three in the same way.
 func (e *env) processCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "process ROLE", Short: "Be a worker, dispatcher or reconciler, with that program's flags", Example: `  leasehold process worker --config leasehold.yaml
+		Use: "process ROLE", Short: "Run a worker, dispatcher or reconciler", Example: `  leasehold process worker --config leasehold.yaml
   leasehold process dispatcher --check`,
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,19 +20,20 @@ import (
 )
 
 func (e *env) rolloutCommand() *cobra.Command {
-	return group("rollout", "Move an existing platform to Leasehold in steps, and see whether one may go back",
+	return group("rollout", "Move an existing system to Leasehold, route canaries and check rollbacks",
 		e.rolloutInventory(), e.rolloutCanary(), e.rolloutEnforce(), e.rolloutRollback())
 }
 
 func (e *env) rolloutInventory() *cobra.Command {
 	return &cobra.Command{
 		Use:   "inventory",
-		Short: "Show who can write the ledger's tables, and which programs are connected",
-		Long: `Show who can write the ledger's tables, and which programs are connected.
+		Short: "List roles with direct write access and connected clients",
+		Long: `List roles with direct write access and connected clients. Connects as the
+migrator.
 
-A "writer" is a role that can write a table itself, past the functions: an old
-worker, or whoever holds its credentials. While there is one, no fence holds. Ours
-are named by their role, with their version. Connects as the migrator.`,
+A "writer" is a role that can write to Leasehold's tables directly, such as a
+legacy worker's login. Writers bypass lease fencing. Leasehold's own processes
+are listed with their role and version.`,
 		Example: `  leasehold rollout inventory
   leasehold rollout inventory -o json`,
 		Args: noArgs,
@@ -56,8 +57,8 @@ are named by their role, with their version. Connects as the migrator.`,
 			for _, s := range list.Sessions {
 				rows = append(rows, []string{s.Role, or(s.As, "other"), "session " + strconv.Itoa(s.PID), s.Application, s.Address + " since " + stamp(s.Since)})
 			}
-			e.say("%d roles can write tables themselves, %d clients are connected", len(list.Writers), len(list.Sessions))
-			return e.print(list, []string{"role", "as", "what", "may / calls itself", "where"}, rows)
+			e.say("%d roles can write to tables directly, %d clients are connected", len(list.Writers), len(list.Sessions))
+			return e.print(list, []string{"role", "as", "what", "privileges / application", "where"}, rows)
 		},
 	}
 }
@@ -73,20 +74,18 @@ func (e *env) rolloutEnforce() *cobra.Command {
 	var o migrations.EnforceOptions
 	cmd := &cobra.Command{
 		Use:   "enforce",
-		Short: "Take away every right to write the ledger's tables, once no old writer is alive",
-		Long: `Take away every right to write the ledger's tables, once no old writer is alive.
+		Short: "Revoke direct write access to Leasehold's tables",
+		Long: `Revoke direct write access to Leasehold's tables in one audited transaction.
+Legacy programs then get "permission denied" on writes. Connects as the migrator
+and is safe to repeat.
 
-Refused (exit code 4) while a session that can write is connected, after --drain;
-they are named. Those of superusers and of the migrator are among them, since old
-programs log in as these, too: --except names what is known not to write. Refused as
-well while a trigger that guards the ledger is missing or off, or an object of it
-belongs to somebody else.
+Exits with code 4 if a trigger is missing or disabled, an object has the wrong
+owner, or a session with write access is still connected after --drain. This
+includes superuser and migrator sessions; use --except for those that do not
+write.
 
-Then, in one transaction with the audit log: every right to write is revoked, so that
-the functions are the only way. A program with the old credentials that starts later
-gets "permission denied" for each write. Superusers and the migrator keep what they can
-do: if an old program knows their password, change it. May be made again at any time.
-Connects as the migrator.`,
+Superusers and the migrator keep their access. Change their passwords if a
+legacy program uses them.`,
 		Example: `  leasehold rollout enforce --dry-run
   leasehold rollout enforce --drain 5m --reason "CHG-1142: the old workers are stopped"
   leasehold rollout enforce --except postgres_exporter --reason CHG-1142`,
@@ -94,7 +93,7 @@ Connects as the migrator.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case o.Drain < 0:
-				return usageError{fmt.Errorf("--drain must not be below zero, but is %s", o.Drain)}
+				return usageError{fmt.Errorf("--drain must not be negative, got %s", o.Drain)}
 			case e.reason == "" && !o.DryRun:
 				return usageError{errors.New("--reason must be given")}
 			}
@@ -116,7 +115,7 @@ Connects as the migrator.`,
 			}
 			switch {
 			case len(rows) == 0:
-				e.say("nobody but the functions writes: there is nothing to take away")
+				e.say("no direct write access to revoke")
 			case o.DryRun:
 				e.say("would run:")
 			}
@@ -124,9 +123,9 @@ Connects as the migrator.`,
 		},
 	}
 	// The database lists a session for a moment after its end.
-	cmd.Flags().DurationVar(&o.Drain, "drain", 2*time.Second, "wait this long for the sessions of old writers to end")
-	cmd.Flags().StringArrayVar(&o.Except, "except", nil, "the application_name of sessions that could write and do not, such as monitoring (repeatable)")
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print what would be revoked, and change nothing")
+	cmd.Flags().DurationVar(&o.Drain, "drain", 2*time.Second, "how long to wait for sessions with write access to disconnect")
+	cmd.Flags().StringArrayVar(&o.Except, "except", nil, "application_name of sessions to ignore, such as monitoring (repeatable)")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the REVOKE statements without running them")
 	return cmd
 }
 
@@ -152,7 +151,7 @@ func constrained(ctx context.Context, dsn string) error {
 		}
 	}
 	if len(off) > 0 {
-		return conflictError{fmt.Errorf("constraints of the ledger are not in force (%s): `leasehold doctor --privileges` says what to do", strings.Join(off, ", "))}
+		return conflictError{fmt.Errorf("database constraints are not enforced (%s): run `leasehold doctor --privileges`", strings.Join(off, ", "))}
 	}
 	return nil
 }
@@ -174,18 +173,16 @@ func (e *env) rolloutRollback() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "rollback --check --login NAME…",
-		Short: "Say whether an older version may come back",
-		Long: `Say whether an older version may come back.
+		Short: "Check whether a rollback to an older version is safe",
+		Long: `Check whether a rollback to an older version is safe. The command changes
+nothing.
 
-It may not (exit code 4) if a login that it uses can write the ledger's tables
-itself: it would write past every lease. With --program the older leasehold binary
-is asked which protocol it speaks, and judged as it would be when it starts: one that
-cannot say is from before the protocol, one below the database's minimum is too old,
-and one that the database lacks functions for is no older version.
+Exits with code 4 if one of the version's logins can write to tables directly,
+which bypasses leases. With --program, the binary must also report a protocol
+version that the database supports.
 
-Only --check exists. What goes back is programs, never the schema: stop dispatch
-first (leasehold failover close), keep the ledger as it is, start the programs that
-were checked, and open again.`,
+To roll back, run "leasehold failover close", start the older programs and run
+"leasehold failover open". The schema is never rolled back.`,
 		Example: `  leasehold rollout rollback --check --login app_worker --login app_dispatcher
   leasehold rollout rollback --check --login app_worker --program ./leasehold-v1.1`,
 		Args: noArgs,
@@ -218,9 +215,9 @@ were checked, and open again.`,
 			return e.print(map[string]any{"allowed": true, "logins": logins, "program": program}, []string{"what", "verdict", "detail"}, rows)
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "check, and change nothing")
+	cmd.Flags().BoolVar(&check, "check", false, "check without changing anything (required)")
 	cmd.Flags().StringArrayVar(&logins, "login", nil, "a database login of the older version (repeatable)")
-	cmd.Flags().StringVar(&program, "program", "", "the older leasehold binary; it is run with `version -o json`")
+	cmd.Flags().StringVar(&program, "program", "", "path of the older leasehold binary, which is run to read its version")
 	return cmd
 }
 
@@ -236,8 +233,8 @@ func checkProgram(ctx context.Context, dsn, program string) (build, error) {
 		err = json.NewDecoder(bytes.NewReader(out)).Decode(&b)
 	}
 	if err != nil || b.Protocol == 0 {
-		return b, conflictError{fmt.Errorf("%s does not say which protocol it speaks, as every version since the first with one does: it may not come back: %w",
-			program, errors.Join(err, errors.New("no protocol in its answer")))}
+		return b, conflictError{fmt.Errorf("cannot roll back to %s: it does not report a protocol version: %w",
+			program, errors.Join(err, errors.New("no protocol in its output")))}
 	}
 	state, err := migrations.Status(ctx, dsn)
 	if err != nil {
@@ -261,13 +258,13 @@ func (e *env) rolloutCanary() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "canary [--queue QUEUE (--to QUEUE --share PERCENT | --off)]",
-		Short: "Send a share of a queue's new tasks to another queue, which new workers serve",
-		Long: `Send a share of a queue's new tasks to another queue, which new workers serve.
+		Short: "Route a percentage of a queue's new tasks to a canary queue",
+		Long: `Route a percentage of a queue's new tasks to a canary queue. Without flags, list
+the active canaries.
 
-Which tasks go is decided by their ids, so that the same id always goes the same
-way and creating a task again finds it. Tasks that are there stay where they are.
-Old workers do not serve the other queue; new ones may serve both (worker.queues).
-Without flags the canaries in force are listed.`,
+Routing depends on the task id, so creating a task stays idempotent. Existing
+tasks do not move. Configure only the new workers to serve the canary queue
+(worker.queues).`,
 		Example: `  leasehold rollout canary --queue default --to default.next --share 5% --reason CHG-1142
   leasehold rollout canary --queue default --to default.next --share 100%
   leasehold rollout canary --queue default --off
@@ -283,7 +280,7 @@ Without flags the canaries in force are listed.`,
 			return err
 		}
 		if !changed {
-			e.say("it was so already")
+			e.say("no change")
 		}
 		return e.printCanaries(ctx, st)
 	})
@@ -293,7 +290,7 @@ Without flags the canaries in force are listed.`,
 		case c.Queue == "" && (c.To != "" || share != "" || off):
 			return usageError{errors.New("--queue must be given")}
 		case c.Queue != "" && off && (c.To != "" || share != ""):
-			return usageError{errors.New("--off goes without --to and --share")}
+			return usageError{errors.New("--off cannot be combined with --to or --share")}
 		case c.Queue != "" && !off && (c.To == "" || share == ""):
 			return usageError{errors.New("--to and --share must be given, or --off")}
 		case c.Queue != "" && !off && err != nil:
@@ -304,10 +301,10 @@ Without flags the canaries in force are listed.`,
 		}
 		return change(cmd, args)
 	}
-	cmd.Flags().StringVar(&c.Queue, "queue", "", "the queue whose new tasks are divided")
-	cmd.Flags().StringVar(&c.To, "to", "", "the queue that the share goes to")
-	cmd.Flags().StringVar(&share, "share", "", "how much goes there, above 0% and up to 100%, such as 0.5%")
-	cmd.Flags().BoolVar(&off, "off", false, "send all new tasks to the queue that they name again")
+	cmd.Flags().StringVar(&c.Queue, "queue", "", "source queue")
+	cmd.Flags().StringVar(&c.To, "to", "", "canary queue")
+	cmd.Flags().StringVar(&share, "share", "", "percentage of new tasks to route, from 0.01% to 100%")
+	cmd.Flags().BoolVar(&off, "off", false, "stop routing tasks to the canary queue")
 	return cmd
 }
 
@@ -331,7 +328,7 @@ func (e *env) printCanaries(ctx context.Context, st *store.Store) error {
 		rows = append(rows, []string{c.Queue, c.To, strconv.FormatFloat(float64(c.Share)*100/wholes, 'f', -1, 64) + "%", stamp(c.Since)})
 	}
 	if len(list) == 0 {
-		e.say("no canary: every new task goes to the queue that it names")
+		e.say("no canary is active")
 	}
 	return e.print(list, []string{"queue", "to", "share", "since"}, rows)
 }

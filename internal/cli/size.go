@@ -13,12 +13,12 @@ func (e *env) sizeCommand() *cobra.Command {
 	l := sizing.Default()
 	cmd := &cobra.Command{
 		Use:   "size",
-		Short: "Compute lease times, numbers of processes and connections",
-		Long: `Compute lease times, numbers of processes and connections from what was measured
-and what is wanted. Nothing is read or changed. docs/operations/scaling.md says where to find
-each number, and how much one database carries.
+		Short: "Calculate lease timings, process counts and connection counts",
+		Long: `Calculate lease timings, process counts and connection counts from your
+measurements and targets. The command needs no database. Settings are printed
+under their configuration keys.
 
-Times and counts are printed as keys of the configuration, the rest below them.`,
+docs/operations/scaling.md explains how to measure the inputs.`,
 		Example: `  leasehold size --database-p99 40ms --pause 5s --takeover 30s
   leasehold size --runs 20000 --slots 500 --operations 300 --tool-latency 2s -o json`,
 		Args: noArgs,
@@ -31,16 +31,16 @@ Times and counts are printed as keys of the configuration, the rest below them.`
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&l.DatabaseP99, "database-p99", l.DatabaseP99, "99th percentile of one protected commit, as a worker sees it")
-	f.DurationVar(&l.Pause, "pause", l.Pause, "longest pause of a worker that is not dead")
-	f.DurationVar(&l.Takeover, "takeover", l.Takeover, "how soon after a worker's death its runs go on")
-	f.IntVar(&l.Missed, "missed", l.Missed, "renewals in a row that may fail beside a pause")
-	f.IntVar(&l.Runs, "runs", l.Runs, "runs executed at the same moment, without parked ones")
-	f.IntVar(&l.Slots, "slots", l.Slots, "of these, by one worker (worker.slots)")
-	f.Float64Var(&l.Operations, "operations", l.Operations, "tool calls that begin each second, at the busiest time")
+	f.DurationVar(&l.DatabaseP99, "database-p99", l.DatabaseP99, "99th percentile of commit latency, measured at the worker")
+	f.DurationVar(&l.Pause, "pause", l.Pause, "longest pause that a healthy worker must survive")
+	f.DurationVar(&l.Takeover, "takeover", l.Takeover, "target time to resume runs after a worker crashes")
+	f.IntVar(&l.Missed, "missed", l.Missed, "consecutive failed renewals to tolerate in addition to --pause")
+	f.IntVar(&l.Runs, "runs", l.Runs, "concurrently executing runs, excluding waiting runs")
+	f.IntVar(&l.Slots, "slots", l.Slots, "concurrent runs per worker (worker.slots)")
+	f.Float64Var(&l.Operations, "operations", l.Operations, "peak tool calls per second")
 	f.DurationVar(&l.ToolLatency, "tool-latency", l.ToolLatency, "mean duration of a tool call")
 	f.DurationVar(&l.ToolTimeout, "tool-timeout", l.ToolTimeout, "longest request timeout of any tool")
-	f.IntVar(&l.InFlight, "in-flight", l.InFlight, "most calls in flight in one dispatcher")
+	f.IntVar(&l.InFlight, "in-flight", l.InFlight, "maximum concurrent calls per dispatcher")
 	f.IntVar(&l.Connections, "connections", l.Connections, "connections in each process's pool (database.max_conns)")
 	return cmd
 }

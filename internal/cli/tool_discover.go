@@ -64,7 +64,7 @@ func (e *env) servers(cfg *config.Config, only []string) (list []*offering, _ er
 	for _, t := range cfg.Tools {
 		if t.Kind != mcptool.Kind {
 			if slices.Contains(only, t.Name) {
-				return nil, usageError{fmt.Errorf("tool %s is of kind %s: only MCP servers can be asked what they have", t.Name, t.Kind)}
+				return nil, usageError{fmt.Errorf("tool %s is of kind %s: only MCP servers support discovery", t.Name, t.Kind)}
 			}
 			continue
 		}
@@ -74,7 +74,7 @@ func (e *env) servers(cfg *config.Config, only []string) (list []*offering, _ er
 		}
 		mc, ok := settings.(*mcptool.Config)
 		if !ok {
-			return nil, fmt.Errorf("tool %s: kind %s of this program is not the built-in one", t.Name, t.Kind)
+			return nil, fmt.Errorf("tool %s: discovery needs the built-in %s adapter, which this program replaces", t.Name, t.Kind)
 		}
 		i := slices.IndexFunc(list, func(o *offering) bool { return o.server.Same(mc.Server) })
 		if i < 0 {
@@ -96,7 +96,7 @@ func (e *env) servers(cfg *config.Config, only []string) (list []*offering, _ er
 	}
 	list = slices.DeleteFunc(list, func(o *offering) bool { return !found[o.Server] })
 	if len(list) == 0 {
-		return nil, fmt.Errorf("no tool of kind mcp and no server of one is called %q: %w", only[0], protocol.ErrNotFound)
+		return nil, fmt.Errorf("no MCP tool or server is named %q: %w", only[0], protocol.ErrNotFound)
 	}
 	return list, nil
 }
@@ -123,7 +123,7 @@ func (e *env) printOffers(servers []*offering) error {
 			})
 		}
 	}
-	return e.print(servers, []string{"tool", "configured as", "title", "arguments (* required)", "the server hints", "server"}, rows)
+	return e.print(servers, []string{"tool", "configured as", "title", "arguments (* required)", "server hints", "server"}, rows)
 }
 
 func argumentsOf(o mcptool.Offer) string {
@@ -197,7 +197,7 @@ func (e *env) printSection(cfg *config.Config, servers []*offering) error {
 		}
 	}
 	if len(list.Content) == 0 {
-		e.say("every tool of these servers is configured")
+		e.say("all tools of these servers are already configured")
 		return nil
 	}
 	enc := yaml.NewEncoder(e.Out)
@@ -229,14 +229,14 @@ func entryOf(name string, server *yaml.Node, t offeredTool) (*yaml.Node, error) 
 	comment := []string{oneLine(t.Title), oneLine(t.Description)}
 	h := t.Hints
 	if h.ReadOnly != nil && *h.ReadOnly {
-		comment = append(comment, "The server hints that this changes nothing. That is no promise: if you know it to be true, say read_only: true.")
+		comment = append(comment, "The server hints that this tool is read-only. Set read_only: true only after verifying that.")
 	}
 	if h.Idempotent != nil && *h.Idempotent {
-		comment = append(comment, "The server hints that a repetition changes nothing more. It does not say for how long, so the class stays none.")
+		comment = append(comment, "The server hints that this tool is idempotent, but not for how long, so the class stays none.")
 	}
 	if h.Destructive != nil && *h.Destructive {
 		p.Approval = true
-		comment = append(comment, "The server hints that this destroys something, so a person must allow each operation.")
+		comment = append(comment, "The server hints that this tool is destructive, so each operation requires approval.")
 	}
 	if args := argumentsOf(t.Offer); args != "" {
 		comment = append(comment, "Arguments (* required): "+args)

@@ -11,7 +11,7 @@ import (
 
 func (e *env) versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print which build this is, and which schema and protocol it knows", Example: `  leasehold version -o json`,
+		Use: "version", Short: "Print the build, schema and protocol versions", Example: `  leasehold version -o json`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			schema, err := migrations.Target()

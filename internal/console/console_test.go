@@ -58,7 +58,7 @@ func TestTheConsoleLetsInWhoIsKnownAndDoesWhatTheyMay(t *testing.T) {
 		{"a queue, from another site", "otto", "/queues/pause", "queue=default&reason=x", func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }, 403, "cross-origin"},
 		{"a queue without a reason", "otto", "/queues/pause", "queue=default", nil, 422, "Reason"},
 		{"no queue", "otto", "/queues/pause", "queue=+&reason=x", nil, 422, "Queue must be given"},
-		{"a queue that is not paused", "otto", "/queues/resume", "queue=default&reason=x", nil, 409, "it is not paused"},
+		{"a queue that is not paused", "otto", "/queues/resume", "queue=default&reason=x", nil, 409, "is not paused"},
 		{"an operator pauses a queue", "otto", "/queues/pause", "queue=default&reason=x", nil, 303, ""},
 		{"and goes on with it", "otto", "/queues/resume", "queue=default&reason=x", nil, 303, ""},
 		{"no page", "otto", "/nothing", "", nil, 404, "no such page"},

@@ -114,7 +114,7 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 	p.visit("/operations/" + string(id))
 	p.look(src, "login")
 	signIn("otto", "a guess")
-	p.says("Name or password is wrong")
+	p.says("Incorrect name or password")
 	p.look(src, "login-wrong")
 	p.forgive("401")
 	signIn("otto", password)

@@ -38,7 +38,7 @@ const measureEvery = 10
 // Run looks and beats until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	if k.cfg.Witness == nil {
-		k.log.WarnContext(ctx, "there is no witness outside the database: a restored copy of it, or an old primary, may not be recognised (contract.witness_file)")
+		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file)")
 	}
 	for ctx.Err() == nil {
 		if k.hooks.Beat != nil {
@@ -84,7 +84,7 @@ func (k *Keeper) beat(ctx context.Context) {
 		// Whatever is in the row now, nobody has seen it confirmed.
 		k.proven = time.Time{}
 		if ctx.Err() == nil {
-			k.log.WarnContext(ctx, "beat was not acknowledged", "error", err)
+			k.log.WarnContext(ctx, "database heartbeat was not acknowledged", "error", err)
 		}
 		return
 	}
@@ -100,7 +100,7 @@ func (k *Keeper) beat(ctx context.Context) {
 	}
 	switch kept, err := k.cfg.Witness.Advance(b); {
 	case err != nil:
-		k.log.ErrorContext(ctx, "witness was not told of a beat", "error", err)
+		k.log.ErrorContext(ctx, "failed to record heartbeat in the witness", "error", err)
 	case kept.Incarnation > b.Incarnation:
 		k.store.RefuseBelow(kept.Incarnation)
 	}
@@ -116,7 +116,7 @@ func (k *Keeper) supersede(ctx context.Context, r Report) {
 	defer stop()
 	closed, err := k.store.SupersedeGate(call, k.water.Incarnation)
 	if err != nil {
-		k.log.WarnContext(ctx, "gate of an old primary was not closed", "error", err)
+		k.log.WarnContext(ctx, "failed to close the gate of an old primary", "error", err)
 		return
 	}
 	k.closed = k.water.Incarnation
@@ -133,11 +133,11 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	answer, err := k.store.ReopenAfterRestart(call, k.water)
 	switch {
 	case err != nil:
-		k.log.WarnContext(ctx, "server was not reopened", "error", err)
+		k.log.WarnContext(ctx, "failed to reopen the gate", "error", err)
 		return
 	case answer == store.Reopened:
 		k.told = ""
-		k.log.InfoContext(ctx, "the same server was started again, and goes on", "incarnation", r.Contract.Incarnation)
+		k.log.InfoContext(ctx, "reopened the gate after a database restart", "incarnation", r.Contract.Incarnation)
 		return
 	case answer == store.ReopenNeedless:
 		return
@@ -145,7 +145,7 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	loss := Missing(r.Contract, k.water)
 	if answer != store.Reopening(k.told) {
 		k.told = string(answer)
-		k.log.ErrorContext(ctx, "the database is not the one that was: nothing is written until somebody acknowledges it (leasehold failover status)",
+		k.log.ErrorContext(ctx, "database identity changed: writes are blocked until an operator acknowledges it (leasehold failover status)",
 			"answer", answer, "difference", r.Contract.Difference, "loss", loss.Verdict, "why", loss.Why)
 	}
 	if answer != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone {
@@ -155,7 +155,7 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 		return
 	}
 	if err := k.cfg.Fenced(ctx); err != nil {
-		k.log.WarnContext(ctx, "the old primary is not proven to be fenced", "error", err)
+		k.log.WarnContext(ctx, "cannot confirm that the old primary is fenced", "error", err)
 		return
 	}
 	k.acknowledge(ctx, r, loss)
@@ -176,12 +176,12 @@ func (k *Keeper) acknowledge(ctx context.Context, r Report, loss Loss) {
 			By: store.Actor{Name: "contract", Reason: "contract.reopen is lossless: " + loss.Why},
 		})
 		if err == nil {
-			k.log.ErrorContext(ctx, "acknowledged a failover that lost nothing", "incarnation", done.Incarnation,
+			k.log.ErrorContext(ctx, "acknowledged a failover without data loss", "incarnation", done.Incarnation,
 				"doubts", done.Doubts, "raised", done.Raised)
 			return
 		}
 	}
 	if !errors.Is(err, protocol.ErrConflict) { // another reconciler was faster
-		k.log.ErrorContext(ctx, "failover was not acknowledged", "error", err)
+		k.log.ErrorContext(ctx, "failed to acknowledge failover", "error", err)
 	}
 }

@@ -143,9 +143,9 @@ func judge(r Report, cfg Config, water store.Beat) {
 	case c.Standby:
 		r.Broken[BrokenReadOnly] = "this server is a standby"
 	case c.ReadOnly:
-		r.Broken[BrokenReadOnly] = "this server takes no writes (default_transaction_read_only)"
+		r.Broken[BrokenReadOnly] = "this server is read-only (default_transaction_read_only)"
 	case water.Incarnation > c.Incarnation:
-		r.Broken[BrokenSuperseded] = fmt.Sprintf("the ledger is at incarnation %d elsewhere, and at %d here", water.Incarnation, c.Incarnation)
+		r.Broken[BrokenSuperseded] = fmt.Sprintf("incarnation %d has been seen, but this database is at %d", water.Incarnation, c.Incarnation)
 	case c.Difference != "":
 		r.Broken[BrokenIdentity] = c.Difference + ": see `leasehold failover status`"
 	case c.State != "open":
@@ -154,7 +154,7 @@ func judge(r Report, cfg Config, water store.Beat) {
 	switch {
 	case c.Standby || c.ReadOnly:
 	case cfg.Durability == store.DurabilitySynchronous && c.Durability != store.DurabilitySynchronous:
-		r.Broken[BrokenDurability] = "contract.durability is synchronous here, and the database was told otherwise"
+		r.Broken[BrokenDurability] = "contract.durability is synchronous, but the database is set to asynchronous"
 	case c.Durability == store.DurabilitySynchronous && c.StandbyTrouble != "":
 		r.Broken[BrokenDurability] = c.StandbyTrouble
 	case c.Stuck:
@@ -180,12 +180,12 @@ func (w *Watcher) keep(ctx context.Context, r Report) {
 		case now != "" && was == "":
 			w.log.ErrorContext(ctx, "database contract is broken", "reason", reason, "detail", now)
 		case now == "" && was != "":
-			w.log.InfoContext(ctx, "database contract holds again", "reason", reason)
+			w.log.InfoContext(ctx, "database contract is restored", "reason", reason)
 		}
 	}
 }
 
-var errNotLooked = errors.New("nobody has looked at the database contract yet")
+var errNotLooked = errors.New("the database contract has not been checked yet")
 
 // Ready reports what is broken, or nil. Work that goes on without dispatching is
 // ready: the gate set to no_dispatch breaks nothing.

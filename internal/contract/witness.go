@@ -130,7 +130,7 @@ func succeed(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.
 		return 0, store.Beat{}, err
 	}
 	if water.Incarnation > seen {
-		return 0, store.Beat{}, fmt.Errorf("succeed incarnation %d: %w: the witness is at %d already", seen, protocol.ErrConflict, water.Incarnation)
+		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness is already at %d", seen, protocol.ErrConflict, water.Incarnation)
 	}
 	return reserve(w, water, seen+1)
 }
@@ -143,7 +143,7 @@ func reserve(w Witness, water store.Beat, next protocol.Incarnation) (protocol.I
 		return 0, store.Beat{}, err
 	}
 	if kept.Incarnation != next {
-		return 0, store.Beat{}, fmt.Errorf("reserve incarnation %d: %w: the witness is at %d already", next, protocol.ErrConflict, kept.Incarnation)
+		return 0, store.Beat{}, fmt.Errorf("reserve incarnation %d: %w: the witness is already at %d", next, protocol.ErrConflict, kept.Incarnation)
 	}
 	return next, water, nil
 }

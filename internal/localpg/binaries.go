@@ -67,7 +67,7 @@ func Find(ctx context.Context, opts FindOptions) (Binaries, error) {
 		refusals = append(refusals, err)
 	}
 	if opts.NoFetch {
-		refusals = append(refusals, errors.New("download: not allowed by the caller"))
+		refusals = append(refusals, errors.New("download: disabled"))
 		return Binaries{}, notFound(opts.Major, refusals)
 	}
 	found, err := fetch(ctx, acct, opts)
@@ -88,7 +88,7 @@ func notFound(major int, refusals []error) error {
 		"  Fedora, RHEL:    dnf install postgresql-server",
 		"  macOS:           brew install postgresql@16",
 		"  with micromamba, mamba or conda on the PATH, network access to conda-forge is enough",
-		"or name the directory that holds initdb and postgres; what was tried:",
+		"or specify the directory that contains initdb and postgres; tried:",
 	}
 	for _, refusal := range refusals {
 		lines = append(lines, "  "+refusal.Error())

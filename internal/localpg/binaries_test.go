@@ -89,7 +89,7 @@ func TestAFruitlessSearchSaysWhatToInstall(t *testing.T) {
 	if !errors.Is(err, localpg.ErrNoBinaries) {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"install PostgreSQL 99", "apt-get install", "brew install", "dnf install", "download: not allowed"} {
+	for _, want := range []string{"install PostgreSQL 99", "apt-get install", "brew install", "dnf install", "download: disabled"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not say %q: %v", want, err)
 		}

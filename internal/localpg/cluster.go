@@ -55,7 +55,7 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	}
 	if kept != 0 && kept != opts.Binaries.Major {
 		return nil, fmt.Errorf(
-			"data in %s was made by PostgreSQL %d and cannot be run by %s: use binaries of version %d, or another directory",
+			"data in %s was created by PostgreSQL %d and is incompatible with %s: use binaries of version %d or another directory",
 			opts.Dir, kept, opts.Binaries.Version, kept)
 	}
 	l, err := openLayout(ctx, acct, opts.Dir)
@@ -159,7 +159,7 @@ func (c *Cluster) Restart(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return errors.New("cluster was stopped for good")
+		return errors.New("cluster is permanently stopped")
 	}
 	if err := c.stop(ctx, syscall.SIGINT); err != nil {
 		return err
@@ -275,7 +275,7 @@ func (c *Cluster) stop(ctx context.Context, sig syscall.Signal) error {
 		case <-ctx.Done():
 		}
 	}
-	return fmt.Errorf("stop PostgreSQL: pid %d still runs", readPid(c.layout.data))
+	return fmt.Errorf("stop PostgreSQL: pid %d is still running", readPid(c.layout.data))
 }
 
 func freePort(ctx context.Context) (int, error) {
@@ -294,7 +294,7 @@ func fileSize(path string) (int64, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("look at server log: %w", err)
+		return 0, fmt.Errorf("inspect server log: %w", err)
 	}
 	return info.Size(), nil
 }

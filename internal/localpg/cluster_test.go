@@ -167,7 +167,7 @@ func TestAFailedStartShowsTheServersReasonAndLeavesNothing(t *testing.T) {
 	}{
 		{"an unknown setting", "no_such_setting", localpg.Options{Settings: map[string]string{"no_such_setting": "1"}}},
 		{"a port in use", "could not bind", localpg.Options{Port: taken.Addr().(*net.TCPAddr).Port}},
-		{"a setting that the cluster decides", `"port" is decided`, localpg.Options{Settings: map[string]string{"port": "1"}}},
+		{"a setting that the cluster decides", `"port" is managed`, localpg.Options{Settings: map[string]string{"port": "1"}}},
 		{"a setting that is no name", "not a parameter name", localpg.Options{Settings: map[string]string{"a = b\nc": "1"}}},
 	}
 	for _, test := range tests {
@@ -277,7 +277,7 @@ func TestDataOfAnotherMajorVersionIsRefusedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = localpg.Start(t.Context(), localpg.Options{Dir: dir, Binaries: binaries})
-	if err == nil || !strings.Contains(err.Error(), "made by PostgreSQL 14") {
+	if err == nil || !strings.Contains(err.Error(), "created by PostgreSQL 14") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -76,7 +76,7 @@ func openCache(ctx context.Context, acct account, configured string) (string, er
 		}
 		refusals = append(refusals, err)
 	}
-	return "", fmt.Errorf("find a place for downloads: %w", errors.Join(refusals...))
+	return "", fmt.Errorf("find download directory: %w", errors.Join(refusals...))
 }
 
 // checkCache refuses a directory that somebody else could have filled: its programs are about to be
@@ -87,11 +87,11 @@ func checkCache(ctx context.Context, acct account, dir string) error {
 	}
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return fmt.Errorf("look at cache: %w", err)
+		return fmt.Errorf("inspect cache: %w", err)
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || int(stat.Uid) != os.Geteuid() || info.Mode().Perm()&0o022 != 0 {
-		return fmt.Errorf("cache %s must belong to this user and be writable for nobody else", dir)
+		return fmt.Errorf("cache %s must be owned by this user and not writable by others", dir)
 	}
 	return acct.canReach(ctx, dir)
 }
@@ -101,7 +101,7 @@ func checkCache(ctx context.Context, acct account, dir string) error {
 func lockCache(ctx context.Context, cache string) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(cache, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("open lock of cache: %w", err)
+		return nil, fmt.Errorf("open cache lock: %w", err)
 	}
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

@@ -29,7 +29,7 @@ func fromRepository(ctx context.Context, cache string, major int, repository str
 	}
 	work, err := os.MkdirTemp(cache, "download-")
 	if err != nil {
-		return "", fmt.Errorf("make work directory: %w", err)
+		return "", fmt.Errorf("create work directory: %w", err)
 	}
 	defer os.RemoveAll(work)
 	port, err := freePort(ctx)
@@ -63,7 +63,7 @@ func fromRepository(ctx context.Context, cache string, major int, repository str
 	}
 	// The library's temporary directory is closed to other users.
 	if err := os.Chmod(tree, 0o755); err != nil {
-		return "", fmt.Errorf("open binaries to the server's user: %w", err)
+		return "", fmt.Errorf("make binaries accessible to the server's user: %w", err)
 	}
 	if err := os.Rename(tree, dir); err != nil {
 		return "", fmt.Errorf("move binaries into place: %w", err)

@@ -128,7 +128,7 @@ func TestACacheThatOthersCanWriteIsRefused(t *testing.T) {
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if err := checkCache(t.Context(), acct, dir); err == nil || !strings.Contains(err.Error(), "writable for nobody else") {
+	if err := checkCache(t.Context(), acct, dir); err == nil || !strings.Contains(err.Error(), "not writable by others") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -36,7 +36,7 @@ func openLayout(ctx context.Context, acct account, dir string) (_ layout, err er
 	}()
 	if l.temporary {
 		if l.root, err = os.MkdirTemp("", "leasehold-pg-"); err != nil {
-			return l, fmt.Errorf("make temporary directory: %w", err)
+			return l, fmt.Errorf("create temporary directory: %w", err)
 		}
 		// The supervisor removes it as the server's user, so that user must own it.
 		err = acct.own(l.root)
@@ -91,7 +91,7 @@ func (l layout) initialise(ctx context.Context, acct account, bin Binaries, pass
 	if dataMajor(l.root) != 0 {
 		kept, err := os.ReadFile(l.password)
 		if err != nil {
-			return "", fmt.Errorf("read the password of the kept cluster: %w", err)
+			return "", fmt.Errorf("read the existing cluster's password: %w", err)
 		}
 		return string(kept), nil
 	}
@@ -103,13 +103,13 @@ func (l layout) initialise(ctx context.Context, acct account, bin Binaries, pass
 		return "", fmt.Errorf("remove an interrupted attempt: %w", err)
 	}
 	if err := os.Mkdir(fresh, 0o700); err != nil {
-		return "", fmt.Errorf("make data directory: %w", err)
+		return "", fmt.Errorf("create data directory: %w", err)
 	}
 	if err := os.WriteFile(l.password, []byte(password), 0o600); err != nil {
 		return "", fmt.Errorf("save password: %w", err)
 	}
 	if err := os.WriteFile(l.log, nil, 0o600); err != nil {
-		return "", fmt.Errorf("make server log: %w", err)
+		return "", fmt.Errorf("create server log: %w", err)
 	}
 	if err := acct.own(fresh, l.password, l.log); err != nil {
 		return "", err

@@ -51,7 +51,7 @@ func (o Options) withDefaults() (Options, error) {
 		}
 		switch name {
 		case "port", "listen_addresses", "unix_socket_directories":
-			return o, fmt.Errorf("setting %q is decided by the cluster itself", name)
+			return o, fmt.Errorf("setting %q is managed by the cluster and cannot be overridden", name)
 		}
 	}
 	if strings.ContainsAny(o.Password, "\r\n\x00") {

@@ -33,7 +33,7 @@ func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.
 	}
 	other, err := dial(ctx)
 	if err != nil {
-		return false, fmt.Errorf("open a second connection to compare with: %w", err)
+		return false, fmt.Errorf("open a second connection to detect a pooler: %w", err)
 	}
 	defer func() { _ = other.Close(context.WithoutCancel(ctx)) }()
 	for round := range rounds {
@@ -59,7 +59,7 @@ const serverSQL = `SELECT pg_backend_pid()`
 // for it: that may be what does not work.
 func server(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
 	if err := conn.QueryRow(ctx, serverSQL, pgx.QueryExecModeExec).Scan(&pid); err != nil {
-		return 0, fmt.Errorf("ask for the server process: %w", err)
+		return 0, fmt.Errorf("read backend pid: %w", err)
 	}
 	return pid, nil
 }

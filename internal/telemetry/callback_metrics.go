@@ -17,9 +17,11 @@ type Callbacks struct {
 func NewCallbacks(r prometheus.Registerer, outcomes []string, toolNames ...string) *Callbacks {
 	c := &Callbacks{
 		received: counters(r, prefix+"callbacks_total",
-			"Messages that tools called back, by what became of them. bad_signature and stale_timestamp: a wrong secret, a wrong clock or a stranger. contradiction and the wrong_ outcomes wait for a person. tool=other: none that is configured.", "tool", "outcome"),
+			"Callbacks received, by outcome. bad_signature and stale_timestamp indicate a wrong secret, clock skew or "+
+				"an unauthorized sender. contradiction and wrong_* outcomes need manual review. tool=other means an "+
+				"unconfigured tool.", "tool", "outcome"),
 		took: histogram(r, prefix+"callback_duration_seconds",
-			"How long it took to answer a message that a tool called back. Seconds: the database is slow, and tools will give up and send again.", callBuckets()),
+			"Time to handle a callback. High values indicate a slow database and can cause senders to retry.", callBuckets()),
 	}
 	for _, outcome := range outcomes {
 		for _, tool := range append(toolNames, OtherTool) {

@@ -22,17 +22,21 @@ type Contract struct {
 func NewContract(r prometheus.Registerer, reasons ...string) *Contract {
 	c := &Contract{
 		broken: gauges(r, prefix+"contract_broken",
-			"1 while the database contract is broken for this reason. identity, superseded: another server took the database's place, and nothing is written until somebody acknowledges it. durability: commits may be lost with the server, and nothing is claimed if the contract is synchronous. Alert on any of them.", "reason"),
+			"1 while the database contract is violated, by reason. identity, superseded: the server was replaced and "+
+				"writes are blocked. durability: commits are not replicated, which blocks claims in synchronous mode. "+
+				"Alert on any reason.", "reason"),
 		gate: gauges(r, prefix+"gate_state",
-			"1 for the state of the database gate that this process saw last. open: all is written. no_dispatch: runs go on, and nothing new is sent to a tool. closed: nothing is written; somebody closed it, or another server took the database's place.", "state"),
+			"1 for the gate state that this process last saw. open: normal operation. no_dispatch: runs continue but "+
+				"nothing is sent. closed: writes are blocked.", "state"),
 		incarnation: gauge(r, prefix+"database_incarnation",
-			"Which life of the ledger this process writes to. Two values at the same time: some process still uses an old primary."),
+			"Database incarnation that this process uses. Different values across processes mean that one still uses an old primary."),
 		looked: gauge(r, prefix+"contract_looked_timestamp_seconds",
-			"When this process last looked at the database contract. If it stands still, so do all gauges about the contract."),
+			"Time of this process's last database contract check. If it stops advancing, the contract gauges are stale."),
 		beat: gauge(r, prefix+"contract_beat_timestamp_seconds",
-			"When a beat of this reconciler was last acknowledged, by the standby too if the contract is synchronous; 0 in other processes. If the newest over all reconcilers is old, what is acknowledged now will not be missed after a failover."),
+			"Time of this reconciler's last acknowledged database heartbeat; 0 in other processes. Without recent "+
+				"heartbeats, data loss in a failover can go undetected."),
 		lsn: gauge(r, prefix+"acknowledged_lsn_bytes",
-			"The place in the database's log up to which everything was acknowledged, by this reconciler's last beat. A server that has less than that after a failover has lost commits."),
+			"WAL position of this reconciler's last acknowledged heartbeat. A new primary behind this position has lost commits."),
 		reasons: reasons,
 	}
 	for _, reason := range reasons {

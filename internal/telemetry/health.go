@@ -156,7 +156,7 @@ type beats struct {
 
 func beatDesc() *prometheus.Desc {
 	return prometheus.NewDesc(prefix+"loop_silent_seconds",
-		"How long ago each main loop of this process last made progress. Beyond its limit /livez fails.",
+		"Time since each main loop last made progress. /livez fails when a loop exceeds its limit.",
 		[]string{"loop"}, nil)
 }
 

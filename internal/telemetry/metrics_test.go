@@ -225,7 +225,7 @@ func TestEachOutcomeOfACallbackStartsAtZeroForEachTool(t *testing.T) {
 	t.Parallel()
 	r, _ := reconciler()
 	want := `
-# HELP leasehold_callbacks_total Messages that tools called back, by what became of them. bad_signature and stale_timestamp: a wrong secret, a wrong clock or a stranger. contradiction and the wrong_ outcomes wait for a person. tool=other: none that is configured.
+# HELP leasehold_callbacks_total Callbacks received, by outcome. bad_signature and stale_timestamp indicate a wrong secret, clock skew or an unauthorized sender. contradiction and wrong_* outcomes need manual review. tool=other means an unconfigured tool.
 # TYPE leasehold_callbacks_total counter
 leasehold_callbacks_total{outcome="bad_signature",tool="charge"} 0
 leasehold_callbacks_total{outcome="bad_signature",tool="other"} 1
@@ -241,7 +241,7 @@ func TestFailedCallsAreCountedAndNotMeasured(t *testing.T) {
 	t.Parallel()
 	base, _ := everything(t)
 	want := `
-# HELP leasehold_claim_errors_total Calls that could not take up work: while this grows, nothing is sent.
+# HELP leasehold_claim_errors_total Failed attempts to claim operations. Nothing new is sent while claims fail.
 # TYPE leasehold_claim_errors_total counter
 leasehold_claim_errors_total 1
 `

@@ -18,13 +18,14 @@ type Prefilter struct {
 func NewPrefilter(r prometheus.Registerer) *Prefilter {
 	p := &Prefilter{
 		turns: counters(r, prefix+"prefilter_turns_total",
-			"Questions to the prefilter by their outcome: taken (the queue was asked), busy and drained (a question to the database was saved), unavailable.", "outcome"),
+			"Prefilter requests, by outcome: taken (the queue was polled), busy or drained (a poll was skipped), or unavailable.", "outcome"),
 		took: histogram(r, prefix+"prefilter_duration_seconds",
-			"How long the prefilter took to answer. Near its timeout: it costs more than it saves.", callBuckets()),
+			"Duration of prefilter requests. Near the timeout, the prefilter costs more than it saves.", callBuckets()),
 		overruled: counter(r, prefix+"prefilter_overruled_total",
-			"The queue was asked without a turn, since the worker had waited for a poll interval. Growing as fast as all workers poll: the prefilter refuses everybody."),
+			"Queue polls made without the prefilter lock after waiting a full poll interval. A rate near the poll rate "+
+				"means that no worker gets the lock."),
 		lost: counter(r, prefix+"prefilter_lost_total",
-			"Turns that were somebody else's, or nobody's, before they were given back. Growing: the prefilter forgets, or its ttl is too short."),
+			"Prefilter locks lost before release. An increase means that Redis is losing keys or the TTL is too short."),
 	}
 	start(p.turns, "taken", "busy", "drained", "unavailable")
 	return p

@@ -29,17 +29,21 @@ const OtherTool = "other"
 func NewMetrics(r prometheus.Registerer, toolNames ...string) *Metrics {
 	m := &Metrics{
 		acquired: counters(r, "lease_acquire_total",
-			"Attempts to take a run's lease by outcome. busy: the queue offered a run whose lease somebody holds, or whose row some transaction has locked; going on, takeover waits for that transaction. missing: it offered one that had ended and has no lease. error: the call failed, so look at the database.", "outcome"),
+			"Lease acquisition attempts, by outcome. busy: the lease is held or its row is locked. missing: the run "+
+				"has ended. error: the database call failed.", "outcome"),
 		renewed: counters(r, "lease_renew_total",
-			"Lease renewals by outcome. lost: another worker has taken over, so this one was too slow or was paused. unknown: no answer in time, so look at the database and the network first.", "outcome"),
+			"Lease renewals, by outcome. lost: the lease expired or was taken over. unknown: no response in time; "+
+				"check the database and network.", "outcome"),
 		rejected: counters(r, "protected_write_rejected_total",
-			"Writes of run state that the database refused, by reason. lease_lost is fencing at work: a worker that had lost its lease tried to write. intent_mismatch and invalid are bugs in a workflow.", "reason"),
+			"Run writes rejected by the database, by reason. lease_lost: fencing stopped a stale worker. "+
+				"intent_mismatch and invalid indicate workflow bugs.", "reason"),
 		lockWait: histogram(r, "lease_row_lock_wait_seconds",
-			"How long acquiring, renewing or a protected write waited for the lease's row. More than milliseconds: some transaction is long, and it delays renewal and takeover.", lockBuckets()),
+			"Time spent waiting for a lease's row lock. High values mean that a long transaction is delaying renewals and takeovers.", lockBuckets()),
 		unknown: counters(r, "tool_operation_unknown_total",
-			"Operations that became unknown: sent, or perhaps sent, with no answer that proves anything. Compare with what is resolved; tool=other has those of tools that this process does not have.", "tool"),
+			"Operations that became unknown because there was no conclusive response. tool=other covers tools not "+
+				"configured in this process.", "tool"),
 		takenOver: histogram(r, "workflow_takeover_duration_seconds",
-			"From the end of a lost lease to the first accepted write of the next owner: how long runs stand still after a worker is lost, beyond the lease's own TTL.", spanBuckets()),
+			"Time from a lease's expiry to the next owner's first write. Add the lease TTL for the total delay after a worker crash.", spanBuckets()),
 		tools: make(map[string]bool, len(toolNames)),
 	}
 	for _, name := range toolNames {

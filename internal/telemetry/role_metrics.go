@@ -18,13 +18,14 @@ type Worker struct {
 func NewWorker(r prometheus.Registerer, slots int) *Worker {
 	w := &Worker{
 		slots: gauge(r, prefix+"worker_slots",
-			"Runs this worker can execute at once. The sum over all workers, compared with slots in use, says whether there are enough."),
+			"Maximum concurrent runs of this worker. Compare with the slots in use to assess capacity."),
 		inUse: gauge(r, prefix+"worker_slots_in_use",
-			"Runs this worker executes now. At the number of slots for long: add workers, or look for steps that hang."),
+			"Runs that this worker is executing. If it stays at the limit, add workers or check for hanging steps."),
 		stuck: gauge(r, prefix+"worker_stuck_executions",
-			"Executions whose code runs on although its context has ended. Their slots are used again; with more of them than slots, liveness fails."),
+			"Executions still running after their context was cancelled. Their slots are reused. Liveness fails when "+
+				"they outnumber the slots."),
 		commit: histograms(r, prefix+"commit_duration_seconds",
-			"How long a protected write took from the worker's side, queueing for the shared round trip included, by kind of write. The floor of every step's time.", callBuckets(), "kind"),
+			"Duration of run writes measured at the worker, including the wait for a batch, by kind of write.", callBuckets(), "kind"),
 	}
 	w.slots.Set(float64(slots))
 	return w
@@ -35,7 +36,7 @@ func NewWorker(r prometheus.Registerer, slots int) *Worker {
 // worker is made, so this is apart.
 func NewCommitBatches(r prometheus.Registerer) func(writes int) {
 	h := histogram(r, prefix+"commit_batch_size",
-		"Protected writes made by one call to the database. Always 1: little load. Growing: the round trip or the commit is what takes the time, and writes share it.", sizeBuckets())
+		"Run writes per database call. Batches grow with load and with commit latency.", sizeBuckets())
 	return func(writes int) { h.Observe(float64(writes)) }
 }
 
@@ -43,7 +44,8 @@ func NewCommitBatches(r prometheus.Registerer) func(writes int) {
 // listens to, and returns what sets it.
 func NewHintsHeard(r prometheus.Registerer) func(channel string, heard bool) {
 	g := gauges(r, prefix+"hints_heard",
-		"1: what is notified on the channel is heard. 0: it was tried out and is not, as through a pooler in transaction mode; work is found by polling.", "channel")
+		"1 if notifications arrive on the channel. 0 if they do not, as with a pooler in transaction mode; the "+
+			"process then relies on polling.", "channel")
 	return func(channel string, heard bool) {
 		v := 0.0
 		if heard {
@@ -74,11 +76,11 @@ type Writer struct {
 func newWriter(r prometheus.Registerer) Writer {
 	return Writer{
 		size: histogram(r, prefix+"result_batch_size",
-			"Results written to the ledger by one call. Always 1: no load. At the limit: the database is slower than the tools.", sizeBuckets()),
+			"Results stored per database call. Batches at the limit mean that the database is the bottleneck.", sizeBuckets()),
 		took: histogram(r, prefix+"result_write_duration_seconds",
-			"How long one call that writes results to the ledger took. Rising with the batch size is normal, rising without it is the database.", callBuckets()),
+			"Duration of database calls that store results. A rise without larger batches indicates a slow database.", callBuckets()),
 		failed: counter(r, prefix+"result_write_errors_total",
-			"Calls that could not write results. They are repeated; while this grows, answers exist only in this process's memory."),
+			"Failed attempts to store results. The results stay in memory and the call is retried."),
 	}
 }
 
@@ -102,11 +104,11 @@ type Intake struct {
 func newIntake(r prometheus.Registerer) Intake {
 	return Intake{
 		size: histogram(r, prefix+"claim_batch_size",
-			"Operations (or doubts) taken up by one call. Mostly 0: idle. Mostly at the limit: there is a backlog.", sizeBuckets()),
+			"Operations claimed per database call. 0 means idle; batches at the limit indicate a backlog.", sizeBuckets()),
 		took: histogram(r, prefix+"claim_duration_seconds",
-			"How long one call that takes up work took. It is the database's part of the time until something is sent.", callBuckets()),
+			"Duration of database calls that claim operations. It adds to the delay before each send.", callBuckets()),
 		failed: counter(r, prefix+"claim_errors_total",
-			"Calls that could not take up work: while this grows, nothing is sent."),
+			"Failed attempts to claim operations. Nothing new is sent while claims fail."),
 	}
 }
 

@@ -82,11 +82,11 @@ BEGIN
     RETURN;
   END IF;
   IF p_new_digest = v_op.request_digest THEN
-    RAISE EXCEPTION 'request is the same as it was' USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'request is unchanged' USING ERRCODE = 'LH003';
   END IF;
   IF v_op.capabilities ? 'resource_key' AND resource_of(v_op.capabilities, p_body) IS NULL
      OR v_op.capabilities ? 'intent_key' AND named_in(v_op.capabilities ->> 'intent_key', p_body) IS NULL THEN
-    RAISE EXCEPTION 'request lacks what its tool names operations by (resource_key, intent_key)' USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'request lacks a field required by resource_key or intent_key' USING ERRCODE = 'LH003';
   END IF;
 
   SELECT max(o.effect_version) + 1 INTO v_version

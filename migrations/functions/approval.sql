@@ -25,7 +25,7 @@ DECLARE
 BEGIN
   PERFORM require_reason(p_reason);
   IF p_approve AND (p_valid_ms <= 0 OR p_valid_ms > 30 * 86400000::bigint) THEN
-    RAISE EXCEPTION 'an approval is valid for above zero and at most 30 days, not % ms', p_valid_ms USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'approval duration must be positive and at most 30 days, not % ms', p_valid_ms USING ERRCODE = 'LH003';
   END IF;
   v_op := lock_for_decision(p_id);
   v_at := clock_timestamp();

@@ -55,7 +55,7 @@ BEGIN
                OR EXISTS (SELECT FROM leasehold.worker_leases x WHERE x.run_id = g.run_id OFFSET 0)
                OR EXISTS (SELECT FROM leasehold.run_queue x WHERE x.run_id = g.run_id OFFSET 0)
                OR EXISTS (SELECT FROM leasehold.run_waits x WHERE x.run_id = g.run_id OFFSET 0)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'something still belongs to the run');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'other rows still refer to the run');
   END IF;
   RETURN NULL;
 END $$;

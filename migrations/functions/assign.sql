@@ -84,7 +84,7 @@ BEGIN
     RAISE EXCEPTION 'exactly one of until and for must be given' USING ERRCODE = 'LH003';
   END IF;
   IF p_for_ms <= 0 OR p_for_ms > 7 * 86400000::bigint THEN
-    RAISE EXCEPTION 'an operation is put off for above zero and at most 7 days, not % ms', p_for_ms USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'snooze duration must be positive and at most 7 days, not % ms', p_for_ms USING ERRCODE = 'LH003';
   END IF;
   SELECT * INTO v_seen FROM lock_for_person(p_id, p_revision);
   IF v_seen.outcome <> 'ok' THEN
@@ -93,7 +93,7 @@ BEGIN
   END IF;
   v_until := coalesce(p_until, v_seen.at + p_for_ms * interval '1 millisecond');
   IF v_until <= v_seen.at OR v_until > v_seen.at + interval '7 days' THEN
-    RAISE EXCEPTION 'an operation is put off until a time within 7 days from now, not %', v_until USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'snooze must end within the next 7 days, not at %', v_until USING ERRCODE = 'LH003';
   END IF;
   INSERT INTO operation_desk AS k (operation_id, snoozed_until, updated_at) VALUES (p_id, v_until, v_seen.at)
   ON CONFLICT (operation_id) DO UPDATE SET snoozed_until = EXCLUDED.snoozed_until, updated_at = EXCLUDED.updated_at;

@@ -36,7 +36,7 @@ BEGIN
     DELETE FROM queue_canaries c WHERE c.queue = p_queue;
   ELSE
     IF coalesce(octet_length(p_to), 0) NOT BETWEEN 1 AND 200 OR p_to = p_queue THEN
-      RAISE EXCEPTION 'the canary''s queue must have 1 to 200 bytes and be another one than %', p_queue USING ERRCODE = 'LH003';
+      RAISE EXCEPTION 'the canary queue must have 1 to 200 bytes and differ from %', p_queue USING ERRCODE = 'LH003';
     END IF;
     INSERT INTO queue_canaries AS c (queue, to_queue, share) VALUES (p_queue, p_to, p_share)
     ON CONFLICT (queue) DO UPDATE SET to_queue = excluded.to_queue, share = excluded.share, updated_at = clock_timestamp()

@@ -40,14 +40,14 @@ BEGIN
     RETURN;
   END IF;
   v_why := CASE
-    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', and not in doubt'
-    WHEN v_op.settled_at IS NOT NULL THEN 'it is settled'
+    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
+    WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'
     -- It was read before this word, and would be put away after it.
-    WHEN v_op.reconcile_until > v_at THEN 'a reconciler has it in hand: try again in a moment'
+    WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
     WHEN seen_succeeded(p_id) THEN 'the effect is known to exist'
-    WHEN last_basis(p_id) = 'key_conflict' THEN 'the tool knows its key for another request'
+    WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
     WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT recognised(v_op, v_at)
-      THEN 'the tool could not recognise the repetition: a second effect must be accepted'
+      THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
   END;
   IF v_why IS NOT NULL THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
@@ -100,14 +100,14 @@ BEGIN
     RETURN;
   END IF;
   v_why := CASE
-    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', and not in doubt'
-    WHEN v_op.settled_at IS NOT NULL THEN 'it is settled already'
-    WHEN p_by = p_id THEN 'an operation does not make good for itself'
+    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
+    WHEN v_op.settled_at IS NOT NULL THEN 'it is already marked compensated'
+    WHEN p_by = p_id THEN 'an operation cannot compensate itself'
     WHEN coalesce(p_by, '') <> '' AND NOT EXISTS (
         SELECT FROM tool_operations c JOIN agent_runs cr USING (run_id)
         JOIN agent_runs r ON r.run_id = v_op.run_id AND r.tenant_id = cr.tenant_id
         WHERE c.operation_id = p_by AND c.status = 'succeeded')
-      THEN 'no operation of that name has succeeded for this tenant'
+      THEN 'no operation with that id has succeeded for this tenant'
   END;
   IF v_why IS NOT NULL THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
@@ -146,7 +146,7 @@ DECLARE
 BEGIN
   PERFORM require_reason(p_reason);
   IF p_limit < 1 OR p_limit > 1000 OR cardinality(p_ids) > 1000 THEN
-    RAISE EXCEPTION 'at most 1000 operations are asked about at a time' USING ERRCODE = 'LH003';
+    RAISE EXCEPTION 'at most 1000 operations can be queried at a time' USING ERRCODE = 'LH003';
   END IF;
   v_locked := ARRAY(
     SELECT o.operation_id FROM tool_operations o

@@ -35,7 +35,7 @@ BEGIN
          AND g.postmaster_start = pg_postmaster_start_time()
   INTO v_state, v_reason, v_durability, v_same FROM leasehold.database_gate g;
   IF NOT v_same THEN
-    RAISE EXCEPTION 'the database gate is closed: %', coalesce(leasehold.gate_difference(), 'it was another server a moment ago')
+    RAISE EXCEPTION 'the database gate is closed: %', coalesce(leasehold.gate_difference(), 'the server identity changed')
       USING ERRCODE = 'LH001';
   END IF;
   IF v_state = 'open' OR (v_state = 'no_dispatch' AND NOT p_dispatch) THEN
@@ -44,7 +44,7 @@ BEGIN
     -- commit that it has just made needs more.
     IF v_durability = 'synchronous' AND (current_setting('synchronous_standby_names') = '' OR p_dispatch)
        AND leasehold.standby_trouble() IS NOT NULL THEN
-      RAISE EXCEPTION 'commits must survive the loss of this server: %', leasehold.standby_trouble() USING ERRCODE = 'LH001';
+      RAISE EXCEPTION 'synchronous durability is unavailable: %', leasehold.standby_trouble() USING ERRCODE = 'LH001';
     END IF;
     RETURN;
   END IF;

@@ -68,7 +68,7 @@ BEGIN
          OR OLD.result IS DISTINCT FROM NEW.result OR OLD.failure IS DISTINCT FROM NEW.failure))
      OR (NEW.revision <> OLD.revision AND NOT leasehold.run_may_become(OLD.status, NEW.status))
      OR NEW.attempts < 0 OR NEW.journal_format < OLD.journal_format THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a final run is final, a state write moves the revision by one, along the transition table');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a run update must follow the transition table and increment the revision; finished runs cannot change');
   END IF;
   RETURN NEW;
 END $$;
@@ -81,7 +81,7 @@ BEGIN
              WHERE c.status IN ('succeeded','failed','cancelled') AND EXISTS (
                SELECT FROM (SELECT x.status FROM leasehold.tool_operations x WHERE x.run_id = c.run_id OFFSET 0) o
                WHERE o.status = 'prepared')) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a run ends after what it has prepared');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a run cannot end while it has prepared operations');
   END IF;
   RETURN NULL;
 END $$;
@@ -95,7 +95,7 @@ BEGIN
                OR NOT EXISTS (SELECT FROM leasehold.agent_tasks t WHERE t.task_id = a.task_id OFFSET 0)
                OR (a.resumed_from IS NOT NULL
                    AND NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = a.resumed_from OFFSET 0))) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a run is born pending at revision 0, of a task that exists');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a new run must be pending at revision 0 and belong to an existing task');
   END IF;
   IF EXISTS (SELECT FROM added a WHERE a.queue = '' OR a.max_attempts <= 0) THEN
     PERFORM leasehold.refuse_value(TG_TABLE_NAME, 'queue must be named, and max_attempts at least 1');
@@ -129,7 +129,7 @@ BEGIN
                  ELSE a.kind NOT IN ('start','step','plan','checkpoint','note','park','retry','complete','fail')
                    OR a.owner IS NULL OR (a.epoch > 0) IS NOT TRUE END
                OR NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = a.run_id OFFSET 0)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an entry is a write of a run that exists, under a lease or a cancel');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a journal entry needs an existing run, and a lease unless it is a cancellation');
   END IF;
   RETURN NULL;
 END $$;
@@ -143,7 +143,7 @@ BEGIN
   IF OLD.run_id <> NEW.run_id OR NEW.epoch < OLD.epoch
      OR (NEW.owner IS DISTINCT FROM OLD.owner AND NEW.owner IS NOT NULL AND NEW.epoch = OLD.epoch)
      OR (NEW.epoch > OLD.epoch AND NEW.owner IS NOT DISTINCT FROM OLD.owner AND NEW.owner IS NOT NULL) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an epoch only grows, and a new owner is a new epoch');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an epoch cannot decrease, and a new owner needs a new epoch');
   END IF;
   RETURN NEW;
 END $$;
@@ -158,7 +158,7 @@ BEGIN
              WHERE a.epoch <> 0 OR a.owner IS NOT NULL
                OR (SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = a.run_id OFFSET 0) IS DISTINCT FROM 'pending'
                OR EXISTS (SELECT FROM leasehold.lease_journal j WHERE j.run_id = a.run_id OFFSET 0)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a run gets its one lease while it is pending, free and at epoch 0');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a lease can be created only once, for a pending run, without an owner and at epoch 0');
   END IF;
   RETURN NULL;
 END $$;
@@ -168,7 +168,7 @@ CREATE OR REPLACE FUNCTION leasehold.refuse_live_lease_delete() RETURNS trigger 
 BEGIN
   IF EXISTS (SELECT FROM gone g
              WHERE (SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = g.run_id OFFSET 0) IN ('pending','running')) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the lease of a live run stays');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the lease of a live run cannot be deleted');
   END IF;
   RETURN NULL;
 END $$;
@@ -180,7 +180,7 @@ BEGIN
   IF EXISTS (SELECT FROM added a
              WHERE a.epoch <= 0 OR a.kind NOT IN ('acquire','raise')
                OR NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = a.run_id OFFSET 0)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a term belongs to a run that exists, and epochs begin at 1');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a lease journal entry needs an existing run and an epoch of at least 1');
   END IF;
   RETURN NULL;
 END $$;
@@ -201,7 +201,7 @@ BEGIN
          OR OLD.dispatch_owner IS DISTINCT FROM NEW.dispatch_owner
          OR OLD.dispatch_until IS DISTINCT FROM NEW.dispatch_until))
      OR (NEW.revision <> OLD.revision AND NOT leasehold.operation_may_become(OLD.status, NEW.status)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a final operation is final, a transition moves the revision by one, along the transition table');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation update must follow the transition table and increment the revision; final operations cannot change');
   END IF;
   IF (OLD.first_send_at IS DISTINCT FROM NEW.first_send_at AND (OLD.first_send_at IS NOT NULL OR NEW.revision = OLD.revision))
      OR (NEW.attempts <> OLD.attempts AND (NEW.attempts <> OLD.attempts + 1 OR NEW.revision = OLD.revision))
@@ -214,7 +214,7 @@ BEGIN
      OR (OLD.amended_version IS DISTINCT FROM NEW.amended_version
          AND (OLD.status = 'prepared' AND NEW.status = 'cancelled' AND NEW.amended_version > NEW.effect_version) IS NOT TRUE)
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'what was sent, doubted, amended and settled is not unsaid');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
   END IF;
   -- What a state has with it, and no other has.
   IF (NEW.status = 'dispatching') <> (NEW.dispatch_until IS NOT NULL)
@@ -222,7 +222,7 @@ BEGIN
      OR (NEW.status = 'unknown' AND NEW.unknown_since IS NULL)
      OR (NEW.status IN ('succeeded','failed_final')) <> (NEW.resolved_by IS NOT NULL)
      OR NEW.resolved_by NOT IN ('response','query','retry','late_response','callback','cancel','operator') THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a claim has an owner and an end, a doubt its beginning, a fact who found it');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a claim needs an owner and an expiry, an unknown operation needs unknown_since, and a result needs resolved_by');
   END IF;
   RETURN NEW;
 END $$;
@@ -235,7 +235,7 @@ BEGIN
                OR a.last_send_until IS NOT NULL OR a.dispatch_until IS NOT NULL OR a.unknown_since IS NOT NULL
                OR a.result IS NOT NULL OR a.resolved_by IS NOT NULL OR a.amended_version IS NOT NULL
                OR NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = a.run_id OFFSET 0)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation is born prepared at revision 0, by a run that exists');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a new operation must be prepared at revision 0 and belong to an existing run');
   END IF;
   IF EXISTS (SELECT FROM added a
              -- Not {1,128}: a bounded repetition takes 50 times as long to match.

@@ -2,11 +2,11 @@
 
 -- Rows leave the live tables only by being archived.
 CREATE OR REPLACE TRIGGER agent_tasks_kept BEFORE DELETE ON leasehold.agent_tasks
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER agent_runs_kept BEFORE DELETE ON leasehold.agent_runs
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('the ledger keeps its rows');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER tool_operations_kept BEFORE DELETE ON leasehold.tool_operations
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('the ledger keeps its rows');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER run_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.run_journal
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('append-only');
 CREATE OR REPLACE TRIGGER lease_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.lease_journal
@@ -34,60 +34,60 @@ CREATE OR REPLACE TRIGGER archived_operation_desk_append_only BEFORE DELETE OR U
 
 -- Single-row tables keep their row.
 CREATE OR REPLACE TRIGGER database_gate_kept BEFORE DELETE ON leasehold.database_gate
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('its one row stays');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the row cannot be deleted');
 CREATE OR REPLACE TRIGGER contract_beat_kept BEFORE DELETE ON leasehold.contract_beat
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('its one row stays');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the row cannot be deleted');
 
 -- TRUNCATE does not fire row triggers.
 CREATE OR REPLACE TRIGGER agent_tasks_untruncated BEFORE TRUNCATE ON leasehold.agent_tasks
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER agent_runs_untruncated BEFORE TRUNCATE ON leasehold.agent_runs
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER worker_leases_untruncated BEFORE TRUNCATE ON leasehold.worker_leases
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER tool_operations_untruncated BEFORE TRUNCATE ON leasehold.tool_operations
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER run_journal_untruncated BEFORE TRUNCATE ON leasehold.run_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER lease_journal_untruncated BEFORE TRUNCATE ON leasehold.lease_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER operation_journal_untruncated BEFORE TRUNCATE ON leasehold.operation_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER audit_log_untruncated BEFORE TRUNCATE ON leasehold.audit_log
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_tasks_untruncated BEFORE TRUNCATE ON leasehold.archived_tasks
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_runs_untruncated BEFORE TRUNCATE ON leasehold.archived_runs
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_run_journal_untruncated BEFORE TRUNCATE ON leasehold.archived_run_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_lease_journal_untruncated BEFORE TRUNCATE ON leasehold.archived_lease_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_operations_untruncated BEFORE TRUNCATE ON leasehold.archived_operations
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_operation_journal_untruncated BEFORE TRUNCATE ON leasehold.archived_operation_journal
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER archived_operation_desk_untruncated BEFORE TRUNCATE ON leasehold.archived_operation_desk
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 
 -- Truncating the queue or the waits would leave every live run without a wake-up.
 CREATE OR REPLACE TRIGGER operation_desk_untruncated BEFORE TRUNCATE ON leasehold.operation_desk
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER database_gate_untruncated BEFORE TRUNCATE ON leasehold.database_gate
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER contract_beat_untruncated BEFORE TRUNCATE ON leasehold.contract_beat
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER failover_tasks_untruncated BEFORE TRUNCATE ON leasehold.failover_tasks
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_queue_untruncated BEFORE TRUNCATE ON leasehold.run_queue
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_waits_untruncated BEFORE TRUNCATE ON leasehold.run_waits
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER tool_state_untruncated BEFORE TRUNCATE ON leasehold.tool_state
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER queue_canaries_untruncated BEFORE TRUNCATE ON leasehold.queue_canaries
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER queue_pauses_untruncated BEFORE TRUNCATE ON leasehold.queue_pauses
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('nobody empties a table of the ledger');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_blocks_untruncated BEFORE TRUNCATE ON leasehold.run_blocks
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the ledger keeps its rows');
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');

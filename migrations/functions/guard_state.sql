@@ -10,7 +10,7 @@ CREATE OR REPLACE FUNCTION leasehold.agent_tasks_active() RETURNS trigger LANGUA
 BEGIN
   IF OLD.active_run_id IS DISTINCT FROM NEW.active_run_id
      AND NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = NEW.active_run_id AND r.task_id = NEW.task_id) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a task''s active run is one of its own');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the active run must belong to the task');
   END IF;
   RETURN NEW;
 END $$;
@@ -20,7 +20,7 @@ CREATE OR REPLACE TRIGGER agent_tasks_active BEFORE UPDATE OF active_run_id ON l
 -- What a run was created to do.
 CREATE OR REPLACE TRIGGER agent_runs_frozen
   BEFORE UPDATE OF input, queue, priority, max_attempts, deadline ON leasehold.agent_runs
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('what a run was created with never changes');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the creation parameters of a run cannot change');
 
 -- A transition that is journaled is one of the table. Evidence (entry > 0) is none.
 CREATE OR REPLACE FUNCTION leasehold.operation_journal_arc() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -39,9 +39,9 @@ CREATE OR REPLACE TRIGGER operation_journal_arc AFTER INSERT ON leasehold.operat
 -- The desk -----------------------------------------------------------------
 
 CREATE OR REPLACE TRIGGER operation_desk_identity BEFORE UPDATE OF operation_id ON leasehold.operation_desk
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('a desk row stays with its operation');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an assignment cannot move to another operation');
 CREATE OR REPLACE TRIGGER operation_desk_kept BEFORE DELETE ON leasehold.operation_desk
-  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('the desk keeps its rows');
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('assignments cannot be deleted');
 
 -- The contract -------------------------------------------------------------
 
@@ -52,7 +52,7 @@ BEGIN
   IF NEW.incarnation < OLD.incarnation
      OR (NEW.incarnation = OLD.incarnation
          AND (NEW.system_identifier <> OLD.system_identifier OR NEW.timeline <> OLD.timeline)) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an incarnation only grows, and another server is a new one');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an incarnation cannot decrease, and a new server needs a new incarnation');
   END IF;
   RETURN NEW;
 END $$;
@@ -64,7 +64,7 @@ CREATE OR REPLACE TRIGGER database_gate_forward BEFORE UPDATE ON leasehold.datab
 CREATE OR REPLACE FUNCTION leasehold.contract_beat_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.beat <= OLD.beat OR NEW.top_epoch < OLD.top_epoch THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a beat is counted, and the top epoch never goes back');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the heartbeat number must advance, and the highest epoch cannot decrease');
   END IF;
   RETURN NEW;
 END $$;
@@ -74,7 +74,7 @@ CREATE OR REPLACE TRIGGER contract_beat_forward BEFORE UPDATE ON leasehold.contr
 CREATE OR REPLACE FUNCTION leasehold.failover_tasks_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.task_id <> OLD.task_id OR NEW.incarnation < OLD.incarnation THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an incarnation only grows');
+    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an incarnation cannot decrease');
   END IF;
   RETURN NEW;
 END $$;

@@ -15,7 +15,7 @@ BEGIN
     RAISE EXCEPTION 'tool must be given' USING ERRCODE = 'LH003';
   END IF;
   IF p_ms IS NULL OR p_ms <= 0 OR p_ms > 30 * 86400000::bigint THEN
-    RAISE EXCEPTION 'a tool is paused for above zero and at most 30 days, not % ms', coalesce(p_ms::text, 'null')
+    RAISE EXCEPTION 'pause duration must be positive and at most 30 days, not % ms', coalesce(p_ms::text, 'null')
       USING ERRCODE = 'LH003';
   END IF;
   v_until := v_at + p_ms * interval '1 millisecond';

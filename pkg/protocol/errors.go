@@ -20,7 +20,7 @@ var (
 
 	// ErrConflict means that the revision is not the expected one. Nothing was
 	// written. Reread the journal; do not simply retry with the newer revision.
-	ErrConflict = errors.New("run revision conflict")
+	ErrConflict = errors.New("state conflict")
 
 	// ErrClaimLost means that the claim expired or the operation changed. The response
 	// was stored only as evidence. Do not resend.
@@ -54,7 +54,7 @@ var (
 
 	// ErrTaskConflict means that the task ID exists with a different input, workflow
 	// or options. Nothing was written.
-	ErrTaskConflict = errors.New("task exists with another definition")
+	ErrTaskConflict = errors.New("task exists with a different definition")
 
 	// ErrBusy means that a row lock was not available in time. Nothing was written.
 	// Try again.
@@ -74,11 +74,11 @@ var (
 
 	// ErrNotAllowed means that the protocol forbids the action, such as a resend after
 	// the key expired. Nothing was written.
-	ErrNotAllowed = errors.New("not allowed by the protocol")
+	ErrNotAllowed = errors.New("not allowed")
 
 	// ErrSecondPerson means that a decision was stored as a proposal and needs a
 	// second operator. Do not report it as done.
-	ErrSecondPerson = errors.New("a second person must decide the same")
+	ErrSecondPerson = errors.New("a second operator must confirm the decision")
 
 	// ErrInvalid means that an argument is invalid. The message names the field.
 	ErrInvalid = errors.New("invalid argument")

@@ -47,7 +47,7 @@ func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.Opera
 	case "terminal":
 		return "", fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
 	case "conflict":
-		return "", fmt.Errorf("%s: %w: its request is another one than the one that was seen", verb, protocol.ErrConflict)
+		return "", fmt.Errorf("%s: %w: the request digest does not match", verb, protocol.ErrConflict)
 	default:
 		return "", fmt.Errorf("%s: %w: it is %s", verb, protocol.ErrNotAllowed, deref(r.Status))
 	}

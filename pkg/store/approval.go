@@ -56,8 +56,8 @@ func (s *Store) judgeApproval(ctx context.Context, verb string, approve bool, a 
 	case "terminal":
 		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
 	case "conflict":
-		return fmt.Errorf("%s: %w: its request is another one than the one that was seen", verb, protocol.ErrConflict)
+		return fmt.Errorf("%s: %w: the request digest does not match", verb, protocol.ErrConflict)
 	default:
-		return fmt.Errorf("%s: %w: it is %s and waits for no approval", verb, protocol.ErrNotAllowed, deref(r.Status))
+		return fmt.Errorf("%s: %w: the operation is %s and does not need approval", verb, protocol.ErrNotAllowed, deref(r.Status))
 	}
 }

@@ -175,7 +175,7 @@ const archivePlaceSQL = `SELECT t.task_id, a.archived_at, coalesce(a.digest, '')
 // ArchivePlace looks at one task under these rules. The error wraps ErrNotFound.
 func (s *Store) ArchivePlace(ctx context.Context, id protocol.TaskID, r Retention) (ArchivePlace, error) {
 	tenants, workflows, queues, ages := r.columns()
-	list, err := query(ctx, s.pool, true, "look for the task", func(int) (string, []any) {
+	list, err := query(ctx, s.pool, true, "find task", func(int) (string, []any) {
 		return archivePlaceSQL, []any{string(id), tenants, workflows, queues, ages}
 	}, pgx.RowToStructByPos[ArchivePlace])
 	return one(fmt.Sprintf("task %q", id), list, err)

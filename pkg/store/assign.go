@@ -54,9 +54,9 @@ func (r careRow[T]) err(verb string) error {
 	case "terminal":
 		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
 	case "conflict":
-		return fmt.Errorf("%s: %w: it is at revision %d now", verb, protocol.ErrConflict, deref(r.Revision))
+		return fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, deref(r.Revision))
 	default:
-		return fmt.Errorf("%s: %w: it is %s and waits for nobody", verb, protocol.ErrNotAllowed, deref(r.Status))
+		return fmt.Errorf("%s: %w: the operation is %s and does not need an operator", verb, protocol.ErrNotAllowed, deref(r.Status))
 	}
 }
 
@@ -83,7 +83,7 @@ func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 		if who == "" {
 			who = "nobody"
 		}
-		return fmt.Errorf("%s: %w: %s looks after it now", verb, protocol.ErrConflict, who)
+		return fmt.Errorf("%s: %w: the operation is now assigned to %s", verb, protocol.ErrConflict, who)
 	}
 	return rows[0].err(verb)
 }

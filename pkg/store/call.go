@@ -153,7 +153,7 @@ const barrierSQL = `SELECT pg_logical_emit_message(true, 'leasehold', '')::text`
 // it are where it is.
 func barrier(ctx context.Context, pool *pgxpool.Pool) error {
 	if _, err := queryOnce(ctx, pool, barrierSQL, nil, pgx.RowTo[string]); err != nil {
-		return fmt.Errorf("confirm what was found: %w", notConfirmed{err})
+		return fmt.Errorf("confirm durability: %w", notConfirmed{err})
 	}
 	return nil
 }

@@ -146,7 +146,7 @@ func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measur
 		return Beat{}, err
 	}
 	if len(rows) == 0 {
-		return Beat{}, fmt.Errorf("beat: %w: the contract has no row", protocol.ErrNotFound)
+		return Beat{}, fmt.Errorf("heartbeat: %w: the contract has no row", protocol.ErrNotFound)
 	}
 	s.life.saw(rows[0].Incarnation)
 	return rows[0], nil

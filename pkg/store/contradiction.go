@@ -35,6 +35,6 @@ func (s *Store) AcknowledgeContradiction(ctx context.Context, id protocol.Operat
 	case "missing":
 		return 0, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	default:
-		return 0, fmt.Errorf("%s: %w: nothing contradicts it that nobody has looked at", verb, protocol.ErrNotAllowed)
+		return 0, fmt.Errorf("%s: %w: the operation has no unacknowledged contradiction", verb, protocol.ErrNotAllowed)
 	}
 }

@@ -22,7 +22,7 @@ const authorizeResendSQL = `SELECT outcome, status, revision, why FROM leasehold
 func (s *Store) AuthorizeResend(
 	ctx context.Context, id protocol.OperationID, revision protocol.Revision, acceptDuplicate bool, by Actor,
 ) error {
-	return s.act(ctx, fmt.Sprintf("authorise re-send of operation %s", id), authorizeResendSQL,
+	return s.act(ctx, fmt.Sprintf("authorize resend of operation %s", id), authorizeResendSQL,
 		string(id), int64(revision), acceptDuplicate, by.Name, by.Reason)
 }
 
@@ -57,11 +57,11 @@ func (s *Store) act(ctx context.Context, verb, sql string, args ...any) error {
 	case "terminal":
 		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
 	case "conflict":
-		return fmt.Errorf("%s: %w: it is at revision %d now", verb, protocol.ErrConflict, deref(r.Revision))
+		return fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, deref(r.Revision))
 	case "proposed":
-		return fmt.Errorf("%s: %w: proposed for 24 hours, nothing is decided", verb, protocol.ErrSecondPerson)
+		return fmt.Errorf("%s: %w: the proposal is recorded and expires in 24 hours", verb, protocol.ErrSecondPerson)
 	case "same_person":
-		return fmt.Errorf("%s: %w: the same one has proposed it", verb, protocol.ErrSecondPerson)
+		return fmt.Errorf("%s: %w: this operator made the proposal", verb, protocol.ErrSecondPerson)
 	default:
 		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrNotAllowed, deref(r.Why))
 	}
@@ -79,7 +79,7 @@ const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, 
 // forward and changes nothing else.
 func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by Actor) (Queried, error) {
 	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	rows, err := query(ctx, s.pool, true, "query doubts", func(int) (string, []any) {
+	rows, err := query(ctx, s.pool, true, "query unknown operations", func(int) (string, []any) {
 		return queryDoubtsSQL, []any{texts, tool, MaxQueried, by.Name, by.Reason}
 	}, pgx.RowToStructByPos[Queried])
 	if err != nil {
@@ -96,7 +96,7 @@ const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(l
 // ReadDesk reads what a person's choices about an operation depend on. The error
 // wraps ErrNotFound.
 func (s *Store) ReadDesk(ctx context.Context, id protocol.OperationID) (Desk, error) {
-	list, err := query(ctx, s.pool, true, "read desk", func(int) (string, []any) {
+	list, err := query(ctx, s.pool, true, "read operation state", func(int) (string, []any) {
 		return readDeskSQL, []any{string(id)}
 	}, func(row pgx.CollectableRow) (Desk, error) {
 		var (

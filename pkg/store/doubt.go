@@ -64,7 +64,7 @@ func (s *Store) TakeDoubts(
 		return nil, nil
 	}
 	// Not repeated after a lost reply: what was taken is free again after ttl.
-	list, err := query(ctx, s.pool, false, "take doubts", func(int) (string, []any) {
+	list, err := query(ctx, s.pool, false, "claim unknown operations", func(int) (string, []any) {
 		return takeDoubtsSQL, []any{owner.String(), tools, rooms, ttl.Milliseconds()}
 	}, func(row pgx.CollectableRow) (Doubt, error) { return scanDoubt(row, owner) })
 	if err != nil || len(list) == 0 {
@@ -106,7 +106,7 @@ func (s *Store) readDoubts(ctx context.Context, owner protocol.Owner, list []Dou
 		CalledBack               bool
 	}
 	ids := mapSlice(list, func(d Doubt) string { return string(d.Claim.OperationID) })
-	rows, err := query(ctx, s.pool, true, "read doubts", func(int) (string, []any) {
+	rows, err := query(ctx, s.pool, true, "read unknown operations", func(int) (string, []any) {
 		return readDoubtsSQL, []any{owner.String(), ids}
 	}, pgx.RowToStructByPos[body])
 	if err != nil {
@@ -203,13 +203,13 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	case "terminal":
 		return revision, fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
 	case "conflict":
-		return revision, fmt.Errorf("%s: %w: it is at revision %d now", verb, protocol.ErrConflict, revision)
+		return revision, fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, revision)
 	case "proposed":
-		return revision, fmt.Errorf("%s: %w: proposed for 24 hours, nothing is decided", verb, protocol.ErrSecondPerson)
+		return revision, fmt.Errorf("%s: %w: the proposal is recorded and expires in 24 hours", verb, protocol.ErrSecondPerson)
 	case "same_person":
-		return revision, fmt.Errorf("%s: %w: %s has proposed it", verb, protocol.ErrSecondPerson, d.Actor.Name)
+		return revision, fmt.Errorf("%s: %w: %s made the proposal", verb, protocol.ErrSecondPerson, d.Actor.Name)
 	default:
-		return revision, fmt.Errorf("%s: %w: it is %s, or a sender may still be alive", verb, protocol.ErrNotAllowed, deref(r.Status))
+		return revision, fmt.Errorf("%s: %w: the operation is %s; it must be unknown, and cannot be marked failed while a request may be in flight", verb, protocol.ErrNotAllowed, deref(r.Status))
 	}
 }
 
@@ -239,7 +239,7 @@ func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error
 		SilentMS               int64
 		At                     time.Time
 	}
-	rows, err := query(ctx, s.pool, true, "look for work", func(int) (string, []any) {
+	rows, err := query(ctx, s.pool, true, "poll for work", func(int) (string, []any) {
 		return lookForWorkSQL, []any{append([]string{}, tools...)}
 	}, pgx.RowToStructByPos[row])
 	if err != nil {

@@ -29,7 +29,7 @@ func fitExecMode(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil || !lent {
 		return err
 	}
-	return fmt.Errorf("%w: %s:%d is a pooler in transaction mode, which keeps no statement of %q: "+
-		"end the connection string of %s with ?default_query_exec_mode=exec", ErrExecMode, config.Host, config.Port,
+	return fmt.Errorf("%w: %s:%d is a pooler in transaction mode, which does not support %q: end the connection string of %s "+
+		"with ?default_query_exec_mode=exec", ErrExecMode, config.Host, config.Port,
 		strings.ReplaceAll(mode.String(), " ", "_"), config.User)
 }

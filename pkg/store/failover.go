@@ -62,7 +62,7 @@ func (s *Store) CloseGate(ctx context.Context, by Actor) (look func(context.Cont
 		if err != nil || left[0] > 0 {
 			return slices.Max(append(left, 1)), false, err
 		}
-		drained, err := query(ctx, s.pool, true, "note that the gate is drained", args(markDrainedSQL), pgx.RowTo[bool])
+		drained, err := query(ctx, s.pool, true, "mark gate as drained", args(markDrainedSQL), pgx.RowTo[bool])
 		return 0, err == nil && drained[0], err
 	}, nil
 }
@@ -119,7 +119,7 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 	case "standby":
 		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: this server is a standby", protocol.ErrNotAllowed)
 	case "not_needed":
-		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: the gate is open, and knows this server", protocol.ErrConflict)
+		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: the gate is open and the server has not changed", protocol.ErrConflict)
 	default:
 		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: the gate is at incarnation %d",
 			protocol.ErrConflict, deref(r.Incarnation))
@@ -133,7 +133,7 @@ const releaseHoldsSQL = `SELECT leasehold.release_failover_holds($1, $2, $3)`
 // "" of all, and then also what the same tasks go on to plan. It returns how many
 // operations may be claimed now.
 func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
-	rows, err := query(large(ctx), s.pool, false, "release what a failover held", func(int) (string, []any) {
+	rows, err := query(large(ctx), s.pool, false, "release failover holds", func(int) (string, []any) {
 		return releaseHoldsSQL, []any{tool, by.Name, by.Reason}
 	}, pgx.RowTo[int64])
 	if err != nil {
@@ -163,7 +163,7 @@ const failoverViewSQL = `SELECT
 
 // FailoverView reads these counts, under a role that reads all tables.
 func (s *Store) FailoverView(ctx context.Context) (FailoverView, error) {
-	rows, err := query(large(ctx), s.pool, true, "count what a failover left", func(int) (string, []any) {
+	rows, err := query(large(ctx), s.pool, true, "count operations affected by failover", func(int) (string, []any) {
 		return failoverViewSQL, nil
 	}, pgx.RowToStructByPos[FailoverView])
 	if err != nil {

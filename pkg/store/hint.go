@@ -139,7 +139,7 @@ func (h *hinter) run() {
 		}
 		ctx, stop := context.WithTimeout(h.ctx, time.Second)
 		if _, err := h.s.pool.Exec(ctx, notifySQL, channels, named); err != nil && h.ctx.Err() == nil {
-			h.s.logger.DebugContext(ctx, "hint was not sent", "channels", channels, "error", err)
+			h.s.logger.DebugContext(ctx, "failed to send notification", "channels", channels, "error", err)
 		}
 		stop()
 		select {

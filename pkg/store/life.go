@@ -77,7 +77,7 @@ func (l *life) admit(ctx context.Context, conn *pgx.Conn) error {
 	l.saw(i)
 	conn.PgConn().CustomData()[lifeKey] = i
 	if floor := l.floor(); i < floor {
-		return fmt.Errorf("%w: this database is of incarnation %d, and %d has been seen: it is an old primary",
+		return fmt.Errorf("%w: this database is an old primary: its incarnation is %d, but %d has been seen",
 			errGate, i, floor)
 	}
 	return nil

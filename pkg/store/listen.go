@@ -15,7 +15,7 @@ import (
 // ErrNoHints means that a listening connection does not hear what is notified, as
 // through a pooler in transaction mode. Nothing is lost: work is found by asking now
 // and then.
-var ErrNoHints = errors.New("no notification comes through this connection (a pooler in transaction mode?)")
+var ErrNoHints = errors.New("this connection receives no notifications (is it a pooler in transaction mode?)")
 
 // echoLimit is how long a listener's own notification may take, from its commit. A
 // listener that was only slow is tried again by its caller.
@@ -87,7 +87,7 @@ func (s *Store) echo(ctx context.Context, c *pgx.Conn) error {
 		return err
 	}
 	if _, err := s.pool.Exec(ctx, echoSQL, own); err != nil {
-		return fmt.Errorf("notify a listener of its own: %w", err)
+		return fmt.Errorf("send test notification: %w", err)
 	}
 	wait, stop := context.WithTimeout(ctx, echoLimit)
 	defer stop()
@@ -129,9 +129,9 @@ func (h *hearing) tell(ctx context.Context, channel string, heard bool, log *slo
 	}
 	switch {
 	case !heard && (!known || before):
-		log.WarnContext(ctx, "no hints are heard: work is found by polling", "channel", channel, "error", ErrNoHints)
+		log.WarnContext(ctx, "notifications are unavailable; polling for work", "channel", channel, "error", ErrNoHints)
 	case heard && known && !before:
-		log.InfoContext(ctx, "hints are heard again", "channel", channel)
+		log.InfoContext(ctx, "notifications are available again", "channel", channel)
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *Store) ResumeQueue(ctx context.Context, queue string, by Actor) error {
 		return err
 	}
 	if !rows[0] {
-		return fmt.Errorf("%s: %w: it is not paused", verb, protocol.ErrNotAllowed)
+		return fmt.Errorf("%s: %w: the queue is not paused", verb, protocol.ErrNotAllowed)
 	}
 	s.hints.send(ChannelRuns)
 	return nil

@@ -233,7 +233,7 @@ func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, err
 	case "open_operations":
 		return run, fmt.Errorf("retry task %q: %w: %v", r.TaskID, protocol.ErrOpenOperations, got.Effects)
 	case "archived":
-		return run, fmt.Errorf("retry task %q: %w: it is archived with its journals; what is still to be done is another task", r.TaskID, protocol.ErrNotAllowed)
+		return run, fmt.Errorf("retry task %q: %w: the task is archived; create a new task", r.TaskID, protocol.ErrNotAllowed)
 	case "compensating", "compensated":
 		return run, fmt.Errorf("retry task %q: %w: run %s is %s by task compensate/%s", r.TaskID, protocol.ErrNotAllowed, run, got.Outcome, run)
 	default:

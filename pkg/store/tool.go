@@ -47,7 +47,7 @@ func (s *Store) ReleaseTool(ctx context.Context, tool string, by Actor) error {
 		return err
 	}
 	if !rows[0] {
-		return fmt.Errorf("%s: %w: it is not paused", verb, protocol.ErrNotAllowed)
+		return fmt.Errorf("%s: %w: the tool is not paused", verb, protocol.ErrNotAllowed)
 	}
 	s.hints.send(ChannelOperations)
 	return nil

@@ -99,7 +99,7 @@ func TestTemporaryObjectsCannotShadowNames(t *testing.T) {
 		{"worker", fmt.Sprintf(`SELECT outcome FROM leasehold.acquire_lease('%s', 'me', 30000, 'w', 1000)`, run), "ok"},
 		{"operator", fmt.Sprintf(`SELECT outcome FROM leasehold.cancel_run('%s', gen_random_uuid(), 'me', 'test')`, run), "ok"},
 		{"", `SELECT concat('ok', leasehold.enter_gate(false), leasehold.new_run_id())`, "ok"},
-		{"", fmt.Sprintf(`DELETE FROM leasehold.worker_leases WHERE run_id = '%s' RETURNING owner`, other), "ERROR: DELETE on worker_leases: the lease of a live run stays"},
+		{"", fmt.Sprintf(`DELETE FROM leasehold.worker_leases WHERE run_id = '%s' RETURNING owner`, other), "ERROR: DELETE on worker_leases: the lease of a live run cannot be deleted"},
 		{"", `INSERT INTO leasehold.run_queue VALUES (gen_random_uuid(), 'w', 'q', 0, now(), true) RETURNING queue`, "ERROR: INSERT on run_queue: there is no such run"},
 	} {
 		conn := b.db.Conn(t, step.role)

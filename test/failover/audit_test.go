@@ -126,7 +126,7 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 		}
 	}
 	// On a machine that has no tools, silence would look like agreement.
-	if a := w.Leasehold(w.AsOperator(), "failover", "audit"); !strings.Contains(a.Errors, "nothing is compared") ||
+	if a := w.Leasehold(w.AsOperator(), "failover", "audit"); !strings.Contains(a.Errors, "nothing to compare") ||
 		!strings.Contains(a.Out, "debit\tunauditable") || !strings.Contains(a.Out, "not configured here") {
 		t.Errorf("without a configuration: %+v", a)
 	}

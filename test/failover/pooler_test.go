@@ -55,8 +55,8 @@ func TestWholeProcessesWorkThroughATransactionPooler(t *testing.T) {
 			if a := w.Leasehold(w.AsOperator(), "doctor"); a.Code != 0 || !strings.Contains(a.Errors, "0 found errors") {
 				t.Errorf("doctor: %+v", a)
 			}
-			w.Until("it is said that no hints are heard", func() bool {
-				return heir.Metric(`leasehold_hints_heard{channel="`+store.ChannelRuns+`"}`) == 0 && heir.Count("no hints are heard", store.ChannelRuns) == 1
+			w.Until("it is said that notifications are unavailable", func() bool {
+				return heir.Metric(`leasehold_hints_heard{channel="`+store.ChannelRuns+`"}`) == 0 && heir.Count("notifications are unavailable", store.ChannelRuns) == 1
 			})
 		})
 	}

@@ -44,7 +44,7 @@ func desk() []mutant {
 		},
 		{
 			"settlement: not sent again", "what was made good is sent again",
-			[]edit{{file: deskSQL, in: "FUNCTION leasehold.authorize_resend(", old: "    WHEN v_op.settled_at IS NOT NULL THEN 'it is settled'\n"}},
+			[]edit{{file: deskSQL, in: "FUNCTION leasehold.authorize_resend(", old: "    WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'\n"}},
 			settled,
 		},
 		{
