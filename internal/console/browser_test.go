@@ -98,7 +98,7 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 	s.Until("the number in the title", func() bool { return strings.Contains(s.send("otto", "/inbox", "", nil).body, "<title>(1)") })
 	p := s.open(t, b, "otto", "/")
 	p.says("Inbox")
-	p.says("the tool promises nothing, and no answer came")
+	p.says("no response, and the tool is not idempotent")
 	p.follow("#items tbody a")
 	p.says("connection reset by peer") // the evidence
 	p.says("ann@example.com")          // beside what was asked for
@@ -162,7 +162,7 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 		},
 		"did not happen": func() {
 			id := doubts["did_not_happen"]
-			act(card(id), form("did_not_happen"), func(p *tab) { p.typeIn("#did_not_happen-confirm", id[len(id)-4:]) }).says("Decided.")
+			act(card(id), form("did_not_happen"), func(p *tab) { p.typeIn("#did_not_happen-confirm", id[len(id)-4:]) }).says("Decision recorded")
 		},
 		"resend": func() {
 			id := doubts["resend"]

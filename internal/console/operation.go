@@ -154,7 +154,7 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 		v.Title, v.Means = "Approve", "Allow this request to be sent once."
 		v.Command = "leasehold operation approve " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideDeny:
-		v.Title, v.Means = "Deny", "Cancel the operation. This is final."
+		v.Title, v.Means = "Deny", "This is final."
 		v.Command = "leasehold operation deny " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideAmend:
 		v.Title, v.Means = "Amend request", "Use the CLI to replace the request."

@@ -34,7 +34,7 @@ func (s *Scene) Doubt(tool string, c tools.Capabilities, body string) protocol.O
 	out, err := s.Reconciler.ResolveOperations(ctx, []store.Resolution{{
 		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown, Basis: "unknown",
 		Evidence:  json.RawMessage(`{"error":"read: connection reset by peer","bytes_sent":214,"status":0}`),
-		Attention: "the tool promises nothing, and no answer came",
+		Attention: "no response, and the tool is not idempotent",
 	}})
 	if err != nil || out[0].Err != nil {
 		s.t.Fatalf("leave to a person: %v %+v", err, out)

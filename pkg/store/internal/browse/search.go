@@ -11,7 +11,7 @@ const SearchSQL = `SELECT 'run', r.run_id::text, 'run id or trace id' FROM lease
   UNION ALL
   SELECT 'operation', o.operation_id, 'operation id, archived' FROM leasehold.archived_operations o WHERE o.operation_id = $1
   UNION ALL
-  (SELECT 'task', t.task_id, CASE WHEN t.task_id = $1 THEN 'task id' ELSE 'task id begins like this' END
+  (SELECT 'task', t.task_id, CASE WHEN t.task_id = $1 THEN 'task id' ELSE 'task id prefix' END
    FROM (SELECT x.task_id FROM leasehold.agent_tasks x WHERE x.task_id >= $1 ORDER BY x.task_id LIMIT 20) t
    WHERE starts_with(t.task_id, $1))
   UNION ALL
