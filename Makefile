@@ -14,7 +14,7 @@ help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: ## See a stale worker refused and a crashed dispatcher not charge twice
+demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
 	@.ci/setup.sh demo
 	@echo 'Downloading modules and compiling. The first build takes a few minutes; later ones take seconds.'
 	@for program in $(PROGRAMS) ./examples/demo; do echo "  building $$program"; $(GO_BUILD) -o bin/ $$program || exit 1; done
@@ -35,38 +35,38 @@ compat: ## Check API, stored data and a rolling upgrade against the released com
 	go test -tags compat -count=1 -vet=off -timeout 20m -v -run '$(ONLY)' ./test/compat
 
 .PHONY: accept
-accept: ## Run experiments A to H on real processes and print what was observed
+accept: ## Run the acceptance experiments and print a report
 	@.ci/setup.sh demo
 	@mkdir -p artifacts
 	@LEASEHOLD_ACCEPTANCE_REPORT=$(CURDIR)/artifacts go test -C test/acceptance -count=1 -parallel 4 -timeout 10m
 
 .PHONY: chaos
-chaos: ## Break everything for DURATION (default 60s) and compare the ledgers; SEED repeats a storm
+chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule
 	@.ci/setup.sh demo
 	@go run ./test/chaos -duration '$(or $(DURATION),60s)' -seed '$(or $(SEED),0)' $(CHAOS)
 
 .PHONY: mutants
-mutants: ## Remove each guard in turn and see the test that holds it fail
+mutants: ## Remove each guard in turn and check that its test fails
 	@.ci/setup.sh test
 	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/mutants -only '$(ONLY)'
 
 .PHONY: bench
-bench: ## Measure everything against its goals (SHORT=1: only that it runs; ONLY=name; REPORT=1 updates the docs)
+bench: ## Run the benchmarks (SHORT=1: smoke test; ONLY=name; REPORT=1: update the docs)
 	@.ci/setup.sh bench
 	@mkdir -p bin artifacts
 	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(SHORT),-short) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md -plots docs/performance -explain docs/performance,-plots artifacts/bench -explain artifacts/bench) $(BENCH)
+	@bin/bench $(if $(SHORT),-short) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md -plots docs/reference/plots,-plots artifacts/bench) -explain artifacts/bench $(BENCH)
 
 .PHONY: fuzz
 fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
 	@FUZZTIME='$(or $(FUZZTIME),20s)' .ci/fuzz.sh
 
 .PHONY: lint
-lint: ## Check style and the mistakes listed in .golangci.yml
+lint: ## Run go vet and golangci-lint
 	@.ci/lint.sh
 
 .PHONY: vuln
-vuln: ## Look for known vulnerabilities that our code can reach (SECURITY.md lists accepted ones)
+vuln: ## Check for reachable vulnerabilities (SECURITY.md lists accepted ones)
 	@go run ./test/vulncheck
 
 .PHONY: build
@@ -75,7 +75,7 @@ build: ## Build the programs into bin/
 	$(GO_BUILD) -o bin/ $(PROGRAMS)
 
 .PHONY: release
-release: ## Make the archives, bills of materials and sums of VERSION in dist/ (ANYWAY=1 for a try)
+release: ## Build archives, SBOMs and checksums for VERSION in dist/ (ANYWAY=1: trial build)
 	@go run -C deploy/release . -root '$(CURDIR)' -out '$(CURDIR)/dist' -version '$(VERSION)' $(if $(ANYWAY),-anyway)
 
 .PHONY: fmt
@@ -83,9 +83,9 @@ fmt: ## Format the code
 	go tool -modfile=tools/go.mod gofumpt -w .
 
 .PHONY: tidy
-tidy: ## Tidy every module, the root first: the others follow its versions
+tidy: ## Run go mod tidy in every module
 	@for mod in $$(.ci/modules.sh) tools; do (cd "$$mod" && echo "$$mod" && go mod tidy) || exit 1; done
 
 .PHONY: clean
-clean: ## Remove what was built here
+clean: ## Remove bin/ and dist/
 	rm -rf bin dist

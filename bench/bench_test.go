@@ -183,14 +183,17 @@ func TestPlansAreKeptOnceForEachStatementTheSlowestFirstWhileThereIsRoom(t *test
 
 func TestTheDocumentExplainsEveryFigure(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../docs/reference/performance.md")
+	doc, err := os.ReadFile("../docs/reference/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want strings.Builder
 	printFigures(&want)
 	if !strings.Contains(string(doc), strings.TrimSpace(want.String())) {
-		t.Error("docs/reference/performance.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
+		t.Error("docs/reference/benchmarks.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
+	}
+	if doc, err = os.ReadFile("../docs/reference/performance.md"); err != nil {
+		t.Fatal(err)
 	}
 	for _, mark := range []string{reportBegin, reportEnd} {
 		if strings.Count(string(doc), mark) != 1 {

@@ -35,12 +35,12 @@ func bigExperiments() []experiment {
 		Run: runBig,
 	}
 	for _, p := range probes() {
-		f := figure{Name: p.name, Unit: p.unit, Baseline: "the same on empty tables", Goal: ratioAtLeast(0.77), What: p.what}
+		f := figure{Name: p.name, Unit: p.unit, Baseline: "empty tables", Goal: ratioAtLeast(0.77), What: p.what}
 		if p.latency {
 			f.Goal = ratioAtMost(slower)
 		}
 		if p.of == "" {
-			f.Baseline = "the same on small tables"
+			f.Baseline = "small tables"
 		}
 		e.Figures = append(e.Figures, f)
 	}
@@ -55,15 +55,15 @@ func probes() []probe {
 		{"big_fence", "fence_product_cost", "commits/s", "the commit function called for one run at a time by 8 clients", false, openFence},
 		{"big_renewals", "renewals_vs_single", "renewals/s", "renewals in batches of 300", false, openRenewals},
 		{"big_fleet_takeover", "fleet_takeover", "leases/s", "takeover of 20,000 leases of a dead fleet", false, openFleet},
-		{"big_claims", "claims_1m_vs_1k", "claims/s", "claims in batches of 100, with answers", false, openClaims},
+		{"big_claims", "claims_1m_vs_1k", "claims/s", "claims in batches of 100, with results", false, openClaims},
 		{"big_replay", "replay_1000", "us", "reading a run of 1,000 steps of 1 KB", true, openReplay},
 		{"big_step_5000", "step_5000_vs_5", "us", "a step of 1 KB in a run that has 5,000", true, openLongRun},
-		{"big_plain_runs", "plain_runs_vs_river", "runs/s", "a backlog of runs that do nothing", false, openPlain},
+		{"big_plain_runs", "plain_runs_vs_river", "runs/s", "a backlog of empty runs", false, openPlain},
 		{"big_steps_256", "steps_256_vs_pgbench", "steps/s", "256 runs of 5 steps with one operation each", false, openDurable(256)},
 		{"big_steps_1000", "steps_1000_vs_256", "steps/s", "the same with 1,000 runs in flight", false, openDurable(1000)},
 		{"big_enqueue_to_start", "enqueue_to_start_p50", "us", "median from the creation of a task to its workflow's first line", true, openStart(false)},
 		{"big_created_to_sent", "prepared_to_sent_p50", "us", "median from the creation of a task to the call of its tool", true, openStart(true)},
-		{"big_idle_look", "idle_transactions", "us", "the question that an idle reconciler asks once a second", true, openLook},
+		{"big_idle_look", "idle_transactions", "us", "an idle reconciler's poll", true, openLook},
 	}, browseProbes()...)
 }
 

@@ -19,19 +19,19 @@ func churnExperiments() []experiment {
 		Figures: []figure{
 			{
 				Name: "leases_30k_lost", Unit: "leases", Goal: valueAtMost(0),
-				What: "leases of running steps that were lost, or are not under their first owner at the end; three workers of 10,000 slots, renewing every 5 s",
+				What: "leases lost by three workers of 10,000 slots, renewing every 5 s",
 			},
 			{
 				Name: "leases_30k_cpu", Unit: "% of a core", Goal: valueAtMost(10),
-				What: "processor time of all of PostgreSQL's processes meanwhile",
+				What: "PostgreSQL CPU under that load",
 			},
 			{
-				Name: "leases_30k_table", Unit: "MB", Baseline: "its size when the last lease was taken", Goal: ratioAtMost(1.5),
-				What: "size of the leases' table at the end",
+				Name: "leases_30k_table", Unit: "MB", Baseline: "initial size", Goal: ratioAtMost(1.5),
+				What: "final size of the lease table",
 			},
 			{Name: "leases_30k_renewals", Unit: "renewals/s", What: "renewals that the database confirmed"},
-			{Name: "leases_30k_unconfirmed", Unit: "renewals", What: "renewals without an answer in time; each was confirmed later or is among the lost"},
-			{Name: "leases_30k_wal", Unit: "bytes/s", What: "write-ahead log meanwhile"},
+			{Name: "leases_30k_unconfirmed", Unit: "renewals", What: "renewals not confirmed in time"},
+			{Name: "leases_30k_wal", Unit: "bytes/s", What: "WAL under that load"},
 		},
 		Run: runLeases30k,
 	}}

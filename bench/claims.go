@@ -19,16 +19,16 @@ func claimExperiments() []experiment {
 		{
 			Name: "claims", Row: "claims, batches of 100: rate at 1 M waiting against 1 k",
 			Figures: []figure{{
-				Name: "claims_1m_vs_1k", Unit: "claims/s", Baseline: "the rate with 1,000 waiting", Goal: ratioAtLeast(0.8),
-				What: "one dispatcher's store claims 100 at a time, bodies included, with a million prepared operations waiting",
+				Name: "claims_1m_vs_1k", Unit: "claims/s", Baseline: "1,000 waiting", Goal: ratioAtLeast(0.8),
+				What: "claims in batches of 100, with bodies, from a million prepared operations",
 			}},
 			Run: runClaims,
 		},
 		{
 			Name: "claims_snapshot", Row: "claim of 10 after 600 k processed under a held old snapshot",
 			Figures: []figure{{
-				Name: "claims_snapshot", Unit: "us", Baseline: "its latency on a fresh table", Goal: ratioAtMost(2),
-				What: "median of a claim of 10 while a forgotten transaction keeps vacuum from removing what was processed since",
+				Name: "claims_snapshot", Unit: "us", Baseline: "fresh table", Goal: ratioAtMost(2),
+				What: "median latency of claiming 10 while an old snapshot blocks vacuum",
 			}},
 			Run: runClaimsSnapshot,
 		},

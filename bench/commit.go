@@ -16,11 +16,11 @@ func commitExperiments() []experiment {
 			Figures: []figure{
 				{
 					Name: "commit_one_vs_raw", Unit: "us", Baseline: "raw call of the same function", Goal: ratioAtMost(1.15),
-					What: "median latency of one protected step through the store; the ratio is what our Go code adds",
+					What: "median latency of one step commit; the ratio is the Go overhead",
 				},
 				{
 					Name: "commit_one_vs_pgbench", Unit: "us", Baseline: "pgbench, 1 client", Goal: ratioAtMost(2.2),
-					What: "mean latency of the same against one unprotected durable update",
+					What: "mean latency of one step commit",
 				},
 			},
 			Run: runCommitOne,
@@ -30,15 +30,15 @@ func commitExperiments() []experiment {
 			Figures: []figure{
 				{
 					Name: "commit_64_vs_raw", Unit: "commits/s", Baseline: "raw set calls of 64", Goal: ratioAtLeast(0.8),
-					What: "64 writers through one store, which shares round trips among them, against one connection that sends all 64 in each call",
+					What: "64 writers with group commit, against one connection sending batches of 64",
 				},
 				{
 					Name: "commit_64_vs_pgbench", Unit: "commits/s", Baseline: "pgbench, 64 clients", Goal: ratioAtLeast(1.3),
-					What: "the same against unprotected updates, each its own transaction",
+					What: "64 writers, against single-row updates",
 				},
 				{
-					Name: "commit_64_vs_article", Unit: "commits/s", Baseline: "five round trips, 64 connections", Goal: ratioAtLeast(4),
-					What: "the same against the form with BEGIN, two locking reads, a write and COMMIT",
+					Name: "commit_64_vs_5_trips", Unit: "commits/s", Baseline: "five round trips, 64 connections", Goal: ratioAtLeast(4),
+					What: "64 writers, against client-side transactions",
 				},
 			},
 			Run: runCommit64,
@@ -52,7 +52,7 @@ func commitExperiments() []experiment {
 				},
 				{
 					Name: "commit_64_operation_vs_raw", Unit: "commits/s", Baseline: "raw set calls of 64",
-					What: "the same against raw calls, for the share of our Go code",
+					What: "the same load; the ratio is the Go overhead",
 				},
 			},
 			Run: runCommit64Operation,
@@ -152,7 +152,7 @@ func runCommit64(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	defer s.close()
-	old, err := articleRuns(ctx, s.db, n)
+	old, err := baselineRuns(ctx, s.db, n)
 	if err != nil {
 		return err
 	}
@@ -160,13 +160,13 @@ func runCommit64(ctx context.Context, b *bench, r *recorder) error {
 	if err != nil {
 		return err
 	}
-	article := side{"five round trips, 64 connections", func(ctx context.Context) (sample, error) {
+	baseline := side{"five round trips, 64 connections", func(ctx context.Context) (sample, error) {
 		return closedLoop(ctx, n, b.opts.load(), func(ctx context.Context, i int) (int, error) {
-			return 1, articleCommit(ctx, conns[i], old[i])
+			return 1, baselineCommit(ctx, conns[i], old[i])
 		})
 	}}
 	got, err := b.compare(ctx,
-		stepper(b, s.db, s.store, s.ours, false), rawStepper(b, s.conn, s.raw, false), s.limit.side(b, n), article)
+		stepper(b, s.db, s.store, s.ours, false), rawStepper(b, s.conn, s.raw, false), s.limit.side(b, n), baseline)
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func runCommit64(ctx context.Context, b *bench, r *recorder) error {
 	r.ratio("commit_64_vs_raw", rate, got[1].rate(), "p50_us", got[0].quantile(0.5), "p99_us", got[0].quantile(0.99),
 		"wal_bytes", got[0].extra("wal"), "commits_each", got[0].extra("commits"))
 	r.ratio("commit_64_vs_pgbench", rate, got[2].rate())
-	r.ratio("commit_64_vs_article", rate, got[3].rate(), "article_p99_us", got[3].quantile(0.99))
+	r.ratio("commit_64_vs_5_trips", rate, got[3].rate(), "baseline_p99_us", got[3].quantile(0.99))
 	return nil
 }
 

@@ -19,7 +19,7 @@ func browseProbes() []probe {
 		return len(p.Runs), err
 	}
 	return []probe{
-		page("big_console_overview", "all that the console's overview reads", readOverview),
+		page("big_console_overview", "the queries of the console's overview", readOverview),
 		page("big_console_runs", "the console's list of runs, first page of 50", func(ctx context.Context, s browsed) (int, error) {
 			return runs(ctx, s, store.RunQuery{})
 		}),

@@ -12,5 +12,5 @@
 //
 // Standard output has one JSON object a line, the first a header (machine,
 // versions, settings) and then one for each figure. Standard error has tables
-// for people. docs/reference/performance.md explains the figures.
+// for people. docs/reference/benchmarks.md explains the figures.
 package main

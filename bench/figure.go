@@ -15,7 +15,7 @@ type figure struct {
 	// Baseline says what the value is compared with; "" if the value stands alone.
 	Baseline string
 	Goal     goal
-	// What says in one sentence what the figure means, for docs/reference/performance.md.
+	// What says in one sentence what the figure means, for docs/reference/benchmarks.md.
 	What string
 }
 
@@ -60,7 +60,7 @@ func (g goal) met(value, ratio float64) *bool {
 // experiment measures figures that share a set-up.
 type experiment struct {
 	Name string
-	// Row is the experiment's heading in docs/reference/performance.md.
+	// Row is the experiment's title.
 	Row string
 	// Cheap experiments run in the module's own tests.
 	Cheap bool

@@ -5,14 +5,14 @@ import (
 	"io"
 )
 
-// printFigures writes the table of figures as markdown, for docs/reference/performance.md.
+// printFigures writes the table of figures as markdown, for docs/reference/benchmarks.md.
 func printFigures(out io.Writer) {
 	for _, apart := range []bool{false, true} {
 		title := "Goals"
 		if apart {
-			title = "For operations, without goals"
+			title = "Operational figures"
 		}
-		fmt.Fprintf(out, "### %s\n\n| figure | what it is | against | goal |\n|---|---|---|---|\n", title)
+		fmt.Fprintf(out, "### %s\n\n| Figure | Measures | Baseline | Goal |\n|---|---|---|---|\n", title)
 		for _, e := range experiments() {
 			if e.Operational != apart {
 				continue

@@ -144,7 +144,7 @@ func (h header) settings() string {
 func (h header) String() string {
 	form := "full run"
 	if h.Short {
-		form = "short form: the numbers mean nothing"
+		form = "smoke test (not a measurement)"
 	}
 	return fmt.Sprintf("%s of commit %s on %s; PostgreSQL %s, Go %s; %d CPUs (%s), %s memory, fsync %g us; load at start %s",
 		form, h.Commit, h.Started.Format("2006-01-02"), h.Versions["postgresql"], h.Versions["go"],

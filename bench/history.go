@@ -16,7 +16,7 @@ func historyExperiments() []experiment {
 			Name: "step_5000", Row: "step cost at step 5,000 of one run against step 5",
 			Figures: []figure{{
 				Name: "step_5000_vs_5", Unit: "us", Baseline: "step 5 of other runs", Goal: ratioAtMost(1.2),
-				What: "median latency of a step of 1 KB through the store, taking turns between the two",
+				What: "median latency of a run's 5,000th step of 1 KB",
 			}},
 			Run: runStep5000,
 		},
@@ -24,7 +24,7 @@ func historyExperiments() []experiment {
 			Name: "replay", Row: "journal replay of 1,000 steps of 1 KB", Cheap: true,
 			Figures: []figure{{
 				Name: "replay_1000", Unit: "ms", Goal: valueAtMost(10),
-				What: "reading, under its lease, all that a worker needs to go on with a run of 1,000 steps",
+				What: "time to load a run of 1,000 steps",
 			}},
 			Run: runReplay,
 		},

@@ -24,7 +24,7 @@ func latencyExperiments() []experiment {
 			Figures: []figure{
 				{
 					Name: "enqueue_to_start_p50", Unit: "ms", Goal: valueAtMost(2),
-					What: "from the call that creates a task until its workflow's first line, one at a time, default settings",
+					What: "median time from task creation to workflow start, one at a time, default settings",
 				},
 				{
 					Name: "enqueue_to_start_p99", Unit: "ms", Baseline: "River, best settings", Goal: ratioAtMost(2),
@@ -32,7 +32,7 @@ func latencyExperiments() []experiment {
 				},
 				{
 					Name: "enqueue_to_start_vs_dbos", Unit: "ms", Baseline: "DBOS, queue polled every 10 ms",
-					What: "the median against that of a workflow from a queue of DBOS",
+					What: "the same, median",
 				},
 			},
 			Run: runEnqueueToStart,
@@ -41,7 +41,7 @@ func latencyExperiments() []experiment {
 			Name: "prepared_to_sent", Row: "operation prepared to sent",
 			Figures: []figure{{
 				Name: "prepared_to_sent_p50", Unit: "ms", Goal: valueAtMost(3),
-				What: "from the ledger's time of registration until the adapter is called, one at a time, default settings",
+				What: "median time from registration to the adapter call, one at a time, default settings",
 			}},
 			Run: runPreparedToSent,
 		},

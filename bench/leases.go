@@ -21,7 +21,7 @@ func leaseExperiments() []experiment {
 					Name: "renewals_vs_single", Unit: "renewals/s", Baseline: "single-row calls on 32 connections", Goal: ratioAtLeast(10),
 					What: "30,000 leases renewed in batches of 300 on one connection of the store",
 				},
-				{Name: "renewals_wal", Unit: "bytes", Goal: valueAtMost(130), What: "write-ahead log for one renewal in a batch"},
+				{Name: "renewals_wal", Unit: "bytes", Goal: valueAtMost(130), What: "WAL per batched renewal"},
 				{Name: "renewals_hot", Unit: "%", Goal: valueAtLeast(97), What: "renewals that changed no index (heap-only updates)"},
 			},
 			Run: runRenewals,
@@ -30,7 +30,7 @@ func leaseExperiments() []experiment {
 			Name: "fleet_takeover", Row: "300,000 leases of a dead fleet taken over",
 			Figures: []figure{{
 				Name: "fleet_takeover", Unit: "s", Goal: valueAtMost(5),
-				What: "until every expired lease has been requeued and acquired by one of four takers, 100 in a call",
+				What: "time for four clients to requeue and acquire all expired leases, in batches of 100",
 			}},
 			Run: runFleetTakeover,
 		},

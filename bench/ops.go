@@ -17,10 +17,10 @@ func opsExperiments() []experiment {
 	}
 	for _, p := range places() {
 		latency.Figures = append(latency.Figures,
-			figure{Name: "ops_commit_one_" + p.name, Unit: "ms", What: "median of a protected step, one run, " + p.what},
+			figure{Name: "ops_commit_one_" + p.name, Unit: "ms", What: "median commit latency of one run, " + p.what},
 			figure{Name: "ops_commit_64_" + p.name, Unit: "ms", What: "99th percentile with 64 runs grouped, " + p.what + "; the detail has the histogram"},
-			figure{Name: "ops_commit_64_rate_" + p.name, Unit: "commits/s", What: "their rate"},
-			figure{Name: "ops_claim_rate_100_" + p.name, Unit: "claims/s", What: "one dispatcher's store, 100 in a call, " + p.what},
+			figure{Name: "ops_commit_64_rate_" + p.name, Unit: "commits/s", What: "commit rate of those 64 runs"},
+			figure{Name: "ops_claim_rate_100_" + p.name, Unit: "claims/s", What: "claims in batches of 100, " + p.what},
 			figure{Name: "ops_steps_256_" + p.name, Unit: "steps/s", What: "256 runs of 5 steps with one operation each, " + p.what})
 	}
 	return []experiment{
@@ -28,37 +28,37 @@ func opsExperiments() []experiment {
 		{
 			Name: "ops_operation", Row: "claim rate, and the log that an operation writes", Cheap: true, Operational: true,
 			Figures: []figure{
-				{Name: "ops_claim_rate_1", Unit: "claims/s", What: "one dispatcher's store, one operation in a call, body included"},
+				{Name: "ops_claim_rate_1", Unit: "claims/s", What: "claims one at a time, with the body"},
 				{Name: "ops_claim_rate_10", Unit: "claims/s", What: "the same, 10 in a call"},
 				{Name: "ops_claim_rate_100", Unit: "claims/s", What: "the same, 100 in a call"},
-				{Name: "ops_wal_plan", Unit: "bytes", What: "write-ahead log of the step that registers one operation, grouped"},
-				{Name: "ops_wal_claim", Unit: "bytes", What: "write-ahead log of one claim, in batches of 100"},
-				{Name: "ops_wal_result", Unit: "bytes", What: "write-ahead log of one result of 200 bytes, in batches of 100"},
-				{Name: "ops_wal_operation", Unit: "bytes", What: "the three together: an operation's whole life"},
+				{Name: "ops_wal_plan", Unit: "bytes", What: "WAL per registered operation, batched"},
+				{Name: "ops_wal_claim", Unit: "bytes", What: "WAL per claim, in batches of 100"},
+				{Name: "ops_wal_result", Unit: "bytes", What: "WAL per 200-byte result, in batches of 100"},
+				{Name: "ops_wal_operation", Unit: "bytes", What: "total WAL per operation"},
 			},
 			Run: runOpsOperation,
 		},
 		{
 			Name: "ops_locks", Row: "row-lock waits, pool waits and allocations", Operational: true,
 			Figures: []figure{
-				{Name: "ops_lock_wait_p99", Unit: "ms", What: "how long a commit waited for rows while 64 runs commit and all their leases are renewed ten times a second"},
-				{Name: "ops_renewals_skipped", Unit: "%", What: "renewals of these that found their row locked: unconfirmed, asked again singly"},
-				{Name: "ops_pool_wait", Unit: "us", What: "mean time that a call of the worker waited for a connection of its pool, 256 runs in flight"},
+				{Name: "ops_lock_wait_p99", Unit: "ms", What: "row lock wait with 64 runs committing and renewing ten times a second"},
+				{Name: "ops_renewals_skipped", Unit: "%", What: "renewals under that load that were skipped and retried alone"},
+				{Name: "ops_pool_wait", Unit: "us", What: "mean wait for a pool connection, 256 concurrent runs"},
 				{Name: "ops_pool_empty", Unit: "%", What: "calls that found no idle connection"},
-				{Name: "ops_steps_allocated", Unit: "bytes/step", What: "memory that worker and dispatcher together allocate for a step with its operation, in the same load"},
-				{Name: "ops_steps_allocations", Unit: "objects/step", What: "in how many pieces"},
+				{Name: "ops_steps_allocated", Unit: "bytes/step", What: "memory allocated per step by worker and dispatcher"},
+				{Name: "ops_steps_allocations", Unit: "objects/step", What: "allocations per step"},
 			},
 			Run: runOpsLocks,
 		},
 		{
 			Name: "ops_bloat", Row: "bloat and autovacuum", Operational: true,
 			Figures: []figure{
-				{Name: "ops_bloat_leases", Unit: "MB", Baseline: "before", What: "leases' table after renewals worth an hour of 30,000 leases at 5 s (or of what 150 s allow: minutes_worth), made as fast as they go"},
+				{Name: "ops_bloat_leases", Unit: "MB", Baseline: "before", What: "lease table after an hour's renewals of 30,000 leases, run at full speed for at most 150 s"},
 				{Name: "ops_bloat_leases_indexes", Unit: "MB", Baseline: "before", What: "its indexes"},
-				{Name: "ops_bloat_queue", Unit: "MB", What: "queue's table with indexes after every run has passed through it"},
-				{Name: "ops_bloat_operations", Unit: "bytes/row", What: "ledger's table with indexes for each finished operation"},
-				{Name: "ops_autovacuums", Unit: "times", What: "autovacuum's visits to leases, queue, runs and operations meanwhile"},
-				{Name: "ops_dead_rows", Unit: "rows", What: "dead rows in these at the end"},
+				{Name: "ops_bloat_queue", Unit: "MB", What: "queue table and indexes after all runs"},
+				{Name: "ops_bloat_operations", Unit: "bytes/row", What: "operation table and indexes, per finished operation"},
+				{Name: "ops_autovacuums", Unit: "times", What: "autovacuum runs on the lease, queue, run and operation tables"},
+				{Name: "ops_dead_rows", Unit: "rows", What: "dead rows left in those tables"},
 			},
 			Run: runOpsBloat,
 		},

@@ -23,7 +23,7 @@ func prefilterExperiments() []experiment {
 		Figures: []figure{
 			{
 				Name: "ops_prefilter_calls", Unit: "calls/run", Baseline: "without",
-				What: "questions to the queue for one run that is created while all eight are idle: one hint wakes all",
+				What: "queue polls per new run, with eight idle workers and the prefilter",
 			},
 			{
 				Name: "ops_prefilter_start", Unit: "ms", Baseline: "without",
@@ -31,7 +31,7 @@ func prefilterExperiments() []experiment {
 			},
 			{
 				Name: "ops_prefilter_rate", Unit: "runs/s", Baseline: "without",
-				What: "a backlog of runs that do nothing, by eight workers of 20 slots",
+				What: "eight workers of 20 slots draining a backlog of empty runs",
 			},
 		},
 		Run: runPrefilter,

@@ -18,15 +18,15 @@ func processExperiments() []experiment {
 			Figures: []figure{
 				{
 					Name: "idle_transactions", Unit: "transactions/s", Baseline: "River, best settings", Goal: valueAtMost(2),
-					What: "of that process of worker, dispatcher and reconciler that asks most, with nothing to do and default settings",
+					What: "transactions of the busiest idle role, default settings",
 				},
 				{
 					Name: "idle_wal", Unit: "bytes/s", Baseline: "River, best settings", Goal: valueAtMost(1024),
-					What: "write-ahead log of the three together, which bounds that of each",
+					What: "WAL of all three idle roles",
 				},
 				{
 					Name: "idle_transactions_vs_dbos", Unit: "transactions/s", Baseline: "DBOS",
-					What: "the first figure against an idle DBOS",
+					What: "transactions of the busiest idle role",
 				},
 			},
 			Run: runIdle,
@@ -35,7 +35,7 @@ func processExperiments() []experiment {
 			Name: "takeover", Row: "takeover after SIGKILL, 1,000 runs orphaned at once",
 			Figures: []figure{{
 				Name: "takeover_p99", Unit: "s beyond the TTL", Goal: valueAtMost(2),
-				What: "from the kill of a worker process until another worker's write of each of its runs is stored, less the lease's lifetime",
+				What: "time from killing a worker to the next owner's write, less the lease TTL",
 			}},
 			Run: runTakeover,
 		},

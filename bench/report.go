@@ -32,7 +32,7 @@ func updateReport(o options, h header, all []result) error {
 	if err != nil {
 		return err
 	}
-	block := reportBegin + "\n\n" + reportBlock(h, all) + explanations(o, all) + pictures + "\n" + reportEnd
+	block := reportBegin + "\n\n" + reportBlock(h, all) + pictures + "\n" + reportEnd
 	return os.WriteFile(path, []byte(before+block+after), 0o644)
 }
 
@@ -60,18 +60,18 @@ func pictures(report, plots string) (string, error) {
 // reportBlock is the results as markdown: goals first, operations apart.
 func reportBlock(h header, all []result) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%s.\n\nSettings of the server, the same for everybody: %s.\n", h, h.settings())
+	fmt.Fprintf(&out, "Source: %s.\n\nServer settings: %s.\n", h, h.settings())
 	operational := map[string]bool{}
 	for _, e := range experiments() {
 		operational[e.Name] = e.Operational
 	}
 	for _, apart := range []bool{false, true} {
 		if apart {
-			out.WriteString("\nFor operations, without goals:\n\n")
+			out.WriteString("\nOperational figures, which have no goals:\n\n")
 		} else {
 			out.WriteString("\n")
 		}
-		out.WriteString("| figure | value | against | ratio | goal | |\n|---|---|---|---|---|---|\n")
+		out.WriteString("| Figure | Value | Baseline | Ratio | Goal | Result |\n|---|---|---|---|---|---|\n")
 		for _, r := range all {
 			if operational[r.Experiment] != apart {
 				continue
@@ -83,28 +83,6 @@ func reportBlock(h header, all []result) string {
 			fmt.Fprintf(&out, "| `%s` | %s %s | %s | %s | %s | %s |\n",
 				r.Name, number(r.Value), r.Unit, against, number(r.Ratio), r.Goal, verdict(r))
 		}
-	}
-	return out.String()
-}
-
-// explanations links to where the time went in experiments with a missed goal.
-func explanations(o options, all []result) string {
-	var out strings.Builder
-	seen := map[string]bool{}
-	for _, r := range all {
-		file := filepath.Join(o.explain, r.Experiment+".txt")
-		if red := r.Error != "" || r.Met != nil && !*r.Met; o.explain == "" || !red || seen[r.Experiment] {
-			continue
-		}
-		seen[r.Experiment] = true
-		from, err := filepath.Rel(filepath.Dir(o.report), file)
-		if err != nil {
-			continue
-		}
-		if len(seen) == 1 {
-			out.WriteString("\nWhere the time went in experiments with a missed goal:\n\n")
-		}
-		fmt.Fprintf(&out, "- [%s](%s)\n", r.Experiment, filepath.ToSlash(from))
 	}
 	return out.String()
 }

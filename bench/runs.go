@@ -19,10 +19,10 @@ func runExperiments() []experiment {
 			Name: "plain_runs", Row: "plain runs (no operation): acquire and complete",
 			Figures: []figure{{
 				Name: "plain_runs_vs_river", Unit: "runs/s", Baseline: "River's worked jobs/s, best settings", Goal: ratioAtLeast(0.6),
-				What: "a backlog of runs that do nothing, from the start of one worker until the last is stored as succeeded; fenced and journaled, which a job is not",
+				What: "one worker draining a backlog of empty runs",
 			}, {
 				Name: "plain_runs_vs_dbos", Unit: "runs/s", Baseline: "DBOS queue, polled every 10 ms, own ids, enqueueing included",
-				What: "the same against workflows without steps from a queue of DBOS",
+				What: "the same load, against empty DBOS workflows",
 			}},
 			Run: runPlainRuns,
 		},
@@ -31,26 +31,26 @@ func runExperiments() []experiment {
 			Figures: []figure{
 				{
 					Name: "steps_256_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients", Goal: ratioAtLeast(0.5),
-					What: "256 runs of 5 steps in flight; each step registers an operation, which a dispatcher claims, sends to an echo tool in this process and answers for",
+					What: "256 concurrent runs of 5 steps, each calling an in-process echo tool",
 				},
 				{
 					Name: "steps_256_vs_dbos", Unit: "steps/s", Baseline: "DBOS, 5-step workflows, better of two settings", Goal: ratioAtLeast(4),
-					What: "the same against durable steps of DBOS, which store no request and have no dispatcher",
+					What: "the same load, against DBOS steps",
 				},
 				{
 					Name: "steps_256_commits", Unit: "commits/step", Goal: valueAtMost(0.10),
-					What: "transactions that wrote, for one step, all roles together",
+					What: "write transactions per step, over all roles",
 				},
 				{
 					Name: "steps_256_wal", Unit: "bytes/step", Goal: valueAtMost(4096),
-					What: "write-ahead log for one step",
+					What: "WAL per step",
 				},
 				{
-					Name: "steps_1000_vs_256", Unit: "steps/s", Baseline: "the rate with 256 runs", Goal: ratioAtLeast(0.8),
+					Name: "steps_1000_vs_256", Unit: "steps/s", Baseline: "256 runs", Goal: ratioAtLeast(0.8),
 					What: "the same with 1,000 runs in flight",
 				},
 				{
-					Name: "steps_10000_vs_256", Unit: "steps/s", Baseline: "the rate with 256 runs", Goal: ratioAtLeast(0.8),
+					Name: "steps_10000_vs_256", Unit: "steps/s", Baseline: "256 runs", Goal: ratioAtLeast(0.8),
 					What: "the same with 10,000 runs in flight",
 				},
 			},

@@ -3,7 +3,7 @@
 -- owned by a role that nobody can log in as.
 --
 -- Idempotent. Run by the migrator: a superuser, or the database's owner with the
--- privileges in docs/operations/deploy.md.
+-- privileges in docs/operations/database.md.
 
 DO $roles$
 DECLARE

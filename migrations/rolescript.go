@@ -10,7 +10,7 @@ import (
 const rolesHeader = `-- Leasehold's group roles, schema, grants and logins.
 --
 -- Run this in Leasehold's database as a superuser, or as the migrator described
--- in docs/operations/deploy.md. It is safe to repeat. It does not revoke
+-- in docs/operations/database.md. It is safe to repeat. It does not revoke
 -- extra grants; "leasehold doctor --privileges" reports them.
 `
 

@@ -44,7 +44,7 @@ type Applied struct {
 }
 
 // Up brings the database to this program's schema, functions and roles. dsn connects as the
-// migrator: a superuser, or the database's owner with the privileges in docs/operations/deploy.md. It fails
+// migrator: a superuser, or the database's owner with the privileges in docs/operations/database.md. It fails
 // with [ErrProgramOld] if the database is so much newer that this program cannot work on it.
 func Up(ctx context.Context, dsn string, opts Options) (Report, error) {
 	return up(ctx, thisRelease(), dsn, opts)

@@ -158,11 +158,11 @@ func usedMetrics(query string) (list []string) {
 	return list
 }
 
-// exportedMetrics are those of docs/operations/observability.md, which a test in
+// exportedMetrics are those of docs/reference/metrics.md, which a test in
 // test/observability generates from what the programs register.
 func exportedMetrics(t *testing.T) (list []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(rootDir, "docs", "operations", "observability.md"))
+	text, err := os.ReadFile(filepath.Join(rootDir, "docs", "reference", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func exportedMetrics(t *testing.T) (list []string) {
 		list = append(list, row[1])
 	}
 	if len(list) < 40 {
-		t.Fatalf("docs/operations/observability.md has %d metrics", len(list))
+		t.Fatalf("docs/reference/metrics.md has %d metrics", len(list))
 	}
 	return list
 }

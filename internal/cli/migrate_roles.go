@@ -28,7 +28,7 @@ command is safe to repeat. It does not revoke extra grants
 (` + "`leasehold doctor --privileges`" + ` reports them).
 
 --print needs no database. --apply reports its changes and needs a superuser or
-the migrator described in docs/operations/deploy.md.
+the migrator described in docs/operations/database.md.
 
 Set passwords with \password in psql, or let --apply read them from a file or an
 environment variable. Only the SCRAM verifier is sent to the server.

@@ -24,7 +24,7 @@ func NewRegistry(b Build) *prometheus.Registry {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	gauges(r, prefix+"build_info",
-		"Always 1. Says which versions run as which role: two versions for longer than a roll-out takes mean one that hangs.",
+		"Always 1. The labels identify the build; lasting version differences indicate a stalled rollout.",
 		"version", "go_version", "role").
 		WithLabelValues(b.Version, b.GoVersion, b.Role).Set(1)
 	return r

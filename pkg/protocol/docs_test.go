@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-func protocolDoc(t *testing.T) string {
+func designPage(t *testing.T, name string) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../docs/design/protocol.md")
+	raw, err := os.ReadFile("../../docs/design/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func tables(doc, head string) [][][]string {
 
 func TestTheDocumentShowsTheTransitionsThatTheCodeAllows(t *testing.T) {
 	t.Parallel()
-	found := tables(protocolDoc(t), `from \ to`)
+	found := tables(designPage(t, "protocol.md"), `from \ to`)
 	if len(found) != 2 {
 		t.Fatalf("%d transition tables", len(found))
 	}
@@ -86,7 +86,7 @@ func TestTheDocumentExplainsEverySentinel(t *testing.T) {
 		}
 		return true
 	})
-	for _, table := range tables(protocolDoc(t), "error") {
+	for _, table := range tables(designPage(t, "protocol.md"), "Error") {
 		for _, row := range table[1:] {
 			explained = append(explained, row[0])
 			if len(row) != 4 || row[1] == "" {
@@ -103,9 +103,9 @@ func TestTheDocumentExplainsEverySentinel(t *testing.T) {
 
 func TestTheDocumentsExamplesOfNumbersAndResultsAreTrue(t *testing.T) {
 	t.Parallel()
-	doc := protocolDoc(t)
+	doc := designPage(t, "protocol.md") + designPage(t, "json.md")
 	text := func(cell string) string { return strings.Trim(cell, "`") }
-	numbers := tables(doc, "written")[0][1:]
+	numbers := tables(doc, "Input")[0][1:]
 	for _, row := range numbers {
 		for _, written := range strings.Split(row[0], ", ") {
 			if got, err := Canonical([]byte(text(written))); err != nil || string(got) != text(row[2]) {
@@ -113,7 +113,7 @@ func TestTheDocumentsExamplesOfNumbersAndResultsAreTrue(t *testing.T) {
 			}
 		}
 	}
-	results := tables(doc, "in the result")[0][1:]
+	results := tables(doc, "In the result")[0][1:]
 	for _, row := range results {
 		// The example is the last thing in backquotes.
 		cell := strings.TrimSuffix(row[0], "`")
@@ -128,7 +128,7 @@ func TestTheDocumentsExamplesOfNumbersAndResultsAreTrue(t *testing.T) {
 	if len(numbers) < 5 || len(results) < 4 {
 		t.Errorf("%d examples of numbers, %d of results", len(numbers), len(results))
 	}
-	if !strings.Contains(doc, "at most "+strconv.Itoa(MaxOperationID)+" bytes") || !strings.Contains(doc, "deeper than\n"+strconv.Itoa(MaxDepth)) {
+	if !strings.Contains(doc, "at most "+strconv.Itoa(MaxOperationID)+" bytes") || !strings.Contains(doc, "deeper than "+strconv.Itoa(MaxDepth)) {
 		t.Error("the document gives other bounds")
 	}
 }

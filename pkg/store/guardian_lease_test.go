@@ -10,7 +10,7 @@ import (
 )
 
 // The guardian tests hold one guard each, which no other test would miss if it
-// were gone: docs/design/mutants.md lists what kills what.
+// were gone: test/mutants lists what kills what.
 
 func TestAnExpiredLeaseIsOfNoUseEvenIfNobodyTookItOver(t *testing.T) {
 	t.Parallel()

@@ -4,5 +4,5 @@
 // a process, never a goroutine that sleeps; every wait ends.
 //
 // `make accept` runs them and prints a table of what was injected, asserted and
-// observed; docs/design/acceptance.md says how to read it.
+// observed; docs/design/testing.md says how to read it.
 package acceptance

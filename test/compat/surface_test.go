@@ -131,7 +131,7 @@ func toolSettings(t *testing.T, p *lab.Programs) (names []string) {
 // generates from the code. A scrape lacks the metrics that have no sample yet.
 func documentedMetrics(t *testing.T, p *lab.Programs) (names []string) {
 	t.Helper()
-	page := "docs/operations/observability.md"
+	page := "docs/reference/metrics.md"
 	if p == released {
 		page = filepath.Join("docs", "observability.md")
 	}

@@ -1,2 +1,2 @@
-// Package docs does what the documents say, literally.
+// Package docs tests the documentation by running its commands.
 package docs

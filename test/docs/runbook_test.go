@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -25,7 +25,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-const operationsPage = "../../docs/operations/runbooks.md"
+const failoverPage = "../../docs/operations/failover.md"
 
 // room is where a runbook is followed: a primary with processes at work on it, a
 // way to a second server, and what a site has to give.
@@ -134,24 +134,15 @@ func (r *room) works(id string) protocol.RunID {
 	return run
 }
 
-// follow types a section's commands, and returns what was seen.
+// follow runs one procedure of the failover page and returns its output.
 func (r *room) follow(heading string) string {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), 4*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "--norc", "-c", script(r.t, readSection(r.t, operationsPage, heading).text))
-	// A group of its own, to be ended with all that was started in it.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	cmd.WaitDelay = 30 * time.Second
-	cmd.Dir = r.t.TempDir()
-	cmd.Env = append([]string{"HOME=" + cmd.Dir, "USER=runbook", "LC_ALL=C"}, r.environ...)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		r.t.Fatalf("%s: %v\n%s", heading, err, out)
-	}
-	r.t.Logf("%s", out)
-	return string(out)
+	return r.run(readSection(r.t, failoverPage, heading))
+}
+
+func (r *room) run(markdown string) string {
+	r.t.Helper()
+	return runMarkdown(r.t, markdown, append([]string{"HOME=" + r.t.TempDir(), "USER=runbook", "LC_ALL=C"}, r.environ...))
 }
 
 // audited checks that the remotes were compared before the gate was opened: an effect
@@ -169,9 +160,9 @@ func TestTheRunbookOfAPlannedSwitchoverIsFollowed(t *testing.T) {
 	db := pgtest.NewPrivate(t, pgtest.Replicated())
 	r := newRoom(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	r.works("before")
-	r.follow("Retention and the archive")
-	r.follow("Moving from an older platform")
-	r.follow("Pause a queue or a tool")
+	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
+	r.run(doctest.Read(t, "../../docs/operations/rollout.md"))
+	r.run(doctest.Read(t, "../../docs/operations/pausing.md"))
 	r.follow("Planned switchover")
 	r.works("after")
 }

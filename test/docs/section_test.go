@@ -7,29 +7,22 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
 // fence is a fenced block: its language, the file that it is, what it holds.
 var fence = regexp.MustCompile("(?ms)^```(\\w+)(?: file=(\\S+))?\n(.*?)^```$")
 
-// section is a document's part below a heading of level 2, and what is around it.
-type section struct{ before, text, after string }
-
-func readSection(t *testing.T, file, heading string) section {
+// readSection returns the text below a level-2 heading.
+func readSection(t *testing.T, file, heading string) string {
 	t.Helper()
-	raw, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(raw), "\n## "+heading+"\n")
+	_, rest, ok := strings.Cut(doctest.Read(t, file), "\n## "+heading+"\n")
 	if !ok {
 		t.Fatalf("%s has no section %q", file, heading)
 	}
-	s := section{before: before + "\n## " + heading + "\n", text: rest}
-	if at := strings.Index(rest, "\n## "); at >= 0 {
-		s.text, s.after = rest[:at], rest[at:]
-	}
-	return s
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
 }
 
 // withFiles is the text with every block that is a file as the file in folder is.

@@ -91,9 +91,9 @@ func read(t *testing.T, name string) []byte {
 
 func guideSQL(t *testing.T) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)### The database\n.*?```sql\n(.*?)```").FindSubmatch(read(t, "docs/operations/deploy.md"))
+	block := regexp.MustCompile("(?s)## The migrator\n.*?```sql\n(.*?)```").FindSubmatch(read(t, "docs/operations/database.md"))
 	if block == nil {
-		t.Fatal("docs/operations/deploy.md has no SQL for the database")
+		t.Fatal("docs/operations/database.md has no SQL for the database")
 	}
 	return string(block[1])
 }

@@ -40,7 +40,7 @@ func main() {
 func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	only := flags.String("only", "", "regular expression of the mutants to run; empty is all")
-	list := flags.Bool("list", false, "print the table of docs/design/mutants.md and run nothing")
+	list := flags.Bool("list", false, "list the mutants and their tests, and exit")
 	limit := flags.Duration("limit", 45*time.Minute, "how long all of it may take")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -57,15 +57,16 @@ func TestEveryKillingTestExists(t *testing.T) {
 	}
 }
 
-func TestTheDocsListTheMutants(t *testing.T) {
+func TestListPrintsEveryMutantWithItsTest(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile(filepath.Join(root, "docs", "design", "mutants.md"))
-	if err != nil {
+	var out strings.Builder
+	if err := run(t.Context(), []string{"-list"}, &out); err != nil {
 		t.Fatal(err)
 	}
-	want := markdown(table())
-	if !strings.Contains(string(raw), "\n\n"+want) {
-		t.Errorf("docs/design/mutants.md does not hold the table that go run ./test/mutants -list prints:\n%s", want)
+	for _, m := range table() {
+		if !strings.Contains(out.String(), "| "+m.name+" | "+m.removes+" | `"+m.by.name+"`") {
+			t.Errorf("-list omits mutant %q", m.name)
+		}
 	}
 }
 

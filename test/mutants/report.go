@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// markdown is the table of docs/design/mutants.md.
+// markdown formats the output of -list.
 func markdown(list []mutant) string {
 	var b strings.Builder
 	b.WriteString("| mutant | without it | killed by |\n|---|---|---|\n")

@@ -18,9 +18,9 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated part of docs/operations/observability.md")
+var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/metrics.md")
 
-const referencePage = "../../docs/operations/observability.md"
+const referencePage = "../../docs/reference/metrics.md"
 
 // descriptions of the metrics that register registers.
 func descriptions(t *testing.T, register func(prometheus.Registerer)) map[string]metric {
@@ -79,7 +79,7 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 		of       string
 		register func(prometheus.Registerer)
 	}{
-		{"Every process, by the names of the specification", func(r prometheus.Registerer) { telemetry.NewMetrics(r) }},
+		{"Leases and operations (every process)", func(r prometheus.Registerer) { telemetry.NewMetrics(r) }},
 		{"Every process", func(r prometheus.Registerer) {
 			telemetry.NewHealth().Register(r)
 			telemetry.NewContract(r, contract.Reasons()...)
@@ -99,13 +99,13 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 			telemetry.NewReconciler(r)
 			telemetry.NewCallbacks(r, callbacks.Outcomes())
 		}},
-		{"The connection pool of every process", func(r prometheus.Registerer) {
+		{"Connection pool (every process)", func(r prometheus.Registerer) {
 			if err := telemetry.RegisterPool(r, pool); err != nil {
 				t.Error(err)
 			}
 		}},
 	} {
-		fmt.Fprintf(&b, "\n### %s\n\n| metric | what it tells | alerts |\n|---|---|---|\n", part.of)
+		fmt.Fprintf(&b, "\n## %s\n\n| Metric | Meaning | Alerts |\n|---|---|---|\n", part.of)
 		found := descriptions(t, part.register)
 		if part.of == "Every process" {
 			found["leasehold_build_info"] = buildInfo(t)
@@ -136,7 +136,7 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 		return
 	}
 	if text != string(raw) {
-		t.Error("docs/operations/observability.md is out of date: run go test ./test/observability -run Reference -update")
+		t.Error("docs/reference/metrics.md is out of date: run go test ./test/observability -run Reference -update")
 	}
 }
 
@@ -166,7 +166,7 @@ func alertsOn(t *testing.T, name string) string {
 	var out []string
 	for _, r := range rules(t) {
 		for _, used := range metricsOf(r.Expr) {
-			link := fmt.Sprintf("[%s](runbooks.md#%s)", strings.TrimPrefix(r.Alert, "Leasehold"), strings.ToLower(r.Alert))
+			link := fmt.Sprintf("[%s](../operations/runbooks.md#%s)", strings.TrimPrefix(r.Alert, "Leasehold"), strings.ToLower(r.Alert))
 			if (used == name || strings.TrimSuffix(strings.TrimSuffix(used, "_count"), "_bucket") == name) && !slices.Contains(out, link) {
 				out = append(out, link)
 			}

@@ -14,7 +14,7 @@ spec:
           for: 5m
           labels: {severity: page}
           annotations:
-            summary: 'An operation has been in doubt for {{ $value | humanizeDuration }}.'
+            summary: 'An operation has been unknown for {{ $value | humanizeDuration }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholddoubtold
         - alert: LeaseholdDecisionOwed
           expr: >-
@@ -22,14 +22,14 @@ spec:
           for: 10m
           labels: {severity: ticket}
           annotations:
-            summary: '{{ $value }} operations in doubt wait for a person.'
+            summary: '{{ $value }} unknown operations need manual review.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholddecisionowed
         - alert: LeaseholdContradiction
           expr: >-
             max(leasehold_contradictions_open) > 0
           labels: {severity: page}
           annotations:
-            summary: '{{ $value }} answers of tools say the opposite of what the ledger has as a fact.'
+            summary: '{{ $value }} responses contradict the final status of an operation.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdcontradiction
         - alert: LeaseholdRunsBlocked
           expr: >-
@@ -37,7 +37,7 @@ spec:
           for: 5m
           labels: {severity: page}
           annotations:
-            summary: '{{ $value }} runs are blocked: their code does not fit their journal.'
+            summary: '{{ $value }} runs are blocked because their code does not match their journal.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsblocked
         - alert: LeaseholdApprovalOwed
           expr: >-
@@ -45,7 +45,7 @@ spec:
           for: 5m
           labels: {severity: ticket}
           annotations:
-            summary: 'An operation has waited {{ $value | humanizeDuration }} for a person to approve it.'
+            summary: 'An operation has waited {{ $value | humanizeDuration }} for approval.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdapprovalowed
         - alert: LeaseholdLedgerUnmeasured
           expr: >-
@@ -54,14 +54,14 @@ spec:
           for: 2m
           labels: {severity: page}
           annotations:
-            summary: 'No reconciler measures the ledger: nobody settles doubts or requeues lost runs.'
+            summary: 'No reconciler is reporting. Unknown operations may not be resolved.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdledgerunmeasured
         - alert: LeaseholdClaimsExpire
           expr: >-
             sum(increase(leasehold_claims_expired_total[15m])) > 10
           labels: {severity: ticket}
           annotations:
-            summary: '{{ $value | humanize }} claims ran out without a result in 15 minutes.'
+            summary: '{{ $value | humanize }} claims expired without a result in 15 minutes.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclaimsexpire
         - alert: LeaseholdToolLosesAnswers
           expr: >-
@@ -70,7 +70,7 @@ spec:
           for: 10m
           labels: {severity: ticket}
           annotations:
-            summary: '{{ $value | humanizePercentage }} of the calls of {{ $labels.tool }} have no answer that proves anything.'
+            summary: '{{ $value | humanizePercentage }} of calls to {{ $labels.tool }} have an unknown outcome.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoollosesanswers
     - name: leasehold-queues
       rules:
@@ -96,7 +96,7 @@ spec:
           for: 10m
           labels: {severity: ticket}
           annotations:
-            summary: 'Claiming of {{ $labels.tool }} is paused most of the time.'
+            summary: 'Dispatch to {{ $labels.tool }} is mostly paused by throttling or connection failures.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoolpaused
         - alert: LeaseholdQueuePausedLong
           expr: >-
@@ -104,7 +104,7 @@ spec:
           for: 4h
           labels: {severity: ticket}
           annotations:
-            summary: 'The queue {{ $labels.queue }} has been paused by a person for four hours.'
+            summary: 'Queue {{ $labels.queue }} has been paused by an operator for four hours.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdqueuepausedlong
         - alert: LeaseholdToolPausedLong
           expr: >-
@@ -112,7 +112,7 @@ spec:
           for: 4h
           labels: {severity: ticket}
           annotations:
-            summary: 'The tool {{ $labels.tool }} has been paused by a person for four hours.'
+            summary: 'Tool {{ $labels.tool }} has been paused by an operator for four hours.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtoolpausedlong
         - alert: LeaseholdClaimsFail
           expr: >-
@@ -120,7 +120,7 @@ spec:
           for: 5m
           labels: {severity: page}
           annotations:
-            summary: '{{ $labels.instance }} cannot take up work.'
+            summary: '{{ $labels.instance }} cannot claim operations.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclaimsfail
         - alert: LeaseholdResultsUnwritten
           expr: >-
@@ -129,7 +129,7 @@ spec:
           for: 2m
           labels: {severity: page}
           annotations:
-            summary: '{{ $labels.instance }} has answers that it cannot write to the ledger.'
+            summary: '{{ $labels.instance }} cannot write tool responses to the database.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdresultsunwritten
     - name: leasehold-leases
       rules:
@@ -138,7 +138,7 @@ spec:
             sum(increase(lease_renew_total{outcome="lost"}[15m])) > 10
           labels: {severity: ticket}
           annotations:
-            summary: '{{ $value | humanize }} leases were lost by living workers in 15 minutes.'
+            summary: 'Running workers lost {{ $value | humanize }} leases in 15 minutes.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdleaseslost
         - alert: LeaseholdRenewalsUnanswered
           expr: >-
@@ -146,7 +146,7 @@ spec:
           for: 5m
           labels: {severity: ticket}
           annotations:
-            summary: '{{ $value | humanizePercentage }} of the lease renewals have no answer in time.'
+            summary: '{{ $value | humanizePercentage }} of lease renewals are unconfirmed.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrenewalsunanswered
         - alert: LeaseholdRowLockWait
           expr: >-
@@ -154,7 +154,7 @@ spec:
           for: 5m
           labels: {severity: ticket}
           annotations:
-            summary: 'One in a hundred waits for the row of a lease takes {{ $value | humanizeDuration }}.'
+            summary: 'The p99 wait for a lease row lock is {{ $value | humanizeDuration }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrowlockwait
         - alert: LeaseholdExpiredButLocked
           expr: >-
@@ -162,7 +162,7 @@ spec:
           for: 2m
           labels: {severity: page}
           annotations:
-            summary: '{{ $value }} leases have run out and cannot be taken over: their rows are locked.'
+            summary: 'Row locks block the takeover of {{ $value }} expired leases.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdexpiredbutlocked
         - alert: LeaseholdWorkflowBug
           expr: >-
@@ -170,7 +170,7 @@ spec:
             0
           labels: {severity: ticket}
           annotations:
-            summary: 'The database refused writes of a workflow as {{ $labels.reason }}.'
+            summary: 'The database rejected workflow writes: {{ $labels.reason }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdworkflowbug
         - alert: LeaseholdTakeoverSlow
           expr: >-
@@ -178,7 +178,7 @@ spec:
           for: 15m
           labels: {severity: ticket}
           annotations:
-            summary: 'Runs of lost workers stand still for {{ $value | humanizeDuration }}.'
+            summary: 'The p95 takeover time is {{ $value | humanizeDuration }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtakeoverslow
     - name: leasehold-processes
       rules:
@@ -188,7 +188,7 @@ spec:
           for: 5m
           labels: {severity: ticket}
           annotations:
-            summary: 'In {{ $labels.instance }} more than one caller at a time waits for a database connection.'
+            summary: 'The connection pool of {{ $labels.instance }} is exhausted.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdpoolexhausted
         - alert: LeaseholdLoopStuck
           expr: >-
@@ -221,14 +221,14 @@ spec:
           for: 15m
           labels: {severity: ticket}
           annotations:
-            summary: 'The database gate has been at {{ $labels.state }} for a quarter of an hour.'
+            summary: 'The database gate has been in state {{ $labels.state }} for 15 minutes.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdgatenotopen
         - alert: LeaseholdContractUnwatched
           expr: >-
             time() - min(leasehold_contract_looked_timestamp_seconds > 0) > 30
           labels: {severity: page}
           annotations:
-            summary: 'A process has not looked at the database contract for {{ $value | humanizeDuration }}.'
+            summary: 'A process has not checked the database contract for {{ $value | humanizeDuration }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdcontractunwatched
         - alert: LeaseholdNoBeat
           expr: >-
@@ -236,7 +236,7 @@ spec:
             absent(leasehold_contract_beat_timestamp_seconds)
           labels: {severity: page}
           annotations:
-            summary: 'No reconciler has made an acknowledged beat for half a minute.'
+            summary: 'No reconciler has committed a heartbeat for 30 seconds.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdnobeat
         - alert: LeaseholdTwoIncarnations
           expr: >-
@@ -244,12 +244,12 @@ spec:
           for: 10s
           labels: {severity: page}
           annotations:
-            summary: 'Processes write to {{ $value }} lives of the ledger.'
+            summary: 'Processes are using {{ $value }} different database incarnations.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdtwoincarnations
         - alert: LeaseholdClockStepped
           expr: >-
             sum by (direction) (increase(leasehold_database_clock_steps_total[15m])) > 0
           labels: {severity: page}
           annotations:
-            summary: 'The clock of the database was set {{ $labels.direction }}.'
+            summary: 'The database clock jumped {{ $labels.direction }}.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdclockstepped

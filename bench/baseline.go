@@ -15,16 +15,16 @@ import (
 // fence and the compare-and-set, and none of the gate, the journal, the call id
 // and the triggers.
 
-const articleSchema = `
-CREATE SCHEMA article;
-CREATE TABLE article.agent_runs (run_id uuid PRIMARY KEY, status text NOT NULL, revision bigint NOT NULL,
+const baselineSchema = `
+CREATE SCHEMA baseline;
+CREATE TABLE baseline.agent_runs (run_id uuid PRIMARY KEY, status text NOT NULL, revision bigint NOT NULL,
   checkpoint jsonb NOT NULL, updated_at timestamptz NOT NULL) WITH (fillfactor = 70);
-CREATE TABLE article.worker_leases (run_id uuid PRIMARY KEY, owner text NOT NULL, epoch bigint NOT NULL,
+CREATE TABLE baseline.worker_leases (run_id uuid PRIMARY KEY, owner text NOT NULL, epoch bigint NOT NULL,
   expires_at timestamptz NOT NULL, updated_at timestamptz NOT NULL) WITH (fillfactor = 50);`
 
-// articleRuns makes n runs with leases that do not expire here.
-func articleRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
-	if err := d.exec(ctx, articleSchema); err != nil {
+// baselineRuns makes n runs with leases that do not expire here.
+func baselineRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
+	if err := d.exec(ctx, baselineSchema); err != nil {
 		return nil, err
 	}
 	out := make([]*heldRun, n)
@@ -37,16 +37,16 @@ func articleRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
 			lease: protocol.Lease{RunID: protocol.RunID(ids[i]), Owner: owner, Epoch: 1}, owner: owners[i],
 		}
 	}
-	if err := d.exec(ctx, `INSERT INTO article.agent_runs SELECT id, 'running', 0, '{}', now() FROM unnest($1::uuid[]) AS q(id)`, ids); err != nil {
+	if err := d.exec(ctx, `INSERT INTO baseline.agent_runs SELECT id, 'running', 0, '{}', now() FROM unnest($1::uuid[]) AS q(id)`, ids); err != nil {
 		return nil, err
 	}
-	err := d.exec(ctx, `INSERT INTO article.worker_leases SELECT id, owner, 1, now() + interval '1 day', now()
+	err := d.exec(ctx, `INSERT INTO baseline.worker_leases SELECT id, owner, 1, now() + interval '1 day', now()
 	  FROM unnest($1::uuid[], $2::text[]) AS q(id, owner)`, ids, owners)
 	return out, err
 }
 
-// articleCommit is BEGIN, lock and read the lease, read the run, write, COMMIT.
-func articleCommit(ctx context.Context, conn *pgx.Conn, r *heldRun) error {
+// baselineCommit is BEGIN, lock and read the lease, read the run, write, COMMIT.
+func baselineCommit(ctx context.Context, conn *pgx.Conn, r *heldRun) error {
 	id := uuid.UUID(r.lease.RunID)
 	tx, err := conn.Begin(ctx)
 	if err != nil {
@@ -58,33 +58,33 @@ func articleCommit(ctx context.Context, conn *pgx.Conn, r *heldRun) error {
 		epoch int64
 		live  bool
 	)
-	err = tx.QueryRow(ctx, `SELECT owner, epoch, expires_at > clock_timestamp() FROM article.worker_leases
+	err = tx.QueryRow(ctx, `SELECT owner, epoch, expires_at > clock_timestamp() FROM baseline.worker_leases
 	  WHERE run_id = $1 FOR UPDATE`, id).Scan(&owner, &epoch, &live)
 	if err != nil {
 		return err
 	}
 	if owner != r.owner || epoch != int64(r.lease.Epoch) || !live {
-		return fmt.Errorf("article: lease of %s is not held", id)
+		return fmt.Errorf("baseline: lease of %s is not held", id)
 	}
 	var (
 		status   string
 		revision int64
 	)
-	err = tx.QueryRow(ctx, `SELECT status, revision FROM article.agent_runs WHERE run_id = $1 FOR UPDATE`, id).
+	err = tx.QueryRow(ctx, `SELECT status, revision FROM baseline.agent_runs WHERE run_id = $1 FOR UPDATE`, id).
 		Scan(&status, &revision)
 	if err != nil {
 		return err
 	}
 	if status != "running" || revision != int64(r.revision) {
-		return fmt.Errorf("article: run %s is %s at revision %d", id, status, revision)
+		return fmt.Errorf("baseline: run %s is %s at revision %d", id, status, revision)
 	}
-	tag, err := tx.Exec(ctx, `UPDATE article.agent_runs SET revision = revision + 1, checkpoint = $3,
+	tag, err := tx.Exec(ctx, `UPDATE baseline.agent_runs SET revision = revision + 1, checkpoint = $3,
 	  updated_at = clock_timestamp() WHERE run_id = $1 AND revision = $2`, id, revision, []byte(payload256))
 	if err != nil {
 		return err
 	}
 	if tag.RowsAffected() != 1 {
-		return fmt.Errorf("article: run %s was not written", id)
+		return fmt.Errorf("baseline: run %s was not written", id)
 	}
 	r.revision++
 	return tx.Commit(ctx)

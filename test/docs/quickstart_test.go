@@ -1,0 +1,66 @@
+package docs_test
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+)
+
+// Tests that run `leasehold dev` are not parallel: two that start together can pick the same ports.
+
+// The Go quick start continues in the folder of the YAML one.
+func TestReadmeQuickStartsRunAsWritten(t *testing.T) {
+	const readme = "../../README.md"
+	text := readSection(t, readme, "Quick start in YAML") + readSection(t, readme, "Quick start in Go")
+	runMarkdown(t, text, userEnviron(t))
+}
+
+func TestGettingStartedResolvesALostResponse(t *testing.T) {
+	environ := userEnviron(t)
+	runMarkdown(t, strings.ReplaceAll(doctest.Read(t, "../../docs/getting-started.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+}
+
+func TestManualReviewWalkthroughRunsAsWritten(t *testing.T) {
+	environ := userEnviron(t)
+	// The walkthrough starts in the repository root, so recreate its files first.
+	var text strings.Builder
+	text.WriteString("```sh\nmkdir -p examples/decide\n```\n")
+	for _, name := range []string{"leasehold.yaml", "reminder.yaml", "refund.yaml"} {
+		text.WriteString(withFiles(t, "```yaml file=examples/decide/"+name+"\n```\n", "../.."))
+	}
+	text.WriteString(doctest.Read(t, "../../examples/decide/README.md"))
+	runMarkdown(t, strings.ReplaceAll(text.String(), "127.0.0.1:8091", freeAddress(t)), environ)
+}
+
+// freeAddress replaces a page's fixed port, which may belong to another program on this machine.
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := listener.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return listener.Addr().String()
+}
+
+func TestWorkflowGuideProgramCompiles(t *testing.T) {
+	t.Parallel()
+	block := fence.FindStringSubmatch(readSection(t, "../../docs/guides/workflows.md", "A workflow and its worker"))
+	if block == nil {
+		t.Fatal("the guide has no program")
+	}
+	file := filepath.Join(t.TempDir(), "main.go")
+	if err := os.WriteFile(file, []byte(block[3]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", os.DevNull, file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
