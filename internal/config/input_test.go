@@ -78,3 +78,14 @@ func TestToolSettingsKeepDigitsAndDates(t *testing.T) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
 }
+
+func TestEffectiveToolsPrintsAnOmittedValueAsNull(t *testing.T) {
+	t.Parallel()
+	c, err := Load(Options{File: write(t, "tools: [{name: a, kind: k, config: {query: , url: x}}]")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.EffectiveTools(); !strings.Contains(got, "query: null") {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

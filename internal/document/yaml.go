@@ -59,7 +59,21 @@ func parse(name string, text []byte) (*yaml.Node, *Error) {
 	if second != nil {
 		return nil, errorAt(second.Line, "has more than one YAML document")
 	}
-	return expand(root)
+	if root, err = expand(root); err != nil {
+		return nil, err
+	}
+	spellNulls(root)
+	return root, nil
+}
+
+// spellNulls keeps the tree printable: inside { }, the library prints an omitted value as empty text.
+func spellNulls(n *yaml.Node) {
+	if isEmpty(n) {
+		n.Value = "null"
+	}
+	for _, child := range n.Content {
+		spellNulls(child)
+	}
 }
 
 type yamlDecoder struct {
