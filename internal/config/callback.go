@@ -44,14 +44,14 @@ func readCallback(n *yaml.Node) (*Callback, error) {
 		return nil, err
 	}
 	if len(c.Secrets) == 0 {
-		return nil, errors.New("secrets: must name at least one: without a secret nobody can be believed")
+		return nil, errors.New("secrets: at least one is required to verify callbacks")
 	}
 	if len(c.Secrets) > maxSecrets {
-		return nil, fmt.Errorf("secrets: names %d; at most %d may be in force", len(c.Secrets), maxSecrets)
+		return nil, fmt.Errorf("secrets: has %d entries; the limit is %d", len(c.Secrets), maxSecrets)
 	}
 	for i, s := range c.Secrets {
 		if (s.Env == "") == (s.File == "") {
-			return nil, fmt.Errorf("secrets[%d]: must have env or file, one of the two", i)
+			return nil, fmt.Errorf("secrets[%d]: must have exactly one of env and file", i)
 		}
 	}
 	if c.Window < minCallbackWindow || c.Window > maxCallbackWindow {
@@ -68,7 +68,7 @@ func (c *Callback) Open() ([][]byte, error) {
 	for i, s := range c.Secrets {
 		text, err := s.read()
 		if err == nil && len(text) < callback.MinSecret {
-			err = fmt.Errorf("has %d bytes; a secret has at least %d", len(text), callback.MinSecret)
+			err = fmt.Errorf("has %d bytes; a secret needs at least %d", len(text), callback.MinSecret)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("callback.secrets[%d]: %w", i, err)
@@ -134,6 +134,6 @@ func (c *Config) validateCallbacks(role Role, p *problems) {
 		}
 	}
 	if !may {
-		p.add(section+"listen", c.places[section+"listen"], "is set, and no tool has a callback section: nobody could call back")
+		p.add(section+"listen", c.places[section+"listen"], "is set, but no tool has a callback section")
 	}
 }

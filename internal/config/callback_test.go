@@ -39,7 +39,7 @@ func TestAListenerForCallbacksNeedsALoginAToolAndItsSecrets(t *testing.T) {
 		},
 		{"nobody who could call", base + listen, RoleReconciler, "reconciler.callbacks.listen"},
 		{"a secret that is not there", base + listen + toolWith("/nowhere"), RoleReconciler, "callback.secrets[0]: open /nowhere"},
-		{"a secret that can be tried", base + listen + toolWith(short), RoleReconciler, "callback.secrets[0]: has 7 bytes; a secret has at least 16"},
+		{"a secret that can be tried", base + listen + toolWith(short), RoleReconciler, "callback.secrets[0]: has 7 bytes; a secret needs at least 16"},
 		{"no port", base + "reconciler: {callbacks: {listen: everywhere}}\n" + toolWith(good), RoleReconciler, "must be host:port or :port"},
 		{
 			"a certificate without a key", base + "reconciler: {callbacks: {listen: ':9104', tls_cert_file: a}}\n" + toolWith(good), RoleReconciler,

@@ -1,20 +1,15 @@
 // Package config loads the one YAML file that every Leasehold process reads.
 //
-// It promises that a value comes from where `config print` says it came from
-// (flag, environment, file, default, in this order of precedence), that a name
-// it does not know is an error with the nearest name it does, that every
-// mistake is reported at once with its place, and that no secret is ever
-// printed.
-//
-// It does not reload: a changed file takes effect at the next start.
+// Flags override the environment, which overrides the file and then the defaults.
+// Unknown names are errors, mistakes are reported together with their locations,
+// and secrets are never printed. A changed file takes effect at the next start.
 package config
 
 import "time"
 
-// Config is the whole configuration. The comment of each field is its entry in
-// docs/configuration.md. A field of a section is one key of the file, one
-// environment variable and one -set flag; Tools alone is read from the file
-// only, since a list has no stable names.
+// Config is the whole configuration. Field comments are the source of
+// docs/reference/configuration.md. Each field is a key, an environment variable and a
+// --set flag, except Tools, which only the file can set.
 type Config struct {
 	Database   Database   `yaml:"database"`
 	Worker     Worker     `yaml:"worker"`
@@ -33,43 +28,34 @@ type Config struct {
 	places  map[string]string
 }
 
-// Database says how to reach PostgreSQL. Each process logs in with the role
-// that its work needs and no other. In a cluster each pod gets its own dsn; on
-// a machine that runs everything from one file, roles says which is whose.
+// Database configures the PostgreSQL connection.
 type Database struct {
-	// Connection string of the role that this process logs in with, as a URL or
-	// as keyword=value pairs. It must reach the primary.
+	// Connection string of the primary: a URL or keyword=value pairs.
 	DSN Secret `yaml:"dsn"`
-	// File that holds the connection string instead, such as a mounted secret.
+	// File with dsn.
 	DSNFile string `yaml:"dsn_file"`
-	// Most connections this process keeps in its pool. Lease renewal has its
-	// own two beside it, so that a busy pool cannot cost a lease.
+	// Pool size per process. Lease renewal uses two more connections.
 	MaxConns int `yaml:"max_conns"`
-	// How long one attempt to reach the database may take at start. Attempts
-	// are repeated for ever: a process that waits is not ready, and says why.
+	// Timeout per connection attempt at startup. The process retries and is unready meanwhile.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
-	// Connection strings by role; each is used in place of dsn by the process
-	// of that role.
+	// Overrides of dsn for processes that share a file. Each role takes `dsn` or `dsn_file`.
 	Roles DatabaseRoles `yaml:"roles"`
 }
 
-// DatabaseRoles holds the connection strings of one file that serves several
-// processes.
+// DatabaseRoles holds a connection string for each database role.
 type DatabaseRoles struct {
-	// Used by worker.
+	// Workers.
 	Worker RoleDSN `yaml:"worker"`
-	// Used by dispatcher.
+	// Dispatchers.
 	Dispatcher RoleDSN `yaml:"dispatcher"`
-	// Used by reconciler.
+	// Reconcilers.
 	Reconciler RoleDSN `yaml:"reconciler"`
-	// Used by reconciler for what tools call back, which may do nothing but keep
-	// it. Needed where reconciler.callbacks.listen is set; database.dsn does not
-	// take its place.
+	// Required by the callback listener, which never uses database.dsn. Can only record
+	// evidence.
 	Callback RoleDSN `yaml:"callback"`
-	// Used by the commands of `leasehold` that read or decide.
+	// The CLI and console.
 	Operator RoleDSN `yaml:"operator"`
-	// Used by `leasehold migrate`. It must not go through a transaction-mode
-	// pooler: the migration lock belongs to a session.
+	// `leasehold migrate`. Its session lock rules out transaction pooling.
 	Migrator RoleDSN `yaml:"migrator"`
 }
 
@@ -77,234 +63,183 @@ type DatabaseRoles struct {
 type RoleDSN struct {
 	// Connection string of this role.
 	DSN Secret `yaml:"dsn"`
-	// File that holds it instead.
+	// File with dsn.
 	DSNFile string `yaml:"dsn_file"`
 }
 
-// Worker configures the process that executes runs.
+// Worker configures run execution.
 type Worker struct {
-	// How many runs this process executes at once. A parked run takes no slot.
+	// Concurrent runs, excluding parked ones.
 	Slots int `yaml:"slots"`
-	// Names of the workflows this process takes; empty means every workflow
-	// that is linked into it. Runs of other workflows are left for other
-	// workers.
+	// Workflows to run. Empty means all that are linked in.
 	Workflows []string `yaml:"workflows"`
-	// Queues this process takes runs from.
+	// Queues to serve.
 	Queues []string `yaml:"queues"`
-	// How often it looks for runs when nothing has hinted at one. Hints only
-	// shorten the wait; polling alone is enough.
+	// Queue polling interval. Notifications only shorten the wait.
 	PollInterval time.Duration `yaml:"poll_interval"`
-	// How long a lease lives without a renewal: the longest a run stands still
-	// after its worker has died. Longer rides out longer pauses, shorter takes
-	// over sooner.
+	// Lease lifetime without renewal. Longer tolerates pauses; shorter speeds up takeover.
 	LeaseTTL time.Duration `yaml:"lease_ttl"`
-	// How often leases are renewed. 10,000 running runs renewed every 5s write
-	// 2,000 rows a second.
+	// Lease renewal interval. Each renewal writes one row per running run.
 	HeartbeatInterval time.Duration `yaml:"heartbeat_interval"`
-	// How long one renewal may take before it counts as unconfirmed: no step
-	// starts until it is confirmed.
+	// A slower renewal blocks new steps until it is confirmed.
 	HeartbeatTimeout time.Duration `yaml:"heartbeat_timeout"`
-	// How long before the end of its lease a worker stops trusting it: covers
-	// scheduling delays, and no clock difference (no two clocks are compared).
+	// How early a worker stops trusting its lease. Covers scheduling delay; clock skew is
+	// irrelevant.
 	TrustMargin time.Duration `yaml:"trust_margin"`
-	// How long a run waits in memory, holding its slot, before it is parked in
-	// the database.
+	// How long a waiting run keeps its slot.
 	ParkAfter time.Duration `yaml:"park_after"`
-	// How long running steps may go on after a stop signal before they are
-	// cancelled; their runs are handed back either way.
+	// Time for steps to finish at shutdown. Their runs are then released.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
-	// First pause of a run whose attempt failed; it doubles with each attempt,
-	// with jitter.
+	// First delay after a failed attempt. Doubles, with jitter.
 	RetryBase time.Duration `yaml:"retry_base"`
-	// Longest pause between two attempts of a run.
+	// Maximum retry delay.
 	RetryCap time.Duration `yaml:"retry_cap"`
-	// A Redis that has workers ask the queue one after another. It spares the
-	// database questions and is no part of any promise.
+	// Optional Redis lock that reduces concurrent polling. No guarantee depends on it.
 	Prefilter Prefilter `yaml:"prefilter"`
 }
 
-// Prefilter configures a filter in front of the queue.
+// Prefilter configures the Redis lock around queue polling.
 type Prefilter struct {
-	// URL of the Redis, such as rediss://user:password@host:6379/0; empty means
-	// that there is none.
+	// Such as rediss://user:password@host:6379/0. Empty disables it.
 	URL Secret `yaml:"url"`
-	// What every key there begins with. Deployments that share a Redis need
-	// different ones.
+	// Must differ between deployments that share a Redis.
 	KeyPrefix string `yaml:"key_prefix"`
-	// How long the turn of a worker lasts that has died; a living one renews it.
+	// Lock lifetime without renewal.
 	TTL time.Duration `yaml:"ttl"`
-	// How long one call of the Redis may take.
+	// Timeout per Redis call.
 	Timeout time.Duration `yaml:"timeout"`
-	// What a worker does that gets no answer from it: acquire, as though there
-	// were none, or wait for its next poll_interval.
+	// `acquire` polls anyway; `wait` waits for the next poll_interval.
 	WhenUnavailable string `yaml:"when_unavailable"`
 }
 
-// Dispatcher configures the process that calls tools.
+// Dispatcher configures tool calls.
 type Dispatcher struct {
-	// How long one claim lives: after it, an operation without an answer is in
-	// doubt. No request is sent or awaited beyond claim_ttl - send_margin.
+	// Claim lifetime. An operation without a response then becomes unknown.
 	ClaimTTL time.Duration `yaml:"claim_ttl"`
-	// Most requests in flight in this process, over all tools; 0 means the sum
-	// of the tools' own slots.
+	// Concurrent requests. 0 means the sum of the tools' slots.
 	Slots int `yaml:"slots"`
-	// Most operations claimed by one call.
+	// Operations claimed per database call.
 	ClaimBatch int `yaml:"claim_batch"`
-	// How often it looks for operations when nothing has hinted at one.
+	// Polling interval without notifications.
 	PollInterval time.Duration `yaml:"poll_interval"`
-	// How long before the end of its claim a request must be over, so that its
-	// answer can still be stored under the claim.
+	// Final part of a claim, reserved for storing the response.
 	SendMargin time.Duration `yaml:"send_margin"`
-	// Longest pause of a tool that cannot be reached; a pause that the tool
-	// itself asks for is kept for up to an hour.
+	// Maximum pause of an unreachable tool. A remote service can request up to 1h.
 	PauseCap time.Duration `yaml:"pause_cap"`
-	// How long requests in flight may go on after a stop signal. What has no
-	// answer by then is in doubt.
+	// Time for requests to finish at shutdown. The rest become unknown.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
 }
 
-// Reconciler configures the process that settles what others left open.
+// Reconciler configures recovery.
 type Reconciler struct {
-	// How often it sweeps: expired claims, expired leases, doubts that are due.
+	// Interval between sweeps for expired claims, expired leases and unknown operations.
 	Interval time.Duration `yaml:"interval"`
-	// Most rows taken up by one call.
+	// Rows per database call.
 	Batch int `yaml:"batch"`
-	// How long a doubt stays taken up by this process while it asks the remote.
+	// Lifetime of a claim on an unknown operation.
 	ClaimTTL time.Duration `yaml:"claim_ttl"`
-	// First pause after a doubt could not be settled; it doubles from there,
-	// with jitter.
+	// First delay after an inconclusive attempt. Doubles, with jitter.
 	BackoffBase time.Duration `yaml:"backoff_base"`
-	// Longest pause between two attempts to settle a doubt.
+	// Maximum delay between attempts.
 	BackoffCap time.Duration `yaml:"backoff_cap"`
-	// How long a frozen client may hold a transaction open before its
-	// connection is ended.
+	// Time until a client frozen inside a transaction is disconnected.
 	WatchdogAfter time.Duration `yaml:"watchdog_after"`
-	// How often the ledger is measured for metrics: counts and ages of what is
-	// in doubt.
+	// Refresh interval of ledger metrics.
 	StatsInterval time.Duration `yaml:"stats_interval"`
-	// How long queries and re-sends in flight may go on after a stop signal.
+	// Time for queries and resends to finish at shutdown.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
-	// Where tools that answer later call back (POST /callbacks/{operation_id}).
+	// Listener for POST /callbacks/{operation_id}.
 	Callbacks Callbacks `yaml:"callbacks"`
 }
 
-// Callbacks configures the listener for tools that call back. Each tool that may
-// has a callback section.
+// Callbacks configures the callback listener.
 type Callbacks struct {
-	// Address it listens on, apart from the admin server's; empty means that no
-	// tool can call back. In a container use ":9104".
+	// Its own address, such as ":9104". Empty disables callbacks.
 	Listen string `yaml:"listen"`
-	// File with its certificate, in PEM, the chain after it. Without one it
-	// speaks plain HTTP, for a proxy that ends TLS. Read for each connection, so
-	// a renewed certificate needs no restart.
+	// PEM certificate and chain. Empty means plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// File with the certificate's private key, in PEM.
+	// PEM private key.
 	TLSKeyFile string `yaml:"tls_key_file"`
 }
 
-// Contract says what is asked of the database, and what becomes of a failover. Give
-// all processes the same.
+// Contract configures durability and failover. It must match in all processes.
 type Contract struct {
-	// What a commit must have survived before a claim is acted on: "asynchronous"
-	// (the primary's disk: a failover may lose what was acknowledged) or
-	// "synchronous" (a standby too: while none confirms commits, nothing is
-	// claimed). A reconciler that says synchronous makes it so for everybody; taking
-	// it back takes `leasehold failover durability`.
+	// `asynchronous`: a failover can lose commits. `synchronous`: claims need a confirming
+	// standby. One reconciler enables that for all; `leasehold failover durability` reverts
+	// it.
 	Durability string `yaml:"durability"`
-	// File, outside the database and shared by all processes, that remembers how far
-	// the database had come. Without it a restored copy or an old primary may not be
-	// recognised. It needs a file system whose locks hold between machines.
+	// Shared file that records database progress, to detect restored copies and old primaries.
+	// Needs cross-machine file locks.
 	WitnessFile string `yaml:"witness_file"`
-	// How often the database is looked at, and how often a reconciler makes the
-	// commit that the witness remembers.
+	// Interval of database checks and witness updates.
 	Interval time.Duration `yaml:"interval"`
-	// What a reconciler does about a server that took another's place: "manual" (it
-	// waits for `leasehold failover acknowledge`) or "lossless" (it acknowledges by
-	// itself if nothing that was acknowledged is missing and contract.fenced_command
-	// succeeds).
+	// `manual` waits for `leasehold failover acknowledge`. `lossless` reopens the gate if no
+	// commit was lost and fenced_command succeeds.
 	Reopen string `yaml:"reopen"`
-	// Command, with its arguments, that exits 0 only if the old primary cannot be
-	// written any more: it has no power, or no network. Asked before reopening by
-	// policy, for at most 10s each time.
+	// Command and arguments. Must exit 0, within 10s, only if the old primary cannot accept
+	// writes.
 	FencedCommand []string `yaml:"fenced_command"`
 }
 
-// Retention says what reconcilers move out of the live tables into the archive, and
-// when. By default everything stays where it is.
+// Retention configures archiving. Tasks with unresolved work are never archived.
 type Retention struct {
-	// How long tasks stay after their last run has ended: the first rule that fits a
-	// task is its own, and one that none fits stays for ever. A rule is written
-	// "tenant=acme workflow=report queue=bulk after=720h"; what it does not name may
-	// be any, and after=never keeps. Nothing is archived before it has ended in a
-	// fact, whatever a rule says.
+	// Such as "tenant=acme workflow=report queue=bulk after=30d". Selectors are optional; the
+	// first match wins. `after` (at least 1h) counts from the last run's end. `after=never` or
+	// no match keeps the task.
 	Rules []string `yaml:"rules"`
-	// How often a reconciler begins a pass over all runs.
+	// Interval between passes.
 	Interval time.Duration `yaml:"interval"`
-	// Most runs that one transaction looks at, and moves.
+	// Runs per transaction.
 	Batch int `yaml:"batch"`
-	// Pause between two transactions of a pass, so that it takes its time and not
-	// that of others.
+	// Pause between transactions.
 	Pause time.Duration `yaml:"pause"`
 }
 
-// HTTP configures the admin server: /livez, /readyz and /metrics. It shows no
-// payload and takes no command, and it has no login.
+// HTTP configures /livez, /readyz and /metrics: read-only, without login or payloads.
 type HTTP struct {
-	// Address it listens on; empty means 127.0.0.1 and port 9101 (worker), 9102
-	// (dispatcher) or 9103 (reconciler), and none for `leasehold console`. In a
-	// container use ":9101", since probes come from outside.
+	// Empty means 127.0.0.1:9101 (worker), 9102 (dispatcher), 9103 (reconciler) or off
+	// (console). In containers use ":9101".
 	Listen string `yaml:"listen"`
-	// Serve /debug/pprof too. Profiles can show memory contents: only where
-	// the port is not reachable by strangers.
+	// Serve /debug/pprof, which can expose memory contents.
 	Pprof bool `yaml:"pprof"`
 }
 
-// Log configures the log, one line a record on standard error.
+// Log configures logging to standard error, one line per record.
 type Log struct {
-	// Least level that is written: debug, info, warn or error.
+	// `debug`, `info`, `warn` or `error`.
 	Level string `yaml:"level"`
-	// "json" for machines, "text" for a terminal.
+	// `json` or `text`.
 	Format string `yaml:"format"`
 }
 
-// Tracing configures the traces that are sent by OTLP over HTTP: one for each run,
-// whose trace id is the run's id. Headers, certificates and time-outs come from the
-// standard variables OTEL_EXPORTER_OTLP_..., attributes of the process from
-// OTEL_RESOURCE_ATTRIBUTES. Give all processes the same.
+// Tracing configures OTLP/HTTP export and must match in all processes. A run's id is its
+// trace id. `OTEL_EXPORTER_OTLP_*` and `OTEL_RESOURCE_ATTRIBUTES` apply.
 type Tracing struct {
-	// URL of the collector, such as http://collector:4318; without a path,
-	// /v1/traces is added. Empty means that nothing is traced, at no cost.
+	// Collector URL; the default path is /v1/traces. Empty disables tracing.
 	Endpoint string `yaml:"endpoint"`
-	// One run in this many is traced: 1 is every run. It is decided by the run's
-	// id, so all processes trace the same runs, each of them whole.
+	// Trace one run in this many, chosen by run id.
 	SampleOneIn int `yaml:"sample_one_in"`
-	// Where people look at a trace, such as https://jaeger.example.com/trace/${trace_id};
-	// the console leads there.
+	// Console link, such as https://jaeger.example.com/trace/${trace_id}.
 	Link string `yaml:"link"`
 }
 
-// Data has the keys for what the data policies of tools encrypt: Tink keysets in
-// JSON, as `leasehold keys new` makes them. They are not needed while no tool
+// Data holds the Tink JSON keysets from `leasehold keys new`, needed only if a tool
 // encrypts.
 type Data struct {
-	// Public keys: whoever has them can encrypt, and read nothing. For every
-	// process, and for `leasehold task create`.
+	// Public encryption keys, for all processes and `leasehold task create`.
 	SealKeyset Secret `yaml:"seal_keyset"`
-	// File that holds it instead.
+	// File with seal_keyset.
 	SealKeysetFile string `yaml:"seal_keyset_file"`
-	// Private keys, old ones too: whoever has them can decrypt. For dispatchers and
-	// reconcilers alone.
+	// Private decryption keys, including old ones. For dispatchers and reconcilers only.
 	OpenKeyset Secret `yaml:"open_keyset"`
-	// File that holds it instead.
+	// File with open_keyset.
 	OpenKeysetFile string `yaml:"open_keyset_file"`
-	// Keys under which requests are digested where they hold encrypted values. For
-	// every process. Keys are added to it and never taken out.
+	// Digest keys for encrypted values, for all processes. Never remove one.
 	DigestKeyset Secret `yaml:"digest_keyset"`
-	// File that holds it instead.
+	// File with digest_keyset.
 	DigestKeysetFile string `yaml:"digest_keyset_file"`
-	// Key of a key management service that data.open_keyset is encrypted with, such
-	// as gcp-kms://projects/…; its client must be linked into the program. Empty:
-	// it is not encrypted.
+	// Optional KMS key that encrypts open_keyset, such as gcp-kms://projects/…. Its client
+	// must be linked in.
 	KMSURI string `yaml:"kms_uri"`
 }
 

@@ -2,67 +2,57 @@ package config
 
 import "time"
 
-// Console configures `leasehold console`: the pages and the JSON API for people and
-// their programs. Nobody comes in without being known.
+// Console configures the web console and HTTP API. Both require authentication.
 type Console struct {
-	// Address it listens on.
+	// Listen address.
 	Listen string `yaml:"listen"`
-	// File with its certificate, in PEM, the chain after it. Without one it speaks
-	// plain HTTP, for a proxy that ends TLS. Read for each connection, so a renewed
-	// certificate needs no restart.
+	// PEM certificate and chain. Empty means plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
-	// File with the certificate's private key, in PEM.
+	// PEM private key.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// Where browsers reach it, such as https://leasehold.example: cookies are Secure,
-	// and the OpenID provider sends people back to it. Only a plain one of loopback
-	// has cookies that are not.
+	// External URL, used for OIDC redirects. Cookies are Secure unless it is loopback HTTP.
 	PublicURL string `yaml:"public_url"`
-	// Who signs in with a password: one a line, "NAME ROLE HASH". The role is viewer
-	// (reads), operator (decides) or admin (opens and closes the gate, too); the hash
-	// is what `leasehold console hash-password` prints.
+	// Lines of "NAME ROLE HASH"; see `leasehold console hash-password`. Roles: viewer (reads),
+	// operator (decides), admin (also controls the gate).
 	Users Secret `yaml:"users"`
-	// File that holds them instead.
+	// File with users.
 	UsersFile string `yaml:"users_file"`
-	// Programs that may use the API: one a line, "NAME ROLE SHA256", as `leasehold
-	// console new-token` prints it beside the token.
+	// API tokens: lines of "NAME ROLE SHA256" from `leasehold console new-token`.
 	Tokens Secret `yaml:"tokens"`
-	// File that holds them instead.
+	// File with tokens.
 	TokensFile string `yaml:"tokens_file"`
-	// Keys that seal the cookies: one a line, 32 bytes in base64. The first seals,
-	// all open, so a key is changed by putting a new one before it; taking one out
-	// ends its sessions. Without any, sessions end with the process, and there can be
-	// only one.
+	// One 32-byte base64 key per line. The first encrypts; all decrypt. Removing one ends its
+	// sessions. Without keys, sessions are local to one process.
 	CookieKeys Secret `yaml:"cookie_keys"`
-	// File that holds them instead.
+	// File with cookie_keys.
 	CookieKeysFile string `yaml:"cookie_keys_file"`
-	// How long a session lives.
+	// Session lifetime.
 	SessionLifetime time.Duration `yaml:"session_lifetime"`
-	// An OpenID provider that knows people.
+	// OpenID Connect login.
 	OIDC ConsoleOIDC `yaml:"oidc"`
 }
 
-// ConsoleOIDC configures the OpenID provider.
+// ConsoleOIDC configures OpenID Connect login.
 type ConsoleOIDC struct {
-	// URL of the provider, as it calls itself; empty means that there is none.
+	// Issuer URL. Empty disables OIDC.
 	Issuer string `yaml:"issuer"`
-	// Name under which the provider knows the console.
+	// Client id.
 	ClientID string `yaml:"client_id"`
-	// Secret that goes with it.
+	// Client secret.
 	ClientSecret Secret `yaml:"client_secret"`
-	// File that holds it instead.
+	// File with client_secret.
 	ClientSecretFile string `yaml:"client_secret_file"`
-	// What is asked for beside openid.
+	// Scopes besides openid.
 	Scopes []string `yaml:"scopes"`
-	// Claim that goes to the audit log as the person's name.
+	// Claim that names the user in the audit log.
 	NameClaim string `yaml:"name_claim"`
-	// Claim, a text or a list, whose values give a role; the highest counts, and who
-	// has none does not come in.
+	// Text or list claim mapped to roles. The highest wins; no match denies access.
 	RoleClaim string `yaml:"role_claim"`
-	// Values that make a viewer.
+	// Claim values for viewers.
 	Viewers []string `yaml:"viewers"`
-	// Values that make an operator.
+	// Claim values for operators.
 	Operators []string `yaml:"operators"`
-	// Values that make an admin.
+	// Claim values for admins.
 	Admins []string `yaml:"admins"`
 }
 

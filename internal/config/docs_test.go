@@ -17,11 +17,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated parts of docs/configuration.md")
+var update = flag.Bool("update", false, "rewrite the generated parts of docs/reference/configuration.md")
 
 const (
 	examplePath   = "../../config.example.yaml"
-	referencePath = "../../docs/configuration.md"
+	referencePath = "../../docs/reference/configuration.md"
 )
 
 func TestTheExampleIsLoadedStrictlyAndShowsTheDefaults(t *testing.T) {
@@ -104,7 +104,7 @@ func TestTheReferenceSaysWhatTheStructsSay(t *testing.T) {
 		}
 	}
 	if text != string(b) && !*update {
-		t.Error("docs/configuration.md is out of date: run go test ./internal/config -update")
+		t.Error("docs/reference/configuration.md is out of date: run go test ./internal/config -update")
 	}
 }
 
@@ -186,7 +186,9 @@ func keyRows(t *testing.T, b *strings.Builder, v reflect.Value, path string, com
 		}
 		if f.Type.Kind() == reflect.Struct && f.Type != reflect.TypeFor[Secret]() {
 			fmt.Fprintf(b, "| `%s` | | %s |\n", key, comment)
-			keyRows(t, b, v.Field(i), key, comments)
+			if f.Type != reflect.TypeFor[RoleDSN]() { // database.roles names their two keys
+				keyRows(t, b, v.Field(i), key, comments)
+			}
 			continue
 		}
 		if l, ok := bounds[key]; ok {
@@ -232,7 +234,7 @@ func relationList() string {
 // toolRelations are the rules of checkTimeout in words.
 func toolRelations() []string {
 	return []string{
-		"a tool's request timeout + dispatcher.send_margin must be less than dispatcher.claim_ttl and reconciler.claim_ttl: an answer must come while it may be stored",
-		"a tool's request timeout must be at most dispatcher.drain_timeout: otherwise each restart leaves doubts",
+		"a tool's request timeout + dispatcher.send_margin must be less than dispatcher.claim_ttl and reconciler.claim_ttl: the response is stored under the claim",
+		"a tool's request timeout must be at most dispatcher.drain_timeout: otherwise restarts leave unknown operations",
 	}
 }

@@ -137,7 +137,7 @@ func parseListNode(n *yaml.Node) (any, error) {
 	list := make([]string, 0, len(n.Content))
 	for _, item := range n.Content {
 		if !isText(item) {
-			return nil, errors.New("must be a list of texts" + notThis(item) + "; put it in quotes")
+			return nil, errors.New("each entry must be text" + notThis(item) + "; put it in quotes")
 		}
 		list = append(list, item.Value)
 	}

@@ -31,7 +31,7 @@ func readRate(n *yaml.Node) (tools.Rate, error) {
 	}
 	if written.Burst != nil {
 		if r.Burst = *written.Burst; r.Burst < 1 {
-			return r, fmt.Errorf("burst: must be at least 1, not %d: nothing could ever be sent", r.Burst)
+			return r, fmt.Errorf("burst: must be at least 1, not %d", r.Burst)
 		}
 	}
 	return r.WithDefaults(), r.Validate()

@@ -190,7 +190,7 @@ func (c *Config) checkTimeout(a tools.Adapter) error {
 	}
 	if drain := c.Dispatcher.DrainTimeout; timeout > drain {
 		errs = append(errs, fmt.Errorf(
-			"request timeout (%s) must be at most dispatcher.drain_timeout (%s): otherwise each restart leaves doubts",
+			"request timeout (%s) must be at most dispatcher.drain_timeout (%s): otherwise restarts leave unknown operations",
 			display(timeout), display(drain)))
 	}
 	return errors.Join(errs...)

@@ -59,7 +59,7 @@ func parseRetentionRule(text string) (rule RetentionRule, err error) {
 				return rule, fmt.Errorf("after must be never, or at least %s, not %s", minRetention, value)
 			}
 		default:
-			return rule, fmt.Errorf("%q is none of tenant, workflow, queue and after", name)
+			return rule, fmt.Errorf("unknown field %q: use tenant, workflow, queue or after", name)
 		}
 	}
 	if !seen["after"] {

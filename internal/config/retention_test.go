@@ -26,7 +26,7 @@ func TestRulesOfTheRetentionAreReadInTheirOrder(t *testing.T) {
 		"after=5m":            "at least 1h",
 		"after=-2h":           "at least 1h",
 		"after=2h after=3h":   "each name once",
-		"task=t after=2h":     "none of tenant, workflow, queue",
+		"task=t after=2h":     "unknown field",
 		"workflow= after=2h":  "name=value",
 		"workflow after=720h": "name=value",
 	} {

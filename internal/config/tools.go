@@ -12,36 +12,28 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// Tool is one entry of the tools list: a remote effect that runs may ask for by
-// this name.
+// Tool is one entry of the tools list.
 type Tool struct {
-	// The name that steps use and that metrics show; unique.
+	// Unique name, used by steps and metrics.
 	Name string
-	// The kind of adapter, such as `http`.
+	// Adapter, such as `http`.
 	Kind string
-	// How many calls one process may have in flight for it (20 if left out).
+	// Concurrent calls per process (default 20).
 	Slots int
-	// How many calls one dispatcher may start: `per_second` on average, which may
-	// be a fraction, and up to `burst` at once after a quiet time (as many as a
-	// second has, if left out). What has to wait, waits unclaimed. Left out: as
-	// many as there are slots for.
+	// Optional limit per dispatcher: `per_second` (may be fractional) and `burst` (default:
+	// one second's worth). Waiting operations stay unclaimed.
 	Rate tools.Rate
-	// What this kind of adapter needs to know, in its own words.
+	// The adapter's settings.
 	Config *yaml.Node
-	// How it calls back, if it answers later: the `secrets` that it signs with,
-	// each an `env` or a `file` (several during a rotation), and the `window`
-	// around now in which a message must have been signed (5m if left out). See
-	// tools.md.
+	// Signing `secrets`, each an `env` or `file` (several during rotation), and the timestamp
+	// `window` (default 5m).
 	Callback *Callback
-	// What the ledger keeps of it and who is shown it: `request`, `result` and
-	// `evidence`, each a map of JSON Pointers to `store` (the default), `mask`,
-	// `encrypt` or `omit-from-logs`. See tools.md.
+	// `request`, `result` and `evidence` map JSON Pointers to `store` (default), `mask`,
+	// `encrypt` or `omit-from-logs`.
 	Data *datapolicy.Policy
-	// What a person is shown of its operations: `summary`, the effect in one sentence
-	// with `${request/...}` in it; `lookup_url`, where the provider shows the effect, by
-	// `${operation_id}`, `${remote_id}` or `${request/...}`, over https; `decide_within`,
-	// how long one may wait for a person before it is overdue (24h if left out). See
-	// console.md.
+	// Console display: `summary` (can use `${request/...}`), an https `lookup_url` (also
+	// `${operation_id}`, `${remote_id}`), and `decide_within`, after which a review is overdue
+	// (default 24h).
 	Card card.Card
 
 	file, place string
@@ -142,7 +134,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			"must be 1 to 100 letters, digits, dots, dashes and underscores, not %q", t.Name))
 	}
 	if t.Kind == "" {
-		p.add(path+".kind", t.place, "is missing: which adapter is it?")
+		p.add(path+".kind", t.place, "is missing: name an adapter, such as http")
 	}
 	if t.Slots < 1 || t.Slots > 10_000 {
 		p.add(path+".slots", t.place, fmt.Sprintf("must be between 1 and 10000, not %d", t.Slots))

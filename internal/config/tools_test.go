@@ -143,7 +143,7 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			`tools[1].name (f:3): "a" is defined twice (first at f:2)`,
 		}},
 		{name: "unusable name and slots", yaml: "tools: [{name: Charge Card, slots: 0}]", want: []string{
-			"tools[0].kind (f:1): is missing: which adapter is it?",
+			"tools[0].kind (f:1): is missing: name an adapter, such as http",
 			`tools[0].name (f:1): must be 1 to 100 letters, digits, dots, dashes and underscores, not "Charge Card"`,
 			"tools[0].slots (f:1): must be between 1 and 10000, not 0",
 		}},
@@ -169,7 +169,7 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			"tools[0].rate (f:1): per_second: must be between 0.001 and 100000, not 1e+09",
 		}},
 		{name: "burst of nothing", yaml: "tools: [{name: a, kind: fake, rate: {per_second: 2, burst: 0}}]", want: []string{
-			"tools[0].rate (f:1): burst: must be at least 1, not 0: nothing could ever be sent",
+			"tools[0].rate (f:1): burst: must be at least 1, not 0",
 		}},
 		{name: "half a burst", yaml: "tools: [{name: a, kind: fake, rate: {per_second: 2, burst: 1.5}}]", want: []string{
 			`tools[0].rate.burst (f:1): must be a whole number, not "1.5"`,
@@ -181,13 +181,13 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 			`tools[0].callback (f:1): must be a section with secrets and window, not "true"`,
 		}},
 		{name: "callback without a secret", yaml: "tools: [{name: a, kind: fake, callback: {window: 5m}}]", want: []string{
-			"tools[0].callback (f:1): secrets: must name at least one: without a secret nobody can be believed",
+			"tools[0].callback (f:1): secrets: at least one is required to verify callbacks",
 		}},
 		{name: "callback with the secret itself", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{value: hunter2}]}}]", want: []string{
 			"tools[0].callback.secrets[0].value (f:1): unknown key",
 		}},
 		{name: "callback secret in two places", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{env: A, file: b}]}}]", want: []string{
-			"tools[0].callback (f:1): secrets[0]: must have env or file, one of the two",
+			"tools[0].callback (f:1): secrets[0]: must have exactly one of env and file",
 		}},
 		{name: "callback window without end", yaml: "tools: [{name: a, kind: fake, callback: {secrets: [{env: A}], window: 24h}}]", want: []string{
 			"tools[0].callback (f:1): window: must be between 1s and 1h, not 24h",
@@ -211,7 +211,7 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 		{name: "a request that outlives its claims", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 55s}}]", want: []string{
 			"tools.a (f:1): request timeout (55s) + dispatcher.send_margin (5s) must be less than dispatcher.claim_ttl (1m)",
 			"tools.a (f:1): request timeout (55s) + dispatcher.send_margin (5s) must be less than reconciler.claim_ttl (1m)",
-			"tools.a (f:1): request timeout (55s) must be at most dispatcher.drain_timeout (45s): otherwise each restart leaves doubts",
+			"tools.a (f:1): request timeout (55s) must be at most dispatcher.drain_timeout (45s): otherwise restarts leave unknown operations",
 		}},
 		{
 			name: "a request just inside of them", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 54s}}]",

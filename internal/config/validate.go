@@ -80,7 +80,7 @@ func allRelations() []relation {
 		{
 			keys:  []string{"worker.heartbeat_timeout", "worker.heartbeat_interval"},
 			text:  "worker.heartbeat_timeout must be less than worker.heartbeat_interval",
-			why:   "a renewal must be judged before the next is due",
+			why:   "renewals must not overlap",
 			holds: func(c *Config) bool { return c.Worker.HeartbeatTimeout < c.Worker.HeartbeatInterval },
 		},
 		{
@@ -89,7 +89,7 @@ func allRelations() []relation {
 				"worker.heartbeat_timeout", "worker.lease_ttl",
 			},
 			text: "worker.heartbeat_interval + heartbeat_timeout + trust_margin must be less than worker.lease_ttl",
-			why:  "otherwise a worker stops trusting a lease that is renewed on time",
+			why:  "a timely renewal must keep the lease trusted",
 			holds: func(c *Config) bool {
 				w := c.Worker
 				return w.HeartbeatInterval+w.HeartbeatTimeout+w.TrustMargin < w.LeaseTTL
@@ -98,55 +98,55 @@ func allRelations() []relation {
 		{
 			keys:  []string{"worker.retry_base", "worker.retry_cap"},
 			text:  "worker.retry_base must be at most worker.retry_cap",
-			why:   "the pause grows from the one to the other",
+			why:   "the delay only grows",
 			holds: func(c *Config) bool { return c.Worker.RetryBase <= c.Worker.RetryCap },
 		},
 		{
 			keys:  []string{"worker.prefilter.timeout", "worker.prefilter.ttl"},
 			text:  "worker.prefilter.timeout × 3 must be at most worker.prefilter.ttl",
-			why:   "a turn is renewed when a third of it is over, by a call that may take two timeouts",
+			why:   "renewing the lock can take two timeouts",
 			holds: func(c *Config) bool { return c.Worker.Prefilter.Timeout*3 <= c.Worker.Prefilter.TTL },
 		},
 		{
 			keys:  []string{"dispatcher.send_margin", "dispatcher.claim_ttl"},
 			text:  "dispatcher.send_margin must be less than dispatcher.claim_ttl",
-			why:   "otherwise no request may ever be sent",
+			why:   "requests need time",
 			holds: func(c *Config) bool { return c.Dispatcher.SendMargin < c.Dispatcher.ClaimTTL },
 		},
 		{
 			keys:  []string{"dispatcher.drain_timeout", "dispatcher.claim_ttl"},
 			text:  "dispatcher.drain_timeout must be at most dispatcher.claim_ttl",
-			why:   "no claim outlives its TTL, so a longer drain waits for nothing",
+			why:   "claims expire by then",
 			holds: func(c *Config) bool { return c.Dispatcher.DrainTimeout <= c.Dispatcher.ClaimTTL },
 		},
 		{
 			keys:  []string{"dispatcher.send_margin", "reconciler.claim_ttl"},
 			text:  "dispatcher.send_margin must be less than reconciler.claim_ttl",
-			why:   "the reconciler keeps the same margin, so it could never ask or re-send",
+			why:   "queries and resends use the same margin",
 			holds: func(c *Config) bool { return c.Dispatcher.SendMargin < c.Reconciler.ClaimTTL },
 		},
 		{
 			keys:  []string{"reconciler.drain_timeout", "reconciler.claim_ttl"},
 			text:  "reconciler.drain_timeout must be at most reconciler.claim_ttl",
-			why:   "no doubt stays taken up longer, so a longer drain waits for nothing",
+			why:   "claims expire by then",
 			holds: func(c *Config) bool { return c.Reconciler.DrainTimeout <= c.Reconciler.ClaimTTL },
 		},
 		{
 			keys:  []string{"reconciler.backoff_base", "reconciler.backoff_cap"},
 			text:  "reconciler.backoff_base must be at most reconciler.backoff_cap",
-			why:   "the pause grows from the one to the other",
+			why:   "the delay only grows",
 			holds: func(c *Config) bool { return c.Reconciler.BackoffBase <= c.Reconciler.BackoffCap },
 		},
 		{
 			keys:  []string{"contract.reopen", "contract.witness_file"},
 			text:  "contract.reopen lossless needs contract.witness_file",
-			why:   "nobody else can tell whether anything is missing, or keep an old primary out",
+			why:   "the witness detects lost commits and old primaries",
 			holds: func(c *Config) bool { return c.Contract.Reopen != "lossless" || c.Contract.WitnessFile != "" },
 		},
 		{
 			keys:  []string{"contract.reopen", "contract.fenced_command"},
 			text:  "contract.reopen lossless needs contract.fenced_command",
-			why:   "an old primary that can still be written would be a second ledger",
+			why:   "the old primary must not accept writes",
 			holds: func(c *Config) bool { return c.Contract.Reopen != "lossless" || len(c.Contract.FencedCommand) > 0 },
 		},
 	}
@@ -207,13 +207,13 @@ func (c *Config) validateTexts(p *problems) {
 		// It may hold a password, so the value is not repeated.
 		u, err := url.Parse(raw.Reveal())
 		if err != nil || !slices.Contains([]string{"redis", "rediss", "unix"}, u.Scheme) || u.Host == "" && u.Scheme != "unix" {
-			p.add("worker.prefilter.url", c.places["worker.prefilter.url"], "must be a URL of redis, rediss or unix, such as rediss://user:password@host:6379/0")
+			p.add("worker.prefilter.url", c.places["worker.prefilter.url"], "must be a redis, rediss or unix URL, such as rediss://user:password@host:6379/0")
 		}
 	}
 	if e := c.Tracing.Endpoint; e != "" && !p.about("tracing.endpoint") {
 		// Its credentials would be in the log with the first error.
 		if u, err := url.Parse(e); err != nil || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
-			p.add("tracing.endpoint", c.places["tracing.endpoint"], "must be a URL of http or https without user and password, such as http://collector:4318")
+			p.add("tracing.endpoint", c.places["tracing.endpoint"], "must be an http or https URL without credentials, such as http://collector:4318")
 		}
 	}
 	if l := c.Tracing.Link; l != "" && !p.about("tracing.link") {
