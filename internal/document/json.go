@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 const truncatedJSON = "invalid JSON: unexpected end of file"
@@ -40,7 +42,7 @@ func (s *jsonSource) advance(offset int64) int {
 
 func readJSON(r io.Reader, yield func(Value) bool) *Error {
 	source := &jsonSource{in: r, line: 1}
-	dec := jsontext.NewDecoder(source)
+	dec := jsontext.NewDecoder(source, jsontext.AllowDuplicateNames(true)) // left to checkValue
 	for {
 		if kind := dec.PeekKind(); kind == jsontext.KindEndArray || kind == jsontext.KindBeginArray && dec.StackDepth() == 0 {
 			if _, err := dec.ReadToken(); err != nil {
@@ -57,10 +59,24 @@ func readJSON(r io.Reader, yield func(Value) bool) *Error {
 		}
 		text := bytes.Clone(raw)
 		first := source.advance(dec.InputOffset()) - countLines(text)
+		if err := checkValue(text, first); err != nil {
+			return err
+		}
 		if !yield(Value{text, func(path []string) int { return first + countLines(text[:jsonOffset(text, path)]) }}) {
 			return nil
 		}
 	}
+}
+
+// checkValue counts before it looks for duplicate names, which takes memory for each name.
+func checkValue(text []byte, line int) *Error {
+	if err := protocol.CheckValueCount(text); err != nil {
+		return errorAt(line, "%v", err)
+	}
+	if _, err := jsontext.NewDecoder(bytes.NewBuffer(text)).ReadValue(); err != nil {
+		return (&jsonSource{window: text, line: line}).explain(err)
+	}
+	return nil
 }
 
 func (s *jsonSource) explain(err error) *Error {

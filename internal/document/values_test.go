@@ -103,6 +103,7 @@ func TestValuesEnforcesLimits(t *testing.T) {
 		{"large aliases", "a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 32) + "]", "with aliases expanded"},
 		{"depth", "a: " + strings.Repeat("[", 600) + strings.Repeat("]", 600), "nested deeper than 512"},
 		{"many nodes", "a: [" + strings.Repeat("0,", maxSeparators), "separators"},
+		{"many values", `{"a": [` + strings.Repeat("0, ", 2_000_000) + "0]}", "2000000 keys and values"},
 		{"large YAML", "a: " + strings.Repeat("x", MaxBytes), "limit of 32 MiB"},
 		{"large JSON", `{"a": "` + strings.Repeat("x", MaxBytes), "limit of 32 MiB"},
 	} {

@@ -25,6 +25,9 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 	}
 	err := errRequired
 	if len(t.Input) > 0 {
+		err = protocol.CheckValueCount(t.Input)
+	}
+	if err == nil {
 		err = plan.Validate(t.Input, p.Tools...)
 	}
 	if err == nil && p.Sealer != nil {

@@ -19,3 +19,25 @@ func CheckSize(size, limit int) error {
 	}
 	return nil
 }
+
+// MaxInputValues limits the keys and values in a task's input. Parsing takes far
+// more memory for each than the two bytes that it can have in the text.
+const MaxInputValues = 2_000_000
+
+// CheckValueCount returns an error that wraps ErrInvalid if raw has more than
+// MaxInputValues keys and values. It leaves syntax errors to the caller.
+func CheckValueCount(raw []byte) error {
+	if len(raw) < 2*MaxInputValues {
+		return nil
+	}
+	dec, count := newLenientDecoder(raw), 0
+	for token, err := dec.ReadToken(); err == nil; token, err = dec.ReadToken() {
+		if kind := token.Kind(); kind != '}' && kind != ']' {
+			count++
+		}
+		if count > MaxInputValues {
+			return &FieldError{Err: fmt.Errorf("exceeds the limit of %d keys and values", MaxInputValues)}
+		}
+	}
+	return nil
+}

@@ -131,6 +131,9 @@ func (t *NewTask) check() ([]byte, error) {
 }
 
 func canonicalInput(raw []byte) ([]byte, error) {
+	if err := protocol.CheckValueCount(raw); err != nil {
+		return nil, err
+	}
 	if len(raw) > protocol.MaxInputBytes {
 		// Refuse before sorting the members, which takes many times the input's size.
 		compact, err := jsontext.AppendFormat(make([]byte, 0, len(raw)), raw, jsontext.AllowDuplicateNames(true))

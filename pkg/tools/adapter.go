@@ -17,7 +17,8 @@ type Request struct {
 	// Fence and RunID let a receiver reject stale operations. See [protocol.Fence].
 	Fence protocol.Fence
 	Tool  string
-	// Body is the request in canonical JSON; Digest is its digest.
+	// Body is the request as JSON, the same bytes in every attempt. Digest is the
+	// digest of its canonical form.
 	Body   json.RawMessage
 	Digest string
 	// Attempt is the number of this attempt, starting at 1.
