@@ -122,14 +122,14 @@ func TestNobodyAuthorisesAResendOfWhatMustNotBeSent(t *testing.T) {
 
 	_, c, _ := b.doubted(promiseless)
 	inHand := b.take(c.Tool)
-	refused("in a reconciler's hands", inHand.Claim.OperationID, inHand.Claim.Revision, ada, protocol.ErrNotAllowed, "in hand")
+	refused("in a reconciler's hands", inHand.Claim.OperationID, inHand.Claim.Revision, ada, protocol.ErrNotAllowed, "is processing it")
 
 	known, c, _ := b.forPerson(promiseless, true)
 	b.answerLate(c, protocol.OperationSucceeded)
 	refused("known to exist", known.Claim.OperationID, known.Claim.Revision, ada, protocol.ErrNotAllowed, "known to exist")
 
 	_, sent, _ := b.claimed(promiseless, ttl)
-	refused("on its way", sent.Claim.OperationID, sent.Claim.Revision, ada, protocol.ErrNotAllowed, "not in doubt")
+	refused("on its way", sent.Claim.OperationID, sent.Claim.Revision, ada, protocol.ErrNotAllowed, "not unknown")
 
 	h, _, s := b.doubted(keyed)
 	_ = h
