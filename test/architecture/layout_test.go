@@ -200,9 +200,9 @@ var house = []place{
 	},
 	{
 		dir: "internal/testutil/doctest",
-why: "it only reads Markdown, so any package's tests can use it",
-},
-{
+		why: "it only reads Markdown, so any package's tests can use it",
+	},
+	{
 		dir: "internal/testutil/wiretest",
 		why: "it simulates network faults and is independent of the adapters under test",
 	},

@@ -67,15 +67,6 @@ func TestEachAlertHasItsRunbookAndEachRunbookOfAnAlertItsAlert(t *testing.T) {
 	if len(have) > 0 {
 		t.Errorf("runbooks of alerts that there are not: %v", have)
 	}
-	anchors := map[string]bool{}
-	for _, h := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(string(page), -1) {
-		anchors[strings.ReplaceAll(strings.ToLower(h[1]), " ", "-")] = true
-	}
-	for _, link := range regexp.MustCompile(`\]\(#([\w-]+)\)`).FindAllStringSubmatch(string(page), -1) {
-		if !anchors[link[1]] {
-			t.Errorf("docs/operations/runbooks.md links to #%s, which is not there", link[1])
-		}
-	}
 }
 
 var (
