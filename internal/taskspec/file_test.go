@@ -29,7 +29,7 @@ func TestReadAcceptsEverySpellingOfATask(t *testing.T) {
 	}}
 	for _, text := range []string{
 		`{"task_id":"t","workflow":"w","tenant_id":"acme","priority":100000,"input":[ 1 ],"deadline":"2031-05-06T07:00:00Z"}`,
-		"Task_ID: t\nworkflow: w\ntenant: acme\npriority: 1e5\nqueue:\ninput: [1.0]\ndeadline: 2031-05-06 09:00:00+02:00",
+		"Task_ID: t\nworkflow: w\ntenant: acme\npriority: 1e5\nqueue:\ninput: [1.0]\ndeadline: 2031-05-06 09:00:00+0200",
 	} {
 		got, err := read(text)
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {

@@ -139,9 +139,12 @@ func timestamp(value jsontext.Value) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	s, _ := text(value) // an error leaves nothing to parse
-	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(s), " ", "T", 1))
-	if err != nil {
-		return t, fmt.Errorf("must be a date with time and zone, such as 2030-01-31T17:00:00Z, not %.40s", value)
+	s = strings.Replace(strings.ToUpper(s), " ", "T", 1)
+	// The other offsets are those that strftime and PostgreSQL print.
+	for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+		if t, err := time.Parse("2006-01-02T15:04:05"+zone, s); err == nil {
+			return t, nil
+		}
 	}
-	return t, nil
+	return time.Time{}, fmt.Errorf("must be a date with time and zone, such as 2030-01-31T17:00:00Z, not %.40s", value)
 }

@@ -1,0 +1,44 @@
+package plan_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/plan"
+)
+
+// largeResponses completes every operation with over half of a run's result limit.
+type largeResponses struct {
+	workflow.Backend
+	operations []workflow.Operation
+}
+
+func (*largeResponses) Ready(context.Context) error { return nil }
+
+func (b *largeResponses) Commit(_ context.Context, rec workflow.Record) error {
+	for _, in := range rec.Intents {
+		b.operations = append(b.operations, workflow.Operation{
+			ID: in.ID, RunID: protocol.RunID{1}, Step: in.Step, Version: in.Version, Status: protocol.OperationSucceeded,
+			Result: []byte(`"` + strings.Repeat("x", protocol.MaxValueBytes/2) + `"`),
+		})
+	}
+	return nil
+}
+
+func (b *largeResponses) Wait(context.Context, []protocol.OperationID) ([]workflow.Operation, error) {
+	return b.operations, nil
+}
+
+func TestPlanStopsOnceItsResultExceedsTheLimit(t *testing.T) {
+	t.Parallel()
+	var backend largeResponses
+	out := workflow.Execute(t.Context(), plan.New(), workflow.State{Tenant: "t", RunID: protocol.RunID{1}, Input: []byte(`{"steps": [
+		{"id": "a", "tool": "t", "request": 1}, {"id": "b", "tool": "t", "request": 2},
+		{"id": "c", "tool": "t", "request": 3, "needs": ["a"]}]}`)}, &backend)
+	if out.Kind != workflow.Failed || len(backend.operations) != 2 || !strings.Contains(out.Err.Error(), "limit of 64 MiB") {
+		t.Errorf("outcome %d after %d operations: %v", out.Kind, len(backend.operations), out.Err)
+	}
+}
