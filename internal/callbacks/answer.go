@@ -35,12 +35,12 @@ func answers() map[string]answer {
 		string(store.CallbackRecorded):      {status: http.StatusAccepted, detail: "kept as evidence"},
 		string(store.CallbackAgreed):        {status: http.StatusOK, detail: "the operation had ended so already"},
 		string(store.CallbackDuplicate):     {status: http.StatusOK, detail: "this message was kept before"},
-		string(store.CallbackContradiction): {status: http.StatusConflict, detail: "the ledger says otherwise; the message is kept, and a person is told"},
+		string(store.CallbackContradiction): {status: http.StatusConflict, detail: "the ledger says otherwise; the message is stored for an operator to review"},
 		string(store.CallbackWrongRun):      {status: http.StatusConflict, detail: "the operation belongs to another run; the message is kept, and not believed"},
 		string(store.CallbackWrongDigest):   {status: http.StatusConflict, detail: "the operation is about another request; the message is kept, and not believed"},
 		string(store.CallbackWrongTool):     {status: http.StatusForbidden, detail: "the operation is not this tool's; the message is kept, and not believed"},
 
-		string(store.CallbackUnknownOperation): {status: http.StatusNotFound, detail: "no such operation; the message is kept, and a person is told"},
+		string(store.CallbackUnknownOperation): {status: http.StatusNotFound, detail: "no such operation; the message is stored for an operator to review"},
 
 		codeInvalid:     {status: http.StatusBadRequest},
 		codeSignature:   {status: http.StatusUnauthorized},

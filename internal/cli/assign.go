@@ -66,7 +66,7 @@ func (e *env) operationSnooze() *cobra.Command {
 		Long: `Hide an operation that is unknown or waits for approval, for up to 7 days.
 Metrics, alerts and reconciliation continue. "leasehold operation list
 --snoozed" still shows it.`,
-		Example: `  leasehold operation snooze default/0190…/charge/1 --for 4h --reason "provider answers after lunch"`,
+		Example: `  leasehold operation snooze default/0190…/charge/1 --for 4h --reason "waiting for the provider's support"`,
 		Args:    exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			if until != "" {

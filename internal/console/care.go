@@ -65,7 +65,7 @@ const maxTogether = 200
 func (c *Console) careForMany(q *request) (string, error) {
 	list := q.PostForm["seen"]
 	if len(list) == 0 || len(list) > maxTogether {
-		return "", mistake{fmt.Sprintf("Select 1 to %d operations, not %d.", maxTogether, len(list))}
+		return "", mistake{fmt.Sprintf("Choose 1 to %d operations, not %d.", maxTogether, len(list))}
 	}
 	var (
 		done string

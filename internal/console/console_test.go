@@ -50,7 +50,7 @@ func TestTheConsoleLetsInWhoIsKnownAndDoesWhatTheyMay(t *testing.T) {
 		{"of nothing", "otto", "/decide", with("operation", "default/none"), nil, 404, "Not found"},
 		{"without what the tool calls it", "otto", "/decide", with("remote_id", " "), nil, 422, "Remote id"},
 		{"of what the tool calls it and does not", "otto", "/decide", with("no_remote_id", "1"), nil, 422, "stated to have none"},
-		{"many, and none is ticked", "otto", "/care", "act=assign&to=otto&reason=x", nil, 422, "Select 1 to 200"},
+		{"many, and none is ticked", "otto", "/care", "act=assign&to=otto&reason=x", nil, 422, "Choose 1 to 200"},
 		{"many, by a viewer", "vera", "/care", "act=assign&to=vera&reason=x&seen=x", nil, 403, "Nothing was done"},
 		{"many, with one that has changed", "otto", "/care", "act=assign&to=otto&reason=x&" + ticked(id, 2) + "&" + ticked(id, 1), nil, 409, "Updated 1."},
 		{"unconfirmed", "otto", "/decide", with("act", "did_not_happen"), nil, 422, "last four"},

@@ -130,7 +130,7 @@ func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 		switch {
 		case last == nil:
 			if err := json.Unmarshal(answered, &out); err != nil {
-				last = fmt.Errorf("read the server's answer: %w", err)
+				last = fmt.Errorf("read the server's response: %w", err)
 			}
 			return last
 		case errors.As(last, &p) && !p.maybe():
@@ -194,7 +194,7 @@ func (c *Client) once(ctx context.Context, one call, text []byte) ([]byte, error
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", c.base.Host, err)
+		return nil, fmt.Errorf("read the response of %s: %w", c.base.Host, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return b, nil

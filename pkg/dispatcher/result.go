@@ -20,7 +20,7 @@ const (
 
 // attentionUnstorable is why a person is needed when the effect's answer is
 // known but the ledger cannot hold it.
-const attentionUnstorable = "the tool answered, but its answer could not be stored"
+const attentionUnstorable = "the tool's response could not be stored"
 
 // result is one answer on its way to the ledger.
 type result struct {
@@ -107,7 +107,7 @@ func (r result) reduce() result {
 	r.Status = protocol.OperationUnknown
 	r.RemoteID = ""
 	r.Result = nil
-	r.Evidence = json.RawMessage(`{"detail":"the material of this answer could not be stored"}`)
+	r.Evidence = json.RawMessage(`{"detail":"the content of this response could not be stored"}`)
 	r.Attention = attentionUnstorable
 	return r
 }

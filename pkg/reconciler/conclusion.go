@@ -56,7 +56,7 @@ func (q inquiry) open() conclusion {
 
 func (q inquiry) byLateAnswer(late store.LateAnswer) conclusion {
 	c := q.open()
-	reason := "an answer came after its claim was lost"
+	reason := "a response arrived after its claim was lost"
 	c.Status, c.RemoteID, c.Result, c.ResolvedBy = late.Status, late.RemoteID, late.Result, byLateResponse
 	if late.CalledBack {
 		reason, c.ResolvedBy = "the tool called back", byCallback

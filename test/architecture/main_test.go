@@ -1,7 +1,6 @@
 package architecture_test
 
 import (
-	"log"
 	"os"
 	"testing"
 )
@@ -9,7 +8,7 @@ import (
 // The rules name files relative to the repository's root.
 func TestMain(m *testing.M) {
 	if err := os.Chdir("../.."); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	m.Run()
 }

@@ -22,8 +22,9 @@ func TestGoAPIIsCompatible(t *testing.T) {
 	const module = "github.com/leasehold/leasehold"
 	apidiff, export := goTool(t, "apidiff"), filepath.Join(t.TempDir(), "released")
 	output(t, released.Root, apidiff, "-m", "-w", export, module)
-	// These types moved out of an internal package, so released callers cannot name the old ones.
-	published := regexp.MustCompile(`changed from \S+/internal/listing\.(Config|Next) to \S+/pkg/tools/paging\.(Config|Next)\b`)
+	// These field types were internal, so released programs cannot name them. What such programs
+	// can do with the fields is in testdata/userworker/fields.go, which both versions compile.
+	published := regexp.MustCompile(`changed from \S+/internal/(listing\.(Config|Next)|tracing\.Tracer) to \S+/pkg/(tools/paging|tracing)\.`)
 	for change := range strings.Lines(output(t, current.Root, apidiff, "-m", "-incompatible", export, module)) {
 		if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") && !published.MatchString(change) {
 			t.Error(change)

@@ -118,7 +118,7 @@ func (a *adapter) exchange(ctx context.Context, line string) (answer string, sen
 	}
 	answer, err = bufio.NewReader(io.LimitReader(conn, longestAnswer)).ReadString('\n')
 	if err != nil { // includes a truncated response
-		return "", true, fmt.Errorf("read answer: %w", err)
+		return "", true, fmt.Errorf("read response: %w", err)
 	}
 	return strings.TrimSuffix(answer, "\n"), true, nil
 }

@@ -53,7 +53,7 @@ func (p *Policy) Validate() error {
 			}
 			switch action := part.rules[field]; {
 			case action == ActionMask && part.name == "request":
-				refuse("mask is not for requests, since the tool must get the value: say encrypt (stored encrypted) or omit-from-logs (stored, and shown to nobody)")
+				refuse("mask is not for requests, since the tool must get the value: use encrypt (stored encrypted) or omit-from-logs (stored but not displayed)")
 			case action != ActionStore && action != ActionMask && action != ActionEncrypt && action != ActionOmit:
 				refuse("%q is not one of store, mask, encrypt, omit-from-logs", string(action))
 			}

@@ -191,9 +191,9 @@ func unanswered(x response) (tools.Outcome, bool) {
 	case x.Unprocessed:
 		return tools.Outcome{Kind: tools.NotExecuted, Detail: "refused unprocessed: " + x.Err.Error()}, true
 	case x.Status > 0:
-		return tools.Outcome{Kind: tools.Unknown, Detail: fmt.Sprintf("HTTP %d, but the answer did not come whole: %s", x.Status, x.Err)}, true
+		return tools.Outcome{Kind: tools.Unknown, Detail: fmt.Sprintf("HTTP %d, but the response is incomplete: %s", x.Status, x.Err)}, true
 	}
-	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no answer: " + x.Err.Error()}, true
+	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no response: " + x.Err.Error()}, true
 }
 
 // shows reports whether an answer to a query with this status shows an effect.

@@ -44,7 +44,7 @@ func (c *checker) cancel(cfg *Config, allowed []string) endpoint {
 	}, allowed, queryKinds())
 	e.asks = true
 	if !slices.ContainsFunc(e.rules, func(r rule) bool { return r.means == tools.Rejected }) {
-		c.refuse("cancel.answers", "needs a rule that says which answer means %q: that there is no effect and will be none", tools.Rejected)
+		c.refuse("cancel.answers", "needs a rule that says which response means %q (no effect exists or will follow)", tools.Rejected)
 	}
 	return e
 }

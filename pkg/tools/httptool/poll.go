@@ -103,7 +103,7 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 }
 
 var (
-	errNoAddress = errors.New("no answer has said where to ask")
+	errNoAddress = errors.New("no response has given a URL to query")
 	errElsewhere = errors.New("it names another host, which poll.hosts does not allow")
 )
 

@@ -118,6 +118,6 @@ func doubting(x response, read func(int) (tools.Kind, string)) func(int) (tools.
 		case kind == tools.InProgress || kind == tools.Unknown:
 			return kind, why
 		}
-		return tools.Unknown, "perhaps the proxy's own answer (" + why + ")"
+		return tools.Unknown, "possibly the proxy's own response (" + why + ")"
 	}
 }

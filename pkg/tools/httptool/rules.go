@@ -51,10 +51,10 @@ func (c *checker) rule(key string, r Rule, allowed, kinds []string) rule {
 		}
 	}
 	if len(r.Status) == 0 && !made.reads && len(r.Contains) == 0 {
-		c.refuse(key, "has neither status nor pointer and would fit every answer")
+		c.refuse(key, "has neither status nor pointer and would match every response")
 	}
 	if slices.Contains(r.Contains, "") {
-		c.refuse(key+".contains", "holds an empty text, which is in every answer")
+		c.refuse(key+".contains", "contains an empty string, which matches every response")
 	}
 	c.pointer(key+".pointer", r.Pointer)
 	for i, value := range r.In {

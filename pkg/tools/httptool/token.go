@@ -225,7 +225,7 @@ func (c courier) RoundTrip(req *http.Request) (*http.Response, error) {
 	case x.Err != nil:
 		return nil, x.Err
 	case x.Oversized:
-		return nil, errors.New("the answer is too long for a token")
+		return nil, errors.New("the response is too long for a token")
 	}
 	return &http.Response{
 		StatusCode: x.Status, Status: fmt.Sprintf("%d %s", x.Status, http.StatusText(x.Status)),

@@ -47,7 +47,7 @@ func (c *checker) checkTLS(cfg *Config, s *spec) {
 	}
 	secured := slices.ContainsFunc(origins, func(o string) bool { return strings.HasPrefix(o, "https://") })
 	if t != (TLS{}) && !secured && len(c.errs) == 0 {
-		c.refuse("tls", "is set, and no URL begins with https: nobody would see a certificate")
+		c.refuse("tls", "is set, and no URL begins with https: the certificate would not be used")
 	}
 }
 

@@ -23,7 +23,7 @@ func (a *adapter) judgeCall(x exchange, attempt int) tools.Outcome {
 	}
 	switch {
 	case x.result.NeedsInput():
-		return tools.Outcome{Kind: tools.Unknown, Detail: "the server asks for more input, which nobody here can give"}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "the server asks for more input, which is not supported"}
 	case x.result.IsError:
 		return a.judgeError(x.result)
 	}
@@ -82,14 +82,14 @@ func failed(x exchange, attempt int) tools.Outcome {
 	case refusal != nil:
 		return tools.Outcome{Kind: tools.Unknown, Detail: "an error of the protocol, which is no statement about the effect: " + why}
 	}
-	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no answer: " + why}
+	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no response: " + why}
 }
 
 // judgeQuery never reads the absence of an answer as one about the operation.
 func (a asker) judgeQuery(x exchange) tools.Outcome {
 	switch {
 	case x.err != nil:
-		return tools.Outcome{Kind: tools.Unknown, Detail: "no answer to the query: " + x.err.Error()}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "no response to the query: " + x.err.Error()}
 	case x.result.NeedsInput() || x.result.IsError:
 		return tools.Outcome{Kind: tools.Unknown, Detail: "the query failed: " + text(x.result)}
 	}

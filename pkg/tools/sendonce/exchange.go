@@ -64,7 +64,7 @@ type Exchange struct {
 }
 
 var (
-	errStray  = errors.New("an answer came before the request was sent")
+	errStray  = errors.New("a response arrived before the request was sent")
 	errSwitch = errors.New("the remote switched protocols")
 	// errLate is what a write is refused with when the timer of the caller's
 	// context has not fired yet although its deadline is over.
@@ -149,7 +149,7 @@ func (c *Client) try(ctx context.Context, req Request, may func() error, x *Exch
 	x.Body, err = io.ReadAll(io.LimitReader(resp.Body, c.opts.MaxAnswer+1))
 	if err != nil {
 		_ = resp.Body.Close()
-		x.fail(cn, fmt.Errorf("read answer: %w", err))
+		x.fail(cn, fmt.Errorf("read response: %w", err))
 		return
 	}
 	if x.Oversized = int64(len(x.Body)) > c.opts.MaxAnswer; x.Oversized {

@@ -66,7 +66,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.outcome(tools.NotExecuted, "not committed: too late", err)
 	}
 	if err := tx.commit(limited); err != nil {
-		return a.outcome(tools.Unknown, "no answer to COMMIT that could be relied on", err)
+		return a.outcome(tools.Unknown, "no reliable response to COMMIT", err)
 	}
 	return o
 }
@@ -93,7 +93,7 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 		return tools.Outcome{Kind: tools.Unknown, Detail: "there is no record of it, and one of its age may have been deleted"}
 	}
 	if absent {
-		return tools.Outcome{Kind: tools.Absent, Detail: "there is no record of it, and nobody is about to make one"}
+		return tools.Outcome{Kind: tools.Absent, Detail: "there is no record of it, and no transaction is writing one"}
 	}
 	return a.find(limited, tx, req)
 }

@@ -63,7 +63,7 @@ func (r *Reader) checkNext(elsewhere bool, refuse func(key, format string, args 
 	}
 	switch {
 	case ways == 0:
-		refuse("next", "is missing: say where the next page is, or whole: true if one answer holds all; what is cut off looks as if it had not happened")
+		refuse("next", "is missing: set the next page's location, or whole: true if one response lists everything; effects on unread pages would count as absent")
 	case ways > 1:
 		refuse("next", "says more than once where the next page is")
 	case next.More != "" && next.Last == "":
