@@ -37,7 +37,7 @@ func commitExperiments() []experiment {
 					What: "64 writers, against single-row updates",
 				},
 				{
-					Name: "commit_64_vs_5_trips", Unit: "commits/s", Baseline: "five round trips, 64 connections", Goal: ratioAtLeast(4),
+					Name: "commit_64_vs_article", Unit: "commits/s", Baseline: "five round trips, 64 connections", Goal: ratioAtLeast(4),
 					What: "64 writers, against client-side transactions",
 				},
 			},
@@ -181,7 +181,7 @@ func runCommit64(ctx context.Context, b *bench, r *recorder) error {
 	r.ratio("commit_64_vs_raw", rate, got[1].rate(), "p50_us", got[0].quantile(0.5), "p99_us", got[0].quantile(0.99),
 		"wal_bytes", got[0].extra("wal"), "commits_each", got[0].extra("commits"))
 	r.ratio("commit_64_vs_pgbench", rate, got[2].rate())
-	r.ratio("commit_64_vs_5_trips", rate, got[3].rate(), "baseline_p99_us", got[3].quantile(0.99))
+	r.ratio("commit_64_vs_article", rate, got[3].rate(), "article_p99_us", got[3].quantile(0.99))
 	return nil
 }
 

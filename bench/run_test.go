@@ -52,7 +52,7 @@ func TestAShortRunPrintsEveryFigureOfItsExperiments(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := string(written); !strings.HasPrefix(s, "before\n") || !strings.HasSuffix(s, "after\n") ||
-		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`commit_64_vs_5_trips`") ||
+		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`commit_64_vs_article`") ||
 		!strings.Contains(s, "![goals](plots/goals.svg)") {
 		t.Errorf("report:\n%s", s)
 	}
