@@ -1,11 +1,13 @@
 package workflow
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -219,7 +221,7 @@ func (b *batch) results() ([]Result, error) {
 	var failure stepFailure
 	for i, c := range b.calls {
 		op := b.journal.last(c.op)
-		value, err := fromStorable(op.Result)
+		value, err := responseOf(op.Result)
 		if err != nil {
 			return nil, b.abort(fmt.Errorf("read result of operation %s: %w", op.ID, err))
 		}
@@ -237,6 +239,15 @@ func (b *batch) results() ([]Result, error) {
 		b.failures = append(b.failures, failure)
 	}
 	return results, nil
+}
+
+// responseOf decodes a stored response. One without the storage escape is not copied, because a
+// batch holds all its responses at once.
+func responseOf(stored json.RawMessage) (json.RawMessage, error) {
+	if !bytes.Contains(stored, []byte(`\u001a`)) && json.Valid(stored) {
+		return slices.Clip(stored), nil
+	}
+	return fromStorable(stored)
 }
 
 func (b *batch) rejection(op operation, response json.RawMessage, continued bool) *CallError {

@@ -42,3 +42,16 @@ func TestPlanStopsOnceItsResultExceedsTheLimit(t *testing.T) {
 		t.Errorf("outcome %d after %d operations: %v", out.Kind, len(backend.operations), out.Err)
 	}
 }
+
+// A copy of every response would double the memory of a wide plan before it reaches the limit.
+func TestResponsesAreNotCopied(t *testing.T) {
+	t.Parallel()
+	var backend largeResponses
+	out := workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, run *workflow.Run) (bool, error) {
+		response, err := run.Call(ctx, "a", "t", 1)
+		return err == nil && &response[0] == &backend.operations[0].Result[0], err
+	}), workflow.State{Tenant: "t", RunID: protocol.RunID{1}}, &backend)
+	if string(out.Result) != "true" {
+		t.Errorf("shares the stored response: %s, %v", out.Result, out.Err)
+	}
+}
