@@ -100,10 +100,10 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 	p.says("Inbox")
 	p.says("no response, and the tool is not idempotent")
 	p.follow("#items tbody a")
-	p.says("connection reset by peer") // the evidence
-	p.says("ann@example.com")          // beside what was asked for
+	p.says("connection reset by peer")          // the evidence
+	p.says("ann@example.com")                   // beside what was asked for
 	p.says("The tool does not support queries") // why there is no more of it
-	p.says("not allowed")              // and of what is not legal
+	p.says("not allowed")                       // and of what is not legal
 	p.says("cannot be undone")
 	if err := p.find("details.verdict summary").Click(proto.InputMouseButtonLeft, 1); err != nil {
 		t.Fatal(err)

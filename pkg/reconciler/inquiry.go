@@ -154,8 +154,8 @@ func (r *Reconciler) logStep(ctx context.Context, q inquiry, f tools.Facts, s to
 		"tool", q.doubt.Tool, "basis", f.Basis, "asked", f.Asked, "cancelled", f.Cancelled,
 		"rounds", q.doubt.Rounds, "step", s.Do, "reason", s.Reason)
 	if s.Attention != "" {
-		log.WarnContext(ctx, "doubt needs attention", "attention", s.Attention)
+		log.WarnContext(ctx, "operation needs manual review", "attention", s.Attention)
 		return
 	}
-	log.InfoContext(ctx, "doubt considered", "wait", s.Wait.String())
+	log.InfoContext(ctx, "operation is still unknown", "wait", s.Wait.String())
 }

@@ -60,7 +60,7 @@ func (r *Reconciler) grant(
 	})
 	switch {
 	case errors.Is(err, protocol.ErrClaimLost):
-		r.log.InfoContext(ctx, "doubt is in other hands",
+		r.log.InfoContext(ctx, "reconciliation claim was lost",
 			"operation_id", q.doubt.Claim.OperationID, "owner", q.doubt.Claim.Owner)
 		return claim, &refusal{}
 	case err != nil:

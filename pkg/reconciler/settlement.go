@@ -71,13 +71,13 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 	switch {
 	case err == nil && final:
 		r.hooks.Resolved(c.tool, string(c.Status), c.ResolvedBy, c.age)
-		log.InfoContext(ctx, "doubt is resolved", "resolved_by", c.ResolvedBy, "age", c.age.String())
+		log.InfoContext(ctx, "unknown operation resolved", "resolved_by", c.ResolvedBy, "age", c.age.String())
 	case err == nil:
 		r.hooks.PutBack(c.tool, c.NextAttempt == 0 && c.Attention != "")
 	case errors.Is(err, protocol.ErrClaimLost), errors.Is(err, protocol.ErrNotFound):
 		// The ledger has kept it as evidence; whoever holds the doubt now, or
 		// takes it up next, will see it.
-		log.WarnContext(ctx, "conclusion came after the doubt was given up", "error", err)
+		log.WarnContext(ctx, "reconciliation finished after its claim was lost", "error", err)
 	case final && errors.Is(err, protocol.ErrNotAllowed):
 		// The database knows better when it may be drawn. It is drawn again
 		// later; if that does not help, there is a flaw for a person to find.
@@ -104,6 +104,6 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 		r.writer.Add(c.withoutFact(attentionUnstorable, err, attentionUnstorable, 0))
 	default:
 		// It stays unknown without our word, and is due again by itself.
-		log.ErrorContext(ctx, "doubt could not be put back", "error", err)
+		log.ErrorContext(ctx, "cannot release the reconciliation claim", "error", err)
 	}
 }

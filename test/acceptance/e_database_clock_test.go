@@ -55,7 +55,7 @@ func TestEAbsenceProvesNothingAfterTheDatabasesClockWasSetForward(t *testing.T) 
 	}
 	id := lab.OpID(run, "s")
 	w.Until("a query has found nothing, and something was made of it", func() bool {
-		return reconciler.Count("doubt considered", `"asked":"absent"`) > 0
+		return reconciler.Count("operation is still unknown", `"asked":"absent"`) > 0
 	})
 	close(release)
 	w.Until("the operation has come to its end", func() bool {
