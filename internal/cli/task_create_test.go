@@ -22,7 +22,7 @@ import (
 func taskLines(prefix string, n, inputBytes int) string {
 	var b strings.Builder
 	for i := range n {
-		fmt.Fprintf(&b, `{"task_id":"%s-%d","workflow":"w","input":"%s"}`+"\n", prefix, i, strings.Repeat("<", inputBytes))
+		fmt.Fprintf(&b, `{"task_id":"%s-%d","workflow":"w","input":"%s"}`+"\n", prefix, i, strings.Repeat("<p>some text here</p>", inputBytes/21))
 	}
 	return b.String()
 }
@@ -30,7 +30,8 @@ func taskLines(prefix string, n, inputBytes int) string {
 func TestTaskCreateLoadsLargeFilesThroughServerAndDatabase(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
-	file := s.file("tasks.jsonl", taskLines("small", 1100, 3000)+taskLines("large", 1, 5<<20))
+	// Both parts exceed one request's 1 MiB. Much more would reach the API's timeout under the race detector.
+	file := s.file("tasks.jsonl", taskLines("small", 1100, 1000)+taskLines("large", 1, 1100<<10))
 	if code, out, said := s.as("otto", "task", "create", "-f", file); code != 0 || strings.Count(out, "\tcreated\n") != 1101 || said != "" {
 		t.Fatalf("server: exit %d, %d rows: %s", code, strings.Count(out, "\n"), said)
 	}

@@ -115,7 +115,7 @@ func TestTwoPeopleDecideWhatTakesTwo(t *testing.T) {
 	s := setup(t)
 	id := s.Doubt("mail", two, `{"to":"ann"}`)
 	form := url.Values{"act": {"happened"}, "operation": {string(id)}, "revision": {"2"}, "reason": {"seen"}, "no_remote_id": {"1"}}.Encode()
-	if got := s.send("otto", "/decide", form, nil); got.status != 409 || !strings.Contains(got.body, "second person") {
+	if got := s.send("otto", "/decide", form, nil); got.status != 409 || !strings.Contains(got.body, "second operator") {
 		t.Errorf("the first: %d", got.status)
 	}
 	if got := s.send("olga", "/operations/"+string(id), "", nil); !strings.Contains(got.body, "otto proposes") {

@@ -111,6 +111,12 @@ func configKeys(t *testing.T, p *lab.Programs) (names []string) {
 	return names
 }
 
+// sharedSettings maps the use of a shared settings type to the file that defines its keys.
+var sharedSettings = map[string]string{
+	"type Promise tools.CapabilityConfig": "pkg/tools/capabilities.go",
+	"paging.Config":                       "pkg/tools/paging/paging.go",
+}
+
 // toolSettings lists the keys below `tools`. They exist only as struct tags, which neither
 // `config print` nor apidiff shows.
 func toolSettings(t *testing.T, p *lab.Programs) (names []string) {
@@ -118,7 +124,13 @@ func toolSettings(t *testing.T, p *lab.Programs) (names []string) {
 	for _, root := range []string{"pkg/tools", "internal/config"} {
 		check(t, fs.WalkDir(os.DirFS(p.Root), root, func(name string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
-				for _, key := range matches(`(?:mapstructure|yaml):"(\w+)`, readFile(t, p.Root, name)) {
+				source := readFile(t, p.Root, name)
+				for use, definition := range sharedSettings {
+					if strings.Contains(source, use) {
+						source += readFile(t, p.Root, definition)
+					}
+				}
+				for _, key := range matches(`(?:mapstructure|yaml):"(\w+)`, source) {
 					names = append(names, path.Dir(name)+": "+key)
 				}
 			}

@@ -138,7 +138,7 @@ func TestAPresetRefusesWhatWouldBreakItsPromise(t *testing.T) {
 		},
 		{"a mark without a place", "url: http://x/\nmarks: [{value: x}]", "marks[0]: needs one of"},
 		{"a prefix that is no name", "url: http://x/\nkey: {header: K, format: dns_label, prefix: '9'}", "key.prefix: must be"},
-		{"a rule for everything", "url: http://x/\nanswers: [{contains: [''], means: rejected}]", "answers[0].contains: holds an empty text"},
+		{"a rule for everything", "url: http://x/\nanswers: [{contains: [''], means: rejected}]", "answers[0].contains: contains an empty string"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
