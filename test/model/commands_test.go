@@ -267,8 +267,27 @@ func (m *machine) requeue(rt *rapid.T) {
 		}
 	}
 	slices.Sort(got)
+	m.failOverdue(rt)
 	m.same(rt, "requeued runs", ids(m.w.requeue()), got)
 	m.agree(rt, "requeue", ok, ok, len(got))
+}
+
+// failOverdue models the deadline sweep, which fails overdue runs under an owner that the database chooses.
+func (m *machine) failOverdue(rt *rapid.T) {
+	for _, r := range m.w.runs {
+		if !r.overdue || !r.alive() {
+			continue
+		}
+		terms, err := m.operator.LeaseTerms(m.ctx, r.id)
+		if err != nil || len(terms) != 1 {
+			rt.Fatalf("overdue run %s has %d lease terms, want 1: %v", r.id, len(terms), err)
+		}
+		owner, err := protocol.ParseOwner(terms[0].Owner)
+		if err != nil {
+			rt.Fatal(err)
+		}
+		m.w.take(r, owner, true)
+	}
 }
 
 func (m *machine) read(rt *rapid.T) {
