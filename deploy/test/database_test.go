@@ -46,7 +46,7 @@ func (c *postgresCluster) party() party {
 }
 
 // besidePool are the connections of a process beside its pool, and besideMigration
-// those of whoever migrates or looks (docs/operations/scaling.md, Connections).
+// those of migrations and operators (docs/operations/scaling.md, Connections).
 const (
 	besidePool      = 4
 	besideMigration = 4
