@@ -43,6 +43,7 @@ func (a *API) runRoutes() {
 	}, func(ctx context.Context, in *struct {
 		Paging
 		Earlier
+		Labelled
 		Task     string `query:"task_id" doc:"of this task"`
 		Status   string `query:"status" enum:"live,pending,running,succeeded,failed,cancelled" doc:"live is pending and running"`
 		Workflow string `query:"workflow"`
@@ -55,7 +56,7 @@ func (a *API) runRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		q := store.RunQuery{Status: in.Status, Workflow: in.Workflow, Queue: in.Queue, Tenant: in.Tenant, Limit: page.Limit, After: page.After}
+		q := store.RunQuery{Status: in.Status, Workflow: in.Workflow, Queue: in.Queue, Tenant: in.Tenant, Labels: in.labels(), Limit: page.Limit, After: page.After}
 		if in.Since != "" {
 			if q.Since, err = control.ParseDuration("since", in.Since); err != nil {
 				return nil, err

@@ -28,13 +28,14 @@ func (a *API) taskRoutes() {
 	}, func(ctx context.Context, in *struct {
 		Earlier
 		Paging
+		Labelled
 	},
 	) (*body[list[store.TaskView]], error) {
 		page, err := in.page(in.Before)
 		if err != nil {
 			return nil, err
 		}
-		return paged(a.Control.Tasks(ctx, page))
+		return paged(a.Control.Tasks(ctx, store.TaskFilter{Labels: in.labels()}, page))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-task", Method: http.MethodGet, Path: "/tasks/{id}", Summary: "Get a task", Tags: []string{"tasks"},

@@ -38,6 +38,7 @@ type newTask struct {
 	Deadline    *time.Time      `json:"deadline,omitempty"`
 	AvailableAt *time.Time      `json:"available_at,omitempty"`
 	TraceParent string          `json:"traceparent,omitempty" doc:"W3C traceparent of the caller"`
+	Labels      protocol.Labels `json:"labels,omitempty" maxProperties:"32" doc:"for filtering lists; a task that exists keeps its own"`
 }
 
 type taskBatch struct {

@@ -23,7 +23,7 @@ import (
 // ledger is a control.Service, either in this process or behind the API (client.Client).
 type ledger interface {
 	CreateTasks(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error)
-	ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error)
+	FindTasks(ctx context.Context, f store.TaskFilter, p store.Page) ([]store.TaskView, error)
 	GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error)
 	RetryTask(ctx context.Context, r store.RetryTask) (protocol.RunID, error)
 

@@ -39,6 +39,7 @@ func (e *env) runList() *cobra.Command {
 		}),
 	}
 	p.add(cmd)
+	addLabelFilter(cmd, &filter.Labels)
 	cmd.Flags().StringVar((*string)(&filter.Status), "status", "", "filter by status")
 	cmd.Flags().StringVar((*string)(&filter.TaskID), "task", "", "filter by task")
 	cmd.Flags().StringVar(&filter.Workflow, "workflow", "", "filter by workflow")

@@ -59,12 +59,12 @@ succeeded, --fresh lists them and requires --repeat-effects and --reason.`,
 }
 
 func (e *env) taskList() *cobra.Command {
-	p := pageFlags{}
+	p, filter := pageFlags{}, store.TaskFilter{}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List tasks, newest first", Example: `  leasehold task list --limit 10`,
+		Use: "list", Short: "List tasks, newest first", Example: `  leasehold task list --label team=billing --limit 10`,
 		Args: noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-			list, err := readList(e, p, control.TaskCursor, func(page store.Page) ([]store.TaskView, error) { return st.ListTasks(ctx, page) })
+			list, err := readList(e, p, control.TaskCursor, func(page store.Page) ([]store.TaskView, error) { return st.FindTasks(ctx, filter, page) })
 			if err != nil {
 				return err
 			}
@@ -72,6 +72,7 @@ func (e *env) taskList() *cobra.Command {
 		}),
 	}
 	p.add(cmd)
+	addLabelFilter(cmd, &filter.Labels)
 	return cmd
 }
 
@@ -108,6 +109,7 @@ func (e *env) taskShow() *cobra.Command {
 				{"task", string(t.TaskID)},
 				{"tenant", t.Tenant},
 				{"workflow", t.Workflow},
+				{"labels", labelsOf(t.Labels)},
 				{"status", string(t.Status)},
 				{"created", stamp(t.CreatedAt)},
 				{"archived", stampOf(t.ArchivedAt)},

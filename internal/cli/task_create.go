@@ -11,7 +11,7 @@ import (
 )
 
 func (e *env) taskCreate() *cobra.Command {
-	var file string
+	var file, labels string
 	cmd := &cobra.Command{
 		Use:   "create -f FILE",
 		Short: "Create tasks from a YAML, JSON or JSON Lines file",
@@ -39,7 +39,7 @@ If TRACEPARENT is set (W3C Trace Context), each run's trace links to that span.`
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var tasks taskspec.Spool
 			defer tasks.Close()
-			if err := e.readTasks(cmd.Context(), file, &tasks); err != nil {
+			if err := e.readTasks(cmd.Context(), file, labels, &tasks); err != nil {
 				return err
 			}
 			return e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
@@ -48,6 +48,7 @@ If TRACEPARENT is set (W3C Trace Context), each run's trace links to that span.`
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "task file; - is standard input")
+	cmd.Flags().Var((*labelsFlag)(&labels), "label", "set a label on each new task; can be repeated")
 	return cmd
 }
 

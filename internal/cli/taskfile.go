@@ -14,7 +14,7 @@ import (
 )
 
 // readTasks validates a whole task file and puts its tasks in the spool.
-func (e *env) readTasks(ctx context.Context, name string, tasks *taskspec.Spool) (err error) {
+func (e *env) readTasks(ctx context.Context, name, labels string, tasks *taskspec.Spool) (err error) {
 	in := e.In
 	switch name {
 	case "":
@@ -34,6 +34,9 @@ func (e *env) readTasks(ctx context.Context, name string, tasks *taskspec.Spool)
 		if preparer, err = e.preparer(ctx); err != nil {
 			return usageError{err}
 		}
+	}
+	if preparer.Labels, err = protocol.ParseLabels(labels); err != nil {
+		return err
 	}
 	parent, status := e.traceParent(), newProgress(e.Err)
 	defer status.clear()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -24,7 +25,7 @@ func (q *request) tabsOf(key string, states ...string) []tab {
 		v := url.Values{}
 		for k, list := range q.URL.Query() {
 			if k != "before" && k != "id" && k != "done" && k != key && list[0] != "" {
-				v.Set(k, list[0])
+				v[k] = list
 			}
 		}
 		name := "all"
@@ -59,6 +60,7 @@ var sinces = []string{"15m", "1h", "24h", "168h"}
 func (c *Console) runs(q *request) error {
 	v := q.URL.Query()
 	f := store.RunQuery{Status: v.Get("status"), Workflow: v.Get("workflow"), Queue: v.Get("queue"), Tenant: v.Get("tenant")}
+	f.Labels = strings.Join(v["label"], ",")
 	p := runsPage{frame: q.frame("Runs", "runs"), Since: v.Get("since"), Sinces: sinces}
 	p.Tabs = q.tabsOf("status", "live", "pending", "running", "succeeded", "failed", "cancelled")
 	if slices.Contains(sinces, p.Since) {
@@ -72,7 +74,7 @@ func (c *Console) runs(q *request) error {
 		return err
 	}
 	p.Filter, p.Next = f, q.next(p.Page.Next)
-	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+p.Since != ""
+	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+f.Labels+p.Since != ""
 	q.show(200, "runs", p)
 	return nil
 }

@@ -23,6 +23,9 @@ func (s *Service) GetRun(ctx context.Context, id protocol.RunID) (store.RunView,
 
 // ListRuns returns up to p.Limit runs, newest first.
 func (s *Service) ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error) {
+	if err := checkLabels(f.Labels); err != nil {
+		return nil, err
+	}
 	runs, err := s.store.ListRuns(ctx, f, p)
 	if err != nil {
 		return nil, err
@@ -37,6 +40,9 @@ func (s *Service) TaskRuns(ctx context.Context, id protocol.TaskID) ([]store.Run
 
 // BrowseRuns returns a page of runs at a bounded cost. The runs carry no documents.
 func (s *Service) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error) {
+	if err := checkLabels(q.Labels); err != nil {
+		return store.RunPage{}, err
+	}
 	q.Limit = min(q.Limit, maxBrowsed)
 	return s.store.BrowseRuns(ctx, q)
 }
@@ -58,7 +64,7 @@ func (s *Service) Runs(ctx context.Context, q RunQuery) (Page[store.RunView], er
 	if q.Status == "live" || q.Queue+q.Tenant != "" || q.Since > 0 {
 		return Page[store.RunView]{}, FieldError{"task_id", "task_id and before cannot be combined with queue, tenant, since or status=live"}
 	}
-	f := store.RunFilter{Status: protocol.RunStatus(q.Status), TaskID: q.TaskID, Workflow: q.Workflow}
+	f := store.RunFilter{Status: protocol.RunStatus(q.Status), TaskID: q.TaskID, Workflow: q.Workflow, Labels: q.Labels}
 	return ReadPage(store.Page{Limit: q.Limit, Before: q.Before, After: q.After}, RunCursor,
 		func(p store.Page) ([]store.RunView, error) { return s.ListRuns(ctx, f, p) })
 }

@@ -7,14 +7,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// ListTasks returns up to p.Limit tasks, newest first.
-func (s *Service) ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error) {
-	return s.store.ListTasks(ctx, p)
+// FindTasks returns up to p.Limit matching tasks, newest first.
+func (s *Service) FindTasks(ctx context.Context, f store.TaskFilter, p store.Page) ([]store.TaskView, error) {
+	if err := checkLabels(f.Labels); err != nil {
+		return nil, err
+	}
+	return s.store.FindTasks(ctx, f, p)
 }
 
 // Tasks returns a page of tasks, newest first.
-func (s *Service) Tasks(ctx context.Context, p store.Page) (Page[store.TaskView], error) {
-	return ReadPage(p, TaskCursor, func(p store.Page) ([]store.TaskView, error) { return s.ListTasks(ctx, p) })
+func (s *Service) Tasks(ctx context.Context, f store.TaskFilter, p store.Page) (Page[store.TaskView], error) {
+	return ReadPage(p, TaskCursor, func(p store.Page) ([]store.TaskView, error) { return s.FindTasks(ctx, f, p) })
 }
 
 // CreateTasks creates tasks that have been validated and encrypted.

@@ -42,3 +42,10 @@ func require(ok bool, field, problem string) error {
 func checkDuration(field string, d time.Duration, maxDays int) error {
 	return require(d > 0 && d <= time.Duration(maxDays)*24*time.Hour, field, fmt.Sprintf("must be above zero and at most %d days", maxDays))
 }
+
+func checkLabels(filter string) error {
+	if _, err := protocol.ParseLabels(filter); err != nil {
+		return FieldError{"label", err.Error()}
+	}
+	return nil
+}

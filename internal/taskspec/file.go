@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 
 	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -38,6 +39,11 @@ func Read(name string, r io.Reader, p Preparer, add func(store.NewTask) error) e
 
 func (p Preparer) read(raw []byte) (store.NewTask, error) {
 	t, err := Parse(raw)
+	if t.Labels == nil {
+		t.Labels = maps.Clone(p.Labels)
+	} else {
+		maps.Copy(t.Labels, p.Labels)
+	}
 	if err == nil {
 		err = t.Validate()
 	}

@@ -92,10 +92,12 @@ func setField(t *store.NewTask, name string, value jsontext.Value) (err error) {
 		t.Deadline, err = timestamp(value)
 	case "available_at":
 		t.AvailableAt, err = timestamp(value)
+	case "labels":
+		t.Labels, err = labels(value)
 	case "run_id":
 		err = errors.New("is assigned by Leasehold and cannot be set")
 	default:
-		err = errors.New("unknown field; a task has task_id, workflow, input, tenant_id, queue, priority, max_attempts, deadline, available_at and traceparent")
+		err = errors.New("unknown field; a task has task_id, workflow, input, tenant_id, queue, priority, max_attempts, deadline, available_at, labels and traceparent")
 	}
 	return err
 }
@@ -120,6 +122,21 @@ func requiredText(value jsontext.Value) (string, error) {
 		return "", errRequired
 	}
 	return s, err
+}
+
+func labels(value jsontext.Value) (protocol.Labels, error) {
+	const maxBytes = 64 << 10 // more than the largest valid set, even if all of it is escaped
+	if len(value) > maxBytes {
+		return nil, fmt.Errorf("has %d bytes; the limit is %d", len(value), maxBytes)
+	}
+	var l protocol.Labels
+	if json.Unmarshal(value, &l) != nil {
+		return nil, errors.New(`must map keys to text, as in {"team": "billing"}: put numbers and booleans in quotes`)
+	}
+	if !value.IsValid() {
+		return nil, errors.New("has a duplicate key or invalid Unicode")
+	}
+	return l, l.Validate()
 }
 
 func integer(value jsontext.Value, low, high int) (int, error) {

@@ -16,6 +16,8 @@ import (
 type Preparer struct {
 	Tools  []string
 	Sealer *datapolicy.Requests
+	// Labels are added by Read to each task, and replace its labels of the same keys.
+	Labels protocol.Labels
 }
 
 // Prepare makes t ready to be stored. It leaves tasks of other workflows than plan unchanged.

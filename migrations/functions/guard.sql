@@ -52,7 +52,8 @@ END $$;
 CREATE OR REPLACE TRIGGER agent_tasks_identity BEFORE UPDATE ON leasehold.agent_tasks
   FOR EACH ROW WHEN (old.task_id <> new.task_id OR old.tenant_id <> new.tenant_id OR old.workflow <> new.workflow
     OR old.definition_digest <> new.definition_digest OR old.compensates IS DISTINCT FROM new.compensates
-    OR old.created_at <> new.created_at OR old.traceparent IS DISTINCT FROM new.traceparent)
+    OR old.created_at <> new.created_at OR old.traceparent IS DISTINCT FROM new.traceparent
+    OR old.labels IS DISTINCT FROM new.labels)
   EXECUTE FUNCTION leasehold.refuse_illegal('a task''s identity never changes');
 
 -- Runs ---------------------------------------------------------------------

@@ -1,15 +1,15 @@
 -- The control plane: tasks are created, retried and cancelled by an operator's
 -- role, never by a worker. Every change is in the audit log.
 
--- create_tasks makes tasks with their first runs, leases and queue rows. The
+-- insert_tasks makes tasks with their first runs, leases and queue rows. The
 -- same id with the same definition is the same task; with another it is a
--- conflict. outcome: created | exists | conflict.
-CREATE OR REPLACE FUNCTION leasehold.create_tasks(
+-- conflict. outcome: created | exists | conflict. The caller has entered the gate.
+CREATE OR REPLACE FUNCTION leasehold.insert_tasks(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
-  p_traceparent text[], p_actor text
+  p_traceparent text[], p_actor text, p_labels jsonb[]
 ) RETURNS TABLE (item integer, outcome text, run_id uuid)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
@@ -21,19 +21,16 @@ BEGIN
   IF coalesce(p_actor, '') = '' THEN
     RAISE EXCEPTION 'actor must be given' USING ERRCODE = 'LH003';
   END IF;
-  -- Nothing is locked yet: take the transaction id before the gate is read.
-  PERFORM pg_current_xact_id();
-  PERFORM enter_gate(false);
   v_run := ARRAY(SELECT new_run_id() FROM unnest(p_task));
   IF EXISTS (SELECT FROM queue_canaries) THEN  -- a call would cost more than this look
     p_queue := canaried(p_queue, p_task);
   END IF;
 
-  INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent,
+  INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent, labels,
                            created_at, updated_at)
-  SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, v_at, v_at
-  FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent) WITH ORDINALITY
-         AS q(task_id, tenant, workflow, digest, run_id, traceparent, i)
+  SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, nullif(q.labels, '{}'), v_at, v_at
+  FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent, p_labels) WITH ORDINALITY
+         AS q(task_id, tenant, workflow, digest, run_id, traceparent, labels, i)
   ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
   ON CONFLICT (task_id) DO NOTHING;
   v_new := ARRAY(
@@ -68,6 +65,34 @@ BEGIN
            t.active_run_id
     FROM unnest(v_new, p_task, p_tenant, p_digest) WITH ORDINALITY AS q(created, task_id, tenant, digest, i)
     CROSS JOIN LATERAL (SELECT * FROM agent_tasks t WHERE t.task_id = q.task_id OFFSET 0) t;
+END $$;
+
+-- create_tasks_v2 is insert_tasks behind the gate. p_labels, or any of its elements, may be NULL.
+CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
+  p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
+  p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
+  p_traceparent text[], p_actor text, p_labels jsonb[]
+) RETURNS TABLE (item integer, outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  -- Nothing is locked yet: take the transaction id before the gate is read.
+  PERFORM pg_current_xact_id();
+  PERFORM enter_gate(false);
+  RETURN QUERY SELECT * FROM insert_tasks(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
+    p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, p_labels);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.create_tasks_v2 TO leasehold_operator;
+
+-- create_tasks is create_tasks_v2 without labels.
+CREATE OR REPLACE FUNCTION leasehold.create_tasks(
+  p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
+  p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
+  p_traceparent text[], p_actor text
+) RETURNS TABLE (item integer, outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM create_tasks_v2(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
+    p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, NULL);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 

@@ -22,6 +22,7 @@ type newTask struct {
 	Deadline    time.Time       `json:"deadline,omitzero"`
 	AvailableAt time.Time       `json:"available_at,omitzero"`
 	TraceParent string          `json:"traceparent,omitempty"`
+	Labels      protocol.Labels `json:"labels,omitempty"`
 }
 
 // Limits of one request. Every server version accepts a body of batchBytes. A

@@ -71,8 +71,13 @@ func (c *Client) Me(ctx context.Context) (Me, error) { return do[Me](ctx, c, get
 
 // ListTasks returns up to p.Limit tasks, newest first.
 func (c *Client) ListTasks(ctx context.Context, p store.Page) ([]store.TaskView, error) {
+	return c.FindTasks(ctx, store.TaskFilter{}, p)
+}
+
+// FindTasks returns up to p.Limit matching tasks, newest first.
+func (c *Client) FindTasks(ctx context.Context, f store.TaskFilter, p store.Page) ([]store.TaskView, error) {
 	ask := get("tasks")
-	ask.query = url.Values{}
+	ask.query = values("label", f.Labels)
 	return collect[store.TaskView](ctx, c, ask, paged(ask.query, p))
 }
 
@@ -101,14 +106,14 @@ func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Run
 // ListRuns returns up to p.Limit matching runs, newest first.
 func (c *Client) ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error) {
 	ask := get("runs")
-	ask.query = values("status", string(f.Status), "task_id", string(f.TaskID), "workflow", f.Workflow)
+	ask.query = values("status", string(f.Status), "task_id", string(f.TaskID), "workflow", f.Workflow, "label", f.Labels)
 	return collect[store.RunView](ctx, c, ask, paged(ask.query, p))
 }
 
 // Runs iterates over all matching runs, newest first.
 func (c *Client) Runs(ctx context.Context, q store.RunQuery) iter.Seq2[store.RunView, error] {
 	ask := get("runs")
-	ask.query = values("status", q.Status, "workflow", q.Workflow, "queue", q.Queue, "tenant", q.Tenant)
+	ask.query = values("status", q.Status, "workflow", q.Workflow, "queue", q.Queue, "tenant", q.Tenant, "label", q.Labels)
 	if q.Since > 0 {
 		ask.query.Set("since", q.Since.String())
 	}

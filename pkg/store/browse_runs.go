@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -22,6 +23,8 @@ type RunQuery struct {
 	Since time.Duration
 	After Cursor
 	Limit int // 0 means 50, at most 200
+	// Labels, as "key=value,key=value", must all be on the task.
+	Labels string
 }
 
 // RunPage is a page of runs, newest first, without their bodies.
@@ -66,10 +69,16 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 		ms := q.Since.Milliseconds()
 		since = &ms
 	}
+	args, err := withLabelFilter(q.Labels, statuses, q.After.at(), after, walk, q.Workflow, q.Queue, q.Tenant, limit+1, since)
+	if err != nil {
+		return RunPage{}, err
+	}
+	sql := browse.RunsSQL
+	if strings.TrimSpace(q.Labels) != "" {
+		sql = browse.LabelledRunsSQL
+	}
 	var edge Cursor
-	list, err := selectRows(ctx, s, "browse runs", browse.RunsSQL, []any{
-		statuses, q.After.at(), after, walk, q.Workflow, q.Queue, q.Tenant, limit + 1, since,
-	}, func(row pgx.CollectableRow) (*RunView, error) {
+	list, err := selectRows(ctx, s, "browse runs", sql, args, func(row pgx.CollectableRow) (*RunView, error) {
 		var r RunView
 		return scanBrowsed(row, &r, &edge)
 	})

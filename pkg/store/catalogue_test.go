@@ -92,6 +92,7 @@ var withoutLease = map[string]string{
 	"acquire_lease":             "gives a lease: only if it is free or expired",
 	"requeue_expired":           "queues runs whose lease ran out; changes no run and no lease",
 	"create_tasks":              "operator; inserts new rows only",
+	"create_tasks_v2":           "as create_tasks",
 	"retry_task":                "operator; only a final run of a task without open operations",
 	"cancel_run":                "operator; only a run that is not final, audited",
 	"acknowledge_contradiction": "operator; writes the audit log only, where a contradiction is",

@@ -20,7 +20,7 @@ import (
 
 // -- name: CreateTasks
 const createTasksSQL = `SELECT item, outcome, run_id
-  FROM leasehold.create_tasks($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`
+  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 
 // CreateTasks makes tasks with their first runs, in one call. It is idempotent
 // by task id: the same definition again is the same task; another definition
@@ -34,7 +34,7 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 		inputs                                   []*string
 		priorities, attempts                     []int32
 		deadlines, availables                    []*time.Time
-		traceparents                             []*string
+		traceparents, labels                     []*string
 	)
 	for i, t := range tasks {
 		out[i].TaskID = t.TaskID
@@ -48,7 +48,7 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 		queues, inputs, digests = append(queues, t.Queue), append(inputs, jsonText(input)), append(digests, digest)
 		priorities, attempts = append(priorities, int32(t.Priority)), append(attempts, int32(t.MaxAttempts))
 		deadlines, availables = append(deadlines, nullTime(t.Deadline)), append(availables, nullTime(t.AvailableAt))
-		traceparents = append(traceparents, nullText(t.TraceParent))
+		traceparents, labels = append(traceparents, nullText(t.TraceParent)), append(labels, labelsJSON(t.Labels))
 		tasks[i] = t
 	}
 	if len(index) == 0 {
@@ -62,7 +62,7 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 	rows, err := query(ctx, s.pool, true, "create tasks", func(int) (string, []any) {
 		return createTasksSQL, []any{
 			ids, tenants, workflows, queues, inputs, digests, priorities, attempts, deadlines, availables,
-			traceparents, by.Name,
+			traceparents, by.Name, labels,
 		}
 	}, pgx.RowToStructByPos[row])
 	if err != nil {
@@ -125,6 +125,7 @@ func (t *NewTask) check() ([]byte, error) {
 	if t.TraceParent != "" {
 		field("traceparent", protocol.ValidateTraceParent(t.TraceParent))
 	}
+	field("labels", t.Labels.Validate())
 	input, err := canonicalInput(t.Input)
 	field("input", err)
 	return input, errors.Join(errs...)

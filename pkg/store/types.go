@@ -22,6 +22,8 @@ type NewTask struct {
 	// TraceParent is the W3C traceparent of the caller, which the traces of the
 	// task's runs name; "" means none.
 	TraceParent string
+	// Labels are not part of the definition: a task that exists keeps its own.
+	Labels protocol.Labels
 }
 
 // CreatedTask is the answer to one NewTask. Err is nil (created now, or the

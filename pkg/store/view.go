@@ -28,6 +28,8 @@ type TaskView struct {
 	UpdatedAt   time.Time          `json:"updated_at"`
 	// ArchivedAt is when its runs were archived.
 	ArchivedAt *time.Time `json:"archived_at,omitempty"`
+	// Labels is nil if the task has none.
+	Labels *protocol.Labels `json:"labels,omitempty"`
 }
 
 // RunView is a run as a person sees it.
@@ -150,34 +152,48 @@ type LeaseTerm struct {
 const listTasksSQL = `SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id, coalesce(r.status, z.status),
     (SELECT count(*) FROM leasehold.agent_runs x WHERE x.task_id = t.task_id)
       + (SELECT count(*) FROM leasehold.archived_runs x WHERE x.task_id = t.task_id),
-    t.created_at, t.updated_at, a.archived_at
+    t.created_at, t.updated_at, a.archived_at, t.labels
   FROM leasehold.agent_tasks t
   LEFT JOIN leasehold.agent_runs r ON r.run_id = t.active_run_id
   LEFT JOIN leasehold.archived_runs z ON z.run_id = t.active_run_id
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = t.task_id
   WHERE (t.created_at, t.task_id) < ($1, $4) AND ($3 = '' OR t.task_id = $3) AND (r.run_id IS NOT NULL OR z.run_id IS NOT NULL)
+    AND ($5::jsonb IS NULL OR t.labels @> $5)
   ORDER BY t.created_at DESC, t.task_id DESC LIMIT $2`
 
 // ListTasks lists tasks; GetTask is the one of that id.
 func (s *Store) ListTasks(ctx context.Context, p Page) ([]TaskView, error) {
+	return s.FindTasks(ctx, TaskFilter{}, p)
+}
+
+// TaskFilter narrows a list of tasks; zero fields match everything.
+type TaskFilter struct {
+	// Labels, as "key=value,key=value", must all be on the task.
+	Labels string
+}
+
+// FindTasks lists the matching tasks, newest first.
+func (s *Store) FindTasks(ctx context.Context, f TaskFilter, p Page) ([]TaskView, error) {
 	before, limit := p.bounds()
-	return s.tasks(ctx, "list tasks", before, limit, "")
+	return s.tasks(ctx, "list tasks", before, limit, "", f)
 }
 
 // GetTask reads one task. The error wraps ErrNotFound.
 func (s *Store) GetTask(ctx context.Context, id protocol.TaskID) (TaskView, error) {
 	before, _ := Page{}.bounds()
-	list, err := s.tasks(ctx, "read task", before, min(1, len(id)), string(id)) // an empty id matches no task
+	list, err := s.tasks(ctx, "read task", before, min(1, len(id)), string(id), TaskFilter{}) // an empty id matches no task
 	return one(fmt.Sprintf("task %q", id), list, err)
 }
 
-func (s *Store) tasks(ctx context.Context, verb string, before Cursor, limit int, id string) ([]TaskView, error) {
-	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return listTasksSQL, []any{before.At, limit, id, before.ID}
-	}, func(row pgx.CollectableRow) (TaskView, error) {
+func (s *Store) tasks(ctx context.Context, verb string, before Cursor, limit int, id string, f TaskFilter) ([]TaskView, error) {
+	args, err := withLabelFilter(f.Labels, before.At, limit, id, before.ID)
+	if err != nil {
+		return nil, err
+	}
+	return selectRows(ctx, s, verb, listTasksSQL, args, func(row pgx.CollectableRow) (TaskView, error) {
 		var t TaskView
 		err := row.Scan((*string)(&t.TaskID), &t.Tenant, &t.Workflow, (*uuid.UUID)(&t.ActiveRunID),
-			(*string)(&t.Status), &t.Runs, &t.CreatedAt, &t.UpdatedAt, &t.ArchivedAt)
+			(*string)(&t.Status), &t.Runs, &t.CreatedAt, &t.UpdatedAt, &t.ArchivedAt, &t.Labels)
 		return t, err
 	})
 }
@@ -199,6 +215,8 @@ type RunFilter struct {
 	Status   protocol.RunStatus
 	TaskID   protocol.TaskID
 	Workflow string
+	// Labels, as "key=value,key=value", must all be on the task.
+	Labels string
 }
 
 // -- name: ListRuns
@@ -222,7 +240,7 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
       UNION ALL SELECT y.epoch FROM leasehold.archived_lease_journal y WHERE $8 AND y.run_id = r.run_id) x) j ON true
   WHERE r.created_at <= $1 AND (r.created_at, r.run_id) < ($1, $9::uuid)
     AND ($3 = '' OR r.status = $3) AND ($4 = '' OR r.task_id = $4) AND ($5 = '' OR r.workflow = $5)
-    AND ($7::uuid IS NULL OR r.run_id = $7)
+    AND ($7::uuid IS NULL OR r.run_id = $7) AND ($10::jsonb IS NULL OR t.labels @> $10)
   ORDER BY r.created_at DESC, r.run_id DESC LIMIT $2`
 
 // ListRuns lists runs without their bodies. Archived ones are listed only with their
@@ -243,10 +261,12 @@ func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) 
 func (s *Store) runs(
 	ctx context.Context, verb string, before Cursor, limit int, f RunFilter, bodies bool, id *uuid.UUID,
 ) ([]RunView, error) {
-	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
-		return listRunsSQL, []any{before.At, limit, string(f.Status), string(f.TaskID), f.Workflow, bodies, id, id != nil || f.TaskID != "", last}
-	}, func(row pgx.CollectableRow) (RunView, error) {
+	last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
+	args, err := withLabelFilter(f.Labels, before.At, limit, string(f.Status), string(f.TaskID), f.Workflow, bodies, id, id != nil || f.TaskID != "", last)
+	if err != nil {
+		return nil, err
+	}
+	return selectRows(ctx, s, verb, listRunsSQL, args, func(row pgx.CollectableRow) (RunView, error) {
 		var (
 			r                        RunView
 			owner                    *string

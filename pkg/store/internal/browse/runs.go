@@ -26,13 +26,24 @@ const LastEntry = `
 // stopped, and nothing older is shown.
 //
 // -- name: BrowseRuns
-const RunsSQL = `WITH walked AS MATERIALIZED (
+const RunsSQL = runsWalk + ` AND $10::jsonb IS NULL` + runsPage
+
+// LabelledRunsSQL is RunsSQL for the tasks that have the labels $10. It is a separate statement
+// because PostgreSQL cannot turn a subquery under OR into a join.
+//
+// -- name: BrowseLabelledRuns
+const LabelledRunsSQL = runsWalk + `
+        AND x.task_id IN (SELECT k.task_id FROM leasehold.agent_tasks k WHERE k.labels @> $10::jsonb)` + runsPage
+
+const runsWalk = `WITH walked AS MATERIALIZED (
     SELECT s.* FROM unnest($1::text[]) t(status) CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at, x.workflow, x.queue, x.tenant_id,
         row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
       FROM leasehold.agent_runs x
       WHERE x.status = t.status AND x.created_at <= $2 AND (x.created_at, x.run_id) < ($2, $3::uuid)
-        AND x.created_at >= coalesce(now() - $9::bigint * interval '1 millisecond', '-infinity')
+        AND x.created_at >= coalesce(now() - $9::bigint * interval '1 millisecond', '-infinity')`
+
+const runsPage = `
       ORDER BY x.created_at DESC, x.run_id DESC LIMIT $4) s),
   edge AS (SELECT w.created_at, w.run_id FROM walked w WHERE w.n = $4 ORDER BY w.created_at DESC, w.run_id DESC LIMIT 1),
   fitting AS MATERIALIZED (

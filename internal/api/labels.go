@@ -1,0 +1,10 @@
+package api
+
+import "strings"
+
+// Labelled narrows a list by the labels of tasks.
+type Labelled struct {
+	Label []string `query:"label,explode" doc:"a label of the task, as key=value; repeat to require several"`
+}
+
+func (in Labelled) labels() string { return strings.Join(in.Label, ",") }
