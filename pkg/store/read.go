@@ -48,12 +48,13 @@ func (s *Store) ReadRun(ctx context.Context, lease protocol.Lease) (RunState, er
 // the lease. Most runs are read once, when they are fresh.
 //
 // The parts are read one after another: use Journal, not Revision, to decide
-// what has been done.
+// what has been done. The whole read fails if a run exceeds its Budget.
 func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.RunID]*RunState, error) {
 	ctx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
 	states := make(map[protocol.RunID]*RunState, len(runs))
 	var all, begun []protocol.Lease
+	budgets := map[protocol.RunID]*ResponseBudget{}
 	for _, r := range runs {
 		if r.state != nil {
 			states[r.Lease.RunID] = r.state
@@ -62,6 +63,7 @@ func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.Run
 		all = append(all, r.Lease)
 		if !r.Fresh {
 			begun = append(begun, r.Lease)
+			budgets[r.Lease.RunID] = r.Budget
 		}
 	}
 	if len(all) == 0 {
@@ -81,13 +83,16 @@ func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.Run
 	})
 	if len(begun) > 0 {
 		ask(readJournalsSQL, begun, func(rows pgx.Rows) error {
-			return eachOf(rows, states, scanEntry, func(st *RunState, e JournalEntry) {
+			return eachOf(rows, states, scanEntry, func(st *RunState, e JournalEntry) error {
 				st.Journal = append(st.Journal, e)
+				return nil
 			})
 		})
 		ask(readRunsOperationsSQL, begun, func(rows pgx.Rows) error {
-			return eachOf(rows, states, scanOperation, func(st *RunState, op Operation) {
+			return eachOf(rows, states, scanOperation, func(st *RunState, op Operation) error {
+				err := budgets[st.RunID].charge(&op, stop)
 				st.Operations[op.ID] = op
+				return err
 			})
 		})
 	}
@@ -100,7 +105,7 @@ func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.Run
 // eachOf gives each row to the run that it is for, which its first column names.
 // A run whose lease ran out between two reads has no state to be given to.
 func eachOf[T any](
-	rows pgx.Rows, states map[protocol.RunID]*RunState, scan func(pgx.CollectableRow) (T, error), give func(*RunState, T),
+	rows pgx.Rows, states map[protocol.RunID]*RunState, scan func(pgx.CollectableRow) (T, error), give func(*RunState, T) error,
 ) error {
 	defer rows.Close()
 	for rows.Next() {
@@ -110,7 +115,9 @@ func eachOf[T any](
 			return err
 		}
 		if st, ok := states[row.run]; ok {
-			give(st, value)
+			if err := give(st, value); err != nil {
+				return err
+			}
 		}
 	}
 	return rows.Err()
@@ -188,11 +195,7 @@ const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, reas
 func (s *Store) ReadOperations(
 	ctx context.Context, leases []protocol.Lease, ids []protocol.OperationID,
 ) ([]Operation, error) {
-	c := columnsOf(leases)
-	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	return query(ctx, s.pool, true, "read operations", func(int) (string, []any) {
-		return finishedOperationsSQL, []any{c.runs, c.owners, c.epochs, texts}
-	}, scanOperation)
+	return s.ReadOperationsWithin(ctx, leases, ids, nil)
 }
 
 // -- name: ReadCompensated

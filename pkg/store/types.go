@@ -93,6 +93,8 @@ type Acquired struct {
 	Fresh bool
 	// LockWait is how long the call waited for row locks.
 	LockWait time.Duration
+	// Budget may be set by the caller to limit the responses that [Store.ReadRuns] reads.
+	Budget *ResponseBudget
 
 	// state came with the lease; nil: it is to be read.
 	state *RunState

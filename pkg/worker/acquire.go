@@ -110,6 +110,7 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 		w.log.WarnContext(ctx, "runs not acquired", "error", err)
 		return 0
 	}
+	w.assignBudgets(runs)
 	ahead := read(life, w.store, runs, w.cfg.LeaseTTL)
 	for _, a := range runs {
 		w.metrics.LockWait(a.LockWait)

@@ -97,7 +97,8 @@ func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 
 // Wait implements workflow.Backend: in memory for a moment, then parked.
 func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
-	wait := s.waiter.add(s.lease, ids)
+	used := s.acquired.Budget.Used()
+	wait := s.waiter.add(s.lease, ids, s.acquired.Budget)
 	defer s.waiter.remove(wait)
 	park := time.NewTimer(s.cfg.ParkAfter)
 	defer park.Stop()
@@ -111,7 +112,14 @@ func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workf
 			return nil, s.stopped(ctx)
 		case <-ctx.Done():
 			return nil, s.stopped(ctx)
+		case <-wait.overBudget:
+			return nil, &workflow.Stopped{Cause: wait.budget.Err()}
 		case <-park.C:
+			if now := wait.budget.Used(); now-used >= busyResponseBytes {
+				used = now
+				park.Reset(s.cfg.ParkAfter)
+				continue
+			}
 			open := s.waiter.stillOpen(wait)
 			if len(open) == 0 {
 				continue // the answer is on its way through wait.done

@@ -40,6 +40,9 @@ func (s *session) finish(out workflow.Outcome) error {
 		}
 		return s.end(store.WriteRetry, out.Err)
 	case workflow.Over:
+		if err := s.acquired.Budget.Err(); err != nil && errors.Is(out.Err, store.ErrResponseLimit) {
+			return s.end(store.WriteFail, err)
+		}
 	}
 	return out.Err
 }

@@ -156,7 +156,7 @@ func (s *session) read() (*store.RunState, error) {
 	s.ahead = nil // it holds the states of all runs of one acquisition
 	for try := 1; ; try++ {
 		if from == nil {
-			from = read(s.ctx, s.store, []store.Acquired{{Lease: s.lease}}, s.cfg.LeaseTTL)
+			from = read(s.ctx, s.store, []store.Acquired{{Lease: s.lease, Budget: s.acquired.Budget}}, s.cfg.LeaseTTL)
 		}
 		state, err := from.of(s.ctx, s.lease)
 		switch {
@@ -164,6 +164,8 @@ func (s *session) read() (*store.RunState, error) {
 			return state, nil
 		case s.ctx.Err() != nil:
 			return nil, context.Cause(s.ctx)
+		case s.acquired.Budget.Err() != nil:
+			return nil, s.acquired.Budget.Err()
 		case definite(err):
 			s.log.Warn("read of a run refused", "revision", s.revision.Load(), "reason", reasonOf(err), "error", err)
 			return nil, err

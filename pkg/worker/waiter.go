@@ -44,6 +44,9 @@ type wait struct {
 	lease protocol.Lease
 	// done gets all operations once all are final.
 	done chan []store.Operation
+	// overBudget is signalled instead if the responses exceed budget, which may be nil.
+	overBudget chan struct{}
+	budget     *store.ResponseBudget
 
 	// open are those not seen final. Guarded by waiter.mu, like the rest.
 	open  map[protocol.OperationID]struct{}
@@ -65,12 +68,14 @@ func newWaiter(st Store, log *slog.Logger) *waiter {
 	}
 }
 
-func (w *waiter) add(lease protocol.Lease, ids []protocol.OperationID) *wait {
+func (w *waiter) add(lease protocol.Lease, ids []protocol.OperationID, budget *store.ResponseBudget) *wait {
 	wt := &wait{
 		lease: lease,
 		done:  make(chan []store.Operation, 1),
 		open:  make(map[protocol.OperationID]struct{}, len(ids)),
 		pause: waitFirst,
+
+		budget: budget, overBudget: make(chan struct{}, 1),
 	}
 	now := time.Now()
 	w.mu.Lock()
@@ -213,7 +218,7 @@ func (w *waiter) read(ctx context.Context, due []asked) {
 	}
 	call, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	ops, err := w.store.ReadOperations(call, leases, ids)
+	ops, err := w.readWithinBudgets(call, due, leases, ids)
 	if err != nil {
 		if ctx.Err() == nil {
 			w.log.WarnContext(ctx, "operations not read", "error", err)

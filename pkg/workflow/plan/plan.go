@@ -14,7 +14,12 @@ import (
 const Name = "plan"
 
 // New returns the plan workflow.
-func New() workflow.Workflow { return workflow.New(Name, run) }
+func New() workflow.Workflow { return limited{workflow.New(Name, run)} }
+
+type limited struct{ workflow.Workflow }
+
+// MaxResponseBytes lets the worker stop reading responses that cannot fit into the plan's result.
+func (limited) MaxResponseBytes() int { return protocol.MaxValueBytes }
 
 type result struct {
 	Steps map[protocol.StepID]json.RawMessage `json:"steps"`
