@@ -106,7 +106,7 @@ func TestUpAddsNewColumnsToTheArchiveTables(t *testing.T) {
 	dsn := database(t)
 	pairs := map[string]string{
 		"agent_runs": "archived_runs", "tool_operations": "archived_operations",
-		"run_journal": "archived_run_journal", "lease_journal": "archived_lease_journal",
+		"run_journal": "archived_run_journal", "lease_journal": "archived_lease_journal", "run_events": "archived_run_events",
 		"operation_journal": "archived_operation_journal", "operation_desk": "archived_operation_desk",
 	}
 	sql := "-- +goose Up\n"

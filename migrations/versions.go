@@ -35,6 +35,7 @@ BEGIN
     SELECT format('ALTER TABLE leasehold.%I ADD COLUMN %I %s %s', t.archive, a.attname, format_type(a.atttypid, a.atttypmod),
                   'COLLATE ' || nullif(a.attcollation, 0)::regcollation)
     FROM (VALUES ('agent_runs', 'archived_runs'), ('run_journal', 'archived_run_journal'),
+                 ('run_events', 'archived_run_events'),
                  ('lease_journal', 'archived_lease_journal'), ('tool_operations', 'archived_operations'),
                  ('operation_journal', 'archived_operation_journal'), ('operation_desk', 'archived_operation_desk')) AS t(live, archive)
     JOIN pg_attribute a ON a.attrelid = to_regclass('leasehold.' || t.live) AND a.attnum > 0 AND NOT a.attisdropped

@@ -29,7 +29,7 @@ type Task struct {
 
 // Row is one row of an archive table.
 type Row struct {
-	Kind   string          `json:"kind"`   // run, step, term, operation, event or desk
+	Kind   string          `json:"kind"`   // run, step, term, message, operation, event or desk
 	SHA256 string          `json:"sha256"` // of the columns that the task's digest version covers
 	Row    json.RawMessage `json:"row"`
 }

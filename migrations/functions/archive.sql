@@ -130,8 +130,9 @@ BEGIN
             ORDER BY r.run_id LIMIT least(p_limit, 100)) x) p
     WHERE p.so_far - p.revision < 5000 ORDER BY p.run_id);
   v_next := v_page[cardinality(v_page)];
-  -- Those that follow are younger still.
-  IF v_next IS NULL OR (SELECT r.created_at FROM agent_runs r WHERE r.run_id = v_page[1])
+  -- Those that follow are younger still. A derived id is older than its run, so the id's time counts too.
+  IF v_next IS NULL OR (SELECT least(r.created_at, to_timestamp(('x' || left(replace(r.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0))
+                        FROM agent_runs r WHERE r.run_id = v_page[1])
        > now() - (SELECT min(a.ms) FROM unnest(p_age_ms) AS a(ms) WHERE a.ms > 0) * interval '1 millisecond' THEN
     v_next := NULL;
   END IF;
@@ -186,6 +187,9 @@ BEGIN
   INSERT INTO archived_lease_journal SELECT l.* FROM lease_journal l WHERE l.run_id = ANY (v_runs);
   GET DIAGNOSTICS v_count = ROW_COUNT;
   v_moved := v_moved + v_count;
+  INSERT INTO archived_run_events SELECT e.* FROM run_events e WHERE e.task_id = ANY (v_tasks);
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  v_moved := v_moved + v_count;
   INSERT INTO archived_operations SELECT o.* FROM tool_operations o WHERE o.operation_id = ANY (v_ops);
   INSERT INTO archived_operation_journal SELECT e.* FROM operation_journal e WHERE e.operation_id = ANY (v_ops);
   GET DIAGNOSTICS v_count = ROW_COUNT;
@@ -201,6 +205,7 @@ BEGIN
   WHERE a.operation_id = ANY (v_ops)
     AND e.operation_id = a.operation_id AND e.revision = a.revision AND e.entry = a.entry;
   DELETE FROM tool_operations o WHERE o.operation_id = ANY (v_ops);
+  DELETE FROM run_events e WHERE e.task_id = ANY (v_tasks);
   DELETE FROM lease_journal l WHERE l.run_id = ANY (v_runs);
   DELETE FROM run_journal j WHERE j.run_id = ANY (v_runs);
   DELETE FROM agent_runs r WHERE r.run_id = ANY (v_runs);

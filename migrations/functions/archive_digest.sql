@@ -41,6 +41,9 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
     UNION ALL SELECT 'term', row_to_json(l),
       ROW(l.run_id, l.epoch, l.kind, l.owner, l.worker, l.previous_owner, l.previous_expires_at, l.created_at)::text
     FROM run JOIN archived_lease_journal l ON l.run_id = run.run_id
+    UNION ALL SELECT 'message', row_to_json(m),
+      ROW(m.event_id, m.run_id, m.task_id, m.name, m.key, m.data, m.sender, m.to_task, m.child_run_id, m.received, m.created_at)::text
+    FROM archived_run_events m WHERE m.task_id = p_task
     UNION ALL SELECT 'operation', operation.content, operation.line FROM operation
     UNION ALL SELECT 'event', row_to_json(e),
       ROW(e.operation_id, e.revision, e.entry, e.kind, e.from_status, e.to_status, e.owner, e.claim_revision, e.basis,

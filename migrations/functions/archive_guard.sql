@@ -28,6 +28,10 @@ BEGIN
     v_copied := EXISTS (
       SELECT FROM archived_lease_journal a
       WHERE a.run_id = OLD.run_id AND a.epoch = OLD.epoch AND a.xmin = v_me AND record_image_eq(a, OLD));
+  ELSIF TG_TABLE_NAME = 'run_events' THEN
+    v_copied := EXISTS (
+      SELECT FROM archived_run_events a
+      WHERE a.task_id = OLD.task_id AND a.event_id = OLD.event_id AND a.xmin = v_me AND record_image_eq(a, OLD));
   ELSIF TG_TABLE_NAME = 'operation_journal' THEN
     v_copied := EXISTS (
       SELECT FROM archived_operation_journal a

@@ -30,7 +30,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
       'message', format('deadline exceeded: %s', p_run.deadline)) END
     -- The last error since the run made progress.
     || coalesce((SELECT CASE WHEN j.kind = 'retry' THEN jsonb_strip_nulls(jsonb_build_object('error', j.payload -> 'error')) END
-                 FROM run_journal j WHERE j.run_id = p_run.run_id AND j.kind IN ('retry','step','plan')
+                 FROM run_journal j WHERE j.run_id = p_run.run_id AND j.kind IN ('retry','step','plan','event')
                  ORDER BY j.revision DESC LIMIT 1), '{}')
 $$;
 

@@ -127,7 +127,7 @@ BEGIN
   IF EXISTS (SELECT FROM added a
              WHERE a.revision <= 0 OR CASE a.kind
                  WHEN 'cancel' THEN (a.owner IS NULL) <> (a.epoch IS NULL) OR a.epoch <= 0
-                 ELSE a.kind NOT IN ('start','step','plan','checkpoint','note','park','retry','complete','fail')
+                 ELSE a.kind NOT IN ('start','step','plan','checkpoint','note','event','park','retry','complete','fail')
                    OR a.owner IS NULL OR (a.epoch > 0) IS NOT TRUE END
                OR NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = a.run_id OFFSET 0)) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a journal entry needs an existing run, and a lease unless it is a cancellation');

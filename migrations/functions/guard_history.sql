@@ -7,6 +7,10 @@ CREATE OR REPLACE TRIGGER agent_runs_kept BEFORE DELETE ON leasehold.agent_runs
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER tool_operations_kept BEFORE DELETE ON leasehold.tool_operations
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER run_events_kept BEFORE DELETE ON leasehold.run_events
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER child_tasks_kept BEFORE DELETE OR UPDATE OF task_id ON leasehold.child_tasks
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER run_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.run_journal
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('append-only');
 CREATE OR REPLACE TRIGGER lease_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.lease_journal
@@ -24,6 +28,8 @@ CREATE OR REPLACE TRIGGER archived_runs_append_only BEFORE DELETE OR UPDATE ON l
 CREATE OR REPLACE TRIGGER archived_run_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.archived_run_journal
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('append-only');
 CREATE OR REPLACE TRIGGER archived_lease_journal_append_only BEFORE DELETE OR UPDATE ON leasehold.archived_lease_journal
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('append-only');
+CREATE OR REPLACE TRIGGER archived_run_events_append_only BEFORE DELETE OR UPDATE ON leasehold.archived_run_events
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('append-only');
 CREATE OR REPLACE TRIGGER archived_operations_append_only BEFORE DELETE OR UPDATE ON leasehold.archived_operations
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('append-only');
@@ -52,6 +58,14 @@ CREATE OR REPLACE TRIGGER run_journal_untruncated BEFORE TRUNCATE ON leasehold.r
 CREATE OR REPLACE TRIGGER lease_journal_untruncated BEFORE TRUNCATE ON leasehold.lease_journal
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER operation_journal_untruncated BEFORE TRUNCATE ON leasehold.operation_journal
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER run_events_untruncated BEFORE TRUNCATE ON leasehold.run_events
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER archived_run_events_untruncated BEFORE TRUNCATE ON leasehold.archived_run_events
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER child_tasks_untruncated BEFORE TRUNCATE ON leasehold.child_tasks
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER child_updates_untruncated BEFORE TRUNCATE ON leasehold.child_updates
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER audit_log_untruncated BEFORE TRUNCATE ON leasehold.audit_log
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');

@@ -61,7 +61,7 @@ SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SE
 $$;
 
 -- read_journals shows the journal of each run (for_run) and, of the runs that it
--- resumes, the steps, plans and notes, the oldest run first.
+-- resumes, the steps, plans, notes and events, the oldest run first.
 CREATE OR REPLACE FUNCTION leasehold.read_journals(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid, run_id uuid, revision bigint, kind text, step_id text, payload jsonb,
   owner text, epoch bigint, call_id uuid, created_at timestamptz
@@ -91,7 +91,7 @@ BEGIN
       FROM agent_runs r CROSS JOIN LATERAL run_ancestry(r.resumed_from) a
       WHERE r.run_id = h.id AND r.resumed_from IS NOT NULL) a
     CROSS JOIN LATERAL (SELECT * FROM run_journal x WHERE x.run_id = a.run_id OFFSET 0) j
-    WHERE a.depth = 0 OR j.kind IN ('step','plan','note')
+    WHERE a.depth = 0 OR j.kind IN ('step','plan','note','event')
     ORDER BY h.id, a.depth DESC, j.revision;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_journals TO leasehold_worker;
@@ -101,6 +101,7 @@ GRANT EXECUTE ON FUNCTION leasehold.read_journals TO leasehold_worker;
 CREATE OR REPLACE FUNCTION leasehold.rejection_reason(p_id text) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT coalesce(CASE
+    WHEN j.kind = 'cancel' AND j.evidence ->> 'by' = 'workflow' THEN 'the workflow cancelled it'
     WHEN j.kind IN ('cancel','decide') THEN
       CASE j.kind WHEN 'cancel' THEN 'denied by ' ELSE 'marked as failed by ' END || (j.evidence ->> 'actor') || ': ' || (j.evidence ->> 'reason')
     WHEN o.capabilities ? 'hidden' THEN j.basis
@@ -118,7 +119,7 @@ CREATE OR REPLACE FUNCTION leasehold.read_runs_operations_v2(p_run uuid[], p_own
   for_run uuid,
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
-  created_at timestamptz, reason text
+  created_at timestamptz, updated_at timestamptz, reason text
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -129,7 +130,7 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT h.id, o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at,
+           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
            CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END
     FROM unnest(v_held) AS h(id)
     CROSS JOIN LATERAL (
@@ -149,7 +150,7 @@ CREATE OR REPLACE FUNCTION leasehold.finished_operations_v2(
 ) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
-  created_at timestamptz, reason text
+  created_at timestamptz, updated_at timestamptz, reason text
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -160,7 +161,7 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at,
+           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
            CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END
     FROM unnest(p_ids) AS i(id)
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o

@@ -45,6 +45,7 @@ DECLARE
   v_ok       integer[];
   v_ending   uuid[];
   v_resumes  boolean;
+  v_waits    jsonb[];  -- {item, keys} for each park that waits for more than time
 BEGIN
   IF v_n IS NULL OR v_n = 0 OR v_n > 100 THEN
     RAISE EXCEPTION 'a call holds 1 to 100 writes, got %', coalesce(v_n, 0) USING ERRCODE = 'LH003';
@@ -112,8 +113,13 @@ BEGIN
         WHEN q.kind = 'start' AND r.status <> 'pending' THEN 'conflict'
         WHEN q.kind <> 'start' AND r.status = 'pending' THEN 'not_running'
         WHEN r.revision IS DISTINCT FROM q.expected THEN 'conflict'
-        WHEN q.kind NOT IN ('start','step','plan','checkpoint','note','park','retry','complete','fail') THEN 'invalid'
+        WHEN q.kind NOT IN ('start','step','plan','checkpoint','note','event','park','retry','complete','fail') THEN 'invalid'
         WHEN q.kind = 'plan' AND r.deadline <= v_at THEN 'deadline'
+        WHEN q.kind = 'event' AND r.deadline <= v_at THEN 'deadline'
+        -- These wait for further locks, which only a write that is alone may do.
+        WHEN NOT (p_lock_timeout_ms > 0 AND v_n = 1) AND CASE q.kind
+            WHEN 'event' THEN p_payload[q.i] ? 'cancel' OR p_payload[q.i] -> 'child' ? 'adopt'
+            WHEN 'complete' THEN p_step[q.i] = 'continue-as-new' END THEN 'busy'
         ELSE 'ok'
       END AS outcome,
       CASE WHEN j.run_id IS NOT NULL THEN j.revision ELSE r.revision END AS revision,
@@ -227,18 +233,19 @@ BEGIN
     SELECT array_agg(DISTINCT w.item) INTO v_bad
     FROM unnest(p_wait_item, p_wait_op) AS w(item, id) WHERE NOT w.id = ANY (v_ops);
     v_outcome := mark(v_outcome, v_bad, 'busy');
-    SELECT array_agg(w.item) INTO v_bad
-    FROM (SELECT w.item
-          FROM unnest(p_wait_item, p_wait_op) AS w(item, id) JOIN tool_operations o ON o.operation_id = ANY (ARRAY[w.id])
-          GROUP BY w.item
-          HAVING bool_and(o.status IN ('succeeded','failed_final','cancelled'))) w;
-    v_outcome := mark(v_outcome, v_bad, 'ready');
   END IF;
   IF 'park' = ANY (p_kind) THEN
+    v_waits := ARRAY(
+      SELECT jsonb_build_object('item', q.i, 'keys', open_keys(q.run_id, w.operations, q.payload))
+      FROM unnest(p_run, p_kind, p_payload) WITH ORDINALITY AS q(run_id, kind, payload, i)
+      CROSS JOIN LATERAL (SELECT array_agg(x.id) FROM unnest(p_wait_item, p_wait_op) AS x(item, id) WHERE x.item = q.i) AS w(operations)
+      WHERE q.kind = 'park' AND (w.operations IS NOT NULL OR q.payload ? 'events'));
+    SELECT array_agg((w.wait -> 'item')::integer) INTO v_bad FROM unnest(v_waits) AS w(wait) WHERE w.wait -> 'keys' = '[]';
+    v_outcome := mark(v_outcome, v_bad, 'ready');
     -- A park that nothing would ever end.
     SELECT array_agg(q.i) INTO v_bad
     FROM unnest(p_kind, p_delay_ms) WITH ORDINALITY AS q(kind, delay_ms, i)
-    WHERE q.kind = 'park' AND q.delay_ms IS NULL AND NOT q.i = ANY (p_wait_item);
+    WHERE q.kind = 'park' AND q.delay_ms IS NULL AND NOT q.i = ANY (p_wait_item) AND (p_payload[q.i] ? 'events') IS NOT TRUE;
     v_outcome := mark(v_outcome, v_bad, 'invalid');
   END IF;
 
@@ -246,7 +253,9 @@ BEGIN
   v_ok := ARRAY(SELECT o.i FROM unnest(v_outcome) WITH ORDINALITY AS o(outcome, i) WHERE o.outcome = 'ok');
   IF cardinality(v_ok) > 0 THEN
     INSERT INTO run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at)
-    SELECT p_run[k.i], p_expected[k.i] + 1, p_kind[k.i], p_step[k.i], p_payload[k.i],
+    SELECT p_run[k.i], p_expected[k.i] + 1, p_kind[k.i], p_step[k.i],
+           -- A child's input is stored with the child; replay needs only its digest.
+           CASE p_kind[k.i] WHEN 'event' THEN p_payload[k.i] #- '{child,input}' ELSE p_payload[k.i] END,
            p_owner[k.i], p_epoch[k.i], p_call[k.i], v_at
     FROM unnest(v_ok) AS k(i);
 
@@ -260,9 +269,10 @@ BEGIN
         checkpoint  = CASE p_kind[k.i] WHEN 'checkpoint' THEN coalesce(p_payload[k.i], 'null') ELSE r.checkpoint END,
         result      = CASE p_kind[k.i] WHEN 'complete' THEN coalesce(p_payload[k.i], 'null') ELSE r.result END,
         failure     = CASE p_kind[k.i] WHEN 'fail' THEN coalesce(p_payload[k.i], 'null') ELSE r.failure END,
-        journal_format = CASE p_kind[k.i] WHEN 'note' THEN greatest(r.journal_format, 2) ELSE r.journal_format END,
+        journal_format = CASE WHEN p_kind[k.i] IN ('note','event') OR (p_kind[k.i] = 'park' AND p_payload[k.i] ? 'events')
+                              THEN greatest(r.journal_format, 2) ELSE r.journal_format END,
         attempts    = CASE WHEN p_kind[k.i] = 'checkpoint' AND p_step[k.i] = 'repeated' THEN r.attempts
-                           WHEN p_kind[k.i] IN ('step','plan','checkpoint') THEN 0
+                           WHEN p_kind[k.i] IN ('step','plan','checkpoint','event') THEN 0
                            WHEN p_kind[k.i] = 'park' THEN greatest(r.attempts - 1, 0)
                            ELSE r.attempts END,
         updated_at  = v_at,
@@ -311,11 +321,11 @@ BEGIN
       INSERT INTO run_blocks (run_id)
       SELECT p_run[k.i] FROM unnest(v_ok) AS k(i) WHERE p_kind[k.i] = 'park' AND p_payload[k.i] ? 'blocked'
       ON CONFLICT DO NOTHING;
-      INSERT INTO run_waits (run_id, operations, remaining, created_at)
-      SELECT p_run[w.item], array_agg(w.id), count(*), v_at
-      FROM unnest(p_wait_item, p_wait_op) AS w(item, id) JOIN tool_operations o ON o.operation_id = ANY (ARRAY[w.id])
-      WHERE w.item = ANY (v_ok) AND o.status NOT IN ('succeeded','failed_final','cancelled')
-      GROUP BY w.item ORDER BY p_run[w.item];
+      INSERT INTO run_waits (run_id, operations, remaining, questions, created_at)
+      SELECT p_run[w.item], w.keys, CASE WHEN p_payload[w.item] ? 'any' THEN 1 ELSE cardinality(w.keys) END,
+             p_payload[w.item] -> 'questions', v_at
+      FROM unnest(v_waits) AS x(wait), jsonb_to_record(x.wait) AS w(item integer, keys text[])
+      WHERE w.item = ANY (v_ok) ORDER BY p_run[w.item];
       -- A run with a deadline is looked at when the deadline comes, whatever it
       -- waits for.
       INSERT INTO run_queue AS x (run_id, workflow, queue, priority, available_at, ready)
@@ -329,7 +339,14 @@ BEGIN
         SET available_at = least(x.available_at, excluded.available_at), ready = x.ready OR excluded.ready;
     END IF;
 
+    IF 'event' = ANY (p_kind) THEN
+      PERFORM apply_event(p_run[k.i], p_payload[k.i], v_at) FROM unnest(v_ok) AS k(i) WHERE p_kind[k.i] = 'event';
+    END IF;
+
     IF cardinality(v_ending) > 0 THEN
+      IF v_n = 1 AND p_kind[1] = 'complete' AND p_step[1] = 'continue-as-new' THEN
+        PERFORM continue_as_new(p_run[1], p_payload[1] -> 'continued_with', v_at);
+      END IF;
       IF 'fail' = ANY (p_kind) THEN
         PERFORM compensate_runs(v_ending, v_at);
       END IF;

@@ -96,6 +96,23 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 
+-- open_operations_of lists up to 100 operations of a task and its descendants that prevent a retry:
+-- those that an ended run left open.
+CREATE OR REPLACE FUNCTION leasehold.open_operations_of(p_task text) RETURNS text[]
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  WITH RECURSIVE family AS (
+    SELECT r.run_id, r.finished_at FROM agent_runs r WHERE r.task_id = p_task
+    UNION ALL
+    SELECT d.* FROM family f CROSS JOIN LATERAL (
+      SELECT r.run_id, r.finished_at FROM agent_runs r
+      WHERE r.task_id = ANY (ARRAY(SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = f.run_id)) OFFSET 0) d
+  )
+  SELECT ARRAY(
+    SELECT o.operation_id FROM family f
+    CROSS JOIN LATERAL (SELECT x.operation_id, x.status FROM tool_operations x WHERE x.run_id = f.run_id OFFSET 0) o
+    WHERE f.finished_at IS NOT NULL AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
+$$;
+
 -- retry_task gives a task a new run, once its active run is final and none of
 -- its earlier operations is in doubt. By default the new run resumes: finished
 -- steps return their stored results under their old operation ids. Fresh starts
@@ -135,9 +152,7 @@ BEGIN
     RETURN QUERY SELECT 'run_live', v_old.run_id, NULL::text[];
     RETURN;
   END IF;
-  v_effects := ARRAY(
-    SELECT o.operation_id FROM agent_runs r JOIN tool_operations o USING (run_id)
-    WHERE r.task_id = p_task AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100);
+  v_effects := open_operations_of(p_task);
   IF cardinality(v_effects) > 0 THEN
     RETURN QUERY SELECT 'open_operations', v_old.run_id, v_effects;
     RETURN;
@@ -149,7 +164,10 @@ BEGIN
   IF p_fresh AND NOT p_repeat_effects THEN
     v_effects := ARRAY(
       SELECT o.operation_id FROM agent_runs r JOIN tool_operations o USING (run_id)
-      WHERE r.task_id = p_task AND o.status = 'succeeded' ORDER BY 1 LIMIT 100);
+      WHERE r.task_id = p_task AND o.status = 'succeeded'
+      UNION ALL  -- a fresh run starts its children again
+      SELECT c.task_id FROM agent_runs r JOIN child_tasks c ON c.parent_run_id = r.run_id WHERE r.task_id = p_task
+      ORDER BY 1 LIMIT 100);
     IF cardinality(v_effects) > 0 THEN
       RETURN QUERY SELECT 'effects_exist', v_old.run_id, v_effects;
       RETURN;
@@ -168,6 +186,8 @@ BEGIN
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = v_at WHERE t.task_id = p_task;
   INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
   VALUES (v_new, v_old.workflow, v_old.queue, v_old.priority, v_at, true);
+  -- A fresh run needs its signals again.
+  UPDATE run_events e SET key = NULL WHERE p_fresh AND e.task_id = p_task AND e.key IS NOT NULL;
   PERFORM write_audit(p_actor, 'retry', p_task, v_new, NULL, p_reason,
     jsonb_build_object('previous_run_id', v_old.run_id, 'fresh', p_fresh, 'repeat_effects', p_repeat_effects));
   RETURN QUERY SELECT 'ok', v_new, NULL::text[];

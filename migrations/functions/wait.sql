@@ -1,6 +1,8 @@
 -- No wake-up is lost: a park re-checks what it waits for under the locks of
 -- the awaited operations, so whoever finishes one either committed before the
--- park looked, or finds its wait row here, in a later statement.
+-- park looked, or finds its wait row here, in a later statement. Signals and the
+-- ends of children use the same row, under the run's lock. run_waits.operations
+-- holds their names beside the operation ids.
 
 -- wake_waiters counts finished operations down in their runs' wait rows. Called
 -- by whoever finished them, with the operations' locks held. It never touches a
@@ -20,17 +22,25 @@ BEGIN
     WHERE w.run_id = ANY (ARRAY(SELECT DISTINCT o.run_id FROM unnest(p_operations) AS q(id)
                                 CROSS JOIN LATERAL (SELECT x.run_id FROM tool_operations x
                                                     WHERE x.operation_id = q.id OFFSET 0) o)));
-  IF cardinality(v_runs) = 0 THEN
-    RETURN false;
-  END IF;
+  RETURN cardinality(v_runs) > 0 AND wake_runs(v_runs, p_operations);
+END $$;
+
+-- wake_runs counts p_keys down in the waits of p_runs, and queues the runs that reach zero.
+CREATE OR REPLACE FUNCTION leasehold.wake_runs(p_runs uuid[], p_keys text[]) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+DECLARE
+  v_runs uuid[] := p_runs;
+BEGIN
   -- A run whose wait has a time limit is in the queue, too. Whoever acquires it then
   -- holds its place there and removes the wait: the same order as here, or each waits
   -- for the other.
   PERFORM FROM run_queue q WHERE q.run_id = ANY (v_runs) ORDER BY q.run_id FOR UPDATE;
   v_runs := ARRAY(SELECT w.run_id FROM run_waits w WHERE w.run_id = ANY (v_runs) ORDER BY w.run_id FOR UPDATE);
   UPDATE run_waits w
-  SET remaining = w.remaining - (
-    SELECT count(*) FROM unnest(w.operations) AS a(id) WHERE a.id = ANY (p_operations))::integer
+  SET remaining = greatest(0, w.remaining - (
+    SELECT count(*) FROM unnest(w.operations) AS a(id) WHERE a.id = ANY (p_keys)))
   WHERE w.run_id = ANY (v_runs);
 
   WITH over AS (
@@ -43,6 +53,21 @@ BEGIN
   ON CONFLICT (run_id) DO UPDATE
     SET available_at = least(q.available_at, excluded.available_at), ready = true;
   RETURN FOUND;
+END $$;
+
+-- open_keys returns those of a park's operations and events that are still to come. It is empty if
+-- the wait is over, which the first of them decides if the park says "any".
+CREATE OR REPLACE FUNCTION leasehold.open_keys(p_run uuid, p_operations text[], p_park jsonb) RETURNS text[]
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (
+    SELECT coalesce(CASE WHEN p_park ? 'any' AND bool_or(k.done) THEN NULL ELSE array_agg(k.id) FILTER (WHERE NOT k.done) END, '{}')
+    FROM (SELECT w.id, (SELECT o.status IN ('succeeded','failed_final','cancelled') FROM tool_operations o WHERE o.operation_id = w.id)
+          FROM unnest(p_operations) AS w(id)
+          UNION ALL
+          SELECT w.id, EXISTS (SELECT FROM run_events e WHERE e.run_id = p_run AND e.name = w.id AND NOT e.received OFFSET 0)
+          FROM jsonb_array_elements_text(p_park -> 'events') AS w(id) OFFSET 0) AS k(id, done));
 END $$;
 
 -- cancel_prepared resolves what an ending run had planned and nobody has claimed.

@@ -9,6 +9,8 @@ const (
 	// MaxValueBytes limits what a workflow stores: a request, a step's result,
 	// a checkpoint or the run's result.
 	MaxValueBytes = 64 << 20
+	// MaxSignalBytes limits the data of a signal.
+	MaxSignalBytes = 1 << 20
 )
 
 // CheckSize returns an error that wraps ErrInvalid if size exceeds limit, which

@@ -90,6 +90,9 @@ func ValidateTenant(s string) error { return validateName("tenant", s, MaxTenant
 // "A-Za-z0-9._:-".
 func ValidateStepID(s StepID) error { return validateName("step id", string(s), MaxStepID) }
 
+// ValidateSignalName applies the rules of [ValidateStepID] to a signal's name.
+func ValidateSignalName(s string) error { return validateName("signal name", s, MaxStepID) }
+
 // ValidateTaskID returns an error unless s is 1 to [MaxTaskID] bytes of printable
 // text. Control and invisible characters are rejected, because they make different
 // IDs look the same.

@@ -49,7 +49,7 @@ func (s *Store) FindArchivedTasks(ctx context.Context, ids []protocol.TaskID) ([
 
 // ArchivedRow is one row of an archived task, as it was when the task was archived.
 type ArchivedRow struct {
-	Kind    string          // run, step, term, operation, event or desk
+	Kind    string          // run, step, term, message, operation, event or desk
 	SHA256  string          // by which it counts in the task's digest
 	Content json.RawMessage // its columns; what is sealed is sealed here
 }

@@ -107,6 +107,9 @@ var withoutLease = map[string]string{
 	"acquire_runs_v2":           "as acquire_runs",
 	"acquire_lease_v2":          "as acquire_lease",
 	"continue_run":              "operator; only the mismatch that was seen, audited",
+	"send_signal":               "operator; adds to the mailbox of a live run, audited",
+	"relay_child_updates":       "applies only what a protected write or the end of a run has queued",
+	"export_run":                "reads one run",
 	"blocked_runs":              "reads which runs are blocked",
 	"last_entry":                "reads one journal entry",
 	"read_desk":                 "reads one operation",
@@ -284,7 +287,7 @@ func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
 // TestAStaleLeaseChangesNoRowThroughAnyFunction.
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
-	"read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
+	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 }
 
 func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
@@ -293,6 +296,7 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 	run := b.task(func(n *store.NewTask) { n.TraceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" })
 	h := b.acquire(run, ttl)
 	op := h.plan("charge", "pay", keyed)
+	b.signal(run, "go")
 	const state = `SELECT string_agg(x, '|') FROM (
 	  SELECT r::text FROM leasehold.agent_runs r UNION ALL SELECT l::text FROM leasehold.worker_leases l UNION ALL
 	  SELECT o::text FROM leasehold.tool_operations o UNION ALL SELECT j::text FROM leasehold.run_journal j UNION ALL
@@ -315,6 +319,7 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 			"release_leases":       {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.release_leases(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_runs":            {`SELECT count(*) FROM leasehold.read_runs(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"read_events":          {`SELECT count(*) FROM leasehold.read_events($1, $2, $3, '{go}')`, []any{run, owner, l.Epoch}},
 			"read_traceparent":     {`SELECT count(*) FROM leasehold.read_traceparent($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"read_journals":        {`SELECT count(*) FROM leasehold.read_journals(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_runs_operations": {`SELECT count(*) FROM leasehold.read_runs_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
@@ -338,7 +343,7 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 			}{`SELECT leasehold.commit_steps(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4::bigint], ARRAY[gen_random_uuid()],
 			     ARRAY[$5], ARRAY['s'], ARRAY['1'::jsonb], ARRAY[1000::bigint], '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}')::integer`, []any{run, owner, l.Epoch, h.revision, kind}}
 		}
-		for _, kind := range []string{"start", "step", "plan", "checkpoint", "note", "park", "retry", "complete", "fail"} {
+		for _, kind := range []string{"start", "step", "plan", "checkpoint", "note", "event", "park", "retry", "complete", "fail"} {
 			calls["commit_runs "+kind] = struct {
 				sql  string
 				args []any

@@ -61,12 +61,17 @@ func everything(t *testing.T) *bundle {
 	b := setup(t)
 	_, old := b.ended(protocol.OperationSucceeded)
 	_, _, doubted := b.doubted(keyed)
+	signalled := b.running()
+	b.signal(signalled.lease.RunID, "go")
+	signalled.must(store.WriteComplete, nil)
 	b.age("2 days")
 	b.plant(old, `INSERT INTO leasehold.operation_desk VALUES (@op, 'ann', NULL, now() - interval '2 days')`)
 	if moved := b.archive(afterAnHour); moved.Runs == 0 {
 		t.Fatal("nothing was archived")
 	}
 	b.scene()
+	b.withSignal()
+	b.withEndedChild()
 	if err := b.operator.AssignOperation(b.ctx, store.Assignment{
 		OperationID: protocol.OperationID(doubted.op), Revision: 2, To: "ann", Actor: store.Actor{Name: "ann", Reason: "mine"},
 	}); err != nil {
@@ -204,6 +209,7 @@ func backwards(b *bundle) {
 // deletable names the tables whose rows may go as such, and why.
 var deletable = map[string]string{
 	"run_queue":      "a place in the queue is given up by the acquisition; it is no history",
+	"child_updates":  "an update is deleted when it is applied",
 	"run_waits":      "a wait ends; it is no history",
 	"tool_state":     "a pause is an advice to dispatchers; it is no history",
 	"run_blocks":     "the sweep removes finished runs; the journal has the history",

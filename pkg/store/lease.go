@@ -240,6 +240,8 @@ const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM lea
 // queue and returns them; fewer only if there are no more that nobody else has
 // locked. After a full batch the next call goes on behind it, whoever makes it, so
 // that a dead fleet of any size is walked once and not once for each batch.
+//
+// The last call of a sweep also relays the child updates that a crash has left.
 func (s *Store) RequeueExpired(ctx context.Context, limit int) ([]RequeueOutcome, error) {
 	after := s.swept.position()
 	out, err := s.requeueAfter(ctx, after, limit)
@@ -257,6 +259,9 @@ func (s *Store) RequeueExpired(ctx context.Context, limit int) ([]RequeueOutcome
 	}
 	if len(out) > 0 {
 		s.hints.send(ChannelRuns)
+	}
+	if err == nil && len(out) < limit {
+		err = s.RelayChildUpdates(ctx)
 	}
 	return out, err
 }

@@ -269,6 +269,7 @@ func (s *Store) CancelRun(ctx context.Context, run protocol.RunID, by Actor) err
 	}
 	switch rows[0].Outcome {
 	case "ok":
+		_ = s.RelayChildUpdates(ctx) // the cancel is committed, and the next sweep relays what is left
 		return nil
 	case "missing":
 		return fmt.Errorf("cancel run %s: %w", run, protocol.ErrNotFound)

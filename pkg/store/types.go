@@ -121,6 +121,7 @@ const (
 	WritePlan       WriteKind = "plan"       // operations registered with their step
 	WriteCheckpoint WriteKind = "checkpoint" // replaces the run's checkpoint
 	WriteNote       WriteKind = "note"       // needed for replay, but no progress; raises the journal format to 2
+	WriteEvent      WriteKind = "event"      // a child, a receipt, a selection or a cancellation; raises the journal format to 2
 	WritePark       WriteKind = "park"       // waits; releases the lease
 	WriteRetry      WriteKind = "retry"      // gives up this attempt; releases the lease
 	WriteComplete   WriteKind = "complete"   // running -> succeeded
@@ -130,6 +131,10 @@ const (
 // RepeatedCheckpoint is the StepID of a checkpoint that a replay writes again. It does not reset
 // the run's attempts.
 const RepeatedCheckpoint protocol.StepID = "repeated"
+
+// ContinueAsNew is the StepID of a completion that starts the task's next run. Its payload is
+// {"continued_with": INPUT}.
+const ContinueAsNew protocol.StepID = "continue-as-new"
 
 // Write is one protected write of one run: lease, expected revision, call id
 // and what to write. Exactly one row of run_journal comes of it.

@@ -114,7 +114,7 @@ func delayOf(w *Write) *int64 {
 			return nil
 		}
 		ms = w.Wait.Timeout.Milliseconds()
-	case WriteStart, WriteStep, WritePlan, WriteCheckpoint, WriteNote, WriteComplete, WriteFail:
+	case WriteStart, WriteStep, WritePlan, WriteCheckpoint, WriteNote, WriteEvent, WriteComplete, WriteFail:
 		return nil
 	}
 	return &ms
@@ -128,6 +128,8 @@ func (w *Write) size() int {
 	}
 	return n
 }
+
+func (w *Write) continues() bool { return w.Kind == WriteComplete && w.StepID == ContinueAsNew }
 
 type writeRow struct {
 	Item       int
@@ -148,7 +150,11 @@ func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int
 	registered := 0
 	for _, r := range rows {
 		if r.Outcome == "ok" {
-			registered += len(list[r.Item-1].Operations)
+			w := list[r.Item-1]
+			registered += len(w.Operations)
+			if w.Kind == WriteEvent || w.continues() {
+				s.hints.send(ChannelRuns) // it may have created a run
+			}
 		}
 	}
 	if registered > 0 {
@@ -188,10 +194,10 @@ func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	for _, w := range list {
 		switch w.Kind {
 		case WriteStep, WriteCheckpoint, WritePlan, WriteComplete:
-			if w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint {
+			if w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint || w.continues() {
 				return "", nil
 			}
-		case WriteStart, WriteNote, WritePark, WriteRetry, WriteFail:
+		case WriteStart, WriteNote, WriteEvent, WritePark, WriteRetry, WriteFail:
 			return "", nil
 		}
 		for _, op := range w.Operations {

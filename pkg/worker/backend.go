@@ -53,6 +53,8 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 		if w.Kind = store.WriteCheckpoint; rec.Repeated {
 			w.StepID = store.RepeatedCheckpoint
 		}
+	case workflow.RecordEvent:
+		w.Kind = store.WriteEvent
 	case workflow.RecordPlan:
 		w.Kind = store.WritePlan
 		if tool, lacking := s.lacks(rec.Intents); lacking {

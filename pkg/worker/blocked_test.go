@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
@@ -12,7 +13,7 @@ import (
 )
 
 func (c code) strict() workflow.Workflow {
-	return workflow.Define("w", func(ctx context.Context, r *workflow.Run) (bool, error) { return true, c(ctx, r) })
+	return workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
 }
 
 func (s *shop) continuePast(reason string) {

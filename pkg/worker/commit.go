@@ -90,7 +90,7 @@ func givesUp(kind store.WriteKind) bool {
 	switch kind {
 	case store.WritePark, store.WriteRetry, store.WriteComplete, store.WriteFail:
 		return true
-	case store.WriteStart, store.WriteStep, store.WritePlan, store.WriteCheckpoint, store.WriteNote:
+	case store.WriteStart, store.WriteStep, store.WritePlan, store.WriteCheckpoint, store.WriteNote, store.WriteEvent:
 	}
 	return false
 }
@@ -124,11 +124,14 @@ func (s *session) accepted(w store.Write, began protocol.Instant, res store.Writ
 		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.born))
 	case store.WriteFail:
 		s.span.RunEnded(protocol.RunFailed, time.Since(s.born))
-	case store.WriteStep, store.WritePlan:
+	case store.WriteStep, store.WritePlan, store.WriteEvent:
 		s.advanced = true
 	case store.WriteCheckpoint:
 		s.advanced = s.advanced || w.StepID != store.RepeatedCheckpoint
 	case store.WriteStart, store.WriteNote, store.WritePark, store.WriteRetry:
+	}
+	if kind == store.WriteEvent || kind == store.WriteFail || kind == store.WriteComplete && s.acquired.TaskID.IsChild() {
+		signal(s.childUpdates)
 	}
 	if !w.KeepExpiry {
 		s.trust.Extend(began, s.cfg.LeaseTTL)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -31,7 +32,7 @@ func (s *session) finish(out workflow.Outcome) error {
 	}
 	switch out.Kind {
 	case workflow.Succeeded:
-		return s.complete(out.Result)
+		return s.complete(out)
 	case workflow.Failed:
 		return s.end(store.WriteFail, out.Err)
 	case workflow.Retry:
@@ -50,9 +51,13 @@ func (s *session) finish(out workflow.Outcome) error {
 // complete ends the run as succeeded. Operations that the code has registered
 // in an earlier execution and did not come back to are waited for first: a
 // finished run leaves no doubt behind.
-func (s *session) complete(result json.RawMessage) error {
+func (s *session) complete(out workflow.Outcome) error {
+	w := store.Write{Kind: store.WriteComplete, Payload: out.Result}
+	if out.Continued {
+		w.StepID, w.Payload = store.ContinueAsNew, fmt.Appendf(nil, `{"continued_with":%s}`, out.Result)
+	}
 	for {
-		_, err := s.commit(s.ctx, store.Write{Kind: store.WriteComplete, Payload: result})
+		_, err := s.commit(s.ctx, w)
 		switch {
 		case err == nil:
 			s.log.Info("run succeeded", "revision", s.revision.Load())

@@ -18,6 +18,10 @@ type parkRecord struct {
 	Operations  int                `json:"operations,omitempty"`
 	MissingTool string             `json:"missing_tool,omitempty"`
 	Blocked     *protocol.Mismatch `json:"blocked,omitempty"`
+	// The database reads these three, which are those of workflow.Awaited.
+	Events    []string            `json:"events,omitempty"`
+	Any       bool                `json:"any,omitempty"`
+	Questions []protocol.Question `json:"questions,omitempty"`
 	// Since is when the run first lacked the tool or was blocked, by the database's clock.
 	Since time.Time `json:"since,omitzero"`
 }
@@ -26,7 +30,7 @@ type parkRecord struct {
 func lastPark(journal []store.JournalEntry) (rec parkRecord) {
 	for _, e := range slices.Backward(journal) {
 		kind := store.WriteKind(e.Kind)
-		if kind == store.WriteStep || kind == store.WritePlan || kind == store.WritePark && json.Unmarshal(e.Payload, &rec) == nil {
+		if kind == store.WriteStep || kind == store.WritePlan || kind == store.WriteEvent || kind == store.WritePark && json.Unmarshal(e.Payload, &rec) == nil {
 			break
 		}
 	}

@@ -30,8 +30,10 @@ type session struct {
 	wf      workflow.Workflow
 	log     *slog.Logger
 	metrics Metrics
-	// promises is the worker's.
-	promises map[string]json.RawMessage
+	// These are the worker's.
+	childUpdates chan<- struct{}
+	freeSlots    func() int
+	promises     map[string]json.RawMessage
 
 	lease    protocol.Lease
 	acquired store.Acquired
@@ -79,7 +81,8 @@ func newSession(
 		lease: a.Lease, acquired: a, ahead: ahead, began: began,
 		trust: protocol.NewTrust(w.cfg.TrustMargin),
 		life:  life, draining: draining,
-		done: make(chan struct{}),
+		done: make(chan struct{}), childUpdates: w.childUpdates,
+		freeSlots: func() int { free, _ := w.capacity(); return free },
 	}
 	s.trust.Extend(began, w.cfg.LeaseTTL)
 	s.revision.Store(int64(a.Revision))

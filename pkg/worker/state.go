@@ -23,7 +23,7 @@ func stateOf(rs *store.RunState) workflow.State {
 	}
 	for _, e := range rs.Journal {
 		switch kind := store.WriteKind(e.Kind); {
-		case kind == store.WriteStep || kind == store.WritePlan || kind == store.WriteNote:
+		case kind == store.WriteStep || kind == store.WritePlan || kind == store.WriteNote || kind == store.WriteEvent:
 			state.Journal = append(state.Journal, workflow.Entry{Step: e.StepID, Payload: e.Payload, CreatedAt: e.CreatedAt, RunID: e.RunID})
 		case kind == store.WriteCheckpoint && e.StepID != store.RepeatedCheckpoint:
 			state.Checkpoints = append(state.Checkpoints, workflow.CheckpointEntry{Payload: e.Payload, After: len(state.Journal)})
@@ -39,7 +39,7 @@ func operationsOf(ops []store.Operation) []workflow.Operation {
 		out[i] = workflow.Operation{
 			ID: op.ID, RunID: op.RunID, Step: op.StepID, Version: op.EffectVersion,
 			Tool: op.Tool, Digest: op.Digest, Status: op.Status, Amended: op.Amended,
-			RemoteID: op.RemoteID, Result: op.Result, CreatedAt: op.CreatedAt, Reason: op.Reason,
+			RemoteID: op.RemoteID, Result: op.Result, CreatedAt: op.CreatedAt, UpdatedAt: op.UpdatedAt, Reason: op.Reason,
 		}
 	}
 	return out

@@ -55,6 +55,8 @@ type Worker struct {
 	hint chan struct{}
 	// freed says that a slot has become free.
 	freed chan struct{}
+	// childUpdates says that there may be child updates to relay.
+	childUpdates chan struct{}
 	// asked is when the queue was last asked; take's alone.
 	asked time.Time
 
@@ -71,15 +73,16 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		return nil, err
 	}
 	w := &Worker{
-		cfg:       cfg,
-		store:     st,
-		workflows: make(map[string]workflow.Workflow, len(workflows)),
-		log:       log,
-		metrics:   metrics.withDefaults(),
-		hint:      make(chan struct{}, 1),
-		freed:     make(chan struct{}, 1),
-		promises:  make(map[string]json.RawMessage, len(cfg.Tools)),
-		sessions:  make(map[*session]struct{}),
+		cfg:          cfg,
+		store:        st,
+		workflows:    make(map[string]workflow.Workflow, len(workflows)),
+		log:          log,
+		metrics:      metrics.withDefaults(),
+		hint:         make(chan struct{}, 1),
+		freed:        make(chan struct{}, 1),
+		childUpdates: make(chan struct{}, 1),
+		promises:     make(map[string]json.RawMessage, len(cfg.Tools)),
+		sessions:     make(map[*session]struct{}),
 	}
 	for tool, capabilities := range cfg.Tools {
 		text, err := json.Marshal(struct {
@@ -123,6 +126,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	services.Go(func() { w.waiter.run(life) })
 	services.Go(func() { w.listen(life, store.ChannelResults, w.waiter.hint) })
 	services.Go(func() { w.listen(ctx, store.ChannelRuns, func(store.Hint) { signal(w.hint) }) })
+	services.Go(func() { w.relay(life) })
 	services.Go(func() { w.sweep(ctx) })
 
 	w.take(ctx, life, draining)

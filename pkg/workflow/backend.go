@@ -35,6 +35,8 @@ const (
 	RecordStep RecordKind = iota + 1
 	RecordPlan
 	RecordCheckpoint
+	// RecordEvent starts a child, receives an event, selects or cancels. Only an [EventBackend] gets it.
+	RecordEvent
 )
 
 // Record is a journal write. Payload must be JSON that jsonb can store.
@@ -96,6 +98,9 @@ type State struct {
 	Checkpoints []CheckpointEntry
 	// Allowed is the mismatch that an operator has let the run continue past, if any.
 	Allowed protocol.Mismatch
+	// DryRun stops the execution at the first local step that is not recorded, and fills
+	// [Outcome.Unreached].
+	DryRun bool
 }
 
 // CheckpointEntry is one journaled checkpoint.
@@ -130,4 +135,6 @@ type Operation struct {
 	CreatedAt time.Time
 	// Reason says why the tool or an operator refused the operation.
 	Reason string
+	// UpdatedAt is when a final operation ended, by the database clock.
+	UpdatedAt time.Time
 }

@@ -26,6 +26,8 @@ type batch struct {
 	recordDeadline func()
 	// planned has the position of the last plan that each run wrote for these calls.
 	planned map[protocol.RunID]int
+	// async marks the call of a future. Its run goes on without having seen the outcome.
+	async bool
 }
 
 type pendingCall struct {
@@ -55,8 +57,8 @@ func (r *Run) newBatch(calls []Call, recordDeadline func()) (*batch, error) {
 	return b, nil
 }
 
-// execute matches the calls with the ledger, registers the rest, and waits for all.
-func (b *batch) execute(ctx context.Context) error {
+// start matches the calls with the ledger and registers the rest.
+func (b *batch) start(ctx context.Context) error {
 	var missing []*pendingCall
 	for i := range b.calls {
 		c := &b.calls[i]
@@ -72,7 +74,12 @@ func (b *batch) execute(ctx context.Context) error {
 		if c.sealed, err = b.seal(c.intent, ""); err != nil {
 			return err
 		}
-		if err := b.checkNewCall(c); err != nil {
+		if b.async && len(b.planned) > 0 {
+			err = b.checkRestart(c.intent.Step, c.sealed.describe())
+		} else {
+			err = b.checkNewCall(c)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -90,7 +97,7 @@ func (b *batch) execute(ctx context.Context) error {
 		}
 		missing = missing[n:]
 	}
-	return b.await(ctx, b.calls...)
+	return nil
 }
 
 // match sets c.op to the recorded operation that answers the call, if there is one.
@@ -185,19 +192,7 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 // await waits until the operations of the calls are final, and those that they were amended to.
 func (b *batch) await(ctx context.Context, calls ...pendingCall) error {
 	for {
-		var open []protocol.OperationID
-		for _, c := range calls {
-			switch op := b.journal.last(c.op); {
-			case !op.Status.Final():
-				open = append(open, op.ID)
-			case op.Amended > op.Version:
-				id, err := protocol.NewOperationID(b.state.Tenant, b.state.RunID, op.Step, op.Amended)
-				if err != nil {
-					return fmt.Errorf("name operation of step %q: %w", op.Step, err)
-				}
-				open = append(open, id)
-			}
-		}
+		open := b.open(calls...)
 		if len(open) == 0 {
 			return nil
 		}
@@ -215,6 +210,21 @@ func (b *batch) await(ctx context.Context, calls ...pendingCall) error {
 	}
 }
 
+// open returns the operations of the calls that are not known to be final.
+func (b *batch) open(calls ...pendingCall) (ids []protocol.OperationID) {
+	for _, c := range calls {
+		switch op := b.journal.last(c.op); {
+		case !op.Status.Final():
+			ids = append(ids, op.ID)
+		case op.Amended > op.Version:
+			// It cannot fail: the ledger has an operation with this id.
+			id, _ := protocol.NewOperationID(b.state.Tenant, b.state.RunID, op.Step, op.Amended)
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // results returns the outcomes of the calls, which are all final.
 func (b *batch) results() ([]Result, error) {
 	results := make([]Result, len(b.calls))
@@ -229,7 +239,7 @@ func (b *batch) results() ([]Result, error) {
 		if op.Status != protocol.OperationSucceeded {
 			continued := b.journal.continuedPast(op, max(op.position, b.planned[op.RunID]))
 			results[i].Value, results[i].Err = nil, b.rejection(op, value, continued)
-			failure = stepFailure{append(failure.steps, op.Step), append(failure.errs, results[i].Err), failure.journaled || continued}
+			failure = stepFailure{append(failure.steps, op.Step), append(failure.errs, results[i].Err), failure.journaled || continued || b.async}
 		} else if err := protocol.CheckResultSize(value); err != nil {
 			b.oversized = fmt.Errorf("result of step %q: %w", op.Step, err)
 			results[i].Value, results[i].Oversized = json.RawMessage("<"+b.oversized.Error()+">"), value
@@ -256,7 +266,7 @@ func (b *batch) rejection(op operation, response json.RawMessage, continued bool
 	}
 	switch {
 	case b.journal.rejections[op.Step] > op.position:
-	case !continued:
+	case !continued || b.async || b.journal.cancels[op.Step].position > 0:
 		b.pending = append(b.pending, note{step: op.Step, Rejected: true})
 	default:
 		// A worker of journal format 1 handled it. Its error text had no reason, and may be

@@ -3,6 +3,7 @@ package workflow
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -47,9 +48,10 @@ type Result struct {
 // existing operation. It returns a [*CallError] if the operation failed or was
 // cancelled.
 //
-// A deadline on ctx is durable and keeps running while the run is parked. If ctx
-// ends after registration, Call returns the context's error and the operation may
-// still take effect.
+// A deadline on ctx is durable and keeps running while the run is parked. When it
+// passes, Call returns an error that wraps the context's. Under strict replay the
+// operation is cancelled if it is unsent, and otherwise the error also wraps
+// [ErrMayTakeEffect]. Without strict replay the operation is never cancelled.
 func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request any) (json.RawMessage, error) {
 	results, err := r.CallAll(ctx, Call{Step: id, Tool: tool, Request: request})
 	if err != nil {
@@ -84,12 +86,18 @@ func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {
 	}
 	batch, err := r.newBatch(calls, recordDeadline)
 	if err == nil {
-		err = batch.execute(ctx)
+		err = batch.start(ctx)
 	}
 	if err != nil {
 		return nil, r.fail(id, err)
 	}
-	return batch.results()
+	err = batch.await(ctx, batch.calls...)
+	// Released programs may rely on a call being sent after its timeout.
+	_, cancellable := r.backend.(EventBackend)
+	if err == nil || cancellable && r.options.Strict && r.over() == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return batch.finish(ctx, id)
+	}
+	return nil, r.fail(id, err)
 }
 
 // intent builds the unsealed intent of a call.

@@ -74,6 +74,8 @@ type checkpointHistory struct {
 	// earlier has the journal position of each recorded value. It is nil unless this execution
 	// resumed from a checkpoint.
 	earlier map[string]int
+	// resumedAt is the position of that checkpoint.
+	resumedAt int
 }
 
 func (r *Run) resumeFromCheckpoint() {
@@ -85,8 +87,8 @@ func (r *Run) resumeFromCheckpoint() {
 	if !ok {
 		position = r.journal.length
 	}
-	r.reached = max(r.reached, position)
-	maps.DeleteFunc(r.journal.unvisited, func(_ protocol.StepID, op operation) bool { return op.position <= position })
+	r.reached, r.checkpoints.resumedAt = max(r.reached, position), position
+	maps.DeleteFunc(r.journal.unvisited, func(_ protocol.StepID, op milestone) bool { return op.position <= position })
 	for id, p := range r.journal.patches {
 		p.reached = p.reached || p.position <= position
 		r.journal.patches[id] = p

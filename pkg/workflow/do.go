@@ -2,10 +2,10 @@ package workflow
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -23,16 +23,12 @@ func Do[T any](ctx context.Context, run *Run, id protocol.StepID, fn func(contex
 	if err != nil {
 		return zero, err
 	}
+	if _, replayed := run.journal.steps[id]; replayed {
+		return decodeResult[T](run, "Do", id, raw)
+	}
 	var out T
 	if err := decode(raw, &out); err != nil {
-		err = fmt.Errorf("decode result of step %q: %w", id, err)
-		if _, replayed := run.journal.steps[id]; replayed {
-			step := fmt.Sprintf("Do %q", id)
-			err = cmp.Or(run.block(protocol.Mismatch{
-				Reason: "the recorded result does not fit its type", Recorded: step, Requested: fmt.Sprintf("%s as %T", step, zero),
-			}), err)
-		}
-		return zero, err
+		return zero, fmt.Errorf("decode result of step %q: %w", id, err)
 	}
 	return out, nil
 }
@@ -53,6 +49,10 @@ func (r *Run) Do(ctx context.Context, id protocol.StepID, fn func(context.Contex
 	if err := r.replayError(id); err != nil {
 		return nil, err
 	}
+	if err := r.mayExecute(); err != nil {
+		return nil, err
+	}
+	began := time.Now()
 	value, err := fn(ctx)
 	if err != nil {
 		return nil, r.fail(id, err)
@@ -61,19 +61,19 @@ func (r *Run) Do(ctx context.Context, id protocol.StepID, fn func(context.Contex
 	if err != nil {
 		return nil, r.fail(id, fmt.Errorf("encode result of step %q: %w", id, err))
 	}
-	if err := r.saveStep(ctx, id, record{Do: result}); err != nil {
-		return nil, err
+	if err := r.save(ctx, RecordStep, id, record{Do: result, Millis: time.Since(began).Milliseconds()}); err != nil {
+		return nil, r.fail(id, err)
 	}
 	return asReplayed(result)
 }
 
-func (r *Run) saveStep(ctx context.Context, id protocol.StepID, rec record) error {
+func (r *Run) save(ctx context.Context, kind RecordKind, id protocol.StepID, rec record) error {
 	payload, err := json.Marshal(rec)
 	if err == nil {
-		err = r.commit(ctx, Record{Kind: RecordStep, Step: id, Payload: payload})
+		err = r.commit(ctx, Record{Kind: kind, Step: id, Payload: payload})
 	}
 	if err != nil {
-		return r.fail(id, fmt.Errorf("save step %q: %w", id, err))
+		return fmt.Errorf("save step %q: %w", id, err)
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ var (
 	// ErrHandleClosed means that a [Run] was used after the workflow returned.
 	ErrHandleClosed = errors.New("run handle is closed")
 
+	// ErrMayTakeEffect accompanies the timeout of a call that was already sent, or of a child.
+	ErrMayTakeEffect = errors.New("it may still take effect")
+
 	// ErrUnknownTool means that no worker that took the run during a grace period had
 	// the tool. The operation was not registered.
 	ErrUnknownTool = errors.New("tool is not configured")

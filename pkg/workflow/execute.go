@@ -33,6 +33,10 @@ type Outcome struct {
 	Err    error           // otherwise
 	// Skipped lists possible effects of a finished run that its last execution did not reach.
 	Skipped []protocol.OperationID
+	// Continued marks a success by [ContinueAsNew]. Result is then the input of the next run.
+	Continued bool
+	// Unreached lists the recorded steps that a dry run did not reach.
+	Unreached []protocol.StepID
 }
 
 var errGoexit = errors.New("workflow called runtime.Goexit")
@@ -42,16 +46,19 @@ var errGoexit = errors.New("workflow called runtime.Goexit")
 //
 // A stopped execution takes precedence over a replay violation, and both take
 // precedence over the workflow's return value.
-func Execute(ctx context.Context, wf Workflow, state State, backend Backend) Outcome {
+func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (out Outcome) {
 	run, err := newRun(ctx, state, backend)
 	if err != nil {
 		return Outcome{Kind: Retry, Err: err}
 	}
-	if c, ok := wf.(configured); ok {
-		run.options = c.options
+	if c, ok := wf.(interface{ replayOptions() Options }); ok {
+		run.options = c.replayOptions()
 	}
 	result, err := invoke(ctx, wf, run)
 	stopped, misuse := run.close()
+	if state.DryRun && !run.busy.Load() {
+		defer func() { out.Unreached = run.unreached() }()
+	}
 	switch {
 	case stopped != nil:
 		return Outcome{Kind: Over, Err: stopped}
@@ -68,6 +75,9 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) Out
 // finish journals what the code's return means for later executions.
 func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Outcome {
 	out := Outcome{Kind: Succeeded, Result: result}
+	if next, ok := errors.AsType[*continuation](err); ok {
+		out.Result, out.Continued, err = next.input, true, nil
+	}
 	if err != nil {
 		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
 			err = Fail(fmt.Errorf("%w: %w", r.oversized, err))
@@ -81,7 +91,7 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 			r.pending = []note{{step: steps[0], Retry: steps}}
 		}
 	}
-	if mismatch := r.checkEnd(err != nil); mismatch != nil {
+	if mismatch := r.checkEnd(err != nil || out.Continued); mismatch != nil {
 		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}
 	}
 	if out.Kind != Retry {

@@ -12,33 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// record is a step's payload in the journal. Exactly one field is set; a plan
-// has Calls, and is read for its compensations: of the rest, the ledger is what replay goes by.
-type record struct {
-	Do    json.RawMessage `json:"do,omitempty"`
-	Sleep *sleepRecord    `json:"sleep,omitempty"`
-	Calls []callRecord    `json:"calls,omitzero"` // empty, but there, in a plan of plain calls
-	Note  *note           `json:"note,omitempty"`
-}
-
-type sleepRecord struct {
-	Millis int64 `json:"ms"`
-}
-
-// callRecord names an operation that was registered in the same write, if there is more
-// to know of it than the ledger has: nothing of most calls. A later version is always
-// named: it may be what an earlier one was amended to, and was then asked for, too.
-type callRecord struct {
-	OperationID protocol.OperationID `json:"operation_id"`
-	// Sealed says how its request was sealed, so that it is digested the same way
-	// whatever the data policy is by then.
-	Sealed *protocol.Sealing `json:"sealed,omitempty"`
-	// Compensate is what the database goes by when the run fails or is cancelled.
-	Compensate *Undo `json:"compensate,omitempty"`
-	// Once has the database refuse the plan if an earlier version was sent meanwhile.
-	Once bool `json:"once,omitempty"`
-}
-
 // journal is a run's history, indexed for replay. Positions count entries from 1, across the runs
 // that this one resumes.
 type journal struct {
@@ -58,12 +31,19 @@ type journal struct {
 	positions map[protocol.StepID]int
 	end       int
 	ends      map[protocol.RunID]int
-	// unvisited has the operations that this execution has yet to reach.
-	unvisited map[protocol.StepID]operation
+	// unvisited has the operations, children and signals that this execution has yet to reach.
+	unvisited map[protocol.StepID]milestone
+
+	children map[protocol.StepID]journaledChild
+	receipts map[protocol.StepID]*receipt
+	// invalid has the reason why a step ignored its last signal.
+	invalid map[protocol.StepID]string
+	cancels map[protocol.StepID]cancellation
 
 	// The rest comes from notes. Integers are positions.
 	errors                      map[protocol.StepID]journaledError
 	rejections, reused, retried map[protocol.StepID]int
+	failures                    map[protocol.StepID]int       // the last error, even if it was retried
 	firstRetried                int                           // the oldest error that was retried
 	timeouts                    map[protocol.StepID]time.Time // database clock
 	patches                     map[string]patch
@@ -73,7 +53,8 @@ type journal struct {
 
 type step struct {
 	record
-	at time.Time // database clock
+	at       time.Time // database clock
+	position int
 }
 
 type journaledError struct {
@@ -115,7 +96,7 @@ func newJournal(state State) (*journal, error) {
 		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.position, b.position) })
 		put(&j.positions, id, max(j.positions[id], ops[len(ops)-1].position))
 		if op, ok := j.binding(id); ok && !slices.Contains(j.excused, id) {
-			put(&j.unvisited, id, op)
+			put(&j.unvisited, id, milestone{operation: op})
 		}
 	}
 	return j, nil
@@ -135,8 +116,21 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 		if j.addNote(e, n, position); n.Error == nil {
 			return false, nil
 		}
+	case rec.Child != nil:
+		if j.addChild(e, *rec.Child, position); rec.Child.Adopt {
+			return false, nil // it is written in the middle of a replay
+		}
+	case rec.Received != nil && rec.Received.Invalid != "":
+		put(&j.invalid, e.Step, rec.Received.Invalid)
+		return false, nil
+	case rec.Received != nil:
+		if put(&j.receipts, e.Step, rec.Received); rec.Received.Status == "" {
+			put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, signal: rec.Received.Name})
+		}
+	case rec.Cancel != nil:
+		j.addCancel(*rec.Cancel, position)
 	case rec.Calls == nil:
-		put(&j.steps, e.Step, step{record: rec, at: e.CreatedAt})
+		put(&j.steps, e.Step, step{record: rec, at: e.CreatedAt, position: position})
 	}
 	for _, c := range rec.Calls {
 		if _, ok := j.compensations[c.OperationID]; !ok {
@@ -154,6 +148,7 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	switch {
 	case n.Error != nil:
 		put(&j.errors, e.Step, journaledError{n.Error, position})
+		put(&j.failures, e.Step, position)
 	case n.Rejected:
 		put(&j.rejections, e.Step, position)
 	case n.Reused:
@@ -164,6 +159,9 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 		j.patches[string(e.Step)] = patch{applied: *n.Patched, position: position}
 	case n.Allowed != nil:
 		j.allowed, j.excused = append(j.allowed, *n.Allowed), append(j.excused, n.Excused...)
+		for _, id := range n.Excused {
+			delete(j.unvisited, id)
+		}
 	}
 	for _, id := range n.Retry {
 		if failed, ok := j.errors[id]; ok {
@@ -175,8 +173,31 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	}
 }
 
+func (j *journal) addChild(e Entry, c childRecord, position int) {
+	position = cmp.Or(j.children[e.Step].position, position)
+	put(&j.children, e.Step, journaledChild{c, position, e.RunID})
+	put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, child: &c})
+	if c.Resume {
+		delete(j.cancels, e.Step)
+	}
+}
+
+func (j *journal) addCancel(c cancelRecord, position int) {
+	for _, id := range c.Steps {
+		put(&j.cancels, id, cancellation{position, c.TimedOut})
+	}
+}
+
+// startOf returns the position of the entry that started a call, child or timer, or 0.
+func (j *journal) startOf(id protocol.StepID) int {
+	if ops := j.calls[id]; len(ops) > 0 {
+		return ops[0].position
+	}
+	return max(j.children[id].position, j.steps[id].position)
+}
+
 // followsMissedPatch reports whether op was registered after a patch that this code lacks.
-func (j *journal) followsMissedPatch(op operation) bool {
+func (j *journal) followsMissedPatch(op milestone) bool {
 	for _, p := range j.patches {
 		if p.applied && !p.reached && p.position < op.position {
 			return true

@@ -43,15 +43,42 @@ func describeCall(step protocol.StepID, tool, digest string) string {
 func (op operation) describe() string { return describeCall(op.Step, op.Tool, op.Digest) }
 func (in Intent) describe() string    { return describeCall(in.Step, in.Tool, in.Digest) }
 
-// checkKind blocks a step that is journaled as another kind: Do, Sleep or Call.
+// milestone is a recorded operation, child or signal that a replay has to reach. For a child or a
+// signal, operation has only the step and the position.
+type milestone struct {
+	operation
+	child  *childRecord
+	signal string
+}
+
+func (m milestone) describe() string {
+	switch {
+	case m.child != nil:
+		return m.child.describe(m.Step)
+	case m.signal != "":
+		return describeSignal(m.Step, m.signal)
+	}
+	return m.operation.describe()
+}
+
+// checkKind blocks a step that is journaled as another kind.
 func (r *Run) checkKind(id protocol.StepID, kind string) error {
 	recorded := kind
-	if done, ok := r.journal.steps[id]; ok && done.Sleep != nil {
+	done, stored := r.journal.steps[id]
+	_, called := r.journal.binding(id)
+	switch {
+	case done.Sleep != nil:
 		recorded = "Sleep"
-	} else if ok {
+	case done.Select != nil:
+		recorded = "Select"
+	case stored:
 		recorded = "Do"
-	} else if _, ok := r.journal.binding(id); ok {
+	case called:
 		recorded = "Call"
+	case r.journal.children[id].position > 0:
+		recorded = "Child"
+	case r.journal.receipts[id] != nil:
+		recorded = "Signal"
 	}
 	if recorded == kind {
 		return nil
@@ -75,19 +102,19 @@ func (r *Run) checkRequest(in Intent, op operation) error {
 	return r.block(protocol.Mismatch{Reason: reason, Recorded: op.describe(), Requested: in.describe()})
 }
 
-// skipped returns the recorded operations that this execution has not reached, oldest first.
-func (r *Run) skipped() []operation {
+// skipped returns the milestones that this execution has not reached, oldest first.
+func (r *Run) skipped() []milestone {
 	if len(r.journal.unvisited) == 0 {
 		return nil
 	}
-	return slices.SortedFunc(maps.Values(r.journal.unvisited), func(a, b operation) int {
+	return slices.SortedFunc(maps.Values(r.journal.unvisited), func(a, b milestone) int {
 		return cmp.Or(cmp.Compare(a.position, b.position), cmp.Compare(a.Step, b.Step))
 	})
 }
 
 // checkSkipped blocks if a skipped operation shows that the code has left the recorded path.
 // conflict returns the caller's own reason against skipping an operation, or "".
-func (r *Run) checkSkipped(requested func() string, conflict func(operation) string) error {
+func (r *Run) checkSkipped(requested func() string, conflict func(milestone) string) error {
 	skipped := r.skipped()
 	for _, op := range skipped {
 		reason := conflict(op)
@@ -110,7 +137,7 @@ const reasonSkipped = "a recorded call was skipped"
 
 // checkNewCall blocks a new operation that may repeat a skipped one.
 func (r *Run) checkNewCall(c *pendingCall) error {
-	return r.checkSkipped(c.sealed.describe, func(op operation) string {
+	return r.checkSkipped(c.sealed.describe, func(op milestone) string {
 		switch {
 		case op.Tool == c.intent.Tool && r.sameRequest(c.intent, op.Step):
 			return "a recorded call is requested under another step id"
@@ -121,6 +148,39 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 		}
 		return ""
 	})
+}
+
+// checkNewChild blocks a new child while anything recorded is skipped. No released program starts
+// children, so this holds without strict replay too.
+func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
+	return r.checkSkipped(func() string { return c.describe(id) }, func(milestone) string { return reasonSkipped })
+}
+
+// checkNewSignal blocks a wait for a signal that a skipped step has already received.
+func (r *Run) checkNewSignal(id protocol.StepID, name string) error {
+	for _, m := range r.skipped() {
+		if m.signal == name {
+			return r.block(protocol.Mismatch{
+				Reason: "a received signal is awaited under another step id", Recorded: m.describe(), Requested: describeSignal(id, name),
+			}, m.Step)
+		}
+	}
+	return nil
+}
+
+// checkRestart is for a future that a task retry starts again. What the earlier run started beside
+// it lies ahead and is not skipped. What it started after seeing the failure may be a fallback.
+func (r *Run) checkRestart(id protocol.StepID, requested string) error {
+	seen := max(r.journal.failures[id], r.journal.rejections[id], r.journal.cancels[id].position)
+	if seen == 0 {
+		return nil
+	}
+	for _, m := range r.skipped() {
+		if m.signal == "" && m.position > seen && r.journal.startOf(m.Step) > seen {
+			return r.block(protocol.Mismatch{Reason: "a failure that was followed by other calls is retried", Recorded: m.describe(), Requested: requested})
+		}
+	}
+	return nil
 }
 
 // sameRequest reports whether any operation of a step has the request of an unsealed intent.
@@ -135,7 +195,7 @@ func (r *Run) sameRequest(in Intent, step protocol.StepID) bool {
 // checkEnd blocks an execution that ends off the recorded path. Otherwise its error would use up
 // attempts and start the compensation.
 func (r *Run) checkEnd(failed bool) error {
-	return r.checkSkipped(func() string { return "the end of the workflow" }, func(operation) string {
+	return r.checkSkipped(func() string { return "the end of the workflow" }, func(milestone) string {
 		if failed && r.options.Strict {
 			return reasonSkipped
 		}
@@ -150,6 +210,8 @@ func (r *Run) skippedEffects() (ids []protocol.OperationID) {
 		_, reached := r.used[id]
 		if op, ok := r.journal.find(id, operation.mayHaveEffect); ok && !reached {
 			ids = append(ids, op.ID)
+		} else if child, ok := r.journal.children[id]; ok && !reached {
+			ids = append(ids, protocol.OperationID(child.TaskID))
 		}
 	}
 	slices.Sort(ids)

@@ -33,7 +33,7 @@ func TestStepsBeforeACheckpointMayBeSkipped(t *testing.T) {
 	t.Parallel()
 	for after, want := range map[int]workflow.OutcomeKind{1: workflow.Succeeded, 0: workflow.Retry} {
 		l := newLedger()
-		wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run) (json.RawMessage, error) {
+		wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (json.RawMessage, error) {
 			step := protocol.StepID("first")
 			if _, err := r.LastCheckpoint(&step); err != nil {
 				return nil, err
@@ -82,7 +82,7 @@ func TestChangedCodeBlocksAndRegistersNothing(t *testing.T) {
 			t.Parallel()
 			l := newLedger()
 			execute := func(c code) workflow.Outcome {
-				wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run) (bool, error) { return true, c(ctx, r) })
+				wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
 				return workflow.Execute(t.Context(), workflow.WithOptions(wf, workflow.Options{Strict: tc.strict}), l.state("null"), l)
 			}
 			succeeded(t, execute(tc.before), "true")
@@ -106,7 +106,7 @@ func doZero[T string | int](ctx context.Context, r *workflow.Run) error {
 func TestStrictCodeSeesTheSameErrorOnReplay(t *testing.T) {
 	t.Parallel()
 	l, unlisted := newLedger(), errors.New("no quote")
-	wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run) (json.RawMessage, error) {
+	wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (json.RawMessage, error) {
 		_, err := workflow.Do(ctx, r, "quote", func(context.Context) (int, error) { return 0, unlisted })
 		return r.Call(ctx, "report", "pay", fmt.Sprintf("%T: %[1]v", err))
 	})

@@ -91,6 +91,19 @@ func (r *Run) fail(id protocol.StepID, err error) error {
 	return err
 }
 
+// mergeFailures lets the failures from index from on be retried together, because the code got
+// them as one error.
+func (r *Run) mergeFailures(from int) {
+	if len(r.failures)-from < 2 {
+		return
+	}
+	merged := stepFailure{journaled: true}
+	for _, f := range r.failures[from:] {
+		merged.steps, merged.errs = append(merged.steps, f.steps...), append(merged.errs, f.errs...)
+	}
+	r.failures = append(r.failures, merged)
+}
+
 // replayError returns the journaled error of a step, or nil.
 func (r *Run) replayError(id protocol.StepID) error {
 	failed, ok := r.journal.errors[id]

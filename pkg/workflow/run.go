@@ -39,6 +39,7 @@ type Run struct {
 	// deadlines maps the deadline of a context, as time since began, to its durable deadline.
 	deadlines   map[time.Duration]time.Time
 	checkpoints checkpointHistory
+	mailbox     mailbox
 	// oversized is the error of the last result that exceeded max_answer.
 	oversized error
 	// busy is set while a call is running.

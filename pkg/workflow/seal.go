@@ -21,6 +21,9 @@ func (r *Run) seal(in Intent, registered protocol.OperationID) (Intent, error) {
 		}
 	}
 	if r.state.Seal == nil {
+		if r.state.DryRun {
+			return r.assumeSealed(in, registered), nil
+		}
 		if how != nil && len(how.Fields) > 0 {
 			return Intent{}, fmt.Errorf("step %q: %w", in.Step, errNoSeal)
 		}

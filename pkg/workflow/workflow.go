@@ -1,7 +1,15 @@
 // Package workflow provides durable workflows written as ordinary Go functions.
 //
-// Create a workflow with [Define]. Use [Run.Call] for external effects, [Do] for
-// local steps such as model calls, and [Run.Sleep] to wait.
+// Create a workflow with [Define]. Its steps are:
+//
+//   - [Tool] for external effects;
+//   - [Do], [Step] and [Map] for local work such as model calls;
+//   - [Signal] for messages and for answers from operators;
+//   - [Child] for other workflows;
+//   - [Run.Sleep] and [Timer] for time.
+//
+// Calls, signals, children and timers are also available as a [Future], for [All]
+// and [Select]. Package workflowtest tests a workflow without a database.
 //
 // # Replay
 //
@@ -16,7 +24,12 @@
 // effects.
 package workflow
 
-import "context"
+import (
+	"context"
+	"errors"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
 
 // Workflow is the code of a run. Different workers may call Run many times for one
 // run, and it must take the same steps given the same results. Put clocks, random
@@ -63,8 +76,23 @@ type configured struct {
 	options Options
 }
 
-// Define returns a workflow with strict replay. knownErrors is [Options.Errors].
-func Define[Out any](name string, fn func(ctx context.Context, run *Run) (Out, error), knownErrors ...error) Workflow {
-	wf := New(name, func(ctx context.Context, run *Run) (any, error) { return fn(ctx, run) })
-	return WithOptions(wf, Options{Strict: true, Errors: knownErrors})
+func (c configured) replayOptions() Options { return c.options }
+
+// Definition is a typed [Workflow]. Its Call and Start methods run it as a [Child].
+type Definition[In, Out any] struct {
+	Child[In, Out]
+	configured
+}
+
+// Define returns a workflow with strict replay. A task whose input does not fit In fails without a
+// retry. knownErrors is [Options.Errors].
+func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, input In) (Out, error), knownErrors ...error) Definition[In, Out] {
+	wf := New(name, func(ctx context.Context, run *Run) (any, error) {
+		var input In
+		if err := decode(run.RawInput(), &input); err != nil {
+			return nil, Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))})
+		}
+		return fn(ctx, run, input)
+	})
+	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Strict: true, Errors: knownErrors}}}
 }

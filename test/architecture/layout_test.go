@@ -57,9 +57,10 @@ var house = []place{
 		why: "a user's workflow is written against a handle; it never sees the store or an adapter",
 	},
 	{
-		dir: "pkg/workflow/...",
-		may: []string{"pkg/workflow", "pkg/protocol"},
-		why: "a built-in workflow has no privilege that a user's workflow lacks",
+		dir:   "pkg/workflow/...",
+		may:   []string{"pkg/workflow", "pkg/protocol"},
+		tests: []string{"pkg/workflow/workflowtest"},
+		why:   "a built-in workflow has no privilege that a user's workflow lacks",
 	},
 	{
 		dir: "pkg/worker",

@@ -73,7 +73,7 @@ func (w *world) check(err error) {
 	}
 }
 
-func (w *world) interpret(ctx context.Context, run *workflow.Run) (string, error) {
+func (w *world) interpret(ctx context.Context, run *workflow.Run, _ struct{}) (string, error) {
 	e := execution{trial: w.trials[run.TaskID()], run: run}
 	w.byRun.Store(run.RunID(), e.trial)
 	if e.block(ctx, "s", e.Body); e.Fails {

@@ -26,4 +26,11 @@
 //   - "compensate" has a "tool" and a "request" that undo the step, in a separate
 //     run, if this run fails or is cancelled. The request may refer only to the
 //     step's own result, as {"$ref": "result#/id"}.
+//
+// # Signals
+//
+// A step with "signal" in place of "tool" and "request" waits for that signal. Its
+// result is the signal's data. An optional "timeout" fails the run, and an optional
+// "question" appears in the inbox. Signal steps run one at a time, when no call is
+// ready.
 package plan

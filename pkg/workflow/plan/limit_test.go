@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -47,7 +48,7 @@ func TestPlanStopsOnceItsResultExceedsTheLimit(t *testing.T) {
 func TestResponsesAreNotCopied(t *testing.T) {
 	t.Parallel()
 	var backend largeResponses
-	out := workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, run *workflow.Run) (bool, error) {
+	out := workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (bool, error) {
 		response, err := run.Call(ctx, "a", "t", 1)
 		return err == nil && &response[0] == &backend.operations[0].Result[0], err
 	}), workflow.State{Tenant: "t", RunID: protocol.RunID{1}}, &backend)

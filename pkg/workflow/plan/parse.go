@@ -26,6 +26,8 @@ type step struct {
 	version protocol.EffectVersion
 	// approval: a person must allow it before it is sent.
 	approval bool
+	// signal is set, in place of tool and request, for a step that waits for a signal.
+	signal *signalStep
 	// compensate undoes the step; nil: nothing does.
 	compensate *workflow.Compensation
 	needs      map[protocol.StepID]struct{} // those that are written and those that follow from references
@@ -39,6 +41,9 @@ type stepInput struct {
 	Needs         []string        `json:"needs"`
 	EffectVersion *int32          `json:"effect_version"`
 	Approval      bool            `json:"approval"`
+	Signal        string          `json:"signal"`
+	Timeout       string          `json:"timeout"`
+	Question      string          `json:"question"`
 	Compensate    *struct {
 		Tool    string          `json:"tool"`
 		Request json.RawMessage `json:"request"`
@@ -61,7 +66,7 @@ func Validate(input []byte, tools ...string) error {
 	}
 	var problems []error
 	for i, st := range s.steps {
-		if _, ok := known[st.tool]; !ok {
+		if _, ok := known[st.tool]; !ok && st.signal == nil {
 			problems = append(problems, problem(i, "tool", "no tool %q; known are %s", st.tool, strings.Join(tools, ", ")))
 		}
 		if st.compensate == nil {
@@ -133,6 +138,12 @@ func parseStep(i int, raw json.RawMessage, input *protocol.Index) (step, []error
 	if err := checkID(in.ID); err != nil {
 		problems = append(problems, problem(i, "id", "%w", err))
 	}
+	for _, need := range in.Needs {
+		st.needs[protocol.StepID(need)] = struct{}{}
+	}
+	if problems = append(problems, st.parseSignal(i, in)...); st.signal != nil {
+		return st, problems
+	}
 	if in.Tool == "" {
 		problems = append(problems, problem(i, "tool", "is missing"))
 	}
@@ -152,9 +163,6 @@ func parseStep(i int, raw json.RawMessage, input *protocol.Index) (step, []error
 		} else if err := st.compensate.Validate(); err != nil {
 			problems = append(problems, problem(i, "compensate", "%w", err))
 		}
-	}
-	for _, need := range in.Needs {
-		st.needs[protocol.StepID(need)] = struct{}{}
 	}
 	if in.Request != nil {
 		problems = append(problems, st.checkReferences(i, input)...)

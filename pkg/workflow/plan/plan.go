@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -35,6 +36,15 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 	size := 0
 	for len(results) < len(s.steps) {
 		wave := ready(s.steps, done)
+		// A signal may take days, so every call that does not need it goes first.
+		first := wave[0]
+		if wave = slices.DeleteFunc(wave, func(st step) bool { return st.signal != nil }); len(wave) == 0 {
+			if results[first.id], err = first.signal.receive(ctx, r, first.id); err != nil {
+				return nil, err
+			}
+			size += len(results[first.id])
+			continue
+		}
 		calls := make([]workflow.Call, len(wave))
 		for i, st := range wave {
 			request, err := s.fill(st.request, results)

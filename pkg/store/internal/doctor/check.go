@@ -47,6 +47,6 @@ type Row struct{ Subject, Detail string }
 
 // Checks returns all checks in the order in which they run.
 func Checks() []Check {
-	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), operationChecks(),
+	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), eventChecks(), operationChecks(),
 		ledgerChecks(), sendChecks(), resendChecks(), factChecks(), doubtChecks(), clockChecks(), catalogueChecks(), privilegeChecks())
 }

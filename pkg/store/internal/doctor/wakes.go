@@ -1,24 +1,31 @@
 package doctor
 
+// openKeys counts, as n.open, the operations, signals and children that the wait w still lacks.
+const openKeys = ` LATERAL (
+    SELECT count(*) FILTER (WHERE CASE WHEN a.id LIKE '%/%/%/%' THEN o.status IN ('prepared','dispatching','unknown')
+      ELSE NOT EXISTS (SELECT FROM leasehold.run_events e WHERE e.run_id = w.run_id AND e.name = a.id AND NOT e.received) END) AS open
+    FROM unnest(w.operations) AS a(id) LEFT JOIN leasehold.tool_operations o ON o.operation_id = a.id) n`
+
 // -- name: DoctorRunAsleep
 const runAsleepSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ' since ' || r.updated_at FROM leasehold.agent_runs r
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id AND l.owner IS NOT NULL)
     AND NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = r.run_id)
-    AND NOT EXISTS (SELECT FROM leasehold.run_waits w CROSS JOIN unnest(w.operations) AS a(id)
-                    JOIN leasehold.tool_operations o ON o.operation_id = a.id
-                    WHERE w.run_id = r.run_id AND o.status IN ('prepared','dispatching','unknown'))`
+    AND NOT EXISTS (SELECT FROM leasehold.run_waits w CROSS JOIN` + openKeys + `
+                    WHERE w.run_id = r.run_id AND n.open > 0)`
 
 // An operation that is named twice is counted twice, on both sides.
 //
 // -- name: DoctorWaitCount
 const waitCountSQL = `
   SELECT w.run_id::text, 'waits for ' || w.remaining || ' operations, ' || n.open || ' are open'
-  FROM leasehold.run_waits w CROSS JOIN LATERAL (
-    SELECT count(*) FILTER (WHERE o.status IN ('prepared','dispatching','unknown')) AS open
-    FROM unnest(w.operations) AS a(id) LEFT JOIN leasehold.tool_operations o ON o.operation_id = a.id) n
-  WHERE w.remaining <> n.open`
+  FROM leasehold.run_waits w CROSS JOIN` + openKeys + `
+  LEFT JOIN LATERAL (SELECT j.payload FROM leasehold.run_journal j WHERE j.run_id = w.run_id ORDER BY j.revision DESC LIMIT 1) p ON true
+  WHERE CASE WHEN p.payload ? 'any' THEN w.remaining <> 1 OR n.open < cardinality(w.operations)
+    -- A child that is retried ends twice. Its parent then wakes early and parks again.
+    WHEN p.payload ? 'events' THEN w.remaining > n.open
+    ELSE w.remaining <> n.open END`
 
 // -- name: DoctorQueueLeftOver
 const queueLeftOverSQL = `
@@ -37,7 +44,7 @@ func wakeChecks() []Check {
 		{
 			Code: "run-asleep", Group: Ledger, Severity: Error,
 			Title:   "a live run cannot resume",
-			Meaning: "A wake-up was lost: the run has no owner, no queue entry and no open operation to wait for.",
+			Meaning: "A wake-up was lost: the run has no owner, no queue entry and nothing left to wait for.",
 			Action:  "Cancel the run and retry its task; finished steps keep their results. Report a bug with the run's journal.",
 			sql:     runAsleepSQL,
 		},

@@ -1,0 +1,19 @@
+-- export_run returns what a worker would read to replay a run, or null if the run is not in the live
+-- tables. Package workflowtest reads this format.
+CREATE OR REPLACE FUNCTION leasehold.export_run(p_run uuid) RETURNS text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT row_to_json(x)::text FROM (
+    SELECT 1 AS format, r.run_id, r.task_id, r.tenant_id, r.workflow, r.input, r.checkpoint, clock_timestamp() AS exported_at,
+      ARRAY(SELECT row_to_json(j) FROM run_ancestry(p_run) a CROSS JOIN LATERAL (
+              SELECT e.run_id, e.revision, e.kind, e.step_id, e.payload, e.created_at FROM run_journal e WHERE e.run_id = a.run_id OFFSET 0) j
+            WHERE j.kind IN ('step','plan','note','event') OR (j.kind = 'checkpoint' AND a.depth = 0 AND j.step_id IS NULL)
+            ORDER BY a.depth DESC, j.revision) AS journal,
+      ARRAY(SELECT row_to_json(o) FROM run_ancestry(p_run) a CROSS JOIN LATERAL (
+              SELECT t.operation_id, t.run_id, t.step_id, t.effect_version, t.tool_name, t.request_digest, t.status, t.remote_id,
+                     t.result, t.amended_version, t.created_at, t.updated_at,
+                     CASE WHEN t.status IN ('failed_final','cancelled') THEN rejection_reason(t.operation_id) END AS reason
+              FROM tool_operations t WHERE t.run_id = a.run_id OFFSET 0) o) AS operations
+    FROM agent_runs r WHERE r.run_id = p_run) x);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.export_run TO leasehold_operator, leasehold_auditor;

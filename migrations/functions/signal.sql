@@ -1,0 +1,55 @@
+-- Signals. A sender locks the run's row, as a park does. The park therefore either sees the signal,
+-- or has committed the wait that the sender ends.
+
+-- send_signal adds a signal to the mailbox of run p_run, or of the active run of task p_task. With
+-- p_question, the run must be waiting for the answer to that step.
+-- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | full.
+CREATE OR REPLACE FUNCTION leasehold.send_signal(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_id     uuid;
+  v_active uuid;
+  v_run    record;
+  v_data   jsonb;
+BEGIN
+  IF (p_name ~ '^[A-Za-z0-9._:-]+$' AND octet_length(p_name) <= 128) IS NOT TRUE OR p_data IS NULL THEN
+    RAISE EXCEPTION 'a signal needs a valid name and data' USING ERRCODE = 'LH003';
+  END IF;
+  -- The task may continue as a new run while we wait for the lock.
+  LOOP
+    v_active := coalesce(p_run, (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task));
+    EXIT WHEN v_active IS NOT DISTINCT FROM v_id;
+    v_id := v_active;
+    PERFORM FROM agent_runs r WHERE r.run_id = v_id FOR NO KEY UPDATE;
+  END LOOP;
+  PERFORM enter_gate(false);
+  SELECT r.task_id, r.finished_at INTO v_run FROM agent_runs r WHERE r.run_id = v_id;
+  -- A signal that an earlier run never received does not use up its key.
+  SELECT e.data INTO v_data FROM run_events e
+  WHERE e.task_id = v_run.task_id AND e.key = p_key AND e.name = p_name AND (e.run_id = v_id OR e.received);
+
+  run_id := v_id;
+  outcome := CASE
+    WHEN v_data = p_data THEN 'duplicate'
+    WHEN v_data IS NOT NULL THEN 'key_conflict'
+    WHEN v_run.finished_at IS NOT NULL OR EXISTS (SELECT FROM archived_runs a WHERE a.run_id = v_id) THEN 'terminal'
+    WHEN v_run.task_id IS NULL THEN 'missing'
+    WHEN p_question IS NOT NULL AND NOT EXISTS (
+      SELECT FROM run_waits w
+      WHERE w.run_id = v_id AND w.questions @> jsonb_build_array(jsonb_build_object('step_id', p_question, 'signal', p_name)))
+      THEN 'not_asked'
+    WHEN (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
+    ELSE 'ok' END;
+  IF outcome = 'ok' THEN
+    INSERT INTO run_events (run_id, task_id, name, key, data, sender, to_task, created_at)
+    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, p_actor, p_run IS NULL, clock_timestamp());
+    PERFORM wake_runs(ARRAY[v_id], ARRAY[p_name]);
+    PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;

@@ -1,0 +1,42 @@
+package protocol
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// Event is a signal, or the end of a child, that a run has not received yet.
+type Event struct {
+	ID int64 `json:"event_id"`
+	// Name is the signal's name or the child's task id.
+	Name string `json:"name"`
+	// Data is the signal's data, or the child's stored result or failure.
+	Data   json.RawMessage `json:"data"`
+	Sender string          `json:"sender,omitempty"`
+	// Status is how the child ended. It is empty for a signal.
+	Status RunStatus `json:"status,omitempty"`
+	// At is when the signal arrived or the child ended, by the database clock.
+	At time.Time `json:"at"`
+}
+
+// Question asks an operator to send a signal.
+type Question struct {
+	Step   StepID `json:"step_id"`
+	Signal string `json:"signal"`
+	Text   string `json:"text"`
+	// Example shows the shape of the data that the workflow expects.
+	Example json.RawMessage `json:"example"`
+	// Problem says why the workflow ignored the previous answer.
+	Problem string `json:"problem,omitempty"`
+}
+
+const childPrefix = "child/"
+
+// ChildTaskID returns the id of the task that a step of the parent run starts.
+func ChildTaskID(parent RunID, step StepID) TaskID {
+	return TaskID(childPrefix + parent.String() + "/" + string(step))
+}
+
+// IsChild reports whether the id has the form of a [ChildTaskID].
+func (id TaskID) IsChild() bool { return strings.HasPrefix(string(id), childPrefix) }

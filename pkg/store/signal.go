@@ -1,0 +1,148 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Signal is a message for a run.
+type Signal struct {
+	// RunID addresses one run. If it is zero, TaskID addresses the task's active run, and the
+	// signal follows the task through continue-as-new.
+	RunID  protocol.RunID
+	TaskID protocol.TaskID
+	Name   string
+	// Data is JSON. Empty means null.
+	Data json.RawMessage
+	// Key, if set, makes it safe to send the signal again.
+	Key string
+	// Question, if set, is the step that the signal answers. It must be an open question.
+	Question protocol.StepID
+}
+
+// SentSignal is the result of SendSignal.
+type SentSignal struct {
+	RunID protocol.RunID `json:"run_id"`
+	// Duplicate reports that a signal with this name and key was already sent.
+	Duplicate bool `json:"duplicate"`
+}
+
+// check returns the canonical data, or a *protocol.FieldError.
+func (g Signal) check() ([]byte, error) {
+	if err := protocol.ValidateSignalName(g.Name); err != nil {
+		return nil, &protocol.FieldError{Field: "name", Err: err}
+	}
+	if err := checkName(g.Key); g.Key != "" && err != nil {
+		return nil, &protocol.FieldError{Field: "key", Err: err}
+	}
+	if len(g.Data) == 0 {
+		return []byte("null"), nil
+	}
+	if err := protocol.CheckSize(len(g.Data), protocol.MaxSignalBytes); err != nil {
+		return nil, &protocol.FieldError{Field: "data", Err: err}
+	}
+	data, err := protocol.Canonical(g.Data)
+	if err != nil {
+		return nil, &protocol.FieldError{Field: "data", Err: err}
+	}
+	return data, nil
+}
+
+// -- name: SendSignal
+const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal($1, $2, $3, $4, $5, $6, $7, $8)`
+
+// SendSignal stores a signal and wakes the run if it waits for it. The error is a
+// *protocol.FieldError, or wraps ErrNotFound, ErrTerminal (the run has finished), ErrConflict (the
+// key was used with other data, or the question is not open) or ErrNotAllowed (the buffer is full).
+func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal, error) {
+	data, err := g.check()
+	if err != nil {
+		return SentSignal{}, err
+	}
+	verb, run := fmt.Sprintf("signal task %q", g.TaskID), (*uuid.UUID)(nil)
+	if !g.RunID.IsZero() {
+		verb, run = "signal run "+g.RunID.String(), (*uuid.UUID)(&g.RunID)
+	}
+	// Every signal has a key, so that the call can be repeated after a lost reply.
+	key := cmp.Or(g.Key, uuid.NewString())
+	type row struct {
+		Outcome string
+		Run     *uuid.UUID
+	}
+	rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) {
+		return sendSignalSQL, []any{run, string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason}
+	}, pgx.RowToStructByPos[row])
+	if err != nil {
+		return SentSignal{}, err
+	}
+	switch got := rows[0]; got.Outcome {
+	case "ok", "duplicate":
+		s.hints.send(ChannelRuns)
+		return SentSignal{protocol.RunID(*got.Run), got.Outcome == "duplicate" && g.Key != ""}, nil
+	case "missing":
+		err = protocol.ErrNotFound
+	case "terminal":
+		err = protocol.ErrTerminal
+	case "key_conflict":
+		err = fmt.Errorf("%w: key %q was used with other data", protocol.ErrConflict, g.Key)
+	case "not_asked":
+		err = fmt.Errorf("%w: question %q is not open", protocol.ErrConflict, g.Question)
+	default:
+		err = fmt.Errorf("%w: the run has 10,000 unreceived signals named %q", protocol.ErrNotAllowed, g.Name)
+	}
+	return SentSignal{}, fmt.Errorf("%s: %w", verb, err)
+}
+
+// OpenQuestion is a question that a parked run waits on.
+type OpenQuestion struct {
+	protocol.Question
+
+	RunID    protocol.RunID  `json:"run_id"`
+	TaskID   protocol.TaskID `json:"task_id"`
+	Workflow string          `json:"workflow"`
+	Since    time.Time       `json:"since"`
+}
+
+// Cursor is the question's position in ListQuestions.
+func (q OpenQuestion) Cursor() Cursor {
+	return Cursor{At: q.Since, ID: q.RunID.String() + string(q.Step)}
+}
+
+// -- name: ListQuestions
+const listQuestionsSQL = `SELECT q.question, w.run_id, r.task_id, r.workflow, w.created_at
+  FROM leasehold.run_waits w CROSS JOIN jsonb_array_elements(w.questions) AS q(question)
+  CROSS JOIN LATERAL (SELECT x.task_id, x.workflow FROM leasehold.agent_runs x WHERE x.run_id = w.run_id OFFSET 0) r
+  WHERE w.questions IS NOT NULL AND w.created_at <= $1 AND (w.created_at, w.run_id || (q.question ->> 'step_id')) < ($1, $2)
+  ORDER BY w.created_at DESC, w.run_id || (q.question ->> 'step_id') DESC LIMIT $3`
+
+// ListQuestions lists open questions, newest first.
+func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, error) {
+	end, limit := page.bounds()
+	return query(ctx, s.pool, true, "list questions", func(int) (string, []any) {
+		return listQuestionsSQL, []any{end.At, end.ID, limit}
+	}, func(row pgx.CollectableRow) (q OpenQuestion, err error) {
+		err = row.Scan(&q.Question, (*uuid.UUID)(&q.RunID), (*string)(&q.TaskID), &q.Workflow, &q.Since)
+		return q, err
+	})
+}
+
+// -- name: ReadEvents
+const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at FROM leasehold.read_events($1, $2, $3, $4)`
+
+// ReadEvents returns the oldest unreceived event of each name. Without the live lease there are none.
+func (s *Store) ReadEvents(ctx context.Context, lease protocol.Lease, names []string) ([]protocol.Event, error) {
+	return query(ctx, s.pool, true, "read events", func(int) (string, []any) {
+		return readEventsSQL, []any{uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch), names}
+	}, func(row pgx.CollectableRow) (e protocol.Event, err error) {
+		err = row.Scan(&e.ID, &e.Name, (*[]byte)(&e.Data), &e.Sender, (*string)(&e.Status), &e.At)
+		return e, err
+	})
+}

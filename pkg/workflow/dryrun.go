@@ -1,0 +1,48 @@
+package workflow
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+var errDryRun = errors.New("a dry run reached a new local step")
+
+// mayExecute stops a dry run before the function of a local step.
+func (r *Run) mayExecute() error {
+	if r.state.DryRun {
+		return r.saw(&Stopped{Cause: errDryRun})
+	}
+	return nil
+}
+
+// unreached lists the recorded steps that the code did not come to. Steps before the checkpoint that
+// it resumed from do not count. Neither do those that followed a failure that is tried again.
+func (r *Run) unreached() (ids []protocol.StepID) {
+	j := r.journal
+	retriedFrom := j.firstRetried
+	for id := range j.retried {
+		retriedFrom = min(retriedFrom, cmp.Or(j.rejections[id], retriedFrom))
+	}
+	for id, position := range j.positions {
+		if _, used := r.used[id]; !used && position > r.checkpoints.resumedAt && position < retriedFrom && !slices.Contains(j.excused, id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// assumeSealed stands in for encryption in a dry run without keys. What was encrypted cannot be
+// compared, so it is taken from the recorded operation.
+func (r *Run) assumeSealed(in Intent, registered protocol.OperationID) Intent {
+	if op, ok := r.journal.find(in.Step, func(op operation) bool { return op.ID == registered }); ok && r.journal.sealed[registered] != nil {
+		in.Digest = op.Digest
+	}
+	if undo := r.journal.compensations[registered]; undo != nil && undo.Sealed != nil && in.Compensate != nil {
+		in.Compensate = undo
+	}
+	return in
+}

@@ -1,0 +1,197 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Future is a call, child, signal or timer that the workflow has started. An error in starting it
+// is returned by Get.
+type Future[T any] struct{ *future }
+
+// Waitable is a [Future] of any type.
+type Waitable interface{ base() *future }
+
+// source is what a future waits for.
+type source interface {
+	// poll reports whether the outcome is known, and since when by the local clock. Otherwise it
+	// adds what is missing to w.
+	poll(ctx context.Context, w *waitSet) (at time.Time, ready bool)
+	// outcome returns the value or the journaled error. It is called once, when poll has reported
+	// ready or ctx has ended.
+	outcome(ctx context.Context) (json.RawMessage, error)
+}
+
+// canceller is a source that does work of its own.
+type canceller interface {
+	cancel(ctx context.Context) error
+}
+
+type future struct {
+	run  *Run
+	id   protocol.StepID
+	kind string
+	// source is nil if the step has an error, new or journaled.
+	source source
+
+	done  bool
+	value json.RawMessage
+	err   error
+}
+
+func (f *future) base() *future { return f }
+
+// start begins the step of a future. An error that begin returns is the step's outcome.
+func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin func(context.Context) (source, error)) *future {
+	f := &future{run: r, id: id, kind: kind, done: true}
+	if f.err = r.enter(ctx); f.err != nil {
+		return f
+	}
+	defer r.leave()
+	// The step's later entries are reached only when the code waits for it.
+	reached := max(r.reached, r.journal.startOf(id))
+	if f.err = r.take(id, kind); f.err != nil {
+		return f
+	}
+	r.reached = reached
+	if _, failed := r.journal.errors[id]; !failed {
+		ctx, _, cancel := r.durableContext(ctx, id)
+		defer cancel()
+		src, err := begin(ctx)
+		if err != nil {
+			f.err = r.fail(id, err)
+			return f
+		}
+		f.source = src
+	}
+	f.done = false
+	return f
+}
+
+func (f *future) resolve(ctx context.Context) {
+	if f.done {
+		return
+	}
+	r := f.run
+	f.done, r.reached = true, max(r.reached, r.journal.positions[f.id])
+	if f.source == nil {
+		f.err = r.replayError(f.id)
+	} else {
+		f.value, f.err = f.source.outcome(ctx)
+	}
+}
+
+// Get waits for the outcome, and returns the same one when it is called again.
+//
+// A deadline on ctx is durable. When it passes, a child or an unsent call is cancelled, and the
+// outcome is an error that wraps [context.DeadlineExceeded]. To stop waiting for a child without
+// cancelling it, use [Select] with a [Timer].
+func (f Future[T]) Get(ctx context.Context) (T, error) {
+	var zero T
+	if err := cmp.Or(f.run.resolveAll(ctx, f.future), f.err); err != nil {
+		return zero, err
+	}
+	return decodeResult[T](f.run, f.kind, f.id, f.value)
+}
+
+// Cancel cancels a child, or a call that is still unsent. Get then reports how it ended. Cancel has
+// no effect on a signal or a timer.
+func (f Future[T]) Cancel(ctx context.Context) error {
+	r := f.run
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.leave()
+	r.reached = max(r.reached, r.journal.cancels[f.id].position)
+	if c, ok := f.source.(canceller); ok && !f.done {
+		return c.cancel(ctx)
+	}
+	return nil
+}
+
+// All waits for all futures, even if some fail. It returns their values in order and their errors
+// joined. It parks the run once, where a loop over Get may park it for each future.
+func All[T any](ctx context.Context, run *Run, futures ...Future[T]) ([]T, error) {
+	if err := run.resolveAll(ctx, bases(futures)...); err != nil {
+		return nil, err
+	}
+	values, errs := make([]T, len(futures)), make([]error, len(futures))
+	for i, f := range futures {
+		values[i], errs[i] = f.Get(ctx)
+	}
+	return values, errors.Join(errs...)
+}
+
+func bases[W Waitable](futures []W) []*future {
+	out := make([]*future, len(futures))
+	for i, f := range futures {
+		out[i] = f.base()
+	}
+	return out
+}
+
+// resolveAll gives each future its outcome. An error ends the execution.
+func (r *Run) resolveAll(ctx context.Context, futures ...*future) error {
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.leave()
+	futures = slices.DeleteFunc(futures, func(f *future) bool { return f.done })
+	if len(futures) == 0 {
+		return nil
+	}
+	// The future may have been started under another deadline, so the wait has its own id.
+	ctx, recordDeadline, cancel := r.durableContext(ctx, futures[0].id+"/wait")
+	defer cancel()
+	defer r.mergeFailures(len(r.failures))
+	for len(futures) > 0 {
+		if _, err := r.waitFor(ctx, futures, false, recordDeadline); err != nil {
+			return err
+		}
+		// Two futures may wait for the same signal name. The second is no longer ready after the first.
+		futures = slices.DeleteFunc(futures, func(f *future) bool {
+			if _, ready := f.poll(ctx, &waitSet{}); r.over() == nil && (ready || ctx.Err() != nil && !f.mayHaveSignal()) {
+				f.resolve(ctx)
+			}
+			return f.done
+		})
+	}
+	return r.over()
+}
+
+func (f *future) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
+	if f.done || f.source == nil {
+		return time.Time{}, true
+	}
+	return f.source.poll(ctx, w)
+}
+
+// mayHaveSignal reports whether the mailbox must be read again before the future can time out.
+func (f *future) mayHaveSignal() bool {
+	s, ok := f.source.(*signalSource)
+	return ok && f.run.mailbox.stale[s.name]
+}
+
+// decodeResult decodes a stored result. If it does not fit T, the run is blocked until the code is corrected.
+func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMessage) (T, error) {
+	var out, zero T
+	err := decode(raw, &out)
+	if err == nil {
+		return out, nil
+	}
+	err = fmt.Errorf("decode result of step %q: %w", id, err)
+	if _, oversized := errors.AsType[*json.SyntaxError](err); oversized {
+		return zero, err
+	}
+	step := fmt.Sprintf("%s %q", kind, id)
+	return zero, cmp.Or(r.block(protocol.Mismatch{
+		Reason: "the recorded result does not fit its type", Recorded: step, Requested: fmt.Sprintf("%s as %T", step, zero),
+	}), err)
+}

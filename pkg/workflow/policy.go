@@ -1,0 +1,199 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Policy controls the local steps of [Step] and [Map]. The zero value behaves like [Do].
+type Policy struct {
+	// Attempts is how often a failing step runs. Its last error is then permanent, as is any error
+	// marked with [Fail]. With 0, errors are left to the run's own attempts.
+	Attempts int
+	// Backoff is the durable pause after the first attempt (default 1 s). It doubles up to
+	// MaxBackoff (default 100 times Backoff).
+	Backoff, MaxBackoff time.Duration
+	// Timeout ends the context of each attempt. 0 means no timeout.
+	Timeout time.Duration
+	// Concurrency is how many steps Map runs at once (default 16).
+	Concurrency int
+}
+
+// Step is [Do] with a policy. Attempt N, from the second on, is journaled as step "id/N".
+func Step[T any](ctx context.Context, run *Run, id protocol.StepID, policy Policy, fn func(context.Context) (T, error)) (T, error) {
+	step := &localStep{id: id, fn: encoding(fn)}
+	if err := cmp.Or(run.runLocal(ctx, id, policy, []*localStep{step}), step.err); err != nil {
+		var zero T
+		return zero, err
+	}
+	return decodeResult[T](run, "Do", id, step.value)
+}
+
+// Map runs fn for each item in parallel, as the steps "id.0", "id.1" and so on. Each result is
+// journaled when it is ready. Map waits for all items, and returns their results in order and their
+// errors joined. fn must not use run.
+func Map[In, Out any](
+	ctx context.Context, run *Run, id protocol.StepID, policy Policy, items []In, fn func(context.Context, In) (Out, error),
+) ([]Out, error) {
+	steps := make([]*localStep, len(items))
+	for i, item := range items {
+		steps[i] = &localStep{
+			id: protocol.StepID(fmt.Sprintf("%s.%d", id, i)),
+			fn: encoding(func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
+		}
+	}
+	if err := run.runLocal(ctx, id, policy, slices.Clone(steps)); err != nil {
+		return nil, err
+	}
+	values, errs := make([]Out, len(steps)), make([]error, len(steps))
+	for i, step := range steps {
+		if errs[i] = step.err; step.err == nil {
+			values[i], errs[i] = decodeResult[Out](run, "Do", step.id, step.value)
+		}
+	}
+	return values, errors.Join(errs...)
+}
+
+func encoding[T any](fn func(context.Context) (T, error)) func(context.Context) (json.RawMessage, error) {
+	return func(ctx context.Context) (json.RawMessage, error) {
+		value, err := fn(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return toStorable(value)
+	}
+}
+
+// localStep is a step with the outcome of its latest attempt.
+type localStep struct {
+	id    protocol.StepID
+	fn    func(context.Context) (json.RawMessage, error)
+	value json.RawMessage
+	err   error
+	took  time.Duration
+}
+
+func attemptID(id protocol.StepID, attempt int) protocol.StepID {
+	if attempt == 1 {
+		return id
+	}
+	return protocol.StepID(fmt.Sprintf("%s/%d", id, attempt))
+}
+
+// runLocal runs the steps in rounds, and sleeps between them. An error concerns all steps.
+func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps []*localStep) error {
+	if min(p.Attempts, p.Concurrency) < 0 || min(p.Backoff, p.MaxBackoff, p.Timeout) < 0 {
+		return Fail(fmt.Errorf("%w: policy of step %q has a negative value: %+v", protocol.ErrInvalid, id, p))
+	}
+	var lasting stepFailure
+	pause := cmp.Or(p.Backoff, time.Second)
+	longest := cmp.Or(p.MaxBackoff, 100*pause)
+	for attempt := 1; ; attempt++ {
+		if err := r.runRound(ctx, p, attempt, steps); err != nil {
+			return err
+		}
+		backoffID := attemptID(id, attempt+1) + "/backoff"
+		// The journal decides for a recorded round, so that the policy can change under live runs.
+		_, recorded := r.journal.steps[backoffID]
+		steps = slices.DeleteFunc(steps, func(s *localStep) bool {
+			_, replayed := r.journal.errors[attemptID(s.id, attempt)]
+			again := recorded || p.Attempts > 0 && (!replayed || r.reached >= r.journal.end)
+			if s.err != nil && (final(s.err) || !again) {
+				lasting = stepFailure{append(lasting.steps, attemptID(s.id, attempt)), append(lasting.errs, s.err), true}
+				return true
+			}
+			return s.err == nil
+		})
+		if len(steps) == 0 {
+			if len(lasting.steps) > 1 { // the code gets them as one error
+				r.failures = append(r.failures, lasting)
+			}
+			return nil
+		}
+		pause = min(pause, longest)
+		if err := r.Sleep(ctx, backoffID, pause); err != nil {
+			return err
+		}
+		pause *= 2
+	}
+}
+
+// runRound gives each step one attempt. Only the workflow's goroutine touches the journal.
+func (r *Run) runRound(ctx context.Context, p Policy, attempt int, steps []*localStep) error {
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.leave()
+	var todo []*localStep
+	for _, s := range steps {
+		id := attemptID(s.id, attempt)
+		if err := r.take(id, "Do"); err != nil {
+			return err
+		}
+		if done := r.journal.steps[id]; done.Do != nil {
+			s.value, s.err = asReplayed(done.Do)
+		} else if s.err = r.replayError(id); s.err == nil {
+			todo = append(todo, s)
+		}
+	}
+	finished := make(chan *localStep)
+	for next, running := 0, 0; ; running-- {
+		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.over() == nil; next, running = next+1, running+1 {
+			if r.mayExecute() != nil || r.saw(r.backend.Ready(context.WithoutCancel(ctx))) != nil {
+				break
+			}
+			go todo[next].execute(ctx, p.Timeout, finished)
+		}
+		if running == 0 {
+			break
+		}
+		s := <-finished
+		r.saveLocal(ctx, attemptID(s.id, attempt), s)
+	}
+	for _, s := range todo {
+		if s.err == nil {
+			continue
+		}
+		if p.Attempts > 0 && attempt >= p.Attempts {
+			s.err = Fail(s.err)
+		}
+		s.err = r.fail(attemptID(s.id, attempt), s.err)
+	}
+	return r.over()
+}
+
+// execute runs one attempt, and reports it even if fn panics or exits its goroutine.
+func (s *localStep) execute(ctx context.Context, timeout time.Duration, finished chan<- *localStep) {
+	began := time.Now()
+	defer func() {
+		if p := recover(); p != nil {
+			s.err = &PanicError{Value: p, Stack: debug.Stack()}
+		}
+		s.took = time.Since(began)
+		finished <- s
+	}()
+	if timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	s.err = errGoexit
+	s.value, s.err = s.fn(ctx)
+}
+
+func (r *Run) saveLocal(ctx context.Context, id protocol.StepID, s *localStep) {
+	if s.err != nil {
+		return
+	}
+	if s.err = r.save(ctx, RecordStep, id, record{Do: s.value, Millis: s.took.Milliseconds()}); s.err == nil {
+		s.value, s.err = asReplayed(s.value)
+	}
+}

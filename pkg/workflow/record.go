@@ -1,0 +1,69 @@
+package workflow
+
+import (
+	"encoding/json"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// record is a step's payload in the journal. One kind of record is set. A plan has Calls, and is
+// read only for its compensations and encryption: replay takes the rest from the ledger.
+type record struct {
+	Do json.RawMessage `json:"do,omitempty"`
+	// Millis is how long Do took.
+	Millis int64        `json:"ms,omitempty"`
+	Sleep  *sleepRecord `json:"sleep,omitempty"`
+	Calls  []callRecord `json:"calls,omitzero"` // empty, but there, in a plan of plain calls
+	Note   *note        `json:"note,omitempty"`
+
+	// The rest are written as [RecordEvent].
+	Child    *childRecord  `json:"child,omitempty"`
+	Received *receipt      `json:"received,omitempty"`
+	Select   *Selection    `json:"select,omitempty"`
+	Cancel   *cancelRecord `json:"cancel,omitempty"`
+}
+
+// childRecord starts a child, or takes it over from the run that this one resumes.
+type childRecord struct {
+	TaskID   protocol.TaskID `json:"task_id"`
+	Workflow string          `json:"workflow"`
+	Digest   string          `json:"digest"`
+	// Input is stored with the child, not in the journal.
+	Input json.RawMessage `json:"input,omitempty"`
+	Adopt bool            `json:"adopt,omitempty"`
+	// Resume retries an adopted child that failed or was cancelled.
+	Resume bool `json:"resume,omitempty"`
+}
+
+// receipt takes a signal or a child's result out of the mailbox. A child's failure is journaled
+// like any other error.
+type receipt struct {
+	protocol.Event
+	// Invalid says why the signal was ignored. Its step keeps waiting.
+	Invalid string `json:"invalid,omitempty"`
+}
+
+// cancelRecord cancels the unsent operations of Steps, or the Child of its one step.
+type cancelRecord struct {
+	Steps    []protocol.StepID `json:"steps"`
+	Child    protocol.TaskID   `json:"child,omitempty"`
+	TimedOut bool              `json:"timed_out,omitempty"`
+}
+
+type sleepRecord struct {
+	Millis int64 `json:"ms"`
+}
+
+// callRecord names an operation that was registered in the same write, if there is more
+// to know of it than the ledger has: nothing of most calls. A later version is always
+// named: it may be what an earlier one was amended to, and was then asked for, too.
+type callRecord struct {
+	OperationID protocol.OperationID `json:"operation_id"`
+	// Sealed says how its request was sealed, so that it is digested the same way
+	// whatever the data policy is by then.
+	Sealed *protocol.Sealing `json:"sealed,omitempty"`
+	// Compensate is what the database goes by when the run fails or is cancelled.
+	Compensate *Undo `json:"compensate,omitempty"`
+	// Once has the database refuse the plan if an earlier version was sent meanwhile.
+	Once bool `json:"once,omitempty"`
+}

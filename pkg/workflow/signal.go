@@ -1,0 +1,120 @@
+package workflow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Signal is the name of a signal whose data is a T.
+//
+// Signals of one name are buffered, and received in order of arrival. A signal whose data does not
+// fit T is journaled as invalid, and the step keeps waiting.
+type Signal[T any] string
+
+// Receive waits for the next signal. A deadline on ctx is durable; a signal that arrives after it
+// stays buffered.
+func (s Signal[T]) Receive(ctx context.Context, run *Run, id protocol.StepID) (T, error) {
+	return s.Next(ctx, run, id).Get(ctx)
+}
+
+// Next returns the next signal as a future, for [Select].
+func (s Signal[T]) Next(ctx context.Context, run *Run, id protocol.StepID) Future[T] {
+	return s.Ask(ctx, run, id, "")
+}
+
+// Ask is Next with a question, which the operator's inbox shows while the run waits for the future.
+// An answer with a field that T lacks is invalid.
+func (s Signal[T]) Ask(ctx context.Context, run *Run, id protocol.StepID, question string) Future[T] {
+	return Future[T]{run.start(ctx, id, "Signal", func(context.Context) (source, error) {
+		src := &signalSource{Run: run, id: id, name: string(s), recorded: run.journal.receipts[id]}
+		example, err := json.Marshal(new(T))
+		if err := cmp.Or(err, protocol.ValidateSignalName(src.name), protocol.CheckSize(len(question), protocol.MaxSignalBytes)); err != nil {
+			return nil, Fail(fmt.Errorf("signal of step %q: %w", id, err))
+		}
+		src.question = protocol.Question{
+			Step: id, Signal: src.name, Text: strings.ReplaceAll(question, "\x00", "\ufffd"), Example: example, Problem: run.journal.invalid[id],
+		}
+		src.check = func(data json.RawMessage) error {
+			dec := json.NewDecoder(bytes.NewReader(data))
+			if dec.UseNumber(); question != "" {
+				dec.DisallowUnknownFields()
+			}
+			return dec.Decode(new(T))
+		}
+		if src.recorded != nil && src.recorded.Name != src.name {
+			err = run.block(protocol.Mismatch{
+				Reason: "the signal changed", Recorded: describeSignal(id, src.recorded.Name), Requested: describeSignal(id, src.name),
+			})
+		}
+		return src, err
+	})}
+}
+
+func describeSignal(id protocol.StepID, name string) string {
+	return fmt.Sprintf("Signal %q named %s", id, name)
+}
+
+type signalSource struct {
+	*Run
+	id       protocol.StepID
+	name     string
+	question protocol.Question
+	check    func(json.RawMessage) error
+	recorded *receipt
+}
+
+// poll leaves errors to its caller, which finds the execution ended.
+func (s *signalSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
+	if s.recorded != nil {
+		return s.local(s.recorded.At), true
+	}
+	if s.over() != nil || s.checkNewSignal(s.id, s.name) != nil {
+		return time.Time{}, false
+	}
+	if e, ok := s.mailbox.events[s.name]; ok {
+		err := s.check(e.Data)
+		if err == nil {
+			return s.local(e.At), true
+		}
+		s.question.Problem = describeInvalid(err)
+		_ = s.receive(ctx, s.id, receipt{e, s.question.Problem})
+	}
+	// Each signal is checked when it arrives, so that an invalid answer is asked for again.
+	w.Events, w.Any = append(w.Events, s.name), true
+	// The next signal of a name goes to the first future, so only that one's question is open.
+	if s.question.Text != "" && slices.Index(w.Events, s.name) == len(w.Events)-1 {
+		w.Questions = append(w.Questions, s.question)
+	}
+	return time.Time{}, false
+}
+
+func (s *signalSource) outcome(ctx context.Context) (json.RawMessage, error) {
+	if s.recorded != nil {
+		return normalize(s.recorded.Data)
+	}
+	e, ok := s.arrived(ctx, s.name)
+	if !ok {
+		return nil, s.fail(s.id, Fail(timedOut(ctx, s.id, false)))
+	}
+	if err := s.receive(ctx, s.id, receipt{Event: e}); err != nil {
+		return nil, err
+	}
+	return normalize(e.Data)
+}
+
+// describeInvalid words a decoding error for an operator, without Go's type names.
+func describeInvalid(err error) string {
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return strings.TrimPrefix(fmt.Sprintf("%s: a JSON %s is not accepted here", e.Field, e.Value), ": ")
+	}
+	return strings.TrimPrefix(err.Error(), "json: ")
+}

@@ -1,0 +1,62 @@
+package workflowtest
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+const exportFormat = 1
+
+// export is one run as the SQL function export_run writes it.
+type export struct {
+	Format     int             `json:"format"`
+	RunID      protocol.RunID  `json:"run_id"`
+	TaskID     protocol.TaskID `json:"task_id"`
+	Tenant     string          `json:"tenant_id"`
+	Workflow   string          `json:"workflow"`
+	Input      json.RawMessage `json:"input"`
+	Checkpoint json.RawMessage `json:"checkpoint"`
+	ExportedAt time.Time       `json:"exported_at"`
+	Journal    []struct {
+		RunID     protocol.RunID  `json:"run_id"`
+		Kind      string          `json:"kind"`
+		Step      protocol.StepID `json:"step_id"`
+		Payload   json.RawMessage `json:"payload"`
+		CreatedAt time.Time       `json:"created_at"`
+	} `json:"journal"`
+	Operations []struct {
+		ID        protocol.OperationID     `json:"operation_id"`
+		RunID     protocol.RunID           `json:"run_id"`
+		Step      protocol.StepID          `json:"step_id"`
+		Version   protocol.EffectVersion   `json:"effect_version"`
+		Tool      string                   `json:"tool_name"`
+		Digest    string                   `json:"request_digest"`
+		Status    protocol.OperationStatus `json:"status"`
+		RemoteID  string                   `json:"remote_id"`
+		Result    json.RawMessage          `json:"result"`
+		Amended   protocol.EffectVersion   `json:"amended_version"`
+		CreatedAt time.Time                `json:"created_at"`
+		Reason    string                   `json:"reason"`
+		UpdatedAt time.Time                `json:"updated_at"`
+	} `json:"operations"`
+}
+
+func (x export) state() workflow.State {
+	s := workflow.State{
+		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt,
+	}
+	for _, e := range x.Journal {
+		if e.Kind == "checkpoint" {
+			s.Checkpoints = append(s.Checkpoints, workflow.CheckpointEntry{Payload: e.Payload, After: len(s.Journal)})
+		} else {
+			s.Journal = append(s.Journal, workflow.Entry{Step: e.Step, Payload: e.Payload, CreatedAt: e.CreatedAt, RunID: e.RunID})
+		}
+	}
+	for _, op := range x.Operations {
+		s.Operations = append(s.Operations, workflow.Operation(op))
+	}
+	return s
+}
