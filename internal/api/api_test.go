@@ -108,6 +108,7 @@ func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
 	}
 
 	continueBlockedRun(t, s)
+	listStepsAndApplyBulk(t, s)
 	must("cancel", otto.CancelRun(ctx, run, why))
 	if err := otto.CancelRun(ctx, run, why); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("cancel once more: %v", err)

@@ -62,6 +62,8 @@ type me struct {
 func (a *API) routes() {
 	a.taskRoutes()
 	a.runRoutes()
+	a.stepRoutes()
+	a.bulkRoutes()
 	a.blockedRunRoutes()
 	a.operationRoutes()
 	a.queueRoutes()

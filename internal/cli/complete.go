@@ -48,6 +48,7 @@ func completeAll(e *env, root *cobra.Command) {
 		"output": words("table", "tsv", "json"), "workflow": workflows, "task": tasks, "tool": toolNames, "queue": queues,
 	}
 	statuses := map[string]source{"run list": words(namesOf(protocol.RunStatuses())...), "operation list": words(namesOf(protocol.OperationStatuses())...)}
+	statuses["run show"] = words(namesOf(store.StepStatuses())...)
 	each(root, func(cmd *cobra.Command, path string) {
 		if s := arguments[path]; s != nil {
 			cmd.ValidArgsFunction = e.offer(s, 1)

@@ -32,7 +32,7 @@ func TestHiddenFieldsAreMaskedInEveryView(t *testing.T) {
 	views := map[string][]string{
 		"cli": commands, "remote-cli": commands,
 		"api":     {"/runs/" + run, "/runs/" + run + "/events", "/tasks/task-1/runs"},
-		"console": {"/runs/" + run, "/runs/" + retried.String(), "/operations/" + string(private)},
+		"console": {"/runs/" + run, "/runs/" + run + "/history", "/runs/" + retried.String(), "/operations/" + string(private)},
 	}
 	check := func(shown bool) {
 		for via, requests := range views {

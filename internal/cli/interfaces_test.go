@@ -165,6 +165,21 @@ var actions = []action{
 		"/retry task=$TASK", 200, "retry",
 	},
 	{
+		"cancel by filter", "held", `run cancel --status pending`,
+		`/bulk/cancel {"status":"pending",`,
+		"/bulk/cancel?status=pending ", 200, "cancel",
+	},
+	{
+		"retry succeeded runs by filter", "held", `task retry --status succeeded`,
+		`/bulk/retry {"status":"succeeded",`,
+		"/bulk/retry?status=succeeded ", 422, "must be one of failed, cancelled",
+	},
+	{
+		"retry by filter", "held", `task retry --status cancelled`,
+		`/bulk/retry {"status":"cancelled",`,
+		"/bulk/retry?status=cancelled ", 200, "retry retry",
+	},
+	{
 		"retry a live run", "held", `task retry $TASK`,
 		`/tasks/$TASK/retry {`,
 		"/retry task=$TASK", 409, "task-",

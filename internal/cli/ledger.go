@@ -33,6 +33,8 @@ type ledger interface {
 	RunJournal(ctx context.Context, id protocol.RunID, after protocol.Revision, limit int) ([]store.JournalEntry, error)
 	RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]store.RunEvent, error)
 	BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error)
+	RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error)
+	ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error)
 	CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error
 	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
 	ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error

@@ -75,7 +75,9 @@ func TestListsReturnEveryRowOnce(t *testing.T) {
 		{"console", "/runs", task, tasks},
 		{"console", "/operations", pageRow, operations + 1},
 		{"console", "/operations?run=" + run, pageRow, operations},
-		{"console", "/runs/" + run, `1,000 of 1,100`, 1},
+		{"console", "/runs/" + run, operation, operations},
+		{"api", "/runs/" + run + "/steps?", operation, operations},
+		{"cli remote-cli", "run show -o table " + run, operation, operations},
 	} {
 		for via := range strings.FieldsSeq(c.via) {
 			rows := s.walk(via, c.request, c.row)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"strconv"
 
@@ -57,112 +56,16 @@ func (e *env) printRuns(list []store.RunView) error {
 	return e.print(list, []string{"run", "task", "status", "revision", "epoch", "activity", "created"}, rows)
 }
 
-// runDetail is a run with its history.
-type runDetail struct {
-	store.RunView
-	Terms      []store.LeaseTerm     `json:"lease_terms"`
-	Journal    []journalEntry        `json:"journal"`
-	Operations []store.OperationView `json:"operations"`
-}
-
-type journalEntry struct {
-	Revision  protocol.Revision `json:"revision"`
-	Kind      string            `json:"kind"`
-	StepID    protocol.StepID   `json:"step_id,omitempty"`
-	Epoch     protocol.Epoch    `json:"epoch,omitempty"`
-	Owner     string            `json:"owner,omitempty"`
-	CreatedAt string            `json:"created_at"`
-}
-
-func (e *env) runShow() *cobra.Command {
-	return &cobra.Command{
-		Use: "show RUN", Short: "Show a run with its leases, journal and operations", Example: `  leasehold run show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
-		Args: exactArgs("RUN"),
-		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			id, err := protocol.ParseRunID(args[0])
-			if err != nil {
-				return usageError{err}
-			}
-			d, err := readDetail(ctx, st, id)
-			if err != nil {
-				return err
-			}
-			return e.printDetail(d)
-		}),
-	}
-}
-
-func readDetail(ctx context.Context, st ledger, id protocol.RunID) (d runDetail, err error) {
-	if d.RunView, err = st.GetRun(ctx, id); err != nil {
-		return d, err
-	}
-	if d.Terms, err = st.LeaseTerms(ctx, id); err != nil {
-		return d, err
-	}
-	entries, err := st.RunJournal(ctx, id, 0, control.All)
-	if err != nil {
-		return d, err
-	}
-	for _, j := range entries {
-		owner := ""
-		if !j.Owner.IsZero() {
-			owner = j.Owner.String()
-		}
-		d.Journal = append(d.Journal, journalEntry{j.Revision, j.Kind, j.StepID, j.Epoch, owner, stamp(j.CreatedAt)})
-	}
-	d.Operations, err = st.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: control.All})
-	return d, err
-}
-
-func (e *env) printDetail(d runDetail) error {
-	if e.output == "json" {
-		return e.printJSON(d)
-	}
-	if err := e.printPairs(nil, []pair{
-		{"run", d.RunID.String()},
-		{"task", string(d.TaskID)},
-		{"workflow", d.Workflow},
-		{"status", string(d.Status)},
-		{"now", d.Why},
-		{"revision", strconv.FormatInt(int64(d.Revision), 10)},
-		{"attempts", fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)},
-		{"resumes", runOf(d.ResumedFrom)},
-		{"compensates", runOf(d.Compensates)},
-		{"compensated by", runOf(d.CompensatedBy)},
-		{"owner", d.Owner},
-		{"created", stamp(d.CreatedAt)},
-		{"finished", stampOf(d.FinishedAt)},
-		{"archived", stampOf(d.ArchivedAt)},
-		{"result", string(d.Result)},
-		{"failure", string(d.Failure)},
-		{"last error", string(d.LastError)},
-	}); err != nil {
-		return err
-	}
-	_, _ = fmt.Fprintln(e.Out, "\nterms")
-	for _, t := range d.Terms {
-		e.printLine(fmt.Sprintf("  epoch %-3d %s  %s  %s", t.Epoch, stamp(t.CreatedAt), t.Owner, t.Worker))
-	}
-	_, _ = fmt.Fprintln(e.Out, "\njournal")
-	for _, j := range d.Journal {
-		e.printLine(fmt.Sprintf("  %4d %-10s %-24s epoch %-3d %s", j.Revision, j.Kind, j.StepID, j.Epoch, j.CreatedAt))
-	}
-	_, _ = fmt.Fprintln(e.Out, "\noperations")
-	for _, o := range d.Operations {
-		e.printLine(fmt.Sprintf("  %-12s %-16s %s %s", o.Status, o.Tool, o.OperationID, o.Attention))
-	}
-	return nil
-}
-
 func (e *env) runCancel() *cobra.Command {
-	return &cobra.Command{
-		Use:   "cancel RUN",
-		Short: "Cancel a run",
+	cmd := &cobra.Command{
+		Use:   "cancel {RUN | FILTERS}",
+		Short: "Cancel a run, or all runs that match a filter",
 		Long: `Cancel a run and its prepared operations. Operations already sent may still take
 effect, and are still resolved. Cancelling a finished run is a conflict (exit
 code 4).`,
-		Example: `  leasehold run cancel 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "ordered twice"`,
-		Args:    exactArgs("RUN"),
+		Example: `  leasehold run cancel 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "ordered twice"
+  leasehold run cancel --workflow import --since 2h --dry-run`,
+		Args: exactArgs("RUN"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
 			id, err := protocol.ParseRunID(args[0])
 			if err != nil {
@@ -174,6 +77,7 @@ code 4).`,
 			return e.print(map[string]string{"run_id": args[0], "status": "cancelled"}, nil, [][]string{{args[0], "cancelled"}})
 		}),
 	}
+	return e.withBulk(cmd, store.BulkCancel, "live (default), pending or running")
 }
 
 // traceCancel ends the trace of a run that was cancelled here, if runs are traced. It

@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/cli/go-gh/v2/pkg/text"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -25,19 +23,7 @@ func (w *runWatch) frame(c tint, now time.Time) []string {
 		), c.calm(" · ")),
 		"",
 	}
-	steps := w.steps()
-	if bar := w.bar(steps); bar != "" {
-		lines = append(lines, bar, "")
-	}
-	const most = 15
-	if hidden := len(steps) - most; hidden > 0 {
-		steps = steps[hidden:]
-		lines = append(lines, c.calm(fmt.Sprintf("  … %d steps before these", hidden)))
-	}
-	for _, s := range steps {
-		mark := map[string]string{"done": c.good("✓"), "planned": "·", "to come": c.calm("-")}[s.state]
-		lines = append(lines, fmt.Sprintf("  %s %s %s", mark, text.PadRight(24, string(s.id)), strings.Join(s.operations(c), "  ")))
-	}
+	lines = append(lines, w.stepLines(c)...)
 	if len(w.recent) > 0 {
 		lines = append(lines, "")
 	}
@@ -48,10 +34,8 @@ func (w *runWatch) frame(c tint, now time.Time) []string {
 	case r.Status == protocol.RunFailed:
 		lines = append(lines, "", c.bad("failed: ")+string(r.Failure))
 	case !r.Status.Terminal():
-		for _, o := range w.operations {
-			if o.Attention != "" && o.Status == protocol.OperationUnknown {
-				lines = append(lines, "", c.warn("needs review: ")+"leasehold operation show "+string(o.OperationID))
-			}
+		for _, o := range w.review {
+			lines = append(lines, "", c.warn("needs review: ")+"leasehold operation show "+string(o.OperationID))
 		}
 		lines = append(lines, "", c.calm("Ctrl-C stops watching; the run continues."))
 	}
@@ -65,94 +49,52 @@ func (w *runWatch) took(now time.Time) string {
 	return max(0, now.Sub(w.run.CreatedAt)).Truncate(time.Second).String()
 }
 
-// watchedStep is a step, and the operations that it asked for.
-type watchedStep struct {
-	id    protocol.StepID
-	state string // done, planned or to come
-	ops   []store.OperationView
+// A frame has at most this many steps, steps that have not started, and operations to review.
+const frameSteps, frameUpcoming, frameReviews = 12, 2, 3
+
+// readFrame reads the steps around the latest one that has started, and the operations to review.
+func (w *runWatch) readFrame(ctx context.Context) error {
+	for range 2 { // the first page may show that the window has moved
+		after := w.window()
+		page, err := w.st.RunSteps(ctx, w.id, store.StepQuery{After: after, Limit: frameSteps})
+		if err != nil {
+			return err
+		}
+		if w.steps = page; w.window() == after {
+			break
+		}
+	}
+	var err error
+	if w.review = nil; w.steps.Counts[store.StepUnknown] > 0 {
+		w.review, err = w.st.ListOperations(ctx, store.OperationFilter{RunID: w.id, NeedsPerson: true}, store.Page{Limit: frameReviews})
+	}
+	return err
 }
 
-func (s watchedStep) operations(c tint) (list []string) {
-	for _, o := range s.ops {
-		list = append(list, c.calm(o.Tool)+" "+c.status(string(o.Status))+" "+o.Attention)
-	}
-	return list
+// window returns the number of steps before the frame's first.
+func (w *runWatch) window() int {
+	return max(0, w.steps.Total()-max(0, w.steps.Counts[store.StepNotStarted]-frameUpcoming)-frameSteps)
 }
 
-// steps are those that the journal has, in its order, and those of a plan that are to
-// come.
-func (w *runWatch) steps() []watchedStep {
-	var list []watchedStep
-	index := map[protocol.StepID]int{}
-	at := func(id protocol.StepID) *watchedStep {
-		i, ok := index[id]
-		if !ok {
-			i, index[id] = len(list), len(list)
-			list = append(list, watchedStep{id: id, state: "to come"})
-		}
-		return &list[i]
-	}
-	for _, j := range w.journal {
-		kind := store.WriteKind(j.Kind)
-		if kind != store.WriteStep && kind != store.WritePlan {
-			continue
-		}
-		if s := at(j.StepID); kind == store.WriteStep {
-			s.state = "done"
-		} else if s.state != "done" {
-			s.state = "planned"
-		}
-	}
-	for _, o := range slices.Backward(w.operations) { // they come newest first
-		s := at(o.StepID)
-		s.ops = append(s.ops, o)
-		// The result of a step that only calls is its operation's.
-		if o.Status == protocol.OperationSucceeded && s.state == "planned" {
-			s.state = "done"
-		}
-	}
-	for _, id := range w.planned() {
-		at(id)
-	}
-	return list
-}
-
-// planned are the steps that the input of a plan names; nothing if the run is not
-// one, or if its input is not shown.
-func (w *runWatch) planned() (ids []protocol.StepID) {
-	if w.run.Workflow != plan.Name {
+func (w *runWatch) stepLines(c tint) (lines []string) {
+	steps := w.steps.Steps
+	if len(steps) == 0 {
 		return nil
 	}
-	var input struct {
-		Steps []struct {
-			ID protocol.StepID `json:"id"`
-		} `json:"steps"`
+	if w.run.Workflow == plan.Name { // other workflows do not know their steps in advance
+		const width = 30
+		done, all := w.steps.Counts[store.StepSucceeded], w.steps.Total()
+		bar := strings.Repeat("#", width*done/all) + strings.Repeat("-", width-width*done/all)
+		lines = append(lines, fmt.Sprintf("[%s] %d of %d steps", bar, done, all), "")
 	}
-	if json.Unmarshal(w.run.Input, &input) != nil {
-		return nil
+	if hidden := steps[0].Number - 1; hidden > 0 {
+		lines = append(lines, c.calm(fmt.Sprintf("  … %d steps before these", hidden)))
 	}
-	for _, s := range input.Steps {
-		ids = append(ids, s.ID)
+	for i, line := range waterfall(steps, c) {
+		// An error message can contain NUL, which the screen takes for colorMark.
+		lines = append(lines, line+prefixed("  ", escape(strings.Join(stepNotes(steps[i]), "; "), "")))
 	}
-	return ids
-}
-
-// bar is how far a plan has come; "" where the number of steps is not known.
-func (w *runWatch) bar(steps []watchedStep) string {
-	planned := w.planned()
-	all := len(planned)
-	if all == 0 {
-		return ""
-	}
-	done := 0
-	for _, s := range steps {
-		if s.state == "done" && slices.Contains(planned, s.id) {
-			done++
-		}
-	}
-	const width = 30
-	full := width * done / all
-	return fmt.Sprintf("[%s%s] %d of %d steps", strings.Repeat("#", full), strings.Repeat("-", width-full), done, all)
+	return lines
 }
 
 func nonempty(list ...string) []string {

@@ -26,22 +26,19 @@ var (
 func (e *env) runWatch() *cobra.Command {
 	var interval, limit time.Duration
 	cmd := &cobra.Command{
-		Use:   "watch RUN",
-		Short: "Follow a run until it ends",
+		Use:   "watch {RUN | TASK}",
+		Short: "Follow a run or a task until it ends",
 		Long: `Follow a run's leases, steps and operations until it ends. A terminal shows a
 live view. A pipe gets one line per event, or one JSON object with -o json.
+With a task id, it follows the task's latest run, also through continue-as-new.
 
 Interrupting the command does not affect the run. The exit code is 0 if the run
 succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
-		Example: `  leasehold run watch 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d
+		Example: `  leasehold run watch order-1
   leasehold run watch "$run" --timeout 10m && deploy
   leasehold run watch "$run" -o json | jq -r .kind`,
 		Args: exactArgs("RUN"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
-			id, err := protocol.ParseRunID(args[0])
-			if err != nil {
-				return usageError{err}
-			}
 			if interval < 100*time.Millisecond {
 				return usageError{fmt.Errorf("--interval must be at least 100ms, got %s", interval)}
 			}
@@ -50,7 +47,18 @@ succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
 				ctx, stop = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after --timeout %s", errRunLive, limit))
 				defer stop()
 			}
-			return e.watch(ctx, newRunWatch(st, id), interval)
+			run, byTask, err := findRun(ctx, st, args[0])
+			if ctx.Err() != nil {
+				return gaveUp(ctx)
+			}
+			if err != nil {
+				return err
+			}
+			w := &runWatch{st: st, id: run.RunID}
+			if byTask {
+				w.task = run.TaskID
+			}
+			return e.watch(ctx, w, interval)
 		}),
 	}
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "refresh interval")
@@ -63,7 +71,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 	s, color := e.newScreen(), newTint()
 	trouble := ""
 	for {
-		err := w.look(ctx)
+		err := w.poll(ctx, s != nil)
 		switch {
 		case ctx.Err() != nil:
 			return gaveUp(ctx)
@@ -81,7 +89,9 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 			err = e.printHappenings(w.fresh)
 		}
 		if err == nil {
-			trouble = ""
+			if trouble = ""; !w.next.IsZero() {
+				continue
+			}
 			switch w.run.Status {
 			case protocol.RunSucceeded:
 				return nil
@@ -143,31 +153,62 @@ type runWatch struct {
 	st ledger
 	id protocol.RunID
 
-	run        store.RunView
-	terms      []store.LeaseTerm
-	journal    []store.JournalEntry
-	operations []store.OperationView
-	events     map[protocol.OperationID]int // how many are known
-	truncated  bool                         // the event limit has been reported
-	fresh      []happening
-	recent     []happening // the last ones, for the screen
+	// task is set when the watch follows a task from run to run.
+	task protocol.TaskID
+	// next is the task's run after this one, or zero.
+	next protocol.RunID
+
+	run       store.RunView
+	terms     []store.LeaseTerm
+	revision  protocol.Revision            // of the last journal entry read
+	events    map[protocol.OperationID]int // how many are known
+	truncated bool                         // the event limit has been reported
+	fresh     []happening
+
+	// The rest is for a terminal.
+	steps  store.StepPage
+	review []store.OperationView
+	recent []happening // the last takeovers, which the steps do not show
 }
 
-func newRunWatch(st ledger, id protocol.RunID) *runWatch {
-	return &runWatch{st: st, id: id, events: map[protocol.OperationID]int{}}
+// poll reads what is new, and moves on to the task's next run after reporting the end of one.
+func (w *runWatch) poll(ctx context.Context, frame bool) error {
+	if !w.next.IsZero() {
+		*w = runWatch{st: w.st, id: w.next, task: w.task, run: w.run}
+	}
+	if err := w.look(ctx); err != nil || !frame {
+		return err
+	}
+	return w.readFrame(ctx)
+}
+
+// successor returns the latest run of the watched task if it has replaced run, or else zero.
+func (w *runWatch) successor(ctx context.Context, run store.RunView) (protocol.RunID, error) {
+	if w.task == "" || !run.Status.Terminal() {
+		return protocol.RunID{}, nil
+	}
+	task, err := w.st.GetTask(ctx, w.task)
+	if err != nil || task.ActiveRunID == run.RunID {
+		return protocol.RunID{}, err
+	}
+	return task.ActiveRunID, nil
 }
 
 // journalPage is how many entries are read at once, and shown is how many happenings
 // a screen has.
 const (
 	journalPage = 1000
-	shown       = 6
+	shown       = 3
 )
 
 // look reads the run first: if it has ended then, all of its history is there. The
 // journals of operations may go on: a late answer is kept as evidence.
 func (w *runWatch) look(ctx context.Context) error {
 	run, err := w.st.GetRun(ctx, w.id)
+	if err != nil {
+		return err
+	}
+	next, err := w.successor(ctx, run)
 	if err != nil {
 		return err
 	}
@@ -179,12 +220,8 @@ func (w *runWatch) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	operations, err := w.st.ListOperations(ctx, store.OperationFilter{RunID: w.id}, store.Page{Limit: control.All})
-	if err != nil {
-		return err
-	}
 	var entries []store.JournalEntry
-	for after := lastRevision(w.journal); ; after = lastRevision(entries) {
+	for after := w.revision; ; after = lastRevision(entries) {
 		page, err := w.st.RunJournal(ctx, w.id, after, journalPage)
 		if err != nil {
 			return err
@@ -198,6 +235,9 @@ func (w *runWatch) look(ctx context.Context) error {
 	w.fresh = nil
 	for _, t := range terms[min(len(w.terms), len(terms)):] {
 		w.fresh = append(w.fresh, ofTerm(t))
+		if t.PreviousOwner != "" {
+			w.recent = append(w.recent, ofTerm(t))
+		}
 	}
 	for _, j := range entries {
 		w.fresh = append(w.fresh, ofEntry(j))
@@ -216,10 +256,12 @@ func (w *runWatch) look(ctx context.Context) error {
 			Detail: fmt.Sprintf("only the first %d operation events are shown; see leasehold operation list --all --run %s", len(events), w.id),
 		})
 	}
-	w.run, w.operations = run, operations
+	if !next.IsZero() {
+		w.fresh = append(w.fresh, happening{At: run.UpdatedAt, Kind: "run", Subject: next.String(), Detail: "the task continues in this run"})
+	}
+	w.run, w.next = run, next
 	w.terms, w.events = terms, seen
-	w.journal = append(w.journal, entries...)
-	w.recent = append(w.recent, w.fresh...)
+	w.revision = max(w.revision, lastRevision(entries))
 	w.recent = w.recent[max(0, len(w.recent)-shown):]
 	return nil
 }

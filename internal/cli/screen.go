@@ -89,7 +89,7 @@ func (t tint) status(s string) string {
 		return t.good(s)
 	case "failed", "failed_final":
 		return t.bad(s)
-	case "unknown":
+	case "unknown", "retrying":
 		return t.warn(s)
 	case "cancelled":
 		return t.calm(s)

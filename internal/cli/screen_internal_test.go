@@ -14,24 +14,21 @@ var noon = time.Date(2026, 12, 9, 12, 0, 0, 0, time.UTC)
 
 func watched() *runWatch {
 	id := protocol.RunID{15: 1}
-	op := func(step string, s protocol.OperationStatus, attention string) store.OperationView {
-		return store.OperationView{
-			OperationID: protocol.OperationID("default/" + id.String() + "/" + step + "/1"), StepID: protocol.StepID(step),
-			Tool: "mail", Status: s, Attention: attention,
-		}
-	}
 	return &runWatch{
 		id: id,
 		run: store.RunView{
 			RunID: id, TaskID: "order-1", Workflow: "plan", Status: protocol.RunRunning, Why: "waiting for 1 operation(s)",
 			Epoch: 2, Attempts: 1, MaxAttempts: 5, CreatedAt: noon.Add(-90 * time.Second),
-			Input: []byte(`{"steps":[{"id":"charge"},{"id":"ship"},{"id":"notify"},{"id":"thank"}]}`),
 		},
-		journal: []store.JournalEntry{{Kind: "start"}, {Kind: "plan", StepID: "charge"}, {Kind: "step", StepID: "charge"}, {Kind: "plan", StepID: "ship"}},
-		operations: []store.OperationView{
-			op("ship", protocol.OperationUnknown, "nobody can ask this tool"), op("charge", protocol.OperationSucceeded, ""),
+		steps: store.StepPage{
+			Counts: map[store.StepStatus]int{store.StepSucceeded: 1, store.StepUnknown: 1, store.StepNotStarted: 2},
+			Steps: []store.StepView{
+				{StepID: "charge", Kind: "call", Target: "pay", Status: store.StepSucceeded, StartedAt: noon.Add(-time.Minute), DurationMS: 15_000},
+				{StepID: "ship", Kind: "call", Target: "mail", Status: store.StepUnknown, StartedAt: noon.Add(-45 * time.Second), DurationMS: 45_000, Error: "a\x00b"},
+				{StepID: "notify", Kind: "call", Target: "mail", Status: store.StepNotStarted},
+			},
 		},
-		recent: []happening{{noon, "operation", "ship/1", "result, dispatching -> unknown"}},
+		review: []store.OperationView{{OperationID: protocol.OperationID("default/" + id.String() + "/ship/1")}},
 	}
 }
 
@@ -43,12 +40,9 @@ running · waiting for 1 operation(s) · epoch 2 · attempt 1 of 5 · 1m30s
 
 [#######-----------------------] 1 of 4 steps
 
-  ✓ charge                   mail succeeded 
-  · ship                     mail unknown nobody can ask this tool
-  - notify                   
-  - thank                    
-
-12:00:00  operation  ship/1               result, dispatching -> unknown
+  charge  call pay   succeeded        15s  █████···············
+  ship    call mail  unknown          45s  ·····███████████████  error: a\u0000b
+  notify  call mail  not_started
 
 needs review: leasehold operation show default/00000000-0000-0000-0000-000000000001/ship/1
 
@@ -58,13 +52,21 @@ Ctrl-C stops watching; the run continues.`
 	}
 }
 
-func TestARunWhoseInputIsNotAPlanOrNotShownHasNoNumberOfSteps(t *testing.T) {
+func TestOnlyAPlanHasAProgressBar(t *testing.T) {
 	t.Parallel()
-	for _, input := range []string{`"***"`, `{}`, ``} {
-		w := watched()
-		w.run.Input = []byte(input)
-		if got := strings.Join(w.frame(false, noon), "\n"); strings.Contains(got, " steps") || !strings.Contains(got, "✓ charge") {
-			t.Errorf("%q: %s", input, got)
+	w := watched()
+	w.run.Workflow = "order"
+	if got := strings.Join(w.frame(false, noon), "\n"); strings.Contains(got, " steps") || !strings.Contains(got, "charge") {
+		t.Error(got)
+	}
+}
+
+func TestFrameFollowsTheLatestStartedStep(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ started, upcoming, want int }{{0, 500, 0}, {5, 0, 0}, {3000, 0, 2988}, {100, 400, 90}} {
+		w := runWatch{steps: store.StepPage{Counts: map[store.StepStatus]int{store.StepSucceeded: c.started, store.StepNotStarted: c.upcoming}}}
+		if got := w.window(); got != c.want {
+			t.Errorf("%+v: the frame skips %d steps", c, got)
 		}
 	}
 }

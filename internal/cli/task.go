@@ -28,15 +28,16 @@ type createdTask struct {
 func (e *env) taskRetry() *cobra.Command {
 	r := store.RetryTask{}
 	cmd := &cobra.Command{
-		Use:   "retry TASK",
+		Use:   "retry {TASK | FILTERS}",
 		Short: "Start a new run of a finished task",
 		Long: `Start a new run of a finished task.
 
 By default it reuses the results and operation ids of finished steps, so no
 effect is repeated. --fresh starts from the beginning. If earlier effects
 succeeded, --fresh lists them and requires --repeat-effects and --reason.`,
-		Example: `  leasehold task retry order-1 --reason "the provider is back"`,
-		Args:    exactArgs("TASK"),
+		Example: `  leasehold task retry order-1 --reason "the provider is back"
+  leasehold task retry --status failed --workflow order --dry-run`,
+		Args: exactArgs("TASK"),
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
 			r.TaskID, r.Actor = protocol.TaskID(args[0]), e.by()
 			run, err := st.RetryTask(ctx, r)
@@ -55,7 +56,7 @@ succeeded, --fresh lists them and requires --repeat-effects and --reason.`,
 	}
 	cmd.Flags().BoolVar(&r.Fresh, "fresh", false, "start from the beginning instead of resuming")
 	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "with --fresh: repeat succeeded effects (needs --reason)")
-	return cmd
+	return e.withBulk(cmd, store.BulkRetry, "failed (default) or cancelled")
 }
 
 func (e *env) taskList() *cobra.Command {

@@ -17,7 +17,9 @@ import (
 	"github.com/go-rod/rod/lib/input"
 	"github.com/go-rod/rod/lib/proto"
 
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestInABrowser(t *testing.T) {
@@ -28,6 +30,7 @@ func TestInABrowser(t *testing.T) {
 		"a person finds, understands and resolves a doubt":            aPersonResolvesADoubt,
 		"people sign in and out":                                      peopleSignInAndOut,
 		"every act is done through its form":                          everyActIsDone,
+		"a bulk action continues to its last batch":                   bulkActionContinues,
 		"the keyboard alone decides":                                  theKeyboardDecides,
 		"a page keeps itself fresh, and leaves what is being written": aPageKeepsItselfFresh,
 	} {
@@ -65,6 +68,8 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 		"operation": "/operations/" + string(ended), "tools": "/tools", "fleet": "/fleet", "audit": "/audit", "task": "/tasks/task-5",
 		"search": "/search?q=task-", "empty": "/runs?workflow=none", "run-blocked": "/runs/" + s.Blocked().String(),
 	}
+	pages["run-steps"] = "/runs/" + runtest.Checkout(t, s.Scene).String()
+	pages["run-history"], pages["bulk"] = pages["run-doubt"]+"/history", "/bulk/cancel?workflow=test"
 	type page struct{ name, path string }
 	todo := make(chan page, len(pages))
 	for name, path := range pages {
@@ -290,5 +295,25 @@ func aPageKeepsItselfFresh(t *testing.T, b *rod.Browser) {
 	if got := p.eval(`document.querySelector('#happened-reason').value`); got != "half a sen" {
 		t.Errorf("what was written is %q", got)
 	}
+	p.quiet()
+}
+
+func bulkActionContinues(t *testing.T, b *rod.Browser) {
+	s := setup(t)
+	tasks := make([]store.NewTask, 201)
+	for i := range tasks {
+		tasks[i] = store.NewTask{TaskID: protocol.TaskID(fmt.Sprint("import-", i)), Workflow: "import"}
+	}
+	if _, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, tasks); err != nil {
+		t.Fatal(err)
+	}
+	p := s.open(t, b, "otto", "/runs?workflow=import")
+	p.follow(`a[href^="/bulk/cancel"]`)
+	p.says("201 run(s) match")
+	p.typeIn("#bulk-reason", "wrong file")
+	p.find("main form button").MustClick()
+	p.find(`body:has(progress[value="201"]) footer`)
+	p.says("201 cancelled, 0 skipped")
+	p.look(axe(t), "bulk-finished")
 	p.quiet()
 }

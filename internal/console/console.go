@@ -76,6 +76,8 @@ func (c *Console) routes() {
 	get("/overview", c.overview)
 	get("/runs", c.runs)
 	get("/runs/{id}", c.run)
+	get("/runs/{id}/history", c.history)
+	get("/bulk/{action}", c.previewBulk)
 	get("/tasks/{id...}", c.task)
 	get("/operations", c.operations)
 	get("/operations/{id...}", c.operation)
@@ -95,6 +97,7 @@ func (c *Console) routes() {
 	}
 	post("/runs/{id}/cancel", access.Operator, c.cancelRun)
 	post("/runs/{id}/continue", access.Operator, c.continueRun)
+	c.mux.Handle("POST /bulk/{action}", c.serve(c.applyBulk))
 	post("/retry", access.Operator, c.retryTask)
 	post("/decide", access.Operator, c.decide)
 	post("/care", access.Operator, c.careForMany)

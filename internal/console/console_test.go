@@ -54,6 +54,7 @@ func TestTheConsoleLetsInWhoIsKnownAndDoesWhatTheyMay(t *testing.T) {
 		{"many, by a viewer", "vera", "/care", "act=assign&to=vera&reason=x&seen=x", nil, 403, "Nothing was done"},
 		{"many, with one that has changed", "otto", "/care", "act=assign&to=otto&reason=x&" + ticked(id, 2) + "&" + ticked(id, 1), nil, 409, "Updated 1."},
 		{"unconfirmed", "otto", "/decide", with("act", "did_not_happen"), nil, 422, "last four"},
+		{"a viewer cancels nothing in bulk", "vera", "/bulk/cancel?status=live", "reason=x", nil, 403, "Nothing was done"},
 		{"a viewer pauses no queue", "vera", "/queues/pause", "queue=default&reason=x", nil, 403, "Nothing was done"},
 		{"a queue, from another site", "otto", "/queues/pause", "queue=default&reason=x", func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }, 403, "cross-origin"},
 		{"a queue without a reason", "otto", "/queues/pause", "queue=default", nil, 422, "Reason"},

@@ -57,9 +57,6 @@ func figures(list []sample) []figure {
 	count := func(f func(store.Overview) int64) func(sample) float64 {
 		return func(s sample) float64 { return float64(f(s.Overview)) }
 	}
-	seconds := func(f func(store.Overview) time.Duration) func(sample) float64 {
-		return func(s sample) float64 { return f(s.Overview).Seconds() }
-	}
 	health := "ok"
 	switch {
 	case n.Expired > 0:
@@ -70,6 +67,10 @@ func figures(list []sample) []figure {
 	doubt := "ok"
 	if n.Unknown > 0 {
 		doubt = "warn"
+	}
+	age := plot("age of the oldest unknown operation, in seconds", func(s sample) float64 { return s.OldestUnknown.Seconds() })
+	for i := range age.Y {
+		age.Y[i] += " s"
 	}
 	return []figure{
 		{
@@ -96,7 +97,7 @@ func figures(list []sample) []figure {
 		{
 			Label: "Oldest unknown operation", Value: oldestValue(n.Unknown, n.OldestUnknown), Tone: doubt,
 			More: fmt.Sprintf("%s unknown, %s of them need review", number(n.Unknown), number(n.NeedsPerson)),
-			Line: plot("age of the oldest unknown operation, in seconds", seconds(func(o store.Overview) time.Duration { return o.OldestUnknown })),
+			Line: age,
 		},
 	}
 }

@@ -166,11 +166,11 @@ func tone(status any) string {
 	switch fmt.Sprint(status) {
 	case "succeeded", "open", "complete", "approved":
 		return "ok"
-	case "unknown", "no_dispatch", "approval", "paused", "expired":
+	case "unknown", "no_dispatch", "approval", "paused", "expired", "retrying":
 		return "warn"
 	case "failed", "failed_final", "closed", "contradiction", "decision":
 		return "bad"
-	case "running", "dispatching", "executing":
+	case "running", "dispatching", "executing", "waiting":
 		return "busy"
 	}
 	return "calm"

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -15,8 +16,24 @@ const (
 	barsWidth, barsHeight = 600, 120
 )
 
+// axes holds the labels of a plot, evenly spaced: Y from top to bottom, X from left to right.
+type axes struct{ X, Y []string }
+
+// newAxes returns axes from zero to a round top at or above highest. Half of top is a whole number.
+func newAxes(highest float64, layout string, times ...time.Time) (a axes, top float64) {
+	unit := math.Pow(10, math.Floor(math.Log10(max(highest/2, 1))))
+	top = 2 * unit * max(math.Ceil(highest/2/unit), 1)
+	a.Y = []string{plain(top), plain(top / 2), "0"}
+	for _, t := range times {
+		a.X = append(a.X, t.UTC().Format(layout))
+	}
+	return a, top
+}
+
 // line is a small plot of one figure.
 type line struct {
+	axes
+
 	Title      string
 	Points     string // of the line
 	Area       string // below it
@@ -46,11 +63,12 @@ func plotLine(what string, list []sample, f func(sample) float64) line {
 		total = 1
 	}
 	// From zero: a small wobble must not look like a storm.
-	top := max(l.Max, 1e-9)
+	var top float64
+	l.axes, top = newAxes(l.Max, time.TimeOnly, l.First, l.End)
 	var points strings.Builder
 	for _, s := range list {
 		x := s.At.Sub(l.First).Seconds() / total * lineWidth
-		y := lineHeight - 2 - f(s)/top*(lineHeight-6)
+		y := lineHeight - f(s)/top*lineHeight
 		fmt.Fprintf(&points, "%.1f,%.1f ", x, y)
 	}
 	l.Points = strings.TrimSpace(points.String())
@@ -65,11 +83,12 @@ func plain(v float64) string {
 
 // bars is a plot of 60 minutes.
 type bars struct {
+	axes
+
 	Title         string
 	Width, Height int
 	Rects         []rect
 	Top           string // the highest bar, in numbers
-	From          string
 	Total         int64
 }
 
@@ -98,7 +117,8 @@ func plotBars(title string, minutes []store.Minute, parts func(store.Minute) []p
 	if len(minutes) == 0 || top == 0 {
 		return b
 	}
-	b.From = minutes[0].At.UTC().Format("15:04")
+	var scale float64
+	b.axes, scale = newAxes(float64(top), "15:04", minutes[0].At, minutes[len(minutes)/2].At, minutes[len(minutes)-1].At.Add(time.Minute))
 	slot := float64(barsWidth) / float64(len(minutes))
 	for i, m := range minutes {
 		y := float64(barsHeight)
@@ -106,7 +126,7 @@ func plotBars(title string, minutes []store.Minute, parts func(store.Minute) []p
 			if p.n == 0 {
 				continue
 			}
-			h := max(float64(p.n)/float64(top)*(barsHeight-8), 1.5)
+			h := max(float64(p.n)/scale*barsHeight, 1.5)
 			y -= h
 			b.Rects = append(b.Rects, rect{
 				X: fmt.Sprintf("%.1f", float64(i)*slot+1), Y: fmt.Sprintf("%.1f", y), W: fmt.Sprintf("%.1f", slot-2),

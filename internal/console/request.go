@@ -65,15 +65,20 @@ func (q *request) by() store.Actor {
 	return store.Actor{Name: q.person.Name, Reason: strings.TrimSpace(q.PostFormValue("reason"))}
 }
 
-// act does something that the person may do, and shows where it led.
-func (q *request) act(least access.Role, f func(*request) (string, error)) error {
+// checkAction requires a role and a form with a reason.
+func (q *request) checkAction(least access.Role) error {
 	if q.person.Role < least {
 		return errNotYou
 	}
 	if err := q.ParseForm(); err != nil {
 		return mistake{"the form could not be read"}
 	}
-	if err := control.CheckReason(q.by()); err != nil {
+	return control.CheckReason(q.by())
+}
+
+// act does something that the person may do, and shows where it led.
+func (q *request) act(least access.Role, f func(*request) (string, error)) error {
+	if err := q.checkAction(least); err != nil {
 		return err
 	}
 	to, err := f(q)

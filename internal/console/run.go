@@ -1,226 +1,47 @@
 package console
 
 import (
-	"cmp"
 	"encoding/json"
-	"fmt"
-	"slices"
-	"strings"
-	"time"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// maxMoments is how much of a run's history one page shows of each journal.
-const maxMoments = 2000
-
-// maxOperations is the number of operations on a run page. A link leads to the rest.
-const maxOperations = 1000
-
-// moment is one entry of a run's timeline.
-type moment struct {
-	At    time.Time
-	After time.Duration // since the run was created
-	Kind  string        // epoch, or what the dot's colour is
-	What  string
-	More  string
-	Tag   string // a status
-	// Operation is what it is about; "" the run itself.
-	Operation protocol.OperationID
-	Epoch     protocol.Epoch
-	Evidence  json.RawMessage
-}
 
 type runPage struct {
 	frame
 
-	Run        store.RunView
-	Terms      int
-	Moments    []moment
-	Cut        bool // there is more than the page shows
-	Operations []store.OperationView
-	Total      int    // operations of the run
-	Trace      string // where people look at it; "" is nowhere
-	MayCancel  bool
-	MayRetry   bool
+	Run   store.RunView
+	Steps stepTable
+	// Failure is the error message of a failed run.
+	Failure string
+	// Trace is the URL of the run's trace, or empty.
+	Trace string
+}
+
+// run returns the run that the path names.
+func (q *request) run() (store.RunView, error) {
+	id, err := parseRun(q.PathValue("id"))
+	if err != nil {
+		return store.RunView{}, err
+	}
+	return q.console.Control.GetRun(q.Context(), id)
 }
 
 func (c *Console) run(q *request) error {
-	id, err := parseRun(q.PathValue("id"))
+	run, err := q.run()
 	if err != nil {
 		return err
 	}
-	ctx := q.Context()
-	p := runPage{frame: q.frame("Run "+short(id), "runs")}
-	if p.Run, err = c.Control.GetRun(ctx, id); err != nil {
+	p := runPage{frame: q.frame("Run "+short(run.RunID), "runs"), Run: run, Failure: string(run.Failure)}
+	var failure struct{ Error string }
+	if json.Unmarshal(run.Failure, &failure) == nil && failure.Error != "" {
+		p.Failure = failure.Error
+	}
+	if p.Steps, err = c.stepTable(q, run); err != nil {
 		return err
 	}
-	terms, err := c.Control.LeaseTerms(ctx, id)
-	if err != nil {
-		return err
-	}
-	entries, err := c.Control.RunJournal(ctx, id, 0, maxMoments)
-	if err != nil {
-		return err
-	}
-	if p.Operations, err = c.Control.RunOperations(ctx, id); err != nil {
-		return err
-	}
-	events, err := c.Control.RunEvents(ctx, id, maxMoments)
-	if err != nil {
-		return err
-	}
-	p.Moments = timeline(p.Run, terms, entries, p.Operations, events)
-	// In the order of the timeline below.
-	slices.SortFunc(p.Operations, func(a, b store.OperationView) int {
-		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.OperationID, b.OperationID))
-	})
-	p.Terms, p.Total = len(terms), len(p.Operations)
-	p.Operations = p.Operations[:min(p.Total, maxOperations)]
 	if c.Trace != nil {
-		p.Trace = c.Trace(id)
+		p.Trace = c.Trace(run.RunID)
 	}
-	p.Cut = len(entries) == maxMoments || len(events) == maxMoments
-	live := p.Run.Status == protocol.RunPending || p.Run.Status == protocol.RunRunning
-	p.MayCancel, p.MayRetry = live, !live && p.Run.ArchivedAt == nil
 	q.show(200, "run", p)
 	return nil
-}
-
-// timeline merges who owned a run, what it wrote, and what happened to its
-// operations.
-func timeline(
-	r store.RunView, terms []store.LeaseTerm, entries []store.JournalEntry, ops []store.OperationView, events []store.RunEvent,
-) []moment {
-	var list []moment
-	add := func(m moment) {
-		m.After = max(m.At.Sub(r.CreatedAt), 0)
-		list = append(list, m)
-	}
-	add(moment{At: r.CreatedAt, Kind: "calm", What: "Created", More: "for queue " + r.Queue})
-	for _, t := range terms {
-		add(termMoment(t))
-	}
-	for _, j := range entries {
-		add(entryMoment(j))
-	}
-	byID := make(map[protocol.OperationID]store.OperationView, len(ops))
-	for _, o := range ops {
-		byID[o.OperationID] = o
-	}
-	for _, e := range events {
-		add(eventMoment(byID[e.OperationID], e.OperationID, e.OperationEvent))
-	}
-	slices.SortStableFunc(list, func(a, b moment) int { return a.At.Compare(b.At) })
-	return list
-}
-
-func termMoment(t store.LeaseTerm) moment {
-	m := moment{At: t.CreatedAt, Kind: "epoch", Epoch: t.Epoch, What: fmt.Sprintf("Epoch %d begins", t.Epoch), More: "owner " + t.Owner}
-	if t.Worker != "" {
-		m.More = "worker " + t.Worker + ", " + m.More
-	}
-	switch {
-	case t.Kind == "raise":
-		m.What = fmt.Sprintf("Epoch raised to %d", t.Epoch)
-		m.More = "a failover was acknowledged, which fences all earlier owners"
-	case t.PreviousOwner != "":
-		m.Tag = "takeover"
-		m.More += "; took over from " + t.PreviousOwner + ", whose lease expired"
-	}
-	return m
-}
-
-func entryMoment(j store.JournalEntry) moment {
-	m := moment{At: j.CreatedAt, Kind: "calm", Epoch: j.Epoch, More: fmt.Sprintf("revision %d", j.Revision)}
-	step := string(j.StepID)
-	switch j.Kind {
-	case "start":
-		m.Kind, m.What = "busy", "Started"
-	case "step":
-		m.What = "Step " + step + " finished"
-	case "plan":
-		m.What = "Step " + step + " prepared operations"
-	case "checkpoint":
-		m.What = "Checkpoint"
-	case "note":
-		m.What = strings.TrimSuffix("Recorded for replay: "+step, ": ")
-	case "park":
-		m.What, m.More = "Parked", m.More+"; it holds no worker while it waits"
-	case "retry":
-		m.Kind, m.What = "warn", "Attempt failed, retry scheduled"
-	case "complete":
-		m.Kind, m.What = "ok", "Succeeded"
-	case "fail":
-		m.Kind, m.What = "bad", "Failed"
-	case "cancel":
-		m.Kind, m.What, m.More = "bad", "Cancelled", m.More+"; see the audit log"
-	default:
-		m.What = j.Kind
-	}
-	return m
-}
-
-// eventWords say what an entry of an operation's journal is.
-var eventWords = map[string]string{
-	"claim":         "claimed by a dispatcher",
-	"result":        "result recorded",
-	"expire":        "claim expired without a response",
-	"resend":        "resend started",
-	"ask_cancel":    "cancellation requested",
-	"resolve":       "resolved by a reconciler",
-	"decide":        "decided by an operator",
-	"cancel":        "cancelled before it was sent",
-	"evidence":      "evidence",
-	"query":         "checked by a reconciler",
-	"contradiction": "a response contradicts the final status",
-	"hold":          "held",
-	"approval":      "approved by an operator",
-	"authorize":     "resend authorized by an operator",
-	"settle":        "marked as compensated",
-	"assign":        "assigned",
-	"snooze":        "snoozed",
-	"propose":       "proposed; a second operator must confirm",
-}
-
-func eventMoment(o store.OperationView, id protocol.OperationID, e store.OperationEvent) moment {
-	m := moment{At: e.CreatedAt, Kind: "calm", Operation: id, Evidence: e.Evidence}
-	if e.To != "" && e.To != e.From {
-		m.Tag, m.Kind = e.To, tone(e.To)
-	}
-	m.What = eventWord(e.Kind)
-	if o.Tool != "" {
-		m.What = o.Tool + ": " + m.What
-	}
-	m.More = eventMore(e)
-	return m
-}
-
-func eventWord(kind string) string {
-	if w, ok := eventWords[kind]; ok {
-		return w
-	}
-	return kind
-}
-
-func eventMore(e store.OperationEvent) string {
-	var parts []string
-	if e.Basis != "" {
-		if e.Kind != "decide" && (e.Basis != "unknown" || e.Kind == "query") {
-			parts = append(parts, basis(e.Basis))
-		}
-		if !e.Trusted {
-			parts = append(parts, "untrusted: it matches no recorded claim")
-		}
-	}
-	if e.RemoteID != "" {
-		parts = append(parts, "remote id "+e.RemoteID)
-	}
-	// An act of a person has nobody's claim behind it.
-	var by struct{ Actor, Reason string }
-	if e.Owner == "" && json.Unmarshal(e.Evidence, &by) == nil && by.Actor != "" {
-		parts = append(parts, by.Actor+": "+by.Reason)
-	}
-	return strings.Join(parts, "; ")
 }

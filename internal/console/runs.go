@@ -2,11 +2,12 @@ package console
 
 import (
 	"errors"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -52,21 +53,41 @@ type runsPage struct {
 	Page     store.RunPage
 	Next     string
 	Narrowed bool
+	Bulk     []tab
 }
 
 // sinces are the ages that a list of runs can be narrowed to.
 var sinces = []string{"15m", "1h", "24h", "168h"}
 
+// runFilterValues returns the URL's parameters that filter runs.
+func (q *request) runFilterValues() url.Values {
+	v := q.URL.Query()
+	maps.DeleteFunc(v, func(name string, values []string) bool {
+		return strings.Join(values, "") == "" || !slices.Contains([]string{"status", "workflow", "queue", "tenant", "label", "since"}, name)
+	})
+	return v
+}
+
+// runQuery parses the filter of the run list and of bulk actions.
+func (q *request) runQuery() (f store.RunQuery, err error) {
+	v := q.runFilterValues()
+	f = store.RunQuery{Status: v.Get("status"), Workflow: v.Get("workflow"), Queue: v.Get("queue"), Tenant: v.Get("tenant")}
+	f.Labels = strings.Join(v["label"], ",")
+	if v.Has("since") {
+		f.Since, err = control.ParseDuration("since", v.Get("since"))
+	}
+	return f, err
+}
+
 func (c *Console) runs(q *request) error {
 	v := q.URL.Query()
-	f := store.RunQuery{Status: v.Get("status"), Workflow: v.Get("workflow"), Queue: v.Get("queue"), Tenant: v.Get("tenant")}
-	f.Labels = strings.Join(v["label"], ",")
+	f, err := q.runQuery()
+	if err != nil {
+		return err
+	}
 	p := runsPage{frame: q.frame("Runs", "runs"), Since: v.Get("since"), Sinces: sinces}
 	p.Tabs = q.tabsOf("status", "live", "pending", "running", "succeeded", "failed", "cancelled")
-	if slices.Contains(sinces, p.Since) {
-		f.Since, _ = time.ParseDuration(p.Since) // one of our own
-	}
-	var err error
+	p.Bulk = q.bulkLinks(f)
 	if f.After, err = q.cursor(); err != nil {
 		return err
 	}

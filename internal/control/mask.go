@@ -60,9 +60,9 @@ func maskRunEvents(operations []store.OperationView, events []store.RunEvent) []
 	return events
 }
 
-// maskRuns redacts runs in place. A run's documents may repeat a hidden field anywhere, so
-// they are withheld whole if the task has any.
-func (s *Service) maskRuns(ctx context.Context, runs []store.RunView) ([]store.RunView, error) {
+// privateRuns returns a test for those of the unmasked runs whose task has hidden fields. Their
+// documents may repeat such a field anywhere, so they are withheld whole.
+func (s *Service) privateRuns(ctx context.Context, runs []store.RunView) (func(store.RunView) bool, error) {
 	var tasks []protocol.TaskID
 	for _, r := range runs {
 		if len(r.Input)+len(r.Result)+len(r.Checkpoint)+len(r.Failure)+len(r.LastError) > 0 {
@@ -70,23 +70,40 @@ func (s *Service) maskRuns(ctx context.Context, runs []store.RunView) ([]store.R
 		}
 	}
 	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
+	return func(r store.RunView) bool {
+		// A plan names its tools before it has operations.
+		named := func(tool string) bool { return bytes.Contains(r.Input, []byte(`"`+tool+`"`)) }
+		return slices.Contains(private, r.TaskID) || slices.ContainsFunc(s.privateTools, named)
+	}, err
+}
+
+// maskRuns redacts runs in place.
+func (s *Service) maskRuns(ctx context.Context, runs []store.RunView) ([]store.RunView, error) {
+	private, err := s.privateRuns(ctx, runs)
 	if err != nil {
 		return nil, err
 	}
 	for i := range runs {
-		r := &runs[i]
-		// A plan names its tools before it has operations.
-		named := func(tool string) bool { return bytes.Contains(r.Input, []byte(`"`+tool+`"`)) }
-		whole := slices.Contains(private, r.TaskID) || slices.ContainsFunc(s.privateTools, named)
+		r, whole := &runs[i], private(runs[i])
 		for _, doc := range []*json.RawMessage{&r.Input, &r.Result, &r.Checkpoint, &r.Failure, &r.LastError} {
-			if whole {
-				*doc = datapolicy.MaskWhole(*doc)
-			} else {
-				*doc = datapolicy.Mask(*doc)
-			}
+			*doc = maskDocument(*doc, whole)
 		}
 	}
 	return runs, nil
+}
+
+func maskDocument(doc json.RawMessage, private bool) json.RawMessage {
+	if private {
+		return datapolicy.MaskWhole(doc)
+	}
+	return datapolicy.Mask(doc)
+}
+
+func maskText(text string, private bool) string {
+	if private && text != "" {
+		return "(hidden)"
+	}
+	return text
 }
 
 // publicDetails are the members of an audit entry's detail that cannot hold a hidden field.

@@ -152,7 +152,7 @@ var house = []place{
 		may: []string{"internal/access", "internal/httpserver", "internal/control", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		// Its tests are looked at in a browser, with operations in doubt, and behind the
 		// login that the command puts before them.
-		tests: []string{"internal/testutil/ledgertest", "internal/cli", "pkg/runner"},
+		tests: []string{"internal/testutil/ledgertest", "internal/testutil/runtest", "internal/cli", "pkg/runner"},
 		why:   "what a browser reaches must be small: who may come in, and how it is started, is told to it",
 	},
 	{
@@ -238,7 +238,7 @@ var house = []place{
 			"internal/control", "internal/document", "internal/taskspec",
 			"internal/sizing", "internal/telemetry", "pkg/tracing", "internal/localpg", "migrations",
 		},
-		tests: []string{"internal/testutil/ledgertest"},
+		tests: []string{"internal/testutil/ledgertest", "internal/testutil/runtest"},
 		why:   "the operator's tool stands on the same libraries as the processes, beside them",
 	},
 	{
@@ -253,6 +253,11 @@ var house = []place{
 		dir: "internal/testutil/ledgertest",
 		may: []string{"internal/testutil/pgtest", "pkg/store", "pkg/tools", "pkg/tools/...", "pkg/protocol"},
 		why: "a scene for the roles that call tools; a role that it knew could not use it in its own tests",
+	},
+	{
+		dir: "internal/testutil/runtest",
+		may: []string{"internal/testutil/ledgertest", "pkg/worker", "pkg/workflow", "pkg/store", "pkg/tools", "pkg/protocol"},
+		why: "it produces journals for the operator interfaces, and knows none of them",
 	},
 	{
 		dir: "internal/testutil/listenertest",

@@ -14,6 +14,14 @@
     })
   }
 
+  // A bulk action continues by itself, unless the operator came back to this page after stopping it.
+  const batch = document.getElementById('next-batch')
+  if (batch && performance.getEntriesByType('navigation')[0].type === 'navigate') {
+    batch.querySelector('button').hidden = true
+    const timer = setTimeout(() => batch.submit(), 100)
+    batch.querySelector('a').addEventListener('click', () => clearTimeout(timer))
+  }
+
   const button = document.getElementById('live')
   if (!button || !window.EventSource || document.body.dataset.still !== undefined) return
   button.hidden = false

@@ -1,0 +1,30 @@
+package api_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func listStepsAndApplyBulk(t *testing.T, s *scene) {
+	t.Helper()
+	ctx, otto, why := t.Context(), s.as("otto"), store.Actor{Reason: "a test"}
+	made, err := otto.CreateTasks(ctx, why, []store.NewTask{{
+		TaskID: "two-steps", Workflow: "plan", Tenant: "steps", Input: []byte(`{"steps":[{"id":"a","tool":"mail","request":{}},{"id":"b","tool":"mail","request":{}}]}`),
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := s.as("vera").RunSteps(ctx, made[0].RunID, store.StepQuery{Limit: 1})
+	if err != nil || len(page.Steps) != 1 || !page.More || page.Counts[store.StepNotStarted] != 2 {
+		t.Errorf("steps = %+v, %v", page, err)
+	}
+	for _, r := range []store.BulkRequest{
+		{Action: store.BulkCancel, Filter: store.RunQuery{Tenant: "steps"}, Actor: why},
+		{Action: store.BulkRetry, Filter: store.RunQuery{Tenant: "steps", Status: "cancelled"}, DryRun: true},
+	} {
+		if batch, err := otto.ApplyBulk(ctx, r); err != nil || len(batch.Items) != 1 || batch.Items[0].RunID != made[0].RunID {
+			t.Errorf("%s = %+v, %v", r.Action, batch, err)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+const bulkHelp = `
+
+With filters instead of an id, the command applies to all matching runs and needs
+--reason. --dry-run only lists them. Progress goes to standard error. The exit
+code is 4 if a run was skipped because its state does not allow the action.`
+
+// withBulk lets a command that takes one id take filters instead.
+func (e *env) withBulk(cmd *cobra.Command, action store.BulkAction, statuses string) *cobra.Command {
+	r := store.BulkRequest{Action: action}
+	single, filters := pflag.NewFlagSet("", pflag.ContinueOnError), pflag.NewFlagSet("", pflag.ContinueOnError)
+	single.AddFlagSet(cmd.Flags())
+	filters.StringVar(&r.Filter.Status, "status", "", "filter by status: "+statuses)
+	filters.StringVar(&r.Filter.Workflow, "workflow", "", "filter by workflow")
+	filters.StringVar(&r.Filter.Queue, "queue", "", "filter by queue")
+	filters.StringVar(&r.Filter.Tenant, "tenant", "", "filter by tenant")
+	filters.Var((*labelsFlag)(&r.Filter.Labels), "label", "filter by a task's label; repeat to require several")
+	filters.DurationVar(&r.Filter.Since, "since", 0, "only runs created within this long from now")
+	filters.BoolVar(&r.DryRun, "dry-run", false, "list the matching runs and change nothing")
+	cmd.Flags().AddFlagSet(filters)
+	cmd.Long += bulkHelp
+
+	checkID, runOne := cmd.Args, cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(givenFlags(filters)) == 0 {
+			return checkID(cmd, args)
+		}
+		return checkBulkFlags(args, givenFlags(filters), givenFlags(single))
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return runOne(cmd, args)
+		}
+		r.Actor = e.by()
+		if err := control.CheckBulk(r); err != nil {
+			return err
+		}
+		return e.withLedger(func(ctx context.Context, l ledger, _ []string) error { return e.bulk(ctx, l, r) })(cmd, args)
+	}
+	return cmd
+}
+
+func givenFlags(set *pflag.FlagSet) (given []*pflag.Flag) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if f.Changed {
+			given = append(given, f)
+		}
+	})
+	return given
+}
+
+func checkBulkFlags(args []string, filters, single []*pflag.Flag) error {
+	if len(args) > 0 {
+		return usageError{fmt.Errorf("--%s cannot be combined with an id", filters[0].Name)}
+	}
+	if len(single) > 0 {
+		return usageError{fmt.Errorf("--%s cannot be combined with filters", single[0].Name)}
+	}
+	for _, f := range filters {
+		// An unset shell variable must not widen the selection.
+		if f.Name != "dry-run" && f.Value.String() == f.DefValue {
+			return usageError{fmt.Errorf("--%s must not be empty or zero", f.Name)}
+		}
+	}
+	return nil
+}
+
+// bulk applies r and prints a row for each run, also after an error.
+func (e *env) bulk(ctx context.Context, l ledger, r store.BulkRequest) error {
+	items, err := e.applyBatches(ctx, l, r)
+	if err != nil && len(items) == 0 {
+		return err
+	}
+	rows, skipped := make([][]string, len(items)), 0
+	for i, item := range items {
+		rows[i] = []string{item.RunID.String(), string(item.TaskID), item.Workflow, item.Outcome, cmp.Or(item.Error, runOf(item.NewRunID))}
+		if item.Error != "" {
+			skipped++
+		}
+	}
+	switch err = errors.Join(err, e.print(items, []string{"run", "task", "workflow", "outcome", "detail"}, rows)); {
+	case err != nil:
+		return fmt.Errorf("stopped after %d run(s): %w", len(items), err)
+	case skipped > 0:
+		return conflictError{fmt.Errorf("%d of %d run(s) were skipped", skipped, len(items))}
+	case r.DryRun || len(items) == 0:
+		e.say("%d run(s) match; nothing was changed", len(items))
+	}
+	return nil
+}
+
+func (e *env) applyBatches(ctx context.Context, l ledger, r store.BulkRequest) ([]store.BulkItem, error) {
+	items, total := []store.BulkItem{}, 0
+	if !r.DryRun {
+		preview, err := control.PreviewBulk(ctx, l.ApplyBulk, r, control.All)
+		if err != nil || preview.Count == 0 {
+			return items, err
+		}
+		total, r.Filter.After = preview.Count, preview.Start
+	}
+	for {
+		batch, err := l.ApplyBulk(ctx, r)
+		items, r.Filter.After = append(items, batch.Items...), batch.Next
+		if !r.DryRun && len(batch.Items) > 0 {
+			e.say("processed %d of %d run(s)", len(items), max(total, len(items)))
+		}
+		if err != nil || batch.Next.IsZero() {
+			return items, err
+		}
+	}
+}

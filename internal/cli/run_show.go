@@ -1,0 +1,172 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// runDetail is a run with its history.
+type runDetail struct {
+	store.RunView
+	Steps      []store.StepView      `json:"steps"`
+	Terms      []store.LeaseTerm     `json:"lease_terms"`
+	Journal    []journalEntry        `json:"journal"`
+	Operations []store.OperationView `json:"operations"`
+}
+
+type journalEntry struct {
+	Revision  protocol.Revision `json:"revision"`
+	Kind      string            `json:"kind"`
+	StepID    protocol.StepID   `json:"step_id,omitempty"`
+	Epoch     protocol.Epoch    `json:"epoch,omitempty"`
+	Owner     string            `json:"owner,omitempty"`
+	CreatedAt string            `json:"created_at"`
+}
+
+func (e *env) runShow() *cobra.Command {
+	var (
+		q       store.StepQuery
+		history bool
+	)
+	cmd := &cobra.Command{
+		Use:   "show {RUN | TASK}",
+		Short: "Show a run and its steps",
+		Long: `Show a run, or a task's latest run, and its steps with their durations, outputs
+and errors. Leases, journal entries and operations follow with --history, and
+in a pipe. -o json has everything; -o tsv has the history and no steps.`,
+		Example: `  leasehold run show order-1
+  leasehold run show order-1 --status failed
+  leasehold run show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --history`,
+		Args: exactArgs("RUN"),
+		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
+			return e.showRun(ctx, st, args[0], q, history)
+		}),
+	}
+	cmd.Flags().BoolVar(&history, "history", false, "also show leases, journal entries and operations")
+	cmd.Flags().StringVar((*string)(&q.StepID), "step", "", "show only this step, with its whole output")
+	cmd.Flags().StringVar((*string)(&q.Status), "status", "", "show only the steps in this status")
+	return cmd
+}
+
+// findRun returns the run with the given id, or else the latest run of the task with that id.
+func findRun(ctx context.Context, l ledger, id string) (run store.RunView, byTask bool, err error) {
+	if id == "" {
+		return run, false, usageError{errors.New("the run or task id is empty")}
+	}
+	if runID, err := protocol.ParseRunID(id); err == nil {
+		// A task id may be a UUID too.
+		if run, err := l.GetRun(ctx, runID); !errors.Is(err, protocol.ErrNotFound) {
+			return run, false, err
+		}
+	}
+	task, err := l.GetTask(ctx, protocol.TaskID(id))
+	if errors.Is(err, protocol.ErrNotFound) {
+		err = fmt.Errorf("run or task %q: %w", id, protocol.ErrNotFound)
+	}
+	if err == nil {
+		run, err = l.GetRun(ctx, task.ActiveRunID)
+	}
+	return run, true, err
+}
+
+func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuery, history bool) (err error) {
+	var d runDetail
+	if d.RunView, _, err = findRun(ctx, l, id); err != nil {
+		return err
+	}
+	// Scripts read the history from pipes, and from TSV by its position.
+	filtered := q != store.StepQuery{}
+	history = history || e.output == "json" || !e.table() && !filtered
+	if e.output != "tsv" || filtered {
+		if d.Steps, err = readSteps(ctx, l, d.RunID, q); err != nil {
+			return err
+		}
+	}
+	if history {
+		if err := d.readHistory(ctx, l); err != nil {
+			return err
+		}
+	}
+	if e.output == "json" {
+		return e.printJSON(d)
+	}
+	if err := e.printPairs(nil, d.summary(history)); err != nil {
+		return err
+	}
+	if d.Steps != nil {
+		e.printSteps(d.Steps, q.StepID != "")
+	}
+	if history {
+		e.printHistory(d)
+	}
+	return nil
+}
+
+func (d *runDetail) readHistory(ctx context.Context, st ledger) (err error) {
+	id := d.RunID
+	if d.Terms, err = st.LeaseTerms(ctx, id); err != nil {
+		return err
+	}
+	entries, err := st.RunJournal(ctx, id, 0, control.All)
+	if err != nil {
+		return err
+	}
+	for _, j := range entries {
+		owner := ""
+		if !j.Owner.IsZero() {
+			owner = j.Owner.String()
+		}
+		d.Journal = append(d.Journal, journalEntry{j.Revision, j.Kind, j.StepID, j.Epoch, owner, stamp(j.CreatedAt)})
+	}
+	d.Operations, err = st.ListOperations(ctx, store.OperationFilter{RunID: id}, store.Page{Limit: control.All})
+	return err
+}
+
+func (d *runDetail) summary(history bool) []pair {
+	var revision, owner string
+	if history {
+		revision, owner = strconv.FormatInt(int64(d.Revision), 10), d.Owner
+	}
+	return []pair{
+		{"run", d.RunID.String()},
+		{"task", string(d.TaskID)},
+		{"workflow", d.Workflow},
+		{"status", string(d.Status)},
+		{"now", d.Why},
+		{"revision", revision},
+		{"attempts", fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)},
+		{"resumes", runOf(d.ResumedFrom)},
+		{"compensates", runOf(d.Compensates)},
+		{"compensated by", runOf(d.CompensatedBy)},
+		{"owner", owner},
+		{"created", stamp(d.CreatedAt)},
+		{"finished", stampOf(d.FinishedAt)},
+		{"archived", stampOf(d.ArchivedAt)},
+		{"result", string(d.Result)},
+		{"failure", string(d.Failure)},
+		{"last error", string(d.LastError)},
+	}
+}
+
+func (e *env) printHistory(d runDetail) {
+	_, _ = fmt.Fprintln(e.Out, "\nterms")
+	for _, t := range d.Terms {
+		e.printLine(fmt.Sprintf("  epoch %-3d %s  %s  %s", t.Epoch, stamp(t.CreatedAt), t.Owner, t.Worker))
+	}
+	_, _ = fmt.Fprintln(e.Out, "\njournal")
+	for _, j := range d.Journal {
+		e.printLine(fmt.Sprintf("  %4d %-10s %-24s epoch %-3d %s", j.Revision, j.Kind, j.StepID, j.Epoch, j.CreatedAt))
+	}
+	_, _ = fmt.Fprintln(e.Out, "\noperations")
+	for _, o := range d.Operations {
+		e.printLine(fmt.Sprintf("  %-12s %-16s %s %s", o.Status, o.Tool, o.OperationID, o.Attention))
+	}
+}

@@ -1,0 +1,146 @@
+package cli_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// expect requires a status, and each text in the output. A text that begins with ! must be absent.
+func (s *served) expect(via, request string, status int, texts ...string) string {
+	s.t.Helper()
+	got, output := s.through(via, request)
+	if got != status {
+		s.t.Fatalf("%s %.200s: status %d, want %d\n%.5000s", via, request, got, status, output)
+	}
+	for _, text := range texts {
+		if part, absent := strings.CutPrefix(text, "!"); strings.Contains(output, part) == absent {
+			s.t.Errorf("%s %.200s: want %q\n%.5000s", via, request, text, output)
+		}
+	}
+	return output
+}
+
+// expectSteps requires the id, kind and status of a task's steps. A * marks one from an earlier run.
+func (s *served) expectSteps(task, want string) []store.StepView {
+	s.t.Helper()
+	var run struct{ Steps []store.StepView }
+	if err := json.Unmarshal([]byte(s.expect("remote-cli", "run show -o json "+task, 200)), &run); err != nil {
+		s.t.Fatal(err)
+	}
+	got := make([]string, len(run.Steps))
+	for i, st := range run.Steps {
+		if got[i] = strings.TrimSpace(fmt.Sprintf("%s %s %s", st.StepID, st.Kind, st.Status)); st.FromRun != nil {
+			got[i] += "*"
+		}
+	}
+	if got := strings.Join(got, ", "); got != want {
+		s.t.Fatalf("steps of %s:\n got %s\nwant %s", task, got, want)
+	}
+	return run.Steps
+}
+
+// expectRunViews checks the steps of a run in every interface.
+func (s *served) expectRunViews(run string, texts ...string) {
+	s.t.Helper()
+	s.expect("cli", "run show -o table "+run, 200, texts...)
+	s.expect("remote-cli", "run show "+run, 200, texts...)
+	s.expect("api", "/runs/"+run+"/steps", 200, texts...)
+	s.expect("console", "/runs/"+run, 200, texts...)
+}
+
+func (s *served) activeRun(task string) string {
+	s.t.Helper()
+	return s.Text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`, task)
+}
+
+// archive moves all finished tasks to the archive.
+func (s *served) archive() {
+	s.t.Helper()
+	s.rewrite(`UPDATE leasehold.agent_runs SET created_at = created_at - interval '9 days', finished_at = finished_at - interval '9 days';
+		UPDATE leasehold.tool_operations SET last_send_until = last_send_until - interval '9 days'`)
+	s.expect("cli", "archive run --after 24h", 200)
+	if left := s.Text(`SELECT count(*)::text FROM leasehold.agent_runs`); left != "0" {
+		s.t.Fatalf("%s runs were not archived", left)
+	}
+}
+
+const checkoutSteps = "quote do succeeded, coupon do failed, charge call succeeded, settle sleep succeeded, invoice do succeeded, "
+
+func TestStepsShowOutputsErrorsAndNextRetry(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	run := runtest.Checkout(t, s.Scene).String()
+	steps := s.expectSteps("checkout", checkoutSteps+"attempt retrying")
+	if sleep, retry := steps[3], steps[5]; sleep.DurationMS != 30 || !retry.NextRetryAt.After(retry.StartedAt) {
+		t.Errorf("sleep = %+v, retry = %+v", sleep, retry)
+	}
+	s.expectRunViews(run, "49 EUR", "coupon expired", "12345678901234567890", "warehouse is closed", "!line item")
+	t.Log(s.expect("cli", "run show checkout -o table", 200, "next retry at", "--step invoice", "!epoch"))
+	s.expect("cli", "run show checkout -o table --history", 200, "epoch 1")
+	s.expect("cli", "run show checkout -o tsv", 200, "epoch 1", "!49 EUR")
+	s.expect("remote-cli", "run show checkout --step invoice", 200, "grand total", "!quote")
+	s.expect("remote-cli", "run show checkout --status failed", 200, "coupon", "!quote")
+	s.expect("remote-cli", "run show checkout --step absent", 404, "absent")
+	s.expect("remote-cli", "run show checkout --status done", 422, "must be one of")
+	s.expect("console", "/runs/"+run, 200, "Next retry in", "/history", "!Epoch")
+	s.expect("console", "/runs/"+run+"?step=invoice", 200, "grand total")
+	s.expect("console", "/runs/"+run+"/history", 200, "Epoch 1 begins")
+
+	s.rewrite(`UPDATE leasehold.tool_operations SET capabilities = capabilities || '{"hidden": {"result": ["/amount"]}}'`)
+	s.expectRunViews(run, "ch_77", "!49 EUR", "!coupon expired", "!12345678901234567890", "!warehouse is closed")
+	s.expect("api", "/runs/"+run+"/steps?step_id=invoice", 200, "!grand total")
+}
+
+func TestStepsOfResumedAndArchivedRuns(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	first := runtest.Checkout(t, s.Scene).String()
+	s.expect("cli", "run cancel "+first, 200)
+	second, err := s.Operator.RetryTask(t.Context(), store.RetryTask{TaskID: "checkout", Actor: store.Actor{Name: "otto"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	runtest.Await(t, s.Scene, second, "retrying")
+	inherited := strings.ReplaceAll(checkoutSteps, ",", "*,")
+	s.expectSteps("checkout", inherited+"attempt retrying")
+	s.expect("cli", "run cancel "+second.String(), 200)
+	s.archive()
+	s.expectSteps(first, checkoutSteps+"attempt failed")
+	s.expectSteps("checkout", inherited+"attempt failed")
+	s.expectRunViews(second.String(), "49 EUR", "ch_77")
+}
+
+func TestStepsSayWhyACallHasNotSucceeded(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	unknown, held := s.Doubt("mail", unsafeTool, `{}`), s.Plan("wire", approvalTool, `{}`)[0]
+	s.expectRunViews(s.Column(unknown, "run_id"), "connection reset by peer", "not idempotent")
+	s.expectRunViews(s.Column(held, "run_id"), "held: approval")
+	s.expect("cli", "op deny --reason duplicate "+string(held), 200)
+	s.expectRunViews(s.Column(held, "run_id"), "decided by otto: duplicate")
+	s.Cancel(unknown)
+	s.expectSteps("task-1", "step-0 call unknown")
+}
+
+func TestSleepIsCancelledWithItsRun(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	const task = "7b0c7a52-51f0-4c53-9d0e-3f6f4f1f2a10" // looks like a run id
+	run := runtest.Start(t, s.Scene, workflow.New(task, func(ctx context.Context, run *workflow.Run) (any, error) {
+		return nil, run.Sleep(ctx, "nap", time.Hour)
+	}))
+	runtest.Await(t, s.Scene, run, "sleeping")
+	if nap := s.expectSteps(task, "nap sleep waiting")[0]; nap.WakeAt.Sub(nap.StartedAt) != time.Hour {
+		t.Errorf("nap = %+v", nap)
+	}
+	s.expect("cli", "run cancel "+run.String(), 200)
+	s.expectSteps(task, "nap sleep cancelled")
+}

@@ -1,0 +1,204 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// maxMoments is how much of a run's history one page shows of each journal.
+const maxMoments = 2000
+
+// moment is one entry of a run's timeline.
+type moment struct {
+	At    time.Time
+	After time.Duration // since the run was created
+	Kind  string        // epoch, or what the dot's colour is
+	What  string
+	More  string
+	Tag   string // a status
+	// Operation is what it is about; "" the run itself.
+	Operation protocol.OperationID
+	Epoch     protocol.Epoch
+	Evidence  json.RawMessage
+}
+
+// historyPage shows a run's lease, journal and operation events.
+type historyPage struct {
+	frame
+
+	Run     store.RunView
+	Moments []moment
+	Cut     bool // there is more than the page shows
+}
+
+func (c *Console) history(q *request) error {
+	run, err := q.run()
+	if err != nil {
+		return err
+	}
+	ctx, id := q.Context(), run.RunID
+	terms, err := c.Control.LeaseTerms(ctx, id)
+	if err != nil {
+		return err
+	}
+	entries, err := c.Control.RunJournal(ctx, id, 0, maxMoments)
+	if err != nil {
+		return err
+	}
+	operations, err := c.Control.RunOperations(ctx, id)
+	if err != nil {
+		return err
+	}
+	events, err := c.Control.RunEvents(ctx, id, maxMoments)
+	if err != nil {
+		return err
+	}
+	q.show(200, "history", historyPage{
+		frame: q.frame("History of run "+short(id), "runs"), Run: run,
+		Moments: timeline(run, terms, entries, operations, events), Cut: len(entries) == maxMoments || len(events) == maxMoments,
+	})
+	return nil
+}
+
+// timeline merges who owned a run, what it wrote, and what happened to its
+// operations.
+func timeline(
+	r store.RunView, terms []store.LeaseTerm, entries []store.JournalEntry, ops []store.OperationView, events []store.RunEvent,
+) []moment {
+	var list []moment
+	add := func(m moment) {
+		m.After = max(m.At.Sub(r.CreatedAt), 0)
+		list = append(list, m)
+	}
+	add(moment{At: r.CreatedAt, Kind: "calm", What: "Created", More: "for queue " + r.Queue})
+	for _, t := range terms {
+		add(termMoment(t))
+	}
+	for _, j := range entries {
+		add(entryMoment(j))
+	}
+	byID := make(map[protocol.OperationID]store.OperationView, len(ops))
+	for _, o := range ops {
+		byID[o.OperationID] = o
+	}
+	for _, e := range events {
+		add(eventMoment(byID[e.OperationID], e.OperationID, e.OperationEvent))
+	}
+	slices.SortStableFunc(list, func(a, b moment) int { return a.At.Compare(b.At) })
+	return list
+}
+
+func termMoment(t store.LeaseTerm) moment {
+	m := moment{At: t.CreatedAt, Kind: "epoch", Epoch: t.Epoch, What: fmt.Sprintf("Epoch %d begins", t.Epoch), More: "owner " + t.Owner}
+	if t.Worker != "" {
+		m.More = "worker " + t.Worker + ", " + m.More
+	}
+	switch {
+	case t.Kind == "raise":
+		m.What = fmt.Sprintf("Epoch raised to %d", t.Epoch)
+		m.More = "a failover was acknowledged, which fences all earlier owners"
+	case t.PreviousOwner != "":
+		m.Tag = "takeover"
+		m.More += "; took over from " + t.PreviousOwner + ", whose lease expired"
+	}
+	return m
+}
+
+func entryMoment(j store.JournalEntry) moment {
+	m := moment{At: j.CreatedAt, Kind: "calm", Epoch: j.Epoch, More: fmt.Sprintf("revision %d", j.Revision)}
+	step := string(j.StepID)
+	switch j.Kind {
+	case "start":
+		m.Kind, m.What = "busy", "Started"
+	case "step":
+		m.What = "Step " + step + " finished"
+	case "plan":
+		m.What = "Step " + step + " prepared operations"
+	case "checkpoint":
+		m.What = "Checkpoint"
+	case "note":
+		m.What = strings.TrimSuffix("Recorded for replay: "+step, ": ")
+	case "park":
+		m.What, m.More = "Parked", m.More+"; it holds no worker while it waits"
+	case "retry":
+		m.Kind, m.What = "warn", "Attempt failed, retry scheduled"
+	case "complete":
+		m.Kind, m.What = "ok", "Succeeded"
+	case "fail":
+		m.Kind, m.What = "bad", "Failed"
+	case "cancel":
+		m.Kind, m.What, m.More = "bad", "Cancelled", m.More+"; see the audit log"
+	default:
+		m.What = j.Kind
+	}
+	return m
+}
+
+// eventWords say what an entry of an operation's journal is.
+var eventWords = map[string]string{
+	"claim":         "claimed by a dispatcher",
+	"result":        "result recorded",
+	"expire":        "claim expired without a response",
+	"resend":        "resend started",
+	"ask_cancel":    "cancellation requested",
+	"resolve":       "resolved by a reconciler",
+	"decide":        "decided by an operator",
+	"cancel":        "cancelled before it was sent",
+	"evidence":      "evidence",
+	"query":         "checked by a reconciler",
+	"contradiction": "a response contradicts the final status",
+	"hold":          "held",
+	"approval":      "approved by an operator",
+	"authorize":     "resend authorized by an operator",
+	"settle":        "marked as compensated",
+	"assign":        "assigned",
+	"snooze":        "snoozed",
+	"propose":       "proposed; a second operator must confirm",
+}
+
+func eventMoment(o store.OperationView, id protocol.OperationID, e store.OperationEvent) moment {
+	m := moment{At: e.CreatedAt, Kind: "calm", Operation: id, Evidence: e.Evidence}
+	if e.To != "" && e.To != e.From {
+		m.Tag, m.Kind = e.To, tone(e.To)
+	}
+	m.What = eventWord(e.Kind)
+	if o.Tool != "" {
+		m.What = o.Tool + ": " + m.What
+	}
+	m.More = eventMore(e)
+	return m
+}
+
+func eventWord(kind string) string {
+	if w, ok := eventWords[kind]; ok {
+		return w
+	}
+	return kind
+}
+
+func eventMore(e store.OperationEvent) string {
+	var parts []string
+	if e.Basis != "" {
+		if e.Kind != "decide" && (e.Basis != "unknown" || e.Kind == "query") {
+			parts = append(parts, basis(e.Basis))
+		}
+		if !e.Trusted {
+			parts = append(parts, "untrusted: it matches no recorded claim")
+		}
+	}
+	if e.RemoteID != "" {
+		parts = append(parts, "remote id "+e.RemoteID)
+	}
+	// An act of a person has nobody's claim behind it.
+	var by struct{ Actor, Reason string }
+	if e.Owner == "" && json.Unmarshal(e.Evidence, &by) == nil && by.Actor != "" {
+		parts = append(parts, by.Actor+": "+by.Reason)
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,106 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// Page sizes of a run's steps.
+const (
+	DefaultStepPage = 200
+	MaxStepPage     = 1000
+)
+
+// maxListedOutput is the size in bytes of the largest output in a list of steps.
+const maxListedOutput = 16 << 10
+
+// RunSteps returns a page of a run's steps, including those of the runs that it resumes.
+func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error) {
+	page := store.StepPage{Steps: []store.StepView{}, Counts: map[store.StepStatus]int{}}
+	if q.Status != "" && !slices.Contains(store.StepStatuses(), q.Status) {
+		return page, FieldError{"status", fmt.Sprintf("must be one of %v", store.StepStatuses())}
+	}
+	run, err := s.store.GetRun(ctx, id)
+	if err != nil {
+		return page, err
+	}
+	records, err := s.store.StepRecords(ctx, id)
+	if err != nil {
+		return page, err
+	}
+	var sources []store.StepSource
+	for _, st := range buildSteps(run, records) {
+		page.Counts[st.Status]++
+		switch {
+		case st.Number <= q.After, q.Status != "" && st.Status != q.Status, q.StepID != "" && st.StepID != q.StepID:
+		case len(page.Steps) >= min(cmp.Or(q.Limit, DefaultStepPage), MaxStepPage):
+			page.More = true
+		default:
+			page.Steps, sources = append(page.Steps, st.StepView), append(sources, st.source)
+		}
+	}
+	maxBytes := maxListedOutput
+	if q.StepID != "" {
+		if maxBytes = All; len(sources) == 0 {
+			return page, fmt.Errorf("step %q: %w", q.StepID, protocol.ErrNotFound)
+		}
+	}
+	outputs, err := s.store.StepOutputs(ctx, sources, maxBytes)
+	if err != nil {
+		return store.StepPage{}, err
+	}
+	private, err := s.privateRuns(ctx, []store.RunView{run})
+	if err != nil {
+		return store.StepPage{}, err
+	}
+	for i, output := range outputs {
+		addOutput(&page.Steps[i], output, private(run))
+	}
+	return page, nil
+}
+
+// addOutput completes and masks a step. A response follows its operation's data policy. What
+// workflow code produced follows the rule for the run's documents.
+func addOutput(st *store.StepView, out store.StepOutput, private bool) {
+	st.Error, st.OutputOmitted = maskText(st.Error, private), out.Omitted
+	if st.OperationID == "" {
+		st.Output = maskDocument(out.Value, private)
+		return
+	}
+	op := store.OperationView{Request: out.Request, Result: out.Value, Hidden: out.Hidden}
+	st.Output = maskOperation(op).Result
+	if st.Status == store.StepFailed || st.Status == store.StepUnknown || st.Status == store.StepCancelled {
+		evidence := maskEvents(op, []store.OperationEvent{{Evidence: out.Evidence}})[0].Evidence
+		st.Error = cmp.Or(describeEvidence(out.Basis, evidence), st.Error)
+	}
+}
+
+// describeEvidence says in one line why an operation has not succeeded.
+func describeEvidence(basis string, evidence json.RawMessage) string {
+	var e struct {
+		Actor, Reason, Error string
+		Status               int
+	}
+	_ = json.Unmarshal(evidence, &e) // members that are masked, or of another type, stay empty
+	if e.Actor != "" {
+		return "decided by " + e.Actor + ": " + e.Reason
+	}
+	var parts []string
+	if basis != "" && basis != "unknown" {
+		parts = append(parts, strings.ReplaceAll(basis, "_", " "))
+	}
+	if e.Status != 0 {
+		parts = append(parts, fmt.Sprint("status ", e.Status))
+	}
+	if e.Error != "" {
+		parts = append(parts, e.Error)
+	}
+	return strings.Join(parts, ": ")
+}

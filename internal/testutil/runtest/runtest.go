@@ -1,0 +1,70 @@
+// Package runtest executes sample workflows on a real worker, so that tests of the operator
+// interfaces read the journal format that workers write.
+package runtest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/worker"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// Start runs a worker for the workflows, and creates a task with the name of the first. The
+// worker knows the tool "pay", and does not retry a failed attempt during the test.
+func Start(t testing.TB, s *ledgertest.Scene, workflows ...workflow.Workflow) protocol.RunID {
+	t.Helper()
+	cfg := worker.DefaultConfig()
+	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, time.Millisecond, time.Hour, time.Hour
+	cfg.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}}
+	w, err := worker.New(cfg, s.Worker, workflows, slog.New(slog.DiscardHandler), worker.Metrics{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := workflows[0].Name()
+	created, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, []store.NewTask{{TaskID: protocol.TaskID(name), Workflow: name}})
+	if err != nil || created[0].Err != nil {
+		t.Fatal(err, created)
+	}
+	ledgertest.Run(t, w)
+	return created[0].RunID
+}
+
+// Await answers calls to "pay" until the run's status or activity contains text.
+func Await(t testing.TB, s *ledgertest.Scene, id protocol.RunID, text string) {
+	t.Helper()
+	ledgertest.Until(t, text, func() bool {
+		s.Succeed("pay")
+		run, err := s.Operator.GetRun(t.Context(), id)
+		return err == nil && strings.Contains(string(run.Status)+" "+run.Why, text)
+	})
+}
+
+// Checkout returns a run of the task "checkout". It has a result, a handled error, a call, a
+// sleep and a large result, and waits for a retry.
+func Checkout(t testing.TB, s *ledgertest.Scene) protocol.RunID {
+	t.Helper()
+	id := Start(t, s, workflow.New("checkout", func(ctx context.Context, run *workflow.Run) (any, error) {
+		do := func(id protocol.StepID, result string, failure error) error {
+			_, err := workflow.Do(ctx, run, id, func(context.Context) (string, error) { return result, failure })
+			return err
+		}
+		// An error that stops the execution is returned again by the last step.
+		_ = do("quote", "49 EUR", nil)
+		_ = do("coupon", "", errors.New("coupon expired"))
+		_, _ = run.Call(ctx, "charge", "pay", map[string]int{"amount": 49})
+		_ = run.Sleep(ctx, "settle", 30*time.Millisecond)
+		_ = do("invoice", strings.Repeat("line item ", 2000)+"grand total", nil)
+		return nil, do("ship", "", errors.New("warehouse is closed"))
+	}))
+	Await(t, s, id, "retrying")
+	return id
+}

@@ -1,0 +1,29 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// ApplyBulk cancels or retries one batch of the runs that match a filter. To continue, set
+// r.Filter.After to the batch's Next. A batch may be empty although more follow.
+func (c *Client) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error) {
+	f := r.Filter
+	body := map[string]any{
+		"status": f.Status, "workflow": f.Workflow, "queue": f.Queue, "tenant": f.Tenant, "label": f.Labels,
+		"cursor": store.FormatCursor(f.After), "limit": f.Limit, "dry_run": r.DryRun, "reason": r.Actor.Reason,
+	}
+	if f.Since != 0 {
+		body["since"] = f.Since.String()
+	}
+	ask := post(body, "bulk", string(r.Action))
+	ask.repeat = r.DryRun
+	got, err := do[page[store.BulkItem]](ctx, c, ask)
+	next, ok := store.ParseCursor(got.Next)
+	if !ok {
+		err = fmt.Errorf("read the server's response: unknown cursor %q", got.Next)
+	}
+	return store.BulkBatch{Items: got.Items, Next: next}, err
+}

@@ -1,0 +1,51 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+
+	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func operatorClient() *client.Client {
+	c, err := client.New("https://console.example.org", client.WithToken(os.Getenv("LEASEHOLD_TOKEN")))
+	if err != nil {
+		log.Fatal(err)
+	}
+	return c
+}
+
+func ExampleClient_RunSteps() {
+	ctx, c := context.Background(), operatorClient()
+	task, err := c.GetTask(ctx, "order-1")
+	if err != nil {
+		log.Fatal(err)
+	}
+	page, err := c.RunSteps(ctx, task.ActiveRunID, store.StepQuery{Status: store.StepFailed})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, step := range page.Steps {
+		fmt.Println(step.StepID, step.Error)
+	}
+}
+
+func ExampleClient_ApplyBulk() {
+	ctx, c := context.Background(), operatorClient()
+	r := store.BulkRequest{Action: store.BulkRetry, Filter: store.RunQuery{Workflow: "order"}, Actor: store.Actor{Reason: "the provider is back"}}
+	for {
+		batch, err := c.ApplyBulk(ctx, r)
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, item := range batch.Items {
+			fmt.Println(item.TaskID, item.Outcome, item.Error)
+		}
+		if r.Filter.After = batch.Next; batch.Next.IsZero() {
+			return
+		}
+	}
+}

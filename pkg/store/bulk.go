@@ -1,0 +1,64 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// BulkAction is what a [BulkRequest] does with each run.
+type BulkAction string
+
+// The bulk actions.
+const (
+	BulkCancel BulkAction = "cancel"
+	BulkRetry  BulkAction = "retry"
+)
+
+// BulkRequest applies an action to one batch of the runs that match a filter, newest first.
+type BulkRequest struct {
+	Action BulkAction
+	// Filter needs at least one condition. Its Status defaults to "live" for a cancellation and
+	// to "failed" for a retry. Its After is the Next of the previous batch.
+	Filter RunQuery
+	// DryRun lists the runs and changes nothing.
+	DryRun bool
+	Actor  Actor
+}
+
+// BulkBatch is the result of a [BulkRequest].
+type BulkBatch struct {
+	Items []BulkItem
+	// Next is the position of the next batch. It is zero after the last one.
+	Next Cursor
+}
+
+// BulkItem is the result for one run.
+type BulkItem struct {
+	RunID     protocol.RunID  `json:"run_id"`
+	TaskID    protocol.TaskID `json:"task_id"`
+	Workflow  string          `json:"workflow"`
+	CreatedAt time.Time       `json:"created_at"`
+	// Outcome is cancelled, retried, skipped or, in a dry run, matched.
+	Outcome string `json:"outcome"`
+	// Error says why the run was skipped.
+	Error string `json:"error,omitempty"`
+	// NewRunID is the run that a retry started.
+	NewRunID *protocol.RunID `json:"new_run_id,omitempty"`
+}
+
+// -- name: ActiveRuns
+const activeRunsSQL = `SELECT t.active_run_id FROM leasehold.agent_tasks t WHERE t.task_id = ANY ($1)`
+
+// ActiveRuns returns the latest run of each of the tasks, in no particular order.
+func (s *Store) ActiveRuns(ctx context.Context, tasks []protocol.TaskID) ([]protocol.RunID, error) {
+	ids := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) })
+	return selectRows(ctx, s, "read active runs", activeRunsSQL, []any{ids}, func(row pgx.CollectableRow) (id protocol.RunID, err error) {
+		err = row.Scan((*uuid.UUID)(&id))
+		return id, err
+	})
+}

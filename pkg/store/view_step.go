@@ -1,0 +1,88 @@
+package store
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// StepStatus is the state of a step.
+type StepStatus string
+
+// The states of a step.
+const (
+	StepNotStarted StepStatus = "not_started" // only a plan knows its steps in advance
+	StepWaiting    StepStatus = "waiting"
+	StepRunning    StepStatus = "running"
+	StepRetrying   StepStatus = "retrying"
+	StepUnknown    StepStatus = "unknown"
+	StepSucceeded  StepStatus = "succeeded"
+	StepFailed     StepStatus = "failed"
+	StepCancelled  StepStatus = "cancelled"
+)
+
+// StepStatuses returns all states of a step.
+func StepStatuses() []StepStatus {
+	return []StepStatus{StepSucceeded, StepFailed, StepUnknown, StepRetrying, StepRunning, StepWaiting, StepCancelled, StepNotStarted}
+}
+
+// StepView is a step of a run, as the CLI, the API and the console show it.
+type StepView struct {
+	// Number is the position among all steps of the run, from 1.
+	Number int             `json:"number"`
+	StepID protocol.StepID `json:"step_id,omitempty"`
+	// Kind is do, call, sleep or attempt. An attempt has no StepID: it stands for consecutive
+	// executions of the workflow that returned an error.
+	Kind string `json:"kind"`
+	// Target is the tool of a call.
+	Target string     `json:"target,omitempty"`
+	Status StepStatus `json:"status"`
+	// Detail explains the status. Its wording may change.
+	Detail     string    `json:"detail,omitempty"`
+	StartedAt  time.Time `json:"started_at,omitzero"`
+	FinishedAt time.Time `json:"finished_at,omitzero"`
+	// DurationMS is the time so far if the step has not finished.
+	DurationMS int64 `json:"duration_ms"`
+	Attempts   int   `json:"attempts,omitempty"`
+	// NextRetryAt is the time of the next attempt, or of the next check of an unknown operation.
+	NextRetryAt time.Time `json:"next_retry_at,omitzero"`
+	// WakeAt is when a waiting step's timer expires.
+	WakeAt time.Time       `json:"wake_at,omitzero"`
+	Output json.RawMessage `json:"output,omitempty"`
+	// OutputOmitted reports an output that is too large for a list. Query the step by its id.
+	OutputOmitted bool   `json:"output_omitted,omitempty"`
+	Error         string `json:"error,omitempty"`
+	// OperationID is the latest operation of a call.
+	OperationID protocol.OperationID `json:"operation_id,omitempty"`
+	// FromRun is the earlier run that executed the step, if this run resumes it.
+	FromRun *protocol.RunID `json:"from_run,omitempty"`
+}
+
+// StepQuery selects steps of a run. Zero fields match everything.
+type StepQuery struct {
+	// StepID selects one step, with its output of any size.
+	StepID protocol.StepID
+	Status StepStatus
+	// After is the Number of the last step of the previous page.
+	After int
+	// Limit is the page size: 200 by default, and at most 1,000.
+	Limit int
+}
+
+// StepPage is a page of steps in journal order.
+type StepPage struct {
+	Steps []StepView
+	// Counts has the number of steps in each state, for the whole run.
+	Counts map[StepStatus]int
+	// More reports that further steps match.
+	More bool
+}
+
+// Total returns the number of steps in the whole run.
+func (p StepPage) Total() (n int) {
+	for _, count := range p.Counts {
+		n += count
+	}
+	return n
+}
