@@ -26,16 +26,24 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // Role is one kind of process.
 type Role struct {
 	Name config.Role
+	// Factories are the program's adapters and function tools.
+	Factories []tools.Factory
 	// Prepare makes what needs no database and refuses what cannot work.
 	Prepare func(cfg *config.Config, log *slog.Logger) (Prepared, error)
 	// Drain is how long the role may take to stop, by cfg.
 	Drain func(cfg *config.Config) time.Duration
+}
+
+func (r Role) load(o config.Options) (*config.Config, error) {
+	o.Role, o.Factories = r.Name, r.Factories
+	return config.Load(o)
 }
 
 // Prepared is a role that could start.
@@ -99,9 +107,7 @@ func (p Prepared) close(ctx context.Context, log *slog.Logger) {
 
 // Run runs the process of one role until it is told to stop and has drained.
 func Run(ctx context.Context, role Role, o Options) error {
-	cfg, err := config.Load(config.Options{
-		File: o.ConfigFile, Environ: o.Environ, Set: o.Set, Role: role.Name,
-	})
+	cfg, err := role.load(config.Options{File: o.ConfigFile, Environ: o.Environ, Set: o.Set})
 	if err != nil {
 		return invalid{err}
 	}
@@ -120,8 +126,9 @@ func Run(ctx context.Context, role Role, o Options) error {
 		made.close(ctx, log)
 		return err
 	}
-	p := newProcess(cfg, role, made, log, build)
-	if err := p.run(ctx, o.Signals); err != nil {
+	registry := telemetry.NewRegistry(build)
+	p := newProcess(cfg, role, made, log, build, registry)
+	if err := p.run(ctx, o.Signals, registry); err != nil {
 		log.ErrorContext(ctx, "process ended with an error", "error", err)
 		return reported{err}
 	}

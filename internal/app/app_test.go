@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/migrations"
 )
@@ -82,7 +83,7 @@ func TestARoleThatDoesNotStopIsNotWaitedForEndlessly(t *testing.T) {
 	p := &process{role: role, log: slog.New(slog.DiscardHandler), grace: 10 * time.Millisecond}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	p.health = newProcess(&config.Config{}, role, Prepared{}, p.log, Build("")).health
+	p.health = telemetry.NewHealth()
 	err := p.supervise(ctx, nil, make(chan error), make(chan error), func(error) {})
 	if !errors.Is(err, errNotDrained) {
 		t.Errorf("got %v", err)

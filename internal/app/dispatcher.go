@@ -16,8 +16,9 @@ import (
 // Dispatcher is the role that calls tools of these kinds.
 func Dispatcher(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 	return Role{
-		Name:  config.RoleDispatcher,
-		Drain: func(c *config.Config) time.Duration { return c.Dispatcher.DrainTimeout },
+		Name:      config.RoleDispatcher,
+		Factories: factories,
+		Drain:     func(c *config.Config) time.Duration { return c.Dispatcher.DrainTimeout },
 		Prepare: func(cfg *config.Config, log *slog.Logger) (Prepared, error) {
 			reg, err := guarded(cfg, factories, tools.Deps{Logger: log}, kms)
 			if err != nil {

@@ -29,7 +29,7 @@ type process struct {
 	role     Role
 	made     Prepared
 	log      *slog.Logger
-	registry *prometheus.Registry
+	registry prometheus.Registerer
 	metrics  *telemetry.Metrics
 	health   *telemetry.Health
 	database *database
@@ -37,10 +37,10 @@ type process struct {
 	grace    time.Duration
 }
 
-func newProcess(cfg *config.Config, role Role, made Prepared, log *slog.Logger, build telemetry.Build) *process {
+func newProcess(cfg *config.Config, role Role, made Prepared, log *slog.Logger, build telemetry.Build, r prometheus.Registerer) *process {
 	p := &process{
 		cfg: cfg, role: role, made: made, log: log,
-		registry: telemetry.NewRegistry(build),
+		registry: r,
 		health:   telemetry.NewHealth(),
 		grace:    stopGrace,
 	}
@@ -60,9 +60,9 @@ func newProcess(cfg *config.Config, role Role, made Prepared, log *slog.Logger, 
 	return p
 }
 
-func (p *process) run(ctx context.Context, signals <-chan os.Signal) error {
+func (p *process) run(ctx context.Context, signals <-chan os.Signal, metrics prometheus.Gatherer) error {
 	admin, err := telemetry.ListenAdmin(ctx, telemetry.AdminOptions{
-		Address: p.cfg.HTTP.Address(p.role.Name), Health: p.health, Gatherer: p.registry,
+		Address: p.cfg.HTTP.Address(p.role.Name), Health: p.health, Gatherer: metrics,
 		Pprof: p.cfg.HTTP.Pprof, Logger: p.log,
 	})
 	if err != nil {
@@ -76,6 +76,17 @@ func (p *process) run(ctx context.Context, signals <-chan os.Signal) error {
 	served := make(chan error, 1)
 	go func() { served <- admin.Run(serving) }()
 
+	err = p.runRole(ctx, signals, served)
+	stopServing()
+	if errors.Is(err, ErrHurried) || errors.Is(err, errNotDrained) {
+		// Whatever still runs ends with the program.
+		return err
+	}
+	return errors.Join(err, <-served)
+}
+
+// runRole runs and drains the role. signals and served are nil for an embedded role.
+func (p *process) runRole(ctx context.Context, signals <-chan os.Signal, served chan error) error {
 	working, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	worked := make(chan error, 1)
@@ -88,13 +99,7 @@ func (p *process) run(ctx context.Context, signals <-chan os.Signal) error {
 		worked <- err
 	}()
 
-	err = p.supervise(ctx, signals, worked, served, stop)
-	stopServing()
-	if errors.Is(err, ErrHurried) || errors.Is(err, errNotDrained) {
-		// Whatever still runs ends with the program.
-		return err
-	}
-	return errors.Join(err, <-served)
+	return p.supervise(ctx, signals, worked, served, stop)
 }
 
 // supervise waits until the role has ended, or must not be waited for.

@@ -23,8 +23,9 @@ import (
 // these kinds.
 func Reconciler(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 	return Role{
-		Name:  config.RoleReconciler,
-		Drain: func(c *config.Config) time.Duration { return c.Reconciler.DrainTimeout },
+		Name:      config.RoleReconciler,
+		Factories: factories,
+		Drain:     func(c *config.Config) time.Duration { return c.Reconciler.DrainTimeout },
 		Prepare: func(cfg *config.Config, log *slog.Logger) (Prepared, error) {
 			reg, err := guarded(cfg, factories, tools.Deps{Logger: log}, kms)
 			if err != nil {

@@ -22,8 +22,9 @@ import (
 // tools promise and cannot call any.
 func Worker(workflows []workflow.Workflow, factories []tools.Factory) Role {
 	return Role{
-		Name:  config.RoleWorker,
-		Drain: func(c *config.Config) time.Duration { return c.Worker.DrainTimeout },
+		Name:      config.RoleWorker,
+		Factories: factories,
+		Drain:     func(c *config.Config) time.Duration { return c.Worker.DrainTimeout },
 		Prepare: func(cfg *config.Config, log *slog.Logger) (Prepared, error) {
 			promises, err := config.Promises(cfg, factories, tools.Deps{Logger: log})
 			if err != nil {

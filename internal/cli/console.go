@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/pkg/devdb"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -165,7 +166,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 func ofDev(dsn string) bool {
 	u, err := url.Parse(dsn)
 	// Parameters may name another host or user than the address does.
-	return err == nil && u.User.Username() == devLogin+"operator" && httpserver.IsLoopback(u.Host) &&
+	return err == nil && u.User.Username() == devdb.LoginPrefix+"operator" && httpserver.IsLoopback(u.Host) &&
 		u.RawQuery == "sslmode=disable"
 }
 

@@ -10,13 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/localpg"
-	"github.com/leasehold/leasehold/migrations"
+	"github.com/leasehold/leasehold/pkg/devdb"
 )
 
 // devOptions are the flags of `leasehold dev`.
@@ -67,22 +65,15 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 		return fmt.Errorf("create --dir: %w", err)
 	}
 	e.say("starting PostgreSQL …")
-	opts := localpg.Options{Port: o.pgPort, Find: localpg.FindOptions{Dir: o.pgBin, NoFetch: o.noFetch}}
+	opts := devdb.Options{Port: o.pgPort, BinDir: o.pgBin, NoFetch: o.noFetch}
 	if !o.ephemeral {
 		opts.Dir = e.dataFolder(dir)
 	}
-	cluster, err := localpg.Start(ctx, opts)
+	cluster, err := devdb.Start(ctx, opts)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-		defer cancel()
-		err = errors.Join(err, cluster.Stop(stop))
-	}()
-	if err := prepareDatabase(ctx, cluster); err != nil {
-		return err
-	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
 	file := filepath.Join(dir, "leasehold.yaml")
 	if err := writeDevConfig(file, e.configFile, cluster); err != nil {
 		return err
@@ -120,29 +111,12 @@ func (e *env) dataFolder(dir string) string {
 	return other
 }
 
-const devDatabase = "leasehold"
-
-func prepareDatabase(ctx context.Context, cluster *localpg.Cluster) error {
-	admin := cluster.DSN("postgres", localpg.Superuser)
-	if err := migrations.CreateDatabase(ctx, admin, devDatabase); err != nil {
-		return err
-	}
-	dsn := cluster.DSN(devDatabase, localpg.Superuser)
-	if _, err := migrations.Up(ctx, dsn, migrations.Options{}); err != nil {
-		return err
-	}
-	return migrations.CreateLogins(ctx, dsn, devLogin, cluster.Password())
-}
-
-// devLogin is the prefix of the login roles of a development cluster.
-const devLogin = "dev_"
-
-func (e *env) announce(cluster *localpg.Cluster, file, dir string, ephemeral bool, children []*devProcess) {
+func (e *env) announce(cluster *devdb.DB, file, dir string, ephemeral bool, children []*devProcess) {
 	kept := "kept in " + dir
 	if ephemeral {
 		kept = "deleted on exit"
 	}
-	e.say("PostgreSQL   %s   (data %s, log %s)", config.MaskDSN(cluster.DSN(devDatabase, devLogin+"operator")), kept, cluster.LogFile())
+	e.say("PostgreSQL   %s   (data %s, log %s)", config.MaskDSN(cluster.DSN("operator")), kept, cluster.LogFile())
 	e.say("Configuration %s", file)
 	for _, c := range children {
 		if c.role == devConsole {

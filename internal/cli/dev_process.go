@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/document"
-	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/pkg/devdb"
 )
 
 // devConsole is the child that is no process of the platform.
@@ -136,7 +136,7 @@ func (c *devProcess) wait(ctx context.Context) bool {
 
 // writeDevConfig writes the configuration in use: the user's, with this
 // cluster's connection strings.
-func writeDevConfig(file, userFile string, cluster *localpg.Cluster) error {
+func writeDevConfig(file, userFile string, cluster *devdb.DB) error {
 	doc := map[string]any{}
 	if userFile != "" {
 		root, err := document.Load(userFile)
@@ -148,9 +148,9 @@ func writeDevConfig(file, userFile string, cluster *localpg.Cluster) error {
 			doc[root.Content[i].Value] = root.Content[i+1]
 		}
 	}
-	roles := map[string]any{"migrator": map[string]string{"dsn": cluster.DSN(devDatabase, localpg.Superuser)}}
+	roles := map[string]any{"migrator": map[string]string{"dsn": cluster.DSN("migrator")}}
 	for _, role := range []string{"worker", "dispatcher", "reconciler", "callback", "operator"} {
-		roles[role] = map[string]string{"dsn": cluster.DSN(devDatabase, devLogin+role)}
+		roles[role] = map[string]string{"dsn": cluster.DSN(role)}
 	}
 	doc["database"] = map[string]any{"roles": roles}
 	raw, err := yaml.Marshal(doc)

@@ -121,7 +121,7 @@ func (e *env) file() string {
 }
 
 func (e *env) load(role config.Role) (*config.Config, error) {
-	return config.Load(config.Options{File: e.file(), Environ: os.Environ(), Set: e.set, Role: role})
+	return config.Load(config.Options{File: e.file(), Environ: os.Environ(), Set: e.set, Role: role, Factories: e.program.Tools})
 }
 
 // open connects as the operator.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/viper"
+
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // Source says which layer a value came from.
@@ -31,6 +34,10 @@ type Options struct {
 	Environ []string
 	// Set holds key=value pairs from flags.
 	Set []string
+	// SetPlace names the origin of Set in errors. The default is "flag".
+	SetPlace string
+	// Factories are those of the program. The tools that they define join those of the file.
+	Factories []tools.Factory
 	// Role, if not empty, is the process the configuration is for: its
 	// connection string must be there.
 	Role Role
@@ -58,13 +65,14 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	env := readEnv(vars, o, known, f.tools, &p)
-	flags := readSet(o.Set, known, &p)
+	setPlace := cmp.Or(o.SetPlace, "flag")
+	flags := readSet(o.Set, setPlace, known, &p)
 	cfg, err := merge(known, f.values, env, flags)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Tools = f.tools
-	cfg.trace(known, f, env, flags)
+	cfg.Tools = withLinkedTools(f.tools, o.Factories, &p)
+	cfg.trace(known, f, env, flags, setPlace)
 	validate(cfg, o.Role, &p)
 	if err := p.err(); err != nil {
 		return nil, err
@@ -122,22 +130,22 @@ func nest(values map[string]any) map[string]any {
 }
 
 // readSet reads the key=value pairs of flags.
-func readSet(pairs []string, known map[string]leaf, p *problems) map[string]any {
+func readSet(pairs []string, place string, known map[string]leaf, p *problems) map[string]any {
 	values := map[string]any{}
 	for _, pair := range pairs {
 		key, text, ok := strings.Cut(pair, "=")
 		l, isLeaf := known[key]
 		switch {
 		case !ok:
-			p.add("", "flag", fmt.Sprintf("%q is not key=value", key))
+			p.add("", place, fmt.Sprintf("%q is not key=value", key))
 		case key == toolsKey || strings.HasPrefix(key, toolsKey+"."):
-			p.add(key, "flag", "tools are read from the file only")
+			p.add(key, place, "tools are read from the file only")
 		case !isLeaf:
-			p.add(key, "flag", "unknown key"+didYouMean(key, keyNames(known)))
+			p.add(key, place, "unknown key"+didYouMean(key, keyNames(known)))
 		default:
 			v, err := l.parseText(text)
 			if err != nil {
-				p.add(key, "flag", err.Error())
+				p.add(key, place, err.Error())
 				continue
 			}
 			values[key] = v
@@ -147,13 +155,13 @@ func readSet(pairs []string, known map[string]leaf, p *problems) map[string]any 
 }
 
 // trace remembers which layer won each leaf.
-func (c *Config) trace(known map[string]leaf, f file, env, flags map[string]any) {
+func (c *Config) trace(known map[string]leaf, f file, env, flags map[string]any, setPlace string) {
 	c.sources = make(map[string]Source, len(known))
 	c.places = make(map[string]string, len(known))
 	for key, l := range known {
 		switch {
 		case has(flags, key):
-			c.sources[key], c.places[key] = SourceFlag, "flag"
+			c.sources[key], c.places[key] = SourceFlag, setPlace
 		case has(env, key):
 			c.sources[key], c.places[key] = SourceEnv, l.env()
 		case has(f.values, key):

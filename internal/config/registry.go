@@ -139,7 +139,10 @@ func Settings(t Tool, factories []tools.Factory) (any, error) {
 }
 
 func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, error) {
-	f, ok := byKind[t.Kind]
+	f, ok := byKind[factoryKey(t.Kind, t.Name)]
+	if !ok {
+		f, ok = byKind[t.Kind]
+	}
 	if !ok {
 		kinds := sortedKeys(byKind)
 		return f, nil, fmt.Errorf("kind %q is not linked into this program, which has %s%s",
@@ -152,10 +155,11 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 func kinds(factories []tools.Factory) (map[string]tools.Factory, error) {
 	byKind := make(map[string]tools.Factory, len(factories))
 	for _, f := range factories {
-		if _, dup := byKind[f.Kind]; dup {
+		key := factoryKey(f.Kind, f.Tool)
+		if _, dup := byKind[key]; dup {
 			return nil, fmt.Errorf("two adapters of kind %q are linked into this program", f.Kind)
 		}
-		byKind[f.Kind] = f
+		byKind[key] = f
 	}
 	return byKind, nil
 }

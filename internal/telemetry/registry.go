@@ -23,11 +23,20 @@ func NewRegistry(b Build) *prometheus.Registry {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
+	registerBuild(withRole(r, b), b)
+	return r
+}
+
+// withRole labels what is registered with b's role. If r is nil, registering does nothing.
+func withRole(r prometheus.Registerer, b Build) prometheus.Registerer {
+	return prometheus.WrapRegistererWith(prometheus.Labels{"role": b.Role}, r)
+}
+
+func registerBuild(r prometheus.Registerer, b Build) {
 	gauges(r, prefix+"build_info",
 		"Always 1. The labels identify the build; lasting version differences indicate a stalled rollout.",
-		"version", "go_version", "role").
-		WithLabelValues(b.Version, b.GoVersion, b.Role).Set(1)
-	return r
+		"version", "go_version").
+		WithLabelValues(b.Version, b.GoVersion).Set(1)
 }
 
 // RegisterPool adds the statistics of a connection pool. Waits that grow mean

@@ -11,8 +11,9 @@
 // stock one. Give all three roles the same [Program]: workers need each tool's
 // capabilities, and reconcilers need its adapter.
 //
-// Run only one role per process, once. It reads the command line and handles
-// signals.
+// [Worker], [Dispatcher] and [Reconciler] read the command line and handle signals,
+// so call only one of them, once. To run roles inside your own program, use
+// [Service].
 package runner
 
 import (
@@ -26,7 +27,7 @@ import (
 type Program struct {
 	// Workflows are the workflows that a worker can execute.
 	Workflows []workflow.Workflow
-	// Tools are the adapter kinds that the configuration can use.
+	// Tools are function tools, and the adapter kinds that the configuration can use.
 	Tools []tools.Factory
 	// KMS are the key management services that `data.kms_uri` may name.
 	KMS []datapolicy.KMS

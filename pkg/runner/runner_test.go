@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) {
 	case "reconciler":
 		os.Exit(runner.Reconciler(runner.Builtins()))
 	}
-	os.Exit(m.Run())
+	pgtest.Main(m)
 }
 
 func TestTheStockProcessesJudgeAConfigurationByWhatIsLinkedIn(t *testing.T) {

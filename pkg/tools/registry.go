@@ -32,6 +32,9 @@ type Factory struct {
 	// Describe. cfg is the pointer from Config. Errors should name the key within the
 	// config section. New must not connect, so that an outage cannot prevent start-up.
 	New func(name string, cfg any, deps Deps) (Adapter, Capabilities, error)
+	// Tool, if set, names the only tool that this factory creates. That tool exists
+	// without a configuration entry. See package functool.
+	Tool string
 }
 
 // Tool is one configured tool.

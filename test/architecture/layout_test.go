@@ -221,8 +221,13 @@ var house = []place{
 	},
 	{
 		dir: "pkg/runner",
-		may: []string{"internal/app", "pkg/tools", "pkg/tools/...", "pkg/workflow", "pkg/workflow/..."},
+		may: []string{"internal/app", "internal/config", "pkg/tools", "pkg/tools/...", "pkg/workflow", "pkg/workflow/..."},
 		why: "it is what a user's own main calls: it adds the user's parts to ours and starts them, no more",
+	},
+	{
+		dir: "pkg/devdb",
+		may: []string{"internal/localpg", "migrations", "pkg/runner"},
+		why: "it can download and start PostgreSQL, so it stays out of the packages that deployed programs link",
 	},
 	{
 		dir: "pkg/command",

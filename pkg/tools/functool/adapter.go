@@ -1,0 +1,117 @@
+package functool
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
+)
+
+// maxErrorText is the longest error text that is stored. A longer one is dropped: cutting it could
+// split a value that a data policy would otherwise recognise and mask.
+const maxErrorText = 4 << 10
+
+// caller is the adapter of a tool without a query. The roles recover an adapter's panics.
+type caller[In, Out any] struct {
+	call    Func[In, Out]
+	timeout time.Duration
+}
+
+func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
+
+func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outcome {
+	in, err := decode[In](req.Body)
+	switch {
+	case err != nil && req.Attempt > 1:
+		// A build with another input type may have executed an earlier attempt.
+		return failure(tools.Unknown, err)
+	case err != nil:
+		return failure(tools.Rejected, err)
+	case ctx.Err() != nil:
+		return failure(tools.NotSent, ctx.Err())
+	}
+	out := c.invoke(ctx, c.call, req, in)
+	if out.Kind == tools.Absent {
+		out.Kind = tools.Unknown
+	}
+	return out
+}
+
+type querier[In, Out any] struct {
+	caller[In, Out]
+	query Func[In, Out]
+}
+
+func (q querier[In, Out]) Query(ctx context.Context, req tools.Request) tools.Outcome {
+	in, err := decode[In](req.Body)
+	if err != nil {
+		return failure(tools.Unknown, err)
+	}
+	return q.invoke(ctx, q.query, req, in)
+}
+
+func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools.Request, in In) tools.Outcome {
+	ctx, cancel := context.WithTimeout(WithRequest(ctx, req), c.timeout)
+	defer cancel()
+	out, err := fn(ctx, in)
+	if err != nil {
+		return failure(classify(err), err)
+	}
+	result, err := json.Marshal(&out)
+	if err != nil {
+		return failure(tools.Unknown, fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err))
+	}
+	body := verdict.Complete(result)
+	if len(result) > protocol.MaxValueBytes {
+		body = verdict.Oversized(protocol.MaxValueBytes)
+	}
+	return verdict.Decision{Kind: tools.Succeeded, Reason: "the function succeeded"}.Outcome(body, verdict.Fields{})
+}
+
+// decode refuses unknown fields, so that a misspelled amount does not arrive as zero.
+func decode[In any](body []byte) (in In, err error) {
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	d.UseNumber()
+	if err = d.Decode(&in); err == nil {
+		return in, nil
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = &protocol.FieldError{Field: wrong.Field, Err: errors.New("wrong type or out of range")}
+	}
+	return in, fmt.Errorf("invalid request: %w", err)
+}
+
+//nolint:errorlint // errors.As would also find a rejection that is joined with a timeout
+func classify(err error) tools.Kind {
+	for ; err != nil; err = errors.Unwrap(err) {
+		if _, ok := err.(rejectionError); ok {
+			return tools.Rejected
+		}
+		if err == ErrAbsent {
+			return tools.Absent
+		}
+	}
+	return tools.Unknown
+}
+
+// failure keeps the error's text out of Detail, which is logged. In the evidence and the result, a
+// data policy can address it as /error.
+func failure(kind tools.Kind, err error) tools.Outcome {
+	text := err.Error()
+	if len(text) > maxErrorText {
+		text = fmt.Sprintf("an error text of %d bytes exceeds the limit of %d", len(text), maxErrorText)
+	}
+	body, _ := json.Marshal(map[string]string{"error": text}) // strings always encode
+	out := tools.Outcome{Kind: kind, Detail: "the function gave no result; the evidence has the error", Answer: body}
+	if kind == tools.Rejected {
+		out.Detail, out.Result = "the request was rejected", body
+	}
+	return out
+}

@@ -1,0 +1,137 @@
+// Package functool turns a Go function into a tool.
+//
+// Add the result of [New] to runner.Program.Tools. The tool needs no configuration file. Only
+// dispatchers and reconcilers call the function; workers use just its name and capabilities.
+//
+// A nil error confirms the effect, and [Reject] states that there was none. Any other error or a
+// panic makes the operation unknown, and the declared capabilities decide what follows.
+//
+// Capabilities are trusted, and a goroutine cannot be killed. A function must be safe for
+// concurrent use, return when its context ends, and not retry a request that may have executed.
+package functool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// Kind identifies a function tool in the configuration file. An entry is needed only to set slots,
+// rate, data, card or callback.
+const Kind = "func"
+
+// Func is a tool's call or query. In and Out are converted with encoding/json. The text of its
+// error is stored as evidence and must not contain secrets.
+type Func[In, Out any] func(ctx context.Context, in In) (Out, error)
+
+// Options declares how a tool behaves. With the zero value, a call that may have had an effect is
+// never repeated automatically. [tools.Capabilities] describes the fields without a comment.
+type Options struct {
+	// Timeout ends the context of a call or query. The default is 30 seconds.
+	Timeout time.Duration
+	// Class defaults to tools.ClassNone, or to tools.ClassOperationQuery if there is a query.
+	Class tools.Class
+	// Retention is how long the remote service remembers an idempotency key. Resends need it.
+	Retention time.Duration
+	// MaxRequest is how long a request can still execute after the call has ended. It is at least
+	// Timeout, and by default at least a minute.
+	MaxRequest time.Duration
+	// Settle is how long after a call a query can miss its effect.
+	Settle time.Duration
+
+	ReadOnly        bool
+	AbsenceIsProof  bool
+	KeyCheckedFirst bool
+	ResourceKey     string
+	IntentKey       string
+	Approval        bool
+	SecondPerson    bool
+	OnCancel        string
+}
+
+// New returns the tool that workflows call by name. Invalid options fail at start-up. An empty
+// name panics.
+func New[In, Out any](name string, options Options, call Func[In, Out]) tools.Factory {
+	return NewWithQuery(name, options, call, nil)
+}
+
+// NewWithQuery is like [New], with a function that looks up an unknown operation without causing
+// an effect. query gets the call's input. It returns the call's output, [ErrAbsent], or [Reject] if
+// no attempt has had or can have an effect. Other errors are inconclusive.
+func NewWithQuery[In, Out any](name string, options Options, call, query Func[In, Out]) tools.Factory {
+	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
+	capabilities, err := options.capabilities(query != nil)
+	if call == nil {
+		err = errors.Join(err, errors.New("the tool's function is nil"))
+	}
+	if name == "" {
+		panic("functool: empty tool name")
+	}
+	base := caller[In, Out]{call, options.Timeout}
+	var adapter tools.Adapter = base
+	if query != nil {
+		adapter = querier[In, Out]{base, query}
+	}
+	return tools.Factory{
+		Kind:     Kind,
+		Tool:     name,
+		Config:   func() any { return new(struct{}) },
+		Describe: func(any) (tools.Capabilities, error) { return capabilities, err },
+		New: func(string, any, tools.Deps) (tools.Adapter, tools.Capabilities, error) {
+			return adapter, capabilities, err
+		},
+	}
+}
+
+func (o Options) capabilities(query bool) (tools.Capabilities, error) {
+	class := tools.ClassNone
+	if query {
+		class = tools.ClassOperationQuery
+	}
+	maxRequest := cmp.Or(o.MaxRequest, max(o.Timeout, time.Minute))
+	c := tools.CapabilityConfig{
+		Class: string(cmp.Or(o.Class, class)), Retention: o.Retention, MaxRequest: maxRequest, Settle: o.Settle,
+		ReadOnly: o.ReadOnly, AbsenceIsProof: o.AbsenceIsProof, KeyCheckedFirst: o.KeyCheckedFirst,
+		ResourceKey: o.ResourceKey, IntentKey: o.IntentKey, Approval: o.Approval, SecondPerson: o.SecondPerson, OnCancel: o.OnCancel,
+	}.Capabilities(query)
+	if o.Timeout < time.Millisecond || o.Timeout > maxRequest {
+		return c, fmt.Errorf("timeout: must be between 1ms and max_request (%s), not %s", maxRequest, o.Timeout)
+	}
+	return c, c.Validate()
+}
+
+// ErrAbsent is a query's result if it found no effect. See Options.AbsenceIsProof.
+var ErrAbsent = errors.New("the query found no effect")
+
+// Reject returns an error which states that the request was permanently refused and had no effect.
+// The workflow gets a CallError whose result is {"error": reason}. It may be wrapped, but combined
+// with another error it no longer counts as a rejection.
+func Reject(reason string) error { return rejectionError(reason) }
+
+type rejectionError string
+
+func (r rejectionError) Error() string { return string(r) }
+
+type requestKey struct{}
+
+// Request returns the current attempt. It panics unless ctx derives from the context of a [Func] or
+// from [WithRequest], because an empty idempotency key would silently disable deduplication.
+func Request(ctx context.Context) tools.Request {
+	req, ok := ctx.Value(requestKey{}).(tools.Request)
+	if !ok {
+		panic("functool: the context does not belong to a tool call")
+	}
+	return req
+}
+
+// IdempotencyKey returns the operation ID of [Request], which is the same in every attempt and query.
+func IdempotencyKey(ctx context.Context) string { return string(Request(ctx).OperationID) }
+
+// WithRequest returns a context for calling a [Func] directly, as in a unit test.
+func WithRequest(ctx context.Context, req tools.Request) context.Context {
+	return context.WithValue(ctx, requestKey{}, req)
+}
