@@ -96,16 +96,20 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// withoutAutovacuum turns autovacuum off until restore is called. The server counts transactions by
+// database, so those of autovacuum would be counted as ours.
+func (b *bench) withoutAutovacuum(ctx context.Context) (restore func() error, err error) {
+	return func() error {
+		return b.server.admin(context.WithoutCancel(ctx), `ALTER SYSTEM RESET autovacuum`, `SELECT pg_reload_conf()`)
+	}, b.server.admin(ctx, `ALTER SYSTEM SET autovacuum = off`, `SELECT pg_reload_conf()`)
+}
+
 func runIdle(ctx context.Context, b *bench, r *recorder) (err error) {
-	// The server counts transactions by database, and autovacuum makes some in each, which
-	// would be counted as a process's.
-	if err := b.server.admin(ctx, `ALTER SYSTEM SET autovacuum = off`, `SELECT pg_reload_conf()`); err != nil {
+	restore, err := b.withoutAutovacuum(ctx)
+	if err != nil {
 		return err
 	}
-	defer func() {
-		again := b.server.admin(context.WithoutCancel(ctx), `ALTER SYSTEM RESET autovacuum`, `SELECT pg_reload_conf()`)
-		err = firstOf(err, again)
-	}()
+	defer func() { err = firstOf(err, restore()) }()
 	roles := []string{"worker", "dispatcher", "reconciler"}
 	ends, wal, err := b.idleOurs(ctx, roles)
 	if err != nil {

@@ -14,6 +14,7 @@ func experiments() []experiment {
 		historyExperiments(),
 		latencyExperiments(),
 		processExperiments(),
+		waitExperiments(),
 		opsExperiments(),
 		prefilterExperiments(),
 		churnExperiments(),

@@ -204,7 +204,7 @@ func settle(s *stage, people *workload) time.Duration {
 		if !pause(ctx, 100*time.Millisecond) {
 			return time.Since(began) // the judge says what is open
 		}
-		_ = people.decide(ctx) // it is asked again
+		_, _ = people.decide(ctx), people.signal(ctx) // both are tried again
 	}
 }
 
@@ -220,6 +220,11 @@ func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
 	}
 	records, steps := t.svc.Records(), t.steps()
 	breaches := slices.Concat(judge(a, records, people), duplicateIntents(a, records), illegalStates(findings, len(steps) > 0))
+	children, families, err := judgeFamilies(s.ctx, people.probe)
+	if err != nil {
+		s.Fatal(err)
+	}
+	f.Children, breaches = children, append(breaches, families...)
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
 	f.add(a, records, steps, breaches)
 	people.mu.Lock()

@@ -31,6 +31,7 @@ type figures struct {
 	Cancelled int `json:"runs_cancelled"`
 	Retried   int `json:"tasks_retried"`
 	Blocked   int `json:"runs_blocked"`
+	Children  int `json:"children"`
 
 	Operations   int `json:"operations"`
 	Claims       int `json:"claims"`
@@ -130,6 +131,7 @@ func (f *figures) floors() {
 		{"runs cancelled", f.Cancelled, per(10)},
 		{"tasks retried", f.Retried, per(5)},
 		{"runs blocked by a deploy", f.Blocked, per(1)},
+		{"children", f.Children, per(10)},
 		{"takeovers", f.Takeovers, per(10)},
 		{"doubts found to be done", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},

@@ -50,6 +50,7 @@ func (l *workload) run(ctx context.Context) {
 		{700 * time.Millisecond, l.cancel},
 		{900 * time.Millisecond, l.retry},
 		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.decide(ctx) }},
+		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.signal(ctx) }},
 	} {
 		rng := draw(l.seed, uint64(100+i))
 		all.Go(func() {
@@ -103,7 +104,7 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 }
 
 // plan is one to four calls: side by side, one after another, with some
-// computing before each, or with branches.
+// computing before each, with branches, or in children.
 func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	type step struct {
 		lab.Step
@@ -112,7 +113,7 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	}
 	endpoints := remote.Endpoints()
 	steps := make([]step, 1+rng.IntN(4))
-	shape := rng.IntN(4)
+	shape := rng.IntN(9) / 2 // a family is several runs, so it is half as likely
 	for i := range steps {
 		steps[i].Step = lab.Step{
 			ID: fmt.Sprintf("s%d", i+1), Tool: string(endpoints[rng.IntN(len(endpoints))]),
@@ -127,7 +128,7 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 			steps[i].ThinksMS = rng.IntN(1000)
 		}
 	}
-	workflow = []string{"plan", "plan", "errands", "checkout"}[shape]
+	workflow = []string{"plan", "plan", "errands", "checkout", "family"}[shape]
 	input, err := json.Marshal(map[string]any{"steps": steps})
 	if err != nil {
 		panic(err)

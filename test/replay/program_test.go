@@ -26,7 +26,7 @@ type program struct {
 
 func generate(seed uint64) program {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	kinds := []string{"do", "do", "call", "call", "call", "timeout", "sleep", "checkpoint", "loop"}
+	kinds := []string{"do", "do", "call", "call", "call", "timeout", "sleep", "checkpoint", "loop", "signal", "child", "select"}
 	var block func(depth int) []statement
 	block = func(depth int) []statement {
 		list := make([]statement, rng.IntN(depth+1)+depth/3)
@@ -50,6 +50,15 @@ type request struct {
 	Intent  string
 	Decline bool
 }
+
+// delegate is a child with one effect. It then fails if the request says Decline.
+var delegate = workflow.Define("delegate", func(ctx context.Context, run *workflow.Run, req request) (json.RawMessage, error) {
+	result, err := run.Call(ctx, "call", "tool", request{req.Task, req.Intent, false})
+	if err == nil && req.Decline {
+		err = workflow.Fail(errFlaky)
+	}
+	return result, err
+})
 
 // execution interprets a program once. trace has all that the code has seen.
 type execution struct {
@@ -97,11 +106,23 @@ func (e *execution) step(ctx context.Context, id protocol.StepID, s statement) (
 			result, err = results[0].Value, results[0].Err
 		}
 	case "timeout":
-		// The call is held until the code has moved on, and then takes effect after all.
+		// The call is held until the code has moved on. Without strict replay it then takes effect after all.
 		limited, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		defer cancel()
 		_, err = e.run.CallAll(limited, workflow.Call{Step: id, Tool: "tool", Hold: workflow.HoldApproval, Request: request{Task: e.task}})
 		e.run.Sleep(ctx, id+"-moved-on", 0)
+	case "signal":
+		result, err = workflow.Signal[json.RawMessage](id).Receive(ctx, e.run, id)
+	case "child":
+		result, err = delegate.Call(ctx, e.run, id, request{e.task, string(id) + " after " + e.trace, s.Fails})
+	case "select":
+		// The signal is sent as soon as the timer has won. A replay must not prefer it.
+		loser := workflow.Tool[request, int]{Name: "tool", Hold: workflow.HoldApproval}.Start(ctx, e.run, id+"-call", request{e.task, "loser", false})
+		signal := workflow.Signal[json.RawMessage](id+"-late").Next(ctx, e.run, id+"-signal")
+		first, _ := workflow.Select(ctx, e.run, id, loser, signal, workflow.Timer(ctx, e.run, id+"-timer", 5*time.Millisecond))
+		result, _ = signal.Get(ctx)
+		_, err = loser.Get(ctx)
+		e.trace += fmt.Sprint(first)
 	case "sleep":
 		err = e.run.Sleep(ctx, id, 5*time.Millisecond)
 	case "checkpoint":
@@ -111,6 +132,7 @@ func (e *execution) step(ctx context.Context, id protocol.StepID, s statement) (
 	}
 	quota, _ := errors.AsType[quotaError](err)
 	_, rejected := errors.AsType[*workflow.CallError](err)
-	e.trace += fmt.Sprint(id, string(result), errors.Is(err, errFlaky), errors.Is(err, context.DeadlineExceeded), quota.left, rejected, ";")
+	_, childFailed := errors.AsType[*workflow.ChildError](err)
+	e.trace += fmt.Sprint(id, string(result), errors.Is(err, errFlaky), errors.Is(err, context.DeadlineExceeded), quota.left, rejected, childFailed, ";")
 	return err == nil && len(result)%2 == 0
 }

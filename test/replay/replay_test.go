@@ -1,12 +1,14 @@
 package replay_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -86,7 +88,9 @@ func (w *world) interpret(ctx context.Context, run *workflow.Run, _ struct{}) (s
 func (w *world) Commit(ctx context.Context, write store.Write) store.WriteResult {
 	res := w.Store.Commit(ctx, write)
 	found, ok := w.byRun.Load(write.Lease.RunID)
-	progress := write.Kind == store.WriteStep || write.Kind == store.WritePlan
+	// Every retry adopts the open children, so interrupting that write would never end.
+	event := write.Kind == store.WriteEvent && !bytes.Contains(write.Payload, []byte(`"adopt"`))
+	progress := write.Kind == store.WriteStep || write.Kind == store.WritePlan || event
 	if !ok || res.Err != nil || !progress && write.Kind != store.WriteNote && (write.Kind != store.WriteCheckpoint || write.StepID != "") {
 		return res
 	}
@@ -105,7 +109,7 @@ func (w *world) Commit(ctx context.Context, write store.Write) store.WriteResult
 	case t.mode == "takeover":
 		_, err := w.admin.Exec(ctx, `UPDATE leasehold.worker_leases SET expires_at = now() WHERE run_id = $1`, write.Lease.RunID.String())
 		w.check(err)
-	case t.mode == "retry" && write.Kind == store.WriteStep:
+	case t.mode == "retry" && (write.Kind == store.WriteStep || event):
 		w.check(w.scene.Operator.CancelRun(ctx, write.Lease.RunID, tester))
 	default:
 		return res
@@ -141,13 +145,27 @@ func (w *world) dispatch(ctx context.Context) {
 	}
 }
 
+// signal sends, twice, each signal that is all that a run waits for.
+func (w *world) signal(ctx context.Context) {
+	var signals []store.Signal
+	w.check(w.admin.QueryRow(ctx, `SELECT json_agg(json_build_object('TaskID', r.task_id, 'Name', n, 'Key', n, 'Data', json_build_object('n', n)))
+		FROM leasehold.run_waits w JOIN leasehold.agent_runs r USING (run_id), unnest(w.operations) n
+		WHERE n NOT LIKE '%/%' AND cardinality(w.operations) = 1`).Scan(&signals))
+	for _, s := range slices.Repeat(signals, 2) {
+		_, err := w.scene.Operator.SendSignal(ctx, s, tester)
+		w.check(err)
+	}
+}
+
 // step does the work of dispatcher, reconciler and operator, and reports whether all runs are over.
 func (w *world) step(ctx context.Context) (done bool) {
 	w.dispatch(ctx)
+	w.signal(ctx)
 	_, err := w.RequeueExpired(ctx, 100)
 	w.check(err)
 	var cancelled []string
-	w.check(w.admin.QueryRow(ctx, `SELECT array_agg(t.task_id) FILTER (WHERE r.status = 'cancelled'), bool_and(r.status IN ('succeeded','failed'))
+	w.check(w.admin.QueryRow(ctx, `SELECT array_agg(t.task_id) FILTER (WHERE r.status = 'cancelled' AND r.workflow <> 'delegate'),
+		  bool_and(r.status IN ('succeeded','failed'))
 		FROM leasehold.agent_tasks t JOIN leasehold.agent_runs r ON r.run_id = t.active_run_id`).Scan(&cancelled, &done))
 	for _, task := range cancelled {
 		_, err := w.scene.Operator.RetryTask(ctx, store.RetryTask{TaskID: protocol.TaskID(task), Actor: tester})
@@ -166,7 +184,7 @@ func (w *world) startWorker() {
 	role, err := worker.New(cfg, w, []workflow.Workflow{
 		workflow.Define("strict-true", w.interpret),
 		workflow.WithOptions(workflow.Define("strict-false", w.interpret), workflow.Options{}),
-		compensation.New(),
+		compensation.New(), delegate,
 	}, slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err != nil {
 		w.t.Fatal(err)
@@ -196,13 +214,15 @@ func TestInterruptionsChangeNeitherEffectsNorResult(t *testing.T) {
 		groups = append(groups, group)
 	}
 	w.startWorker()
-	for limit, tick := time.After(3*time.Minute), time.Tick(30*time.Millisecond); !w.step(t.Context()); {
+	for limit, tick := time.After(6*time.Minute), time.Tick(30*time.Millisecond); !w.step(t.Context()); {
 		select {
 		case <-tick:
 		case <-limit:
 			t.Fatalf("unfinished: %s", scene.Text(`SELECT string_agg(task_id, ' ') FROM leasehold.agent_runs WHERE finished_at IS NULL`))
 		}
 	}
+
+	checkLedger(t, scene)
 
 	outcome := func(tr *trial) string {
 		return scene.Text(`SELECT concat_ws(' ', r.status, r.result, r.failure -> 'error') FROM leasehold.agent_tasks t

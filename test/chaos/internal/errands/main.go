@@ -14,7 +14,7 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.New("errands", errands), workflow.New("checkout", checkout))
+	p.Workflows = append(p.Workflows, workflow.New("errands", errands), workflow.New("checkout", checkout), workflow.Define("family", family))
 	os.Exit(runner.Worker(p))
 }
 
