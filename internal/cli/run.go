@@ -17,7 +17,7 @@ import (
 
 func (e *env) runCommand() *cobra.Command {
 	return group("run", "Inspect, watch and cancel runs", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
-		e.runBlocked(), e.runContinue())
+		e.runBlocked(), e.runContinue(), e.runExport())
 }
 
 func (e *env) runList() *cobra.Command {

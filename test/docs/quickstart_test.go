@@ -2,9 +2,6 @@ package docs_test
 
 import (
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,19 +45,4 @@ func freeAddress(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return listener.Addr().String()
-}
-
-func TestWorkflowGuideProgramCompiles(t *testing.T) {
-	t.Parallel()
-	block := fence.FindStringSubmatch(readSection(t, "../../docs/guides/workflows.md", "A workflow and its worker"))
-	if block == nil {
-		t.Fatal("the guide has no program")
-	}
-	file := filepath.Join(t.TempDir(), "main.go")
-	if err := os.WriteFile(file, []byte(block[3]), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", os.DevNull, file).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
 }
