@@ -74,7 +74,7 @@ func TestAdoptionOvertakesTheCancelOfTheOldParent(t *testing.T) {
 	b := setup(t)
 	parent := b.runningAs("t")
 	task, child := b.child(parent, "c")
-	parent = b.retried(parent, "t", false)
+	parent = b.failAndRetry(parent, "t", false)
 	parent.must(store.WriteEvent, adopting(task))
 	b.relay()
 	child.must(store.WriteComplete, withPayload(`7`))

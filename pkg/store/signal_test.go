@@ -51,8 +51,8 @@ func (b *bundle) runningAs(task protocol.TaskID) *held {
 	return b.acquire(b.task(func(n *store.NewTask) { n.TaskID = task }), ttl)
 }
 
-// retried fails a run and returns the task's next one.
-func (b *bundle) retried(h *held, task protocol.TaskID, fresh bool) *held {
+// failAndRetry fails a run and returns the task's next one.
+func (b *bundle) failAndRetry(h *held, task protocol.TaskID, fresh bool) *held {
 	b.t.Helper()
 	h.must(store.WriteFail, nil)
 	run, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: task, Fresh: fresh, Actor: sender})
@@ -105,14 +105,14 @@ func TestSignalKeyAcrossRetries(t *testing.T) {
 	h := b.runningAs("t")
 	send("first", false)
 	send("second", true)
-	if h = b.retried(h, "t", false); len(b.events(h, "go")) > 0 {
+	if h = b.failAndRetry(h, "t", false); len(b.events(h, "go")) > 0 {
 		t.Fatal("a signal for the old run reached the new one")
 	}
 	send("never received", false)
 	h.must(store.WriteEvent, receiving(b.events(h, "go")[0]))
-	h = b.retried(h, "t", false)
+	h = b.failAndRetry(h, "t", false)
 	send("received by the resumed run", true)
-	h = b.retried(h, "t", true)
+	h = b.failAndRetry(h, "t", true)
 	send("fresh run", false)
 	h.must(store.WriteComplete, nil)
 	send("finished run", true)

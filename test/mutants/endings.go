@@ -63,7 +63,7 @@ func endings() []mutant {
 		},
 		{
 			"retry: open operations", "a task is executed again while an effect of it is in doubt",
-			[]edit{{file: taskSQL, in: retry, old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
+			[]edit{{file: taskSQL, in: "FUNCTION leasehold.open_operations_of(", old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
 			retried,
 		},
 		{
