@@ -24,6 +24,9 @@ type Login struct {
 // `leasehold doctor` has a limit of its own. None of them cuts a wait for a
 // standby short, since PostgreSQL stops that clock before the commit.
 func loginSettings(group string) [][2]string {
+	if group == "submitter" {
+		return nil // the login also runs the application's own queries
+	}
 	settings := [][2]string{
 		{"search_path", "''"}, // every statement names its schema
 		{"lock_timeout", "'10s'"},

@@ -11,11 +11,11 @@ import (
 
 // Logins are the group roles that a process or a person logs in through.
 func Logins() []string {
-	return []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor"}
+	return []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor", "submitter"}
 }
 
-// -- name: LoginExists
-const loginExistsSQL = `SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = $1)`
+// -- name: LoginNeeded
+const loginNeededSQL = `SELECT NOT EXISTS (SELECT FROM pg_roles WHERE rolname = $1) AND to_regrole($2) IS NOT NULL`
 
 // -- name: QuoteLogin
 const quoteLoginSQL = `SELECT format('%I LOGIN PASSWORD %L IN ROLE %I', $1::text, $2::text, $3::text)`
@@ -39,8 +39,8 @@ func CreateLogins(ctx context.Context, dsn, prefix, password string) error {
 }
 
 func createLogin(ctx context.Context, conn *pgx.Conn, login, group, password string) error {
-	var exists bool
-	if err := conn.QueryRow(ctx, loginExistsSQL, login).Scan(&exists); err != nil || exists {
+	var needed bool // a database of an older release lacks the newer groups
+	if err := conn.QueryRow(ctx, loginNeededSQL, login, group).Scan(&needed); err != nil || !needed {
 		return err
 	}
 	// CREATE ROLE takes no parameters; the server quotes its own literals.

@@ -22,6 +22,11 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 		retry.WithCappedDuration(2*time.Second, retry.NewExponential(200*time.Millisecond))))
 	var last error // retry.Do drops it when the context ends
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
+		// An application's transaction may last for hours. Each attempt would stall the workers again.
+		if last != nil && r.hasSlowSubmission(ctx) {
+			r.opts.Log.WarnContext(ctx, "migration step waits for an application's transaction", "error", last)
+			return retry.RetryableError(last)
+		}
 		if last = step(); !isContention(last) {
 			return last
 		}
@@ -68,4 +73,14 @@ ORDER BY a.xact_start LIMIT 1`
 func (r run) oldestLockHolder(ctx context.Context) (holder string, found bool) {
 	err := r.conn.QueryRowContext(ctx, oldestLockHolderSQL).Scan(&holder)
 	return holder, err == nil
+}
+
+const slowSubmissionSQL = `-- name: SlowSubmission
+SELECT EXISTS (SELECT FROM leasehold.open_submissions() WHERE age > interval '100 ms')`
+
+// hasSlowSubmission reports whether a transaction that submitted a task has outlasted the lock
+// timeout. The query fails on a database of protocol 1, which has no such transactions.
+func (r run) hasSlowSubmission(ctx context.Context) (slow bool) {
+	err := r.conn.QueryRowContext(ctx, slowSubmissionSQL).Scan(&slow)
+	return err == nil && slow
 }

@@ -12,7 +12,7 @@ DECLARE
 BEGIN
   FOREACH v_role IN ARRAY ARRAY[
     'leasehold_owner', 'leasehold_worker', 'leasehold_dispatcher', 'leasehold_reconciler',
-    'leasehold_operator', 'leasehold_callback', 'leasehold_auditor'
+    'leasehold_operator', 'leasehold_callback', 'leasehold_auditor', 'leasehold_submitter'
   ] LOOP
     CONTINUE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = v_role);
     BEGIN
@@ -64,7 +64,7 @@ CREATE SCHEMA IF NOT EXISTS leasehold AUTHORIZATION leasehold_owner;
 REVOKE ALL ON SCHEMA leasehold FROM PUBLIC;
 GRANT USAGE ON SCHEMA leasehold TO
   leasehold_worker, leasehold_dispatcher, leasehold_reconciler,
-  leasehold_operator, leasehold_callback, leasehold_auditor;
+  leasehold_operator, leasehold_callback, leasehold_auditor, leasehold_submitter;
 
 -- Per-schema default privileges cannot take away what PUBLIC gets by default;
 -- per-role ones can.

@@ -148,6 +148,9 @@ func renderWith(base, component string) (string, error) {
 		}
 		dirs = append(dirs, at)
 	}
+	if filepath.Base(component) == "submitter" { // it extends the component roles
+		dirs[1] = filepath.Join(dirs[1], "..", "roles") + ", " + dirs[1]
+	}
 	text := fmt.Sprintf("kind: Kustomization\napiVersion: kustomize.config.k8s.io/v1beta1\nresources: [%s]\ncomponents: [%s]\n", dirs[0], dirs[1])
 	if cfg, ok := usedBy[filepath.Base(component)]; ok {
 		text += "configMapGenerator: [{name: leasehold-config, namespace: leasehold, behavior: replace, files: [config.yaml]}]\n"

@@ -145,7 +145,11 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, "this server is read-only; nothing was done")
 		return
 	}
-	ctx, stop := context.WithTimeout(c.Context(), callTimeout)
+	timeout := callTimeout
+	if c.Operation().OperationID == taskResultOperation {
+		timeout += control.MaxResultWait
+	}
+	ctx, stop := context.WithTimeout(c.Context(), timeout)
 	defer stop()
 	next(huma.WithValue(huma.WithContext(c, ctx), personKey{}, person))
 }

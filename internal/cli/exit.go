@@ -15,7 +15,7 @@ const (
 	ExitNotFound = 3
 	ExitConflict = 4 // it exists, but not in the state that the command needs
 	ExitUnknown  = 5 // the change may or may not have been made: check before retrying
-	// Of `run watch` alone.
+	// Of `run watch` and `task create --wait`.
 	ExitRunFailed    = 6
 	ExitRunCancelled = 7
 )
@@ -27,8 +27,8 @@ const exitHelp = `Exit codes:
   3  not found
   4  conflict: the target's state does not allow the command
   5  outcome unknown: the change may have been made; check before retrying
-  6  run watch: the run failed
-  7  run watch: the run was cancelled`
+  6  run watch, task create --wait: the run failed
+  7  run watch, task create --wait: the run was cancelled`
 
 // usageError is the caller's mistake.
 type usageError struct{ error }

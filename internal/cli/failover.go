@@ -173,11 +173,17 @@ data is lost if the new primary has the WAL up to the position shown. To cancel
 the switchover, run "leasehold failover open".
 
 Exits with code 4 if writes are still in progress after --wait. The gate then
-stays closed, and you can repeat the command.`,
+stays closed, and you can repeat the command.
+
+It first waits, with the gate unchanged, for slow application transactions that
+have submitted a task. If they outlast --wait, it also exits with code 4.`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		if e.reason == "" {
 			return usageError{errors.New("--reason must be given")}
+		}
+		if err := awaitSubmissions(ctx, st, wait); err != nil {
+			return err
 		}
 		look, err := st.CloseGate(ctx, e.by())
 		if err != nil {
@@ -209,6 +215,22 @@ stays closed, and you can repeat the command.`,
 	})
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for writes in progress")
 	return cmd
+}
+
+// awaitSubmissions waits for slow application transactions. Draining them behind a closed gate
+// would stop the workers for as long as they last.
+func awaitSubmissions(ctx context.Context, st *store.Store, wait time.Duration) error {
+	for limit := time.After(wait); ; {
+		open, err := st.OpenSubmissions(ctx, time.Second)
+		if err != nil || len(open) == 0 {
+			return err
+		}
+		select {
+		case <-limit:
+			return fmt.Errorf("%w: %s has submitted a task and not committed; the gate is unchanged", protocol.ErrBusy, open[0])
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }
 
 // drained waits until nothing is left that was let in before the gate was closed.

@@ -24,6 +24,7 @@ import (
 type ledger interface {
 	CreateTasks(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error)
 	FindTasks(ctx context.Context, f store.TaskFilter, p store.Page) ([]store.TaskView, error)
+	TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error)
 	GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error)
 	RetryTask(ctx context.Context, r store.RetryTask) (protocol.RunID, error)
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +12,11 @@ import (
 )
 
 func (e *env) taskCreate() *cobra.Command {
-	var file, labels string
+	var (
+		file, labels string
+		wait         bool
+		timeout      time.Duration
+	)
 	cmd := &cobra.Command{
 		Use:   "create -f FILE",
 		Short: "Create tasks from a YAML, JSON or JSON Lines file",
@@ -23,8 +28,13 @@ are then created in batches. If a batch fails, the tasks before it are printed.
 Creation is idempotent by task_id, so the command is safe to repeat. A different
 definition under an existing id is a conflict (exit code 4).
 
+--wait waits for the tasks and prints a single task's result as JSON. Several
+tasks, or -o, give a list. The exit code is 6 if a task failed, else 7 if one was
+cancelled, else 4 after --timeout. Interrupting the wait does not affect the tasks.
+
 If TRACEPARENT is set (W3C Trace Context), each run's trace links to that span.`,
 		Example: `  leasehold task create -f order-1.yaml
+  leasehold task create -f order-1.yaml --label team=billing --wait
 
   # order-1.yaml
   task_id: order-1
@@ -37,27 +47,34 @@ If TRACEPARENT is set (W3C Trace Context), each run's trace links to that span.`
         request: {order: {$ref: "input#/order/id"}, amount: {$ref: "input#/order/amount"}}`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if timeout < 0 || timeout > 0 && !wait {
+				return usageError{errors.New("--timeout needs --wait and must not be negative")}
+			}
 			var tasks taskspec.Spool
 			defer tasks.Close()
 			if err := e.readTasks(cmd.Context(), file, labels, &tasks); err != nil {
 				return err
 			}
 			return e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-				return e.createTasks(ctx, st, &tasks)
+				if !wait {
+					return e.createTasks(ctx, st, &tasks, e.printCreated)
+				}
+				return e.createTasks(ctx, st, &tasks, func(made []createdTask) error { return e.awaitTasks(ctx, st, made, timeout) })
 			})(cmd, nil)
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "task file; - is standard input")
 	cmd.Flags().Var((*labelsFlag)(&labels), "label", "set a label on each new task; can be repeated")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the tasks to finish and print their results")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0, "stop waiting after this long; 0 means no limit")
 	return cmd
 }
 
-// createTasks prints the tasks that exist afterwards, also when a batch fails.
-func (e *env) createTasks(ctx context.Context, st ledger, tasks *taskspec.Spool) error {
+// createTasks calls done if all tasks exist afterwards. Otherwise it prints those that do.
+func (e *env) createTasks(ctx context.Context, st ledger, tasks *taskspec.Spool, done func([]createdTask) error) error {
 	var (
 		errs []error
 		made []createdTask
-		rows [][]string
 	)
 	status := newProgress(e.Err)
 	err := tasks.EachBatch(func(batch []store.NewTask) error {
@@ -69,7 +86,6 @@ func (e *env) createTasks(ctx context.Context, st ledger, tasks *taskspec.Spool)
 				continue
 			}
 			made = append(made, createdTask{o.TaskID, o.RunID, o.Existed})
-			rows = append(rows, []string{string(o.TaskID), o.RunID.String(), map[bool]string{true: "existed", false: "created"}[o.Existed]})
 		}
 		return err
 	})
@@ -77,10 +93,21 @@ func (e *env) createTasks(ctx context.Context, st ledger, tasks *taskspec.Spool)
 	if err != nil && len(made)+len(errs) == 0 {
 		return err
 	}
-	printErr := e.print(made, []string{"task", "run", "outcome"}, rows)
+	if err == nil && len(errs) == 0 {
+		return done(made)
+	}
+	printErr := e.printCreated(made)
 	if tasks.Len() > 1 && len(made) < tasks.Len() {
 		e.say("%d of %d tasks were created or already existed, %d were refused, %d are unconfirmed. The command is safe to repeat.",
 			len(made), tasks.Len(), len(errs), tasks.Len()-len(made)-len(errs))
 	}
 	return errors.Join(append(errs, err, printErr)...)
+}
+
+func (e *env) printCreated(made []createdTask) error {
+	rows := make([][]string, len(made))
+	for i, t := range made {
+		rows[i] = []string{string(t.TaskID), t.RunID.String(), map[bool]string{true: "existed", false: "created"}[t.Existed]}
+	}
+	return e.print(made, []string{"task", "run", "outcome"}, rows)
 }

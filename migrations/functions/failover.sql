@@ -12,12 +12,17 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.close_gate TO leasehold_operator;
 
 -- writers_before counts transactions that may have read the gate before p_xid
--- closed it: those with an older id, in this database.
+-- closed it: those with an older id, in this database. An application's transaction counts
+-- if it has submitted a task, whatever its id.
 CREATE OR REPLACE FUNCTION leasehold.writers_before(p_xid xid8) RETURNS bigint
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT count(*) FROM pg_stat_activity a
+  SELECT count(*) + (SELECT count(*) FROM open_submissions()) FROM pg_stat_activity a
   WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
     AND (a.backend_xid IS NOT NULL AND age(a.backend_xid) > age(p_xid::text::xid))
+    AND NOT EXISTS (SELECT FROM open_submissions() s WHERE s.pid = a.pid)
+    -- A login with only the submitter's role has no other way to write.
+    AND ARRAY(SELECT g.rolname::text FROM pg_roles g WHERE starts_with(g.rolname, 'leasehold_')
+              AND g.oid <> a.usesysid AND pg_has_role(a.usesysid, g.oid, 'MEMBER')) <> ARRAY['leasehold_submitter']
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.writers_before TO leasehold_operator;
 

@@ -19,6 +19,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
     AND a.state <> 'idle' AND a.wait_event IN ('ClientRead','ClientWrite')
     AND CASE
       WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
+      -- An application's transaction holds no row that another process needs.
+      WHEN a.pid IN (SELECT s.pid FROM open_submissions() s) THEN false
       WHEN starts_with(a.application_name, 'leasehold ') THEN true
       -- A program that embeds the libraries names its connections itself.
       ELSE EXISTS (SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation

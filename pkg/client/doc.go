@@ -1,5 +1,9 @@
-// Package client is a Go client for Leasehold's HTTP API (/api/v1).
+// Package client lets an application submit tasks and wait for their results.
 //
+// [Submit] creates a task in the application's own database transaction. [Wait]
+// returns its result, from the [Database] or over HTTP.
+//
+// A [Client] calls the HTTP API (/api/v1).
 // Its methods mirror those of [store.Store] and return the same protocol errors.
 // The token identifies the operator, so only the reason of a [store.Actor] is
 // sent. To protect the token, plain HTTP is allowed only on loopback.

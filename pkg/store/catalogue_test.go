@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-var roles = []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor"}
+var roles = []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor", "submitter"}
 
 func (b *bundle) column(sql string, args ...any) []string {
 	b.t.Helper()
@@ -73,7 +73,7 @@ func TestNoRoleCanWriteAnyTable(t *testing.T) {
 func TestAWorkerADispatcherAndACallbackReadNoTable(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	for _, role := range []string{"worker", "dispatcher", "reconciler", "callback"} {
+	for _, role := range []string{"worker", "dispatcher", "reconciler", "callback", "submitter"} {
 		for _, table := range b.column(tablesSQL) {
 			if strings.HasPrefix(table, "schema_") {
 				continue // readiness reads the schema's version; nothing of a run is in it
@@ -93,6 +93,10 @@ var withoutLease = map[string]string{
 	"requeue_expired":           "queues runs whose lease ran out; changes no run and no lease",
 	"create_tasks":              "operator; inserts new rows only",
 	"create_tasks_v2":           "as create_tasks",
+	"submit_task":               "submitter; inserts new rows only",
+	"task_result":               "reads one task's masked result",
+	"tasks_with_hidden_fields":  "reads which tasks are masked",
+	"open_submissions":          "reads which transactions have submitted a task",
 	"retry_task":                "operator; only a final run of a task without open operations",
 	"cancel_run":                "operator; only a run that is not final, audited",
 	"acknowledge_contradiction": "operator; writes the audit log only, where a contradiction is",

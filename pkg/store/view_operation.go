@@ -142,17 +142,10 @@ func (s *Store) OperationEvents(ctx context.Context, id protocol.OperationID) ([
 }
 
 // -- name: TasksWithHiddenFields
-const tasksWithHiddenFieldsSQL = `SELECT t.task_id FROM leasehold.agent_tasks t
-  WHERE t.task_id = ANY ($1) AND EXISTS (
-    SELECT FROM (SELECT x.run_id FROM leasehold.agent_runs x WHERE x.task_id = t.task_id
-                 UNION ALL SELECT x.run_id FROM leasehold.archived_runs x WHERE x.task_id = t.task_id
-                 UNION ALL SELECT t.compensates) r
-    CROSS JOIN LATERAL (SELECT x.capabilities FROM leasehold.tool_operations x WHERE x.run_id = r.run_id
-                        UNION ALL SELECT x.capabilities FROM leasehold.archived_operations x WHERE x.run_id = r.run_id OFFSET 0) o
-    WHERE o.capabilities ? 'hidden')`
+const tasksWithHiddenFieldsSQL = `SELECT leasehold.tasks_with_hidden_fields($1)`
 
 // TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
-// in any of their runs or in the run that they compensate.
+// in their own runs or in those of a related task: a parent, child, sibling or compensated task.
 func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error) {
 	return query(ctx, s.pool, true, "find hidden fields", func(int) (string, []any) {
 		return tasksWithHiddenFieldsSQL, []any{mapSlice(ids, func(id protocol.TaskID) string { return string(id) })}

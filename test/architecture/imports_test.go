@@ -34,6 +34,7 @@ var confined = []struct {
 			"pkg/store", "migrations", "internal/localpg", "internal/testutil/pgtest", "internal/testutil/pgtest/...", "internal/app",
 			"pkg/store/internal/doctor",    // pipelines its checks
 			"pkg/tools/sqltool",            // its effects are in somebody else's database, never in the ledger
+			"pkg/client",                   // passes the application's pool to the store
 			"internal/pooling",             // asks a connection what it leads to
 			"internal/testutil/ledgertest", // takes the database away
 			"internal/telemetry",           // reads the pool's counters

@@ -144,8 +144,8 @@ var house = []place{
 	},
 	{
 		dir: "pkg/client",
-		may: []string{"pkg/store", "pkg/tools", "pkg/protocol"},
-		why: "it has the store's words and none of its ways: whoever has a token needs no database",
+		may: []string{"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "pkg/workflow/plan"},
+		why: "applications link it, so it must not bring in a role, an adapter or the configuration",
 	},
 	{
 		dir: "internal/console",

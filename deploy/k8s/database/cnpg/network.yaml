@@ -24,6 +24,10 @@ spec:
           podSelector:
             matchLabels:
               app.kubernetes.io/part-of: leasehold
+        # Applications that submit tasks: kubectl label namespace NAMESPACE leasehold-submit=allowed
+        - namespaceSelector:
+            matchLabels:
+              leasehold-submit: allowed
       ports:
         - port: 5432
           protocol: TCP

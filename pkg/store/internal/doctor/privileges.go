@@ -35,7 +35,7 @@ func members(column string) string {
 }
 
 const applicationRoles = `('leasehold_worker','leasehold_dispatcher','leasehold_reconciler','leasehold_operator',
-      'leasehold_callback','leasehold_auditor')`
+      'leasehold_callback','leasehold_auditor','leasehold_submitter')`
 
 // The migrator is whoever owns the database and may become the owner of the
 // schema; a process logs in as somebody else.

@@ -1,0 +1,24 @@
+package control
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// MaxResultWait limits one call of TaskResult. It is below the HTTP server's write timeout.
+const MaxResultWait = 20 * time.Second
+
+// TaskResult returns a task's state when the task has finished, or after wait or MaxResultWait.
+func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
+	r, err := s.store.TaskResult(ctx, id, min(wait, MaxResultWait))
+	if err != nil || !r.Status.Terminal() || len(s.privateTools) == 0 {
+		return r, err
+	}
+	// The database masks by the policies stored with operations. Apply the configured ones too.
+	run, err := s.GetRun(ctx, r.RunID)
+	r.Result, r.Failure = run.Result, run.Failure
+	return r, err
+}

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// longPoll is how long one request waits. It is well below callTimeout.
+const longPoll = 20 * time.Second
+
+var (
+	// ErrCancelled means that the task's run was cancelled.
+	ErrCancelled = errors.New("the task was cancelled")
+	// ErrMasked means that the task succeeded, but a data policy hides all or part of its result.
+	ErrMasked = errors.New("the task succeeded, but its result is masked")
+)
+
+// FailedError reports that a task's run failed.
+type FailedError struct {
+	TaskID protocol.TaskID
+	RunID  protocol.RunID
+	// Failure is the run's masked failure record.
+	Failure json.RawMessage
+}
+
+func (e *FailedError) Error() string { return fmt.Sprintf("task %q failed: %s", e.TaskID, e.Failure) }
+
+// Results is a source of task results: a [Client], or a [Database].
+type Results interface {
+	// TaskResult returns a task's state when the task has finished, or after at most wait.
+	TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error)
+}
+
+// TaskResult implements [Results] with one long poll.
+func (c *Client) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
+	request := get("tasks", string(id), "result")
+	request.query = values("wait", min(max(wait, 0), longPoll).String())
+	return do[store.TaskResult](ctx, c, request)
+}
+
+// Database reads results through a pool whose login has the role leasehold_submitter.
+func Database(pool *pgxpool.Pool) Results { return database{pool} }
+
+type database struct{ pool *pgxpool.Pool }
+
+func (d database) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
+	return store.PollTaskResult(ctx, d.pool, id, wait)
+}
+
+// Wait waits for a task to finish and decodes its result. Ending ctx does not affect the task.
+//
+// The error is a [*FailedError], matches [ErrCancelled] or [ErrMasked], or is one of [WaitFinished].
+// With ErrMasked, the visible part of the result is returned too.
+func Wait[T any](ctx context.Context, from Results, id protocol.TaskID) (result T, err error) {
+	r, err := WaitFinished(ctx, from, id)
+	switch {
+	case err != nil:
+		return result, err
+	case r.Status == protocol.RunFailed:
+		return result, &FailedError{TaskID: id, RunID: r.RunID, Failure: r.Failure}
+	case r.Status == protocol.RunCancelled:
+		return result, fmt.Errorf("task %q: %w", id, ErrCancelled)
+	case len(r.Result) == 0:
+		return result, nil
+	}
+	err = json.Unmarshal(r.Result, &result)
+	// A mask decodes into a struct without an error, and would pass for zero values.
+	if bytes.Contains(r.Result, []byte(`{"$masked":`)) {
+		err = ErrMasked
+	}
+	if err != nil {
+		return result, fmt.Errorf("decode result of task %q: %w", id, err)
+	}
+	return result, nil
+}
+
+// WaitFinished waits until a task has succeeded, failed or been cancelled. Once it has found the
+// task, it retries through outages until ctx ends. With an error it returns the last known state.
+// The error matches [protocol.ErrNotFound] if the task does not exist or is not committed yet.
+func WaitFinished(ctx context.Context, from Results, id protocol.TaskID) (store.TaskResult, error) {
+	last, err := from.TaskResult(ctx, id, 0)
+	if err != nil {
+		return last, err
+	}
+	for failures := 0; !last.Status.Terminal(); {
+		r, err := from.TaskResult(ctx, id, longPoll)
+		if err == nil {
+			last, failures = r, 0
+			continue
+		}
+		if ctx.Err() != nil {
+			return last, fmt.Errorf("wait for task %q: %w", id, ctx.Err())
+		}
+		if errors.Is(err, protocol.ErrNotFound) || errors.Is(err, protocol.ErrInvalid) || errors.Is(err, ErrDenied) {
+			return last, err
+		}
+		select {
+		case <-ctx.Done():
+			return last, fmt.Errorf("wait for task %q: %w; last error: %w", id, ctx.Err(), err)
+		case <-time.After(backoff.Delay(100*time.Millisecond, 5*time.Second, failures)):
+			failures++
+		}
+	}
+	return last, nil
+}

@@ -1,0 +1,57 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// polls has the error of each poll of a running task. After the last, the task has succeeded.
+type polls []error
+
+func (p *polls) TaskResult(context.Context, protocol.TaskID, time.Duration) (store.TaskResult, error) {
+	if len(*p) == 0 {
+		return store.TaskResult{Status: protocol.RunSucceeded, Result: []byte(`7`)}, nil
+	}
+	err := (*p)[0]
+	*p = (*p)[1:]
+	return store.TaskResult{Status: protocol.RunRunning}, err
+}
+
+func TestWaitRetriesOutagesAfterFindingTheTask(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		polls polls
+		want  error
+	}{
+		"short outage":  {polls{nil, io.EOF, nil, io.EOF}, nil},
+		"long outage":   {polls{nil, io.EOF, io.EOF, io.EOF, io.EOF, io.EOF, io.EOF, io.EOF}, context.DeadlineExceeded},
+		"never reached": {polls{io.EOF}, io.EOF},
+		"token revoked": {polls{nil, client.ErrDenied}, client.ErrDenied},
+		"task lost":     {polls{nil, protocol.ErrNotFound}, protocol.ErrNotFound},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, stop := context.WithTimeout(t.Context(), time.Second)
+			defer stop()
+			if got, err := client.Wait[int](ctx, &c.polls, "t"); !errors.Is(err, c.want) || (got == 7) != (err == nil) {
+				t.Errorf("%s: %d, %v", name, got, err)
+			}
+		})
+	}
+}
+
+func TestSubmitChecksAPlanBeforeUsingTheTransaction(t *testing.T) {
+	t.Parallel()
+	_, err := client.Submit(t.Context(), nil, store.NewTask{TaskID: "t", Workflow: "plan", Input: []byte(`{"steps":[{"id":"a"}]}`)})
+	if !errors.Is(err, protocol.ErrInvalid) || !strings.Contains(err.Error(), "steps[0]") {
+		t.Errorf("Submit = %v", err)
+	}
+}

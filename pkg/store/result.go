@@ -1,0 +1,65 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// TaskResult is the state of a task's active run. Result and Failure are masked.
+type TaskResult struct {
+	TaskID  protocol.TaskID    `json:"task_id"`
+	RunID   protocol.RunID     `json:"run_id"`
+	Status  protocol.RunStatus `json:"status"`
+	Result  json.RawMessage    `json:"result,omitempty"`
+	Failure json.RawMessage    `json:"failure,omitempty"`
+}
+
+// -- name: TaskResult
+const taskResultSQL = `SELECT run_id, status, result, failure FROM leasehold.task_result($1)`
+
+// TaskResult is [PollTaskResult] on the store's pool.
+func (s *Store) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (TaskResult, error) {
+	return PollTaskResult(ctx, s.pool, id, wait)
+}
+
+// PollTaskResult returns a task's state when the task has finished, or after wait. It holds
+// no connection between polls. The error wraps ErrNotFound for an unknown task.
+func PollTaskResult(ctx context.Context, db Querier, id protocol.TaskID, wait time.Duration) (TaskResult, error) {
+	end := time.Now().Add(wait)
+	for attempt := 0; ; attempt++ {
+		r, err := readTaskResult(ctx, db, id)
+		left := time.Until(end)
+		if err != nil || r.Status.Terminal() || left <= 0 {
+			return r, err
+		}
+		select {
+		case <-ctx.Done():
+			return r, ctx.Err()
+		case <-time.After(min(left, backoff.Delay(20*time.Millisecond, 500*time.Millisecond, attempt))):
+		}
+	}
+}
+
+func readTaskResult(ctx context.Context, db Querier, id protocol.TaskID) (TaskResult, error) {
+	ctx, stop := context.WithTimeout(ctx, callTimeout)
+	defer stop()
+	r := TaskResult{TaskID: id}
+	err := db.QueryRow(ctx, taskResultSQL, string(id)).Scan((*uuid.UUID)(&r.RunID), (*string)(&r.Status), (*[]byte)(&r.Result), (*[]byte)(&r.Failure))
+	if errors.Is(err, pgx.ErrNoRows) {
+		err = protocol.ErrNotFound
+	}
+	if err != nil {
+		return r, fmt.Errorf("read result of task %q: %w", id, err)
+	}
+	decode(&r.Result, &r.Failure)
+	return r, nil
+}
