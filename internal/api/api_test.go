@@ -241,6 +241,7 @@ func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
 		t.Errorf("queues: %+v, %v", queues, err)
 	}
 	must("resume queue", otto.ResumeQueue(ctx, "bulk", why))
+	useSchedules(t, otto, vera, why)
 	if _, err := otto.HoldTool(ctx, store.ToolHold{Tool: "other", For: time.Hour, Actor: why}); err != nil {
 		t.Errorf("pause tool: %v", err)
 	}

@@ -67,6 +67,7 @@ func (a *API) routes() {
 	a.blockedRunRoutes()
 	a.operationRoutes()
 	a.queueRoutes()
+	a.scheduleRoutes()
 	a.toolRoutes()
 	a.platformRoutes()
 }

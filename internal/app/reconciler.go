@@ -72,7 +72,7 @@ func startReconciler(
 		Resolved:   m.Resolved,
 		PutBack:    m.PutBack,
 		Flushed:    m.Flushed,
-		Terminated: m.Terminated, ClockStepped: m.ClockStepped, Clamped: m.Clamped,
+		Terminated: m.Terminated, ClockStepped: m.ClockStepped, Clamped: m.Clamped, ScheduleFailed: m.ScheduleFailed,
 		Archived: func(a store.Archived) { m.Archived(a.Tasks, a.Entries) },
 		Stats:    func(s store.LedgerStats, other reconciler.Unrouted) { m.Measured(measured(s, other)) },
 	})
@@ -85,6 +85,7 @@ func startReconciler(
 	env.Health.Loop("requeue runs", 2*rc.SweepEvery+slack)
 	env.Health.Loop("watch ledger", 2*rc.WatchEvery+slack)
 	env.Health.Loop("clamp leases", 2*rc.SweepEvery+slack)
+	env.Health.Loop("fire schedules", 2*rc.SweepEvery+slack)
 	env.Health.Loop("measure ledger", 2*rc.StatsEvery+slack)
 	if rc.Retention.Ends() {
 		env.Health.Loop("archive tasks", 2*rc.ArchiveEvery+slack)

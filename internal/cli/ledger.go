@@ -22,6 +22,8 @@ import (
 
 // ledger is a control.Service, either in this process or behind the API (client.Client).
 type ledger interface {
+	scheduleLedger
+
 	CreateTasks(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error)
 	FindTasks(ctx context.Context, f store.TaskFilter, p store.Page) ([]store.TaskView, error)
 	TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error)

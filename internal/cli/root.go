@@ -92,7 +92,7 @@ run, operation, queue and tool commands use a console's API instead.
 	}
 	root.AddCommand(e.taskCommand(), e.runCommand(), e.operationCommand(), e.toolCommand(), e.queueCommand(), e.migrateCommand(), e.configCommand(),
 		e.failoverCommand(), e.rolloutCommand(), e.doctorCommand(), e.archiveCommand(), e.keysCommand(), e.devCommand(), e.consoleCommand(), e.processCommand(),
-		e.sizeCommand(), e.topCommand(), e.versionCommand())
+		e.scheduleCommand(), e.sizeCommand(), e.topCommand(), e.versionCommand())
 	completeAll(e, root)
 	acceptDays(root)
 	return root

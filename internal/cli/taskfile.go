@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/internal/taskspec"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -77,11 +78,7 @@ func (e *env) preparer(ctx context.Context) (p taskspec.Preparer, err error) {
 	if err != nil {
 		return p, err
 	}
-	for _, t := range cfg.Tools {
-		p.Tools = append(p.Tools, t.Name)
-	}
-	p.Sealer, err = cfg.Sealer(ctx)
-	return p, err
+	return control.Preparer(ctx, cfg)
 }
 
 // prepare checks and encrypts the tasks of an API request.

@@ -56,6 +56,9 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 	if got := s.send("ada", "/queues/pause", "queue=bulk&reason=the+warehouse+is+moving", nil); got.status != 303 {
 		t.Fatalf("pause a queue: %d", got.status)
 	}
+	if got := s.send("ada", "/schedules", "name=nightly&cron=30+2+*+*+*&time_zone=Europe/Berlin&task={workflow: report, deadline: 1h}&reason=x", nil); got.status != 303 {
+		t.Fatalf("create a schedule: %d", got.status)
+	}
 	for i := range 8 {
 		s.Plan("mail", mail, fmt.Sprintf(`{"to":"n-%d"}`, i))
 	}
@@ -63,6 +66,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 		return strings.Contains(s.send("ada", "/overview", "", nil).body, "<polyline")
 	})
 	pages := map[string]string{
+		"schedules": "/schedules", "schedule": "/schedules/nightly",
 		"inbox": "/inbox", "overview": "/overview", "runs": "/runs", "run": "/runs/" + runOf(t, ended), "run-doubt": "/runs/" + runOf(t, doubt),
 		"operations": "/operations", "decision": "/operations/" + string(doubt), "approval": "/operations/" + string(approval),
 		"operation": "/operations/" + string(ended), "tools": "/tools", "fleet": "/fleet", "audit": "/audit", "task": "/tasks/task-5",
@@ -85,7 +89,9 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 				switch at.name {
 				case "decision", "approval":
 					p.eval(`document.querySelector('details.verdict').open = true; true`)
-				case "tools":
+				case "schedules":
+					p.eval(`document.querySelector('#create').open = true; true`)
+				case "tools", "schedule":
 					p.eval(`document.querySelector('details.cli').open = true; true`)
 				}
 				p.look(src, at.name)

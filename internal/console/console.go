@@ -81,6 +81,8 @@ func (c *Console) routes() {
 	get("/tasks/{id...}", c.task)
 	get("/operations", c.operations)
 	get("/operations/{id...}", c.operation)
+	get("/schedules", c.schedules)
+	get("/schedules/{name}", c.schedule)
 	get("/tools", c.tools)
 	get("/fleet", c.fleet)
 	get("/audit", c.audit)
@@ -106,6 +108,10 @@ func (c *Console) routes() {
 	post("/tools/resume", access.Operator, c.resumeTool)
 	post("/queues/pause", access.Operator, c.pauseQueue)
 	post("/queues/resume", access.Operator, c.resumeQueue)
+	post("/schedules", access.Operator, c.createSchedule)
+	post("/schedules/{name}/pause", access.Operator, c.pauseSchedule)
+	post("/schedules/{name}/resume", access.Operator, c.resumeSchedule)
+	post("/schedules/{name}/delete", access.Operator, c.deleteSchedule)
 	post("/gate", access.Admin, c.setGate)
 }
 

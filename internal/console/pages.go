@@ -164,11 +164,11 @@ func number(n any) string {
 // tone is the colour of a status; the word beside it says the same.
 func tone(status any) string {
 	switch fmt.Sprint(status) {
-	case "succeeded", "open", "complete", "approved":
+	case "succeeded", "open", "complete", "approved", "active":
 		return "ok"
 	case "unknown", "no_dispatch", "approval", "paused", "expired", "retrying":
 		return "warn"
-	case "failed", "failed_final", "closed", "contradiction", "decision":
+	case "failed", "failed_final", "closed", "contradiction", "decision", "failing":
 		return "bad"
 	case "running", "dispatching", "executing", "waiting":
 		return "busy"

@@ -228,6 +228,11 @@ var done = map[string]string{
 	"waits":     "The queue is paused. Executing runs continue.",
 	"goes_on":   "Queue resumed.",
 	"gate":      "The gate is set.",
+
+	"schedule_created": "Schedule created.",
+	"schedule_paused":  "The schedule is paused. Existing tasks continue.",
+	"schedule_resumed": "The schedule continues at its next tick.",
+	"schedule_deleted": "Schedule deleted.",
 }
 
 func (q *request) frame(title, nav string) frame {

@@ -26,28 +26,36 @@ const maxProblems = 20
 // [Problems] lists the mistakes in its error.
 func Parse(raw []byte) (store.NewTask, error) {
 	var t store.NewTask
+	err := parseFields(raw, []string{"task_id", "workflow"}, func(name string, value jsontext.Value) error {
+		return setField(&t, name, value)
+	})
+	return t, err
+}
+
+// parseFields calls set with the normalized name and the value of each field of a task.
+func parseFields(raw []byte, required []string, set func(string, jsontext.Value) error) error {
 	// The input is checked later, by NewTask.Validate, so that in a batch it fails only its own task.
 	dec := jsontext.NewDecoder(bytes.NewBuffer(raw), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if token, err := dec.ReadToken(); err != nil || token.Kind() != jsontext.KindBeginObject {
-		return t, &protocol.FieldError{Err: errors.New("a task must be an object with task_id and workflow")}
+		return &protocol.FieldError{Err: errors.New("a task must be an object with " + strings.Join(required, " and "))}
 	}
 	var errs []error
 	seen := map[string]bool{}
 	for dec.PeekKind() != jsontext.KindEndObject {
 		token, err := dec.ReadToken()
 		if err != nil {
-			return t, &protocol.FieldError{Err: err}
+			return &protocol.FieldError{Err: err}
 		}
 		written := token.String()
 		value, err := dec.ReadValue()
 		if err != nil {
-			return t, &protocol.FieldError{Field: written, Err: err}
+			return &protocol.FieldError{Field: written, Err: err}
 		}
 		name := strings.ToLower(written)
 		if name == "tenant" {
 			name = "tenant_id"
 		}
-		if err = setField(&t, name, value); seen[name] {
+		if err = set(name, value); seen[name] {
 			err = fmt.Errorf("%.40q is defined twice", name)
 		}
 		seen[name] = true
@@ -55,15 +63,15 @@ func Parse(raw []byte) (store.NewTask, error) {
 			continue
 		}
 		if errs = append(errs, &protocol.FieldError{Field: written, Err: err}); len(errs) == maxProblems {
-			return t, errors.Join(errs...)
+			return errors.Join(errs...)
 		}
 	}
-	for _, name := range []string{"task_id", "workflow"} {
+	for _, name := range required {
 		if !seen[name] {
 			errs = append(errs, &protocol.FieldError{Field: name, Err: errRequired})
 		}
 	}
-	return t, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 var errRequired = errors.New("must be given")

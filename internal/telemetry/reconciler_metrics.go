@@ -23,6 +23,7 @@ type Reconciler struct {
 	terminated prometheus.Counter
 	steps      *prometheus.CounterVec
 	clamped    prometheus.Counter
+	unfired    prometheus.Counter
 	tasks      prometheus.Counter
 	rows       prometheus.Counter
 
@@ -69,6 +70,8 @@ func NewReconciler(r prometheus.Registerer, toolNames ...string) *Reconciler {
 				"back: they expire late. Configure NTP to slew the clock.", "direction"),
 		clamped: counter(r, prefix+"leases_clamped_total",
 			"Leases that were shortened because the database clock moved backward."),
+		unfired: counter(r, prefix+"schedule_failures_total",
+			"Failed attempts to fire a schedule. leasehold doctor names the schedule and the cause."),
 		tasks: counter(r, prefix+"archived_tasks_total",
 			"Tasks moved to the archive. If it stops rising despite retention.rules, leasehold archive show explains why a task is kept."),
 		rows: counter(r, prefix+"archived_rows_total",
@@ -156,6 +159,9 @@ func (c *Reconciler) ClockStepped(by time.Duration) {
 	}
 	c.steps.WithLabelValues(direction).Inc()
 }
+
+// ScheduleFailed counts a failed attempt to fire a schedule.
+func (c *Reconciler) ScheduleFailed() { c.unfired.Inc() }
 
 // Clamped counts leases that were shortened.
 func (c *Reconciler) Clamped(n int) { c.clamped.Add(float64(n)) }

@@ -143,6 +143,8 @@ BEGIN
   GET DIAGNOSTICS v_raised = ROW_COUNT;
 
   IF p_lost THEN
+    -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
+    UPDATE schedules s SET handled_until = greatest(s.handled_until, v_at);
     INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
     SELECT r.task_id, p_next, v_at FROM agent_runs r WHERE r.status IN ('pending','running')
     ON CONFLICT (task_id) DO UPDATE SET incarnation = p_next, created_at = v_at;

@@ -14,6 +14,8 @@
 // that this process does not have are left alone. What needs a person is marked
 // with the reason.
 //
+// It also fires schedules: each tick creates at most one task.
+//
 // It does not promise to be the only one: any number of reconcilers share the
 // work. It does not write the state of a run.
 package reconciler

@@ -46,6 +46,8 @@ type Hooks struct {
 	// Stats: the ledger was measured. The maps name only tools of this process;
 	// all others are counted together in other.
 	Stats func(s store.LedgerStats, other Unrouted)
+	// ScheduleFailed is called when a schedule could not create its task.
+	ScheduleFailed func()
 }
 
 // OtherTools stands in hooks for all tools that this process does not have:
@@ -111,6 +113,9 @@ func (h Hooks) orNothing() Hooks {
 	}
 	if h.Stats == nil {
 		h.Stats = func(store.LedgerStats, Unrouted) {}
+	}
+	if h.ScheduleFailed == nil {
+		h.ScheduleFailed = func() {}
 	}
 	return h
 }

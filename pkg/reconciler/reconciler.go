@@ -28,6 +28,9 @@ type Reconciler struct {
 	hint   chan struct{}
 
 	claimsDue, leasesDue, doubtsDue, clockSet *due
+	schedulesDue                              *due
+	// pollDue wakes the watch before its interval is over.
+	pollDue *due
 }
 
 // New checks cfg against the tools and returns a reconciler that has done
@@ -40,6 +43,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		cfg: cfg, store: st, tools: reg, hooks: hooks.orNothing(), log: log,
 		slots: sending.NewSlots(reg, cfg.Slots), hint: make(chan struct{}, 1),
 		claimsDue: newDue(), leasesDue: newDue(), doubtsDue: newDue(), clockSet: newDue(),
+		schedulesDue: newDue(), pollDue: newDue(),
 	}
 	r.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:   st.PauseTool,

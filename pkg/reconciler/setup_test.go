@@ -53,6 +53,7 @@ type told struct {
 	refused  int
 	requeued int
 	expired  int
+	unfired  int
 	other    reconciler.Unrouted
 	stats    store.LedgerStats
 	measured int
@@ -92,6 +93,7 @@ func (b bundle) reconciler(t *testing.T, cfg reconciler.Config, st reconciler.St
 			defer lock()()
 			x.stats, x.other, x.measured = s, other, x.measured+1
 		},
+		ScheduleFailed: func() { defer lock()(); x.unfired++ },
 	})
 	if err != nil {
 		t.Fatal(err)

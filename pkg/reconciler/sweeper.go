@@ -31,6 +31,7 @@ func (r *Reconciler) sweeps() []sweep {
 		{"expire claims", r.cfg.SweepEvery, r.claimsDue, r.expireClaims},
 		{"requeue runs", r.cfg.SweepEvery, r.leasesDue, r.requeueRuns},
 		{"clamp leases", r.cfg.SweepEvery, r.clockSet, r.clampLeases},
+		{"fire schedules", r.cfg.SweepEvery, r.schedulesDue, r.fireSchedules},
 		{"measure ledger", r.cfg.StatsEvery, nil, r.measure},
 	}
 	if r.cfg.Retention.Ends() {

@@ -24,7 +24,7 @@ func (r *Reconciler) watch(ctx context.Context) {
 		stop()
 		if err == nil {
 			failures = 0
-			sending.Sleep(ctx, next)
+			r.pollDue.wait(ctx, next)
 			continue
 		}
 		if ctx.Err() != nil {
@@ -37,6 +37,7 @@ func (r *Reconciler) watch(ctx context.Context) {
 		// Whoever is told nothing must ask for himself.
 		r.claimsDue.tell()
 		r.leasesDue.tell()
+		r.schedulesDue.tell()
 		r.clockSet.tell()
 		r.Hint()
 		sending.Sleep(ctx, backoff.Delay(r.cfg.WatchEvery, max(r.cfg.WatchEvery, 10*time.Second), failures))
@@ -68,6 +69,11 @@ func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
 		r.Hint()
 	}
 	next = backoff.Spread(min(r.cfg.WatchEvery, r.cfg.SweepEvery, r.cfg.Poll))
+	if found.Schedule.After(found.At) {
+		next = min(next, found.Schedule.Sub(found.At))
+	} else if !found.Schedule.IsZero() {
+		r.schedulesDue.tell()
+	}
 	if found.Silent < 0 {
 		return next, nil
 	}

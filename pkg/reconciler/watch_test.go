@@ -14,7 +14,7 @@ import (
 
 // counting counts what a reconciler asks.
 type counting struct {
-	reconciler.Store
+	*store.Store
 
 	mu    sync.Mutex // guards asked
 	asked map[string]int
@@ -29,6 +29,11 @@ func (c *counting) count(what string) {
 func (c *counting) LookForWork(ctx context.Context, tools []string) (store.WorkDue, error) {
 	c.count("look")
 	return c.Store.LookForWork(ctx, tools)
+}
+
+func (c *counting) DueSchedules(ctx context.Context) ([]store.DueSchedule, error) {
+	c.count("schedules")
+	return c.Store.DueSchedules(ctx)
 }
 
 func (c *counting) ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error) {
@@ -58,6 +63,8 @@ func (c *counting) TerminateStuck(ctx context.Context, after time.Duration) (int
 func TestAnIdleReconcilerAsksInOneLookForAllItsSweeps(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
+	b.schedule(t, "idle", "@yearly", store.CatchUpAll, 0)
+	b.Exec(`UPDATE leasehold.schedules SET due_at = now() + interval '1 day'`)
 	st := &counting{Store: b.Reconciler, asked: map[string]int{}}
 	cfg := reconciler.DefaultConfig()
 	cfg.Poll, cfg.SweepEvery = 200*time.Millisecond, 200*time.Millisecond

@@ -140,6 +140,12 @@ var withoutLease = map[string]string{
 	"release_tool":              "operator; ends a pause that is there, audited",
 	"pause_queue":               "operator; delays acquisitions, changes no run and no lease, audited",
 	"resume_queue":              "operator; ends a pause that is there, audited",
+	"create_schedule":           "operator; never replaces a schedule, audited",
+	"set_schedule_paused":       "operator; changes no task, audited",
+	"delete_schedule":           "operator; changes no task, audited",
+	"next_schedule_due":         "reads one time",
+	"due_schedules":             "reads expressions, and no template",
+	"advance_schedule":          "only the stored template of a due schedule, once for a time that has passed",
 	"fleet_sessions":            "reads who is connected",
 	"take_doubts":               "gives a doubt: only of due unknown operations; changes no status",
 	"read_doubts":               "reconcile owner",
@@ -192,6 +198,7 @@ func TestEveryFunctionOfAnApplicationRoleTakesALeaseOrNamesItsGuard(t *testing.T
 
 // withoutGate names the functions that write whatever the gate says, and why.
 var withoutGate = map[string]string{
+	"set_schedule_paused":  "drops a backlog before the gate opens, and creates no task",
 	"set_gate":             "is the gate's switch",
 	"close_gate":           "is the gate's switch",
 	"mark_drained":         "notes what came of closing it",

@@ -109,6 +109,7 @@ func violations() map[string][]violation {
 		"facts":      factViolations(),
 		"catalogue":  catalogueViolations(),
 		"roles":      roleViolations(),
+		"schedules":  scheduleViolations(),
 	}
 }
 

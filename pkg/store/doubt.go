@@ -229,7 +229,8 @@ func (s *Store) TerminateStuck(ctx context.Context, after time.Duration) (int, e
 }
 
 // -- name: LookForWork
-const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at FROM leasehold.look_for_work($1)`
+const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at, leasehold.next_schedule_due()
+  FROM leasehold.look_for_work($1)`
 
 // LookForWork asks in one round trip whether any sweep of a reconciler with these
 // tools has something to do. The answer is a hint: each sweep looks again.
@@ -238,6 +239,7 @@ func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error
 		Claims, Leases, Doubts bool
 		SilentMS               int64
 		At                     time.Time
+		Schedule               *time.Time
 	}
 	rows, err := query(ctx, s.pool, true, "poll for work", func(int) (string, []any) {
 		return lookForWorkSQL, []any{append([]string{}, tools...)}
@@ -246,5 +248,5 @@ func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error
 		return WorkDue{}, err
 	}
 	r := rows[0]
-	return WorkDue{Claims: r.Claims, Leases: r.Leases, Doubts: r.Doubts, Silent: millis(r.SilentMS), At: r.At}, nil
+	return WorkDue{Claims: r.Claims, Leases: r.Leases, Doubts: r.Doubts, Silent: millis(r.SilentMS), At: r.At, Schedule: deref(r.Schedule)}, nil
 }

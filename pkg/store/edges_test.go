@@ -208,6 +208,7 @@ func backwards(b *bundle) {
 
 // deletable names the tables whose rows may go as such, and why.
 var deletable = map[string]string{
+	"schedules":      "an operator deletes a schedule; the audit log says so",
 	"run_queue":      "a place in the queue is given up by the acquisition; it is no history",
 	"child_updates":  "an update is deleted when it is applied",
 	"run_waits":      "a wait ends; it is no history",
@@ -219,6 +220,7 @@ var deletable = map[string]string{
 }
 
 func removals(b *bundle) {
+	b.schedule("")
 	b.asSuperuser(`INSERT INTO leasehold.run_blocks VALUES (gen_random_uuid())`)
 	for _, table := range b.column(tablesSQL) {
 		if strings.HasPrefix(table, "schema_") {

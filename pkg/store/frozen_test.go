@@ -34,6 +34,7 @@ var movable = map[string]map[string]string{
 	"run_blocks":     {"*": "no history: the journal has it"},
 	"tool_state":     {"*": "no history: a pause"},
 	"queue_canaries": {"*": "no history: where new tasks go"},
+	"schedules":      {"*": "no history: its tasks and the audit log have it"},
 	"queue_pauses":   {"*": "no history: a pause"},
 }
 

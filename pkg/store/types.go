@@ -476,6 +476,8 @@ type WorkDue struct {
 	Silent time.Duration
 	// At is the database's clock at some moment of the call.
 	At time.Time
+	// Schedule is when the first schedule is due. It is zero if none is active.
+	Schedule time.Time
 }
 
 // WriteOptions go with a single protected write.

@@ -34,7 +34,7 @@ var house = []place{
 	},
 	{
 		dir: "pkg/store",
-		may: []string{"pkg/protocol", "pkg/backoff", "pkg/store/internal/...", "internal/pooling"},
+		may: []string{"pkg/protocol", "pkg/backoff", "pkg/store/internal/...", "internal/pooling", "internal/cron"},
 		why: "the store knows no tool, workflow or role: what they promise reaches it as data, so the database alone decides",
 	},
 	{
@@ -80,9 +80,10 @@ var house = []place{
 	{
 		dir: "pkg/reconciler",
 		may: []string{
+			"internal/cron",
 			"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff", "pkg/internal/sending", "pkg/internal/ledgerwriter", "pkg/tracing",
 		},
-		tests: []string{"internal/testutil/ledgertest", "pkg/tools/httptool"},
+		tests: []string{"internal/testutil/ledgertest", "pkg/tools/httptool", "test/lab"},
 		why:   "a reconciler converges facts from the ledger; it never asks another role in process",
 	},
 	{
@@ -94,6 +95,11 @@ var house = []place{
 		dir: "pkg/internal/ledgerwriter",
 		may: []string{"pkg/store", "pkg/tools", "pkg/protocol", "pkg/backoff"},
 		why: "one way to keep results until they are stored, shared by dispatcher and reconciler",
+	},
+	{
+		dir: "internal/cron",
+		may: []string{"pkg/protocol"},
+		why: "ticks depend only on the expression, so every process computes the same ones",
 	},
 	{
 		dir: "internal/document",
@@ -124,7 +130,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/control",
-		may: []string{"internal/config", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		may: []string{"internal/taskspec", "internal/config", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		why: "queries and actions are implemented once, below the CLI, the API and the console",
 	},
 	{
@@ -149,7 +155,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/console",
-		may: []string{"internal/access", "internal/httpserver", "internal/control", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		may: []string{"internal/taskspec", "internal/access", "internal/httpserver", "internal/control", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
 		// Its tests are looked at in a browser, with operations in doubt, and behind the
 		// login that the command puts before them.
 		tests: []string{"internal/testutil/ledgertest", "internal/testutil/runtest", "internal/cli", "pkg/runner"},

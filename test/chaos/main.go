@@ -132,6 +132,7 @@ func perform(s *stage, o options, folder string) figures {
 	}
 	t := &storm{s: s, db: db, cast: c, tools: paths, svc: svc, injected: map[kind]int{}}
 
+	people.startTicks()
 	var busy, filling sync.WaitGroup
 	working, rest := context.WithCancel(s.ctx)
 	defer rest()
@@ -151,6 +152,7 @@ func perform(s *stage, o options, folder string) figures {
 	close(filled)
 	filling.Wait()
 	s.Logf("all faults are lifted")
+	people.stopTicks()
 
 	f.SettleTime = settle(s, people)
 	s.attempt(func() { count(s, &f, t, people, o.seed) })
@@ -226,6 +228,7 @@ func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
 	}
 	f.Children, breaches = children, append(breaches, families...)
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
+	breaches = append(breaches, people.tickBreaches(a)...)
 	f.add(a, records, steps, breaches)
 	people.mu.Lock()
 	f.Tasks, f.Retried = len(people.created), people.retried

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+type newSchedule struct {
+	Name     string          `json:"name"`
+	Cron     string          `json:"cron" example:"30 2 * * *"`
+	TimeZone string          `json:"time_zone,omitempty" doc:"IANA name; default: UTC"`
+	Overlap  store.Overlap   `json:"overlap,omitempty" doc:"allow (default), skip or wait"`
+	CatchUp  store.CatchUp   `json:"catch_up,omitempty" doc:"latest (default), all or none"`
+	Task     json.RawMessage `json:"task" doc:"A task as for create-task. task_id is ignored; deadline and available_at are durations such as 10m."`
+	Reason   string          `json:"reason,omitempty" maxLength:"2000"`
+}
+
+type scheduleChange struct {
+	Reason string `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log with your name."`
+}
+
+func (a *API) scheduleRoutes() {
+	tags := []string{"schedules"}
+	register(a, access.Operator, huma.Operation{
+		OperationID: "create-schedule", Method: http.MethodPost, Path: "/schedules", Summary: "Create a schedule", Tags: tags,
+		Description: "Safe to repeat with the same definition. A different definition under an existing name is a conflict.",
+	}, a.createSchedule)
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "list-schedules", Method: http.MethodGet, Path: "/schedules", Summary: "List schedules, the newest first", Tags: tags,
+	}, func(ctx context.Context, in *struct {
+		Earlier
+		Paging
+	},
+	) (*body[list[store.ScheduleView]], error) {
+		page, err := in.page(in.Before)
+		if err != nil {
+			return nil, err
+		}
+		return paged(a.Control.Schedules(ctx, page))
+	})
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "get-schedule", Method: http.MethodGet, Path: "/schedules/{name}", Summary: "Get a schedule with its input", Tags: tags,
+		Errors: []int{http.StatusNotFound},
+	}, func(ctx context.Context, in *struct {
+		Name string `path:"name"`
+	},
+	) (*body[store.ScheduleView], error) {
+		return answer(a.Control.GetSchedule(ctx, in.Name))
+	})
+	action := func(verb, summary string, act func(context.Context, string, store.Actor) error) {
+		register(a, access.Operator, huma.Operation{
+			OperationID: verb + "-schedule", Method: http.MethodPost, Path: "/schedules/{name}/" + verb, Summary: summary, Tags: tags,
+			Errors: []int{http.StatusNotFound},
+		}, func(ctx context.Context, in *struct {
+			Name string `path:"name"`
+			Body scheduleChange
+		},
+		) (*body[done], error) {
+			return told(act(ctx, in.Name, by(ctx, in.Body.Reason)))
+		})
+	}
+	action("pause", "Stop a schedule from creating tasks", a.Control.PauseSchedule)
+	action("resume", "Continue a paused schedule at its next future tick", a.Control.ResumeSchedule)
+	action("delete", "Delete a schedule and keep its tasks", a.Control.DeleteSchedule)
+}
+
+func (a *API) createSchedule(ctx context.Context, in *body[newSchedule]) (*body[done], error) {
+	b := in.Body
+	n := store.NewSchedule{Name: b.Name, Cron: b.Cron, TimeZone: b.TimeZone, Overlap: b.Overlap, CatchUp: b.CatchUp}
+	if problems := taskspec.Problems(taskspec.ParseTemplate(b.Task, &n)); len(problems) > 0 {
+		return nil, wrong(strings.TrimSuffix("body.task."+problems[0].Field, "."), problems[0].Cause)
+	}
+	return told(a.Control.CreateSchedule(ctx, n, by(ctx, b.Reason)))
+}

@@ -1,0 +1,26 @@
+package client_test
+
+import (
+	"context"
+	"log"
+	"os"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func ExampleClient_CreateSchedule() {
+	ctx := context.Background()
+	c, err := client.New("https://console.example.org", client.WithToken(os.Getenv("LEASEHOLD_TOKEN")))
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = c.CreateSchedule(ctx, store.NewSchedule{
+		Name: "nightly", Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Overlap: store.OverlapSkip,
+		Task: store.NewTask{Workflow: "report"}, Deadline: time.Hour,
+	}, store.Actor{Reason: "daily sales report"})
+	if err != nil {
+		log.Fatal(err)
+	}
+}

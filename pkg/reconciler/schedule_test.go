@@ -1,0 +1,126 @@
+package reconciler_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+// schedule creates a schedule as if it had been created age ago. Its workflow has its name.
+func (b bundle) schedule(t *testing.T, name, cron string, policy store.CatchUp, age time.Duration) {
+	t.Helper()
+	n := store.NewSchedule{Name: name, Cron: cron, CatchUp: policy, Task: store.NewTask{Workflow: name}}
+	if err := b.Operator.CreateSchedule(t.Context(), n, store.Actor{Name: "test"}); err != nil {
+		t.Fatal(err)
+	}
+	b.Exec(`UPDATE leasehold.schedules SET handled_until = created_at - $2::interval, created_at = created_at - $2::interval WHERE name = $1`, name, age)
+}
+
+func (b bundle) untilSchedules(condition string) {
+	b.Until(condition, func() bool {
+		return b.Text(`SELECT bool_and((`+condition+`) IS TRUE)::text FROM leasehold.schedules`) == "true"
+	})
+}
+
+func TestScheduleCatchUpPolicies(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	const day = 24 * time.Hour
+	daily := fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24) // no tick during the test
+	b.schedule(t, "all", daily, store.CatchUpAll, 3*day)
+	b.schedule(t, "latest", daily, store.CatchUpLatest, 3000*day)
+	b.schedule(t, "none", daily, store.CatchUpNone, 3*day)
+	b.schedule(t, "new", daily, store.CatchUpAll, 0)
+	ledgertest.Run(t, b.reconciler(t, fast(), nil))
+	b.untilSchedules("due_at > now() + interval '1 hour'")
+	got := b.Text(`SELECT string_agg(workflow || ' ' || extract(day FROM now() - right(task_id, 20)::timestamptz), ', ' ORDER BY workflow, created_at)
+	  FROM leasehold.agent_tasks`)
+	if want := "all 2, all 1, all 0, latest 0"; got != want {
+		t.Errorf("ages of the ticks in days: %s; want %s", got, want)
+	}
+}
+
+func TestScheduleFiresWithoutWaitingForThePollInterval(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.schedule(t, "s", "* * * * * *", store.CatchUpNone, 10_000*time.Hour)
+	cfg := fast()
+	cfg.Poll, cfg.SweepEvery, cfg.WatchEvery = time.Hour, time.Hour, time.Hour
+	ledgertest.Run(t, b.reconciler(t, cfg, nil))
+	b.untilSchedules("fired >= 3 AND handled_until > now() - interval '1 hour'")
+}
+
+func TestBrokenScheduleDoesNotStopOthers(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	for _, name := range []string{"zone", "template", "good"} {
+		b.schedule(t, name, "@every 1s", store.CatchUpAll, 5*time.Second)
+	}
+	b.Exec(`UPDATE leasehold.schedules SET time_zone = 'Mars/Olympus' WHERE name = 'zone'`)
+	b.Exec(`UPDATE leasehold.schedules SET max_attempts = 0 WHERE name = 'template'`)
+	ledgertest.Run(t, b.reconciler(t, fast(), nil))
+	b.untilSchedules("CASE name WHEN 'good' THEN fired >= 5 ELSE error <> '' AND handled_until = created_at END")
+	b.told.read(func(x *told) {
+		if x.unfired < 2 {
+			t.Errorf("%d failures were reported", x.unfired)
+		}
+	})
+	b.Exec(`UPDATE leasehold.schedules SET time_zone = 'UTC', max_attempts = 1, due_at = now()`)
+	b.untilSchedules("fired >= 5 AND error IS NULL")
+}
+
+// unreliableStore loses requests and replies at random, and delivers old requests again.
+type unreliableStore struct {
+	*store.Store
+
+	proxy   *lab.Proxy
+	rng     *rand.Rand
+	faults  *atomic.Int64
+	earlier []func(context.Context)
+}
+
+func (u *unreliableStore) AdvanceSchedule(ctx context.Context, d store.DueSchedule, a store.ScheduleAdvance) (store.ScheduleOutcome, error) {
+	u.earlier = append(u.earlier, func(ctx context.Context) { _, _ = u.Store.AdvanceSchedule(ctx, d, a) })
+	switch u.rng.IntN(8) {
+	case 0:
+		u.earlier[u.rng.IntN(len(u.earlier))](ctx)
+		return "", protocol.ErrOutcomeUnknown
+	case 1:
+		u.faults.Add(1)
+		u.proxy.CutReplies(1, 0)
+	}
+	return u.Store.AdvanceSchedule(ctx, d, a)
+}
+
+func TestSchedulesCreateOneTaskPerTickDespiteRacesAndLostReplies(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	for seconds := 1; seconds <= 3; seconds++ {
+		b.schedule(t, fmt.Sprint(seconds), fmt.Sprintf("@every %ds", seconds), store.CatchUpAll, 40*time.Second)
+	}
+	var faults atomic.Int64
+	for i := range uint64(4) {
+		proxy := lab.NewProxy(t, b.DB.DSN("reconciler"))
+		st := b.Open("reconciler", func(c *store.Config) { c.DSN = proxy.Through(c.DSN) })
+		ledgertest.Run(t, b.reconciler(t, fast(), &unreliableStore{Store: st, proxy: proxy, rng: rand.New(rand.NewPCG(seed, i)), faults: &faults}))
+	}
+	b.untilSchedules("handled_until > created_at + interval '40 s'")
+	b.Until("lost replies", func() bool { return faults.Load() >= 5 })
+	wrong := b.Text(`SELECT coalesce(string_agg(concat_ws(' ', name, fired, skipped, got, want), '; '), '') FROM leasehold.schedules s,
+	  LATERAL (SELECT array_agg(right(task_id, 20)::timestamptz ORDER BY r.created_at) FROM leasehold.agent_runs r WHERE r.workflow = s.name) a(got),
+	  LATERAL (SELECT array_agg(t ORDER BY t) FROM generate_series(handled_until, s.created_at + '1 us', name::int * interval '-1 s') t) b(want)
+	  WHERE got IS DISTINCT FROM want OR fired <> cardinality(want) OR skipped > 0`)
+	if wrong != "" {
+		t.Errorf("schedule, fired, skipped, tasks, ticks: %s", wrong)
+	}
+}

@@ -1,0 +1,96 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/cron"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// ScheduleView is a stored schedule. See [NewSchedule] for the fields of its definition.
+type ScheduleView struct {
+	Name     string  `json:"name"`
+	Cron     string  `json:"cron"`
+	TimeZone string  `json:"time_zone"`
+	Overlap  Overlap `json:"overlap"`
+	CatchUp  CatchUp `json:"catch_up"`
+
+	Tenant      string          `json:"tenant_id"`
+	Workflow    string          `json:"workflow"`
+	Queue       string          `json:"queue"`
+	Priority    int             `json:"priority"`
+	MaxAttempts int             `json:"max_attempts"`
+	DeadlineMS  int64           `json:"deadline_ms,omitempty"`
+	DelayMS     int64           `json:"delay_ms,omitempty"`
+	Labels      protocol.Labels `json:"labels,omitempty"`
+	// Input is absent from lists.
+	Input json.RawMessage `json:"input,omitempty"`
+
+	// State is active, paused or failing. Error says why a schedule is failing.
+	State string `json:"state"`
+	Error string `json:"error,omitempty"`
+	// NextTick is the oldest unhandled tick. It is nil while the schedule is paused.
+	NextTick   *time.Time         `json:"next_tick,omitempty"`
+	LastTaskID protocol.TaskID    `json:"last_task_id,omitempty"`
+	LastStatus protocol.RunStatus `json:"last_status,omitempty"`
+	// Fired counts the tasks created.
+	Fired int64 `json:"fired"`
+	// Skipped counts the ticks dropped by OverlapSkip or because their task id was taken.
+	Skipped   int64     `json:"skipped"`
+	CreatedAt time.Time `json:"created_at"`
+}
+
+const scheduleColumns = `s.name, s.cron, s.time_zone, s.overlap, s.catch_up, s.tenant_id, s.workflow, s.queue,
+  s.priority, s.max_attempts, s.deadline_ms, s.delay_ms, s.labels,
+  CASE WHEN s.due_at IS NULL THEN 'paused' WHEN s.error IS NULL THEN 'active' ELSE 'failing' END,
+  coalesce(s.error, ''), s.handled_until, coalesce(s.last_task_id, ''),
+  coalesce((SELECT coalesce((SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = t.active_run_id),
+                            (SELECT r.status FROM leasehold.archived_runs r WHERE r.run_id = t.active_run_id))
+            FROM leasehold.agent_tasks t WHERE t.task_id = s.last_task_id), ''),
+  s.fired, s.skipped, s.created_at`
+
+func scanSchedule(row pgx.CollectableRow) (v ScheduleView, err error) {
+	var handled time.Time
+	err = row.Scan(&v.Name, &v.Cron, &v.TimeZone, &v.Overlap, &v.CatchUp, &v.Tenant, &v.Workflow, &v.Queue,
+		&v.Priority, &v.MaxAttempts, &v.DeadlineMS, &v.DelayMS, &v.Labels, &v.State, &v.Error, &handled, &v.LastTaskID, &v.LastStatus,
+		&v.Fired, &v.Skipped, &v.CreatedAt, (*[]byte)(&v.Input))
+	if expr, invalid := cron.Parse(v.Cron, v.TimeZone); invalid == nil && v.State != "paused" {
+		v.NextTick = new(expr.Next(handled))
+	}
+	return v, err
+}
+
+// -- name: ListSchedules
+const listSchedulesSQL = `SELECT ` + scheduleColumns + `, NULL::jsonb FROM leasehold.schedules s
+  WHERE (s.created_at, s.name) < ($1, $2) ORDER BY s.created_at DESC, s.name DESC LIMIT $3`
+
+// ListSchedules returns up to p.Limit schedules, newest first.
+func (s *Store) ListSchedules(ctx context.Context, p Page) ([]ScheduleView, error) {
+	end, limit := p.bounds()
+	return query(ctx, s.pool, true, "list schedules", func(int) (string, []any) {
+		return listSchedulesSQL, []any{end.At, end.ID, limit}
+	}, scanSchedule)
+}
+
+// -- name: GetSchedule
+const getScheduleSQL = `SELECT ` + scheduleColumns + `, s.input FROM leasehold.schedules s WHERE s.name = $1`
+
+// GetSchedule returns a schedule with its input. The error wraps ErrNotFound.
+func (s *Store) GetSchedule(ctx context.Context, name string) (ScheduleView, error) {
+	verb := fmt.Sprintf("get schedule %q", name)
+	if scheduleName.MatchString(name) {
+		rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) { return getScheduleSQL, []any{name} }, scanSchedule)
+		if err != nil {
+			return ScheduleView{}, err
+		}
+		if len(rows) > 0 {
+			return rows[0], nil
+		}
+	}
+	return ScheduleView{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
+}

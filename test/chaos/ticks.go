@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/chaos/remote"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+const tickSchedule = "ticks"
+
+// startTicks creates a schedule that must produce one task for every second of the storm.
+func (l *workload) startTicks() {
+	err := l.operator.CreateSchedule(l.s.ctx, store.NewSchedule{
+		Name: tickSchedule, Cron: "@every 1s", CatchUp: store.CatchUpAll,
+		Task: store.NewTask{Workflow: "plan", Input: lab.Chain(string(remote.Keyed), 1), MaxAttempts: 1000},
+	}, actor(""))
+	if err != nil {
+		l.s.Fatal(err)
+	}
+}
+
+// stopTicks pauses the schedule. It retries, because the faults may have broken pooled connections.
+func (l *workload) stopTicks() {
+	for limit := time.Now().Add(settleLimit); ; {
+		err := l.operator.PauseSchedule(l.s.ctx, tickSchedule, actor(""))
+		if err == nil {
+			return
+		}
+		if time.Now().After(limit) || !pause(l.s.ctx, 100*time.Millisecond) {
+			l.s.Fatal(err)
+		}
+	}
+}
+
+func (l *workload) tickBreaches(a account) []breach {
+	v, err := l.operator.GetSchedule(l.s.ctx, tickSchedule)
+	if err != nil {
+		l.s.Fatal(err)
+	}
+	l.s.Logf("the schedule fired %d ticks", v.Fired)
+	return judgeTicks(v, a.Tasks)
+}
+
+// judgeTicks requires one task for each second from the schedule's creation to its last tick.
+func judgeTicks(v store.ScheduleView, tasks map[string]bool) (out []breach) {
+	id := func(n int64) string {
+		return "schedule/" + v.Name + "/" + v.CreatedAt.Add(time.Duration(n)*time.Second).UTC().Format(time.RFC3339)
+	}
+	for n := range max(v.Fired, 1) {
+		if !tasks[id(n+1)] {
+			out = append(out, breach{lost, id(n + 1), "the tick has no task"})
+		}
+	}
+	if tasks[id(v.Fired+1)] {
+		out = append(out, breach{illegal, id(v.Fired + 1), "the schedule did not advance with its task"})
+	}
+	if v.Skipped > 0 {
+		out = append(out, breach{illegal, v.Name, fmt.Sprintf("%d ticks were fired again", v.Skipped)})
+	}
+	return out
+}

@@ -1,0 +1,46 @@
+//go:build full
+
+package tools_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
+)
+
+func TestScheduledPlanFollowsTheDataPolicy(t *testing.T) {
+	t.Parallel()
+	w, service, keys := labtest.New(t, &programs), lab.NewTool(t), t.TempDir()
+	w.AddTool("pay", service, tools.ClassNone, nil)
+	w.Policy("pay", map[string]any{"request": map[string]any{"/card": "encrypt", "/holder": "omit-from-logs"}})
+	mustSucceed(t, w.Leasehold(nil, "keys", "new", "--dir", keys))
+	key := func(name string) string {
+		return "LEASEHOLD_DATA_" + strings.ToUpper(name) + "_KEYSET_FILE=" + filepath.Join(keys, name+"_keyset")
+	}
+	public := []lab.Option{lab.Patient(), lab.Env(key("seal")), lab.Env(key("digest"))}
+	w.Start("worker", public...)
+	for _, role := range []string{"dispatcher", "reconciler"} {
+		w.Start(role, append(public, lab.Env(key("open")))...)
+	}
+	file := w.File(`{"workflow":"plan","input":{"steps":[{"id":"a","tool":"pay","request":{"card":"` + plantedCard + `","holder":"` + plantedName + `"}}]}}`)
+	environ := append(w.AsOperator(), key("seal"), key("digest"), "LEASEHOLD_CONFIG="+w.ConfigFile())
+	for range 2 { // a new ciphertext is the same definition
+		shown := w.Leasehold(environ, "schedule", "create", "rent", "--cron", "@every 1s", "-f", file, "-o", "json").Must(t)
+		if !strings.Contains(shown, "$masked") || strings.Contains(shown, plantedName) {
+			t.Errorf("the input is not masked: %s", shown)
+		}
+	}
+	if stored := w.Text(`SELECT s::text FROM leasehold.schedules s`); strings.Contains(stored, plantedCard) {
+		t.Errorf("the template is not encrypted: %s", stored)
+	}
+	w.Until("two ticks reach the tool", func() bool { return len(service.Operations()) >= 2 })
+	for _, a := range service.All() {
+		if !strings.Contains(string(a.Body), plantedCard) {
+			t.Errorf("the tool received %s", a.Body)
+		}
+	}
+}
