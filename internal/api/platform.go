@@ -64,6 +64,7 @@ func (a *API) routes() {
 	a.runRoutes()
 	a.stepRoutes()
 	a.bulkRoutes()
+	a.signalRoutes()
 	a.blockedRunRoutes()
 	a.operationRoutes()
 	a.queueRoutes()

@@ -3,6 +3,7 @@ package api_test
 import (
 	"testing"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -19,6 +20,7 @@ func listStepsAndApplyBulk(t *testing.T, s *scene) {
 	if err != nil || len(page.Steps) != 1 || !page.More || page.Counts[store.StepNotStarted] != 2 {
 		t.Errorf("steps = %+v, %v", page, err)
 	}
+	sendSignals(t, s, made[0].RunID)
 	for _, r := range []store.BulkRequest{
 		{Action: store.BulkCancel, Filter: store.RunQuery{Tenant: "steps"}, Actor: why},
 		{Action: store.BulkRetry, Filter: store.RunQuery{Tenant: "steps", Status: "cancelled"}, DryRun: true},
@@ -26,5 +28,24 @@ func listStepsAndApplyBulk(t *testing.T, s *scene) {
 		if batch, err := otto.ApplyBulk(ctx, r); err != nil || len(batch.Items) != 1 || batch.Items[0].RunID != made[0].RunID {
 			t.Errorf("%s = %+v, %v", r.Action, batch, err)
 		}
+	}
+}
+
+func sendSignals(t *testing.T, s *scene, run protocol.RunID) {
+	t.Helper()
+	for i, signal := range []store.Signal{{RunID: run}, {TaskID: "two-steps"}} {
+		signal.Name, signal.Key, signal.Data = "go", "k", []byte(`12345678901234567890`)
+		if _, err := s.as("vera").SendSignal(t.Context(), signal, store.Actor{}); err == nil {
+			t.Error("a viewer sent a signal")
+		}
+		if sent, err := s.as("otto").SendSignal(t.Context(), signal, store.Actor{}); err != nil || sent != (store.SentSignal{RunID: run, Duplicate: i == 1}) {
+			t.Errorf("signal %d = %+v, %v", i, sent, err)
+		}
+	}
+	if got := s.Text(`SELECT data::text FROM leasehold.run_events`); got != "12345678901234567890" {
+		t.Errorf("stored data = %s", got)
+	}
+	if questions, err := s.as("vera").ListQuestions(t.Context(), store.Page{}); err != nil || len(questions) != 0 {
+		t.Errorf("questions = %v, %v", questions, err)
 	}
 }

@@ -34,7 +34,7 @@ func completeAll(e *env, root *cobra.Command) {
 		}
 	})
 	arguments := map[string]source{
-		"run show": runs(""), "run watch": runs("live"), "run cancel": runs("live"),
+		"run show": runs(""), "run watch": runs("live"), "run cancel": runs("live"), "run signal": runs("live"),
 		"archive show": runs(""), "task show": tasks, "task retry": tasks,
 		"operation show": operations(store.OperationFilter{}), "operation acknowledge": operations(store.OperationFilter{Contradicted: true}),
 		"operation amend":   operations(store.OperationFilter{Status: protocol.OperationPrepared}),

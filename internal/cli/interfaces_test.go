@@ -78,6 +78,8 @@ type action struct {
 
 const decide = "/decide operation=$PATH&revision=$REV&digest=$DIGEST&confirm=-0/1&act="
 
+var oversized = `"` + strings.Repeat("x", protocol.MaxSignalBytes-1) + `"`
+
 var actions = []action{
 	{
 		"confirm", "unknown", `op resolve $OP --happened --remote-id m1`,
@@ -180,6 +182,41 @@ var actions = []action{
 		"/bulk/retry?status=cancelled ", 200, "retry retry",
 	},
 	{
+		"signal", "held", `run signal $RUN go --data {"n":1} --key k`,
+		`/runs/$RUN/signals {"name":"go","data":{"n":1},"key":"k",`,
+		`/runs/$RUN/signal name=go&data={"n":1}&key=k`, 200, "signal",
+	},
+	{
+		"signal a task", "held", `run signal $TASK go`,
+		`/tasks/$TASK/signals {"name":"go",`,
+		"/runs/$RUN/signal name=go", 200, "signal",
+	},
+	{
+		"signal a finished run", "cancelled", `run signal $RUN go`,
+		`/runs/$RUN/signals {"name":"go",`,
+		"/runs/$RUN/signal name=go", 409, "ignal run",
+	},
+	{
+		"signal with bad JSON", "held", `run signal $RUN go --data {`,
+		`/runs/$RUN/signals {"name":"go","data":{"n":1,"n":2},`,
+		"/runs/$RUN/signal name=go&data={", 422, "is not valid",
+	},
+	{
+		"signal with oversized data", "held", `run signal $RUN go --data ` + oversized,
+		`/runs/$RUN/signals {"name":"go","data":` + oversized + `,`,
+		"/runs/$RUN/signal name=go&data=" + oversized, 422, "1 MiB",
+	},
+	{
+		"signal with a bad name", "held", `run signal $RUN a/b`,
+		`/runs/$RUN/signals {"name":"a/b",`,
+		"/runs/$RUN/signal name=a/b", 422, "signal name",
+	},
+	{
+		"answer without a question", "held", `run signal $RUN go --question ask`,
+		`/runs/$RUN/signals {"name":"go","question":"ask",`,
+		"/runs/$RUN/signal name=go&question=ask", 409, "is not open",
+	},
+	{
 		"retry a live run", "held", `task retry $TASK`,
 		`/tasks/$TASK/retry {`,
 		"/retry task=$TASK", 409, "task-",
@@ -247,6 +284,9 @@ func TestActionsAgreeAcrossInterfaces(t *testing.T) {
 				if status != a.status || status == 200 && audited != a.want || status != 200 && (audited != "" || !strings.Contains(output, a.want)) {
 					t.Errorf("%s: status %d, audited %q; want %d, %q\n%s", a.name, status, audited, a.status, a.want, output)
 				}
+			}
+			if stored := s.Text(`SELECT string_agg(data::text, ' ' ORDER BY event_id) FROM leasehold.run_events`); stored != `{"n": 1} null` {
+				t.Errorf("stored signals: %.100s", stored)
 			}
 			// The release accepts this call everywhere except in the console.
 			_, output, audited := s.perform(via, action{

@@ -38,6 +38,8 @@ type ledger interface {
 	BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPage, error)
 	RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error)
 	ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error)
+	SendSignal(ctx context.Context, signal store.Signal, by store.Actor) (store.SentSignal, error)
+	ListQuestions(ctx context.Context, p store.Page) ([]store.OpenQuestion, error)
 	CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error
 	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
 	ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error

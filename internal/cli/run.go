@@ -16,8 +16,8 @@ import (
 )
 
 func (e *env) runCommand() *cobra.Command {
-	return group("run", "Inspect, watch and cancel runs", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
-		e.runBlocked(), e.runContinue(), e.runExport())
+	return group("run", "Inspect, watch, signal and cancel runs", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
+		e.runSignal(), e.runQuestions(), e.runBlocked(), e.runContinue(), e.runExport())
 }
 
 func (e *env) runList() *cobra.Command {

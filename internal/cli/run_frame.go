@@ -83,7 +83,7 @@ func (w *runWatch) stepLines(c tint) (lines []string) {
 	}
 	if w.run.Workflow == plan.Name { // other workflows do not know their steps in advance
 		const width = 30
-		done, all := w.steps.Counts[store.StepSucceeded], w.steps.Total()
+		done, all := w.steps.Counts[store.StepSucceeded], max(1, w.steps.Total()-w.steps.Counts[store.StepBuffered])
 		bar := strings.Repeat("#", width*done/all) + strings.Repeat("-", width-width*done/all)
 		lines = append(lines, fmt.Sprintf("[%s] %d of %d steps", bar, done, all), "")
 	}

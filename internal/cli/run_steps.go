@@ -15,10 +15,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// readSteps reads all pages of a run's steps.
+// readSteps reads all matching steps. A server returns them in pages.
 func readSteps(ctx context.Context, l ledger, id protocol.RunID, q store.StepQuery) ([]store.StepView, error) {
 	steps := []store.StepView{}
-	for q.Limit = control.MaxStepPage; ; q.After = steps[len(steps)-1].Number {
+	for q.Limit = control.All; ; q.After = steps[len(steps)-1].Number {
 		page, err := l.RunSteps(ctx, id, q)
 		if steps = append(steps, page.Steps...); err != nil || !page.More {
 			return steps, err
@@ -65,7 +65,11 @@ func stepNotes(st store.StepView) []string {
 		attempts = fmt.Sprintf("%d attempts", st.Attempts)
 	}
 	state := nonempty(st.Detail, attempts, prefixed("next retry at ", stamp(st.NextRetryAt)), prefixed("until ", stamp(st.WakeAt)))
-	return nonempty(strings.Join(state, "; "), prefixed("error: ", st.Error))
+	notes := []string{strings.Join(state, "; "), prefixed("error: ", st.Error), prefixed("run: ", runOf(st.RunID))}
+	if q := st.Question; q != nil {
+		notes = append([]string{"question: " + q.Text, "example: " + compactJSON(q.Example), prefixed("last answer ignored: ", q.Problem)}, notes...)
+	}
+	return nonempty(notes...)
 }
 
 func prefixed(prefix, value string) string {

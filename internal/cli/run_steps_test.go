@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -83,7 +84,7 @@ func TestStepsShowOutputsErrorsAndNextRetry(t *testing.T) {
 		t.Errorf("sleep = %+v, retry = %+v", sleep, retry)
 	}
 	s.expectRunViews(run, "49 EUR", "coupon expired", "12345678901234567890", "warehouse is closed", "!line item")
-	t.Log(s.expect("cli", "run show checkout -o table", 200, "next retry at", "--step invoice", "!epoch"))
+	s.expect("cli", "run show checkout -o table", 200, "next retry at", "--step invoice", "!epoch")
 	s.expect("cli", "run show checkout -o table --history", 200, "epoch 1")
 	s.expect("cli", "run show checkout -o tsv", 200, "epoch 1", "!49 EUR")
 	s.expect("remote-cli", "run show checkout --step invoice", 200, "grand total", "!quote")
@@ -143,4 +144,23 @@ func TestSleepIsCancelledWithItsRun(t *testing.T) {
 	}
 	s.expect("cli", "run cancel "+run.String(), 200)
 	s.expectSteps(task, "nap sleep cancelled")
+}
+
+func TestStepsWithARetryPolicyHaveOneRow(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	busy := errors.New("model is busy")
+	runtest.Start(t, s.Scene, workflow.New("policy", func(ctx context.Context, run *workflow.Run) (any, error) {
+		_, _ = workflow.Step(ctx, run, "draft", workflow.Policy{Attempts: 3, Backoff: time.Millisecond},
+			func(context.Context) (int, error) { return 0, busy })
+		return workflow.Map(ctx, run, "page", workflow.Policy{Attempts: 2, Backoff: time.Hour}, []error{nil, busy, workflow.Fail(busy)},
+			func(_ context.Context, err error) (int, error) { return 1, err })
+	}))
+	s.Until("the backoff", func() bool {
+		return s.Text(`SELECT count(*)::text FROM leasehold.run_journal WHERE step_id = 'page/2/backoff'`) == "1"
+	})
+	steps := s.expectSteps("policy", "draft do failed, page.0 do succeeded, page.1 do retrying, page.2 do failed")
+	if draft, page := steps[0], steps[2]; draft.Attempts != 3 || page.Error != busy.Error() || page.NextRetryAt.Sub(page.StartedAt) < time.Hour {
+		t.Errorf("draft = %+v, page.1 = %+v", draft, page)
+	}
 }

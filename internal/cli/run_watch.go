@@ -30,7 +30,7 @@ func (e *env) runWatch() *cobra.Command {
 		Short: "Follow a run or a task until it ends",
 		Long: `Follow a run's leases, steps and operations until it ends. A terminal shows a
 live view. A pipe gets one line per event, or one JSON object with -o json.
-With a task id, it follows the task's latest run, also through continue-as-new.
+A task id selects its latest run. After continue-as-new, it follows the new run.
 
 Interrupting the command does not affect the run. The exit code is 0 if the run
 succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
@@ -47,18 +47,14 @@ succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
 				ctx, stop = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after --timeout %s", errRunLive, limit))
 				defer stop()
 			}
-			run, byTask, err := findRun(ctx, st, args[0])
+			run, _, err := findRun(ctx, st, args[0])
 			if ctx.Err() != nil {
 				return gaveUp(ctx)
 			}
 			if err != nil {
 				return err
 			}
-			w := &runWatch{st: st, id: run.RunID}
-			if byTask {
-				w.task = run.TaskID
-			}
-			return e.watch(ctx, w, interval)
+			return e.watch(ctx, &runWatch{st: st, id: run.RunID}, interval)
 		}),
 	}
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "refresh interval")
@@ -89,7 +85,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 			err = e.printHappenings(w.fresh)
 		}
 		if err == nil {
-			if trouble = ""; !w.next.IsZero() {
+			if trouble = ""; w.run.ContinuedAs != nil {
 				continue
 			}
 			switch w.run.Status {
@@ -153,11 +149,6 @@ type runWatch struct {
 	st ledger
 	id protocol.RunID
 
-	// task is set when the watch follows a task from run to run.
-	task protocol.TaskID
-	// next is the task's run after this one, or zero.
-	next protocol.RunID
-
 	run       store.RunView
 	terms     []store.LeaseTerm
 	revision  protocol.Revision            // of the last journal entry read
@@ -171,27 +162,15 @@ type runWatch struct {
 	recent []happening // the last takeovers, which the steps do not show
 }
 
-// poll reads what is new, and moves on to the task's next run after reporting the end of one.
+// poll reads what is new, and moves on to the next run after reporting a continue-as-new.
 func (w *runWatch) poll(ctx context.Context, frame bool) error {
-	if !w.next.IsZero() {
-		*w = runWatch{st: w.st, id: w.next, task: w.task, run: w.run}
+	if next := w.run.ContinuedAs; next != nil {
+		*w = runWatch{st: w.st, id: *next, run: w.run}
 	}
 	if err := w.look(ctx); err != nil || !frame {
 		return err
 	}
 	return w.readFrame(ctx)
-}
-
-// successor returns the latest run of the watched task if it has replaced run, or else zero.
-func (w *runWatch) successor(ctx context.Context, run store.RunView) (protocol.RunID, error) {
-	if w.task == "" || !run.Status.Terminal() {
-		return protocol.RunID{}, nil
-	}
-	task, err := w.st.GetTask(ctx, w.task)
-	if err != nil || task.ActiveRunID == run.RunID {
-		return protocol.RunID{}, err
-	}
-	return task.ActiveRunID, nil
 }
 
 // journalPage is how many entries are read at once, and shown is how many happenings
@@ -205,10 +184,6 @@ const (
 // journals of operations may go on: a late answer is kept as evidence.
 func (w *runWatch) look(ctx context.Context) error {
 	run, err := w.st.GetRun(ctx, w.id)
-	if err != nil {
-		return err
-	}
-	next, err := w.successor(ctx, run)
 	if err != nil {
 		return err
 	}
@@ -256,10 +231,10 @@ func (w *runWatch) look(ctx context.Context) error {
 			Detail: fmt.Sprintf("only the first %d operation events are shown; see leasehold operation list --all --run %s", len(events), w.id),
 		})
 	}
-	if !next.IsZero() {
+	if next := run.ContinuedAs; next != nil {
 		w.fresh = append(w.fresh, happening{At: run.UpdatedAt, Kind: "run", Subject: next.String(), Detail: "the task continues in this run"})
 	}
-	w.run, w.next = run, next
+	w.run = run
 	w.terms, w.events = terms, seen
 	w.revision = max(w.revision, lastRevision(entries))
 	w.recent = w.recent[max(0, len(w.recent)-shown):]

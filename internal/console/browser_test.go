@@ -73,6 +73,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 		"search": "/search?q=task-", "empty": "/runs?workflow=none", "run-blocked": "/runs/" + s.Blocked().String(),
 	}
 	pages["run-steps"] = "/runs/" + runtest.Checkout(t, s.Scene).String()
+	pages["run-question"] = "/runs/" + runtest.Review(t, s.Scene).String()
 	pages["run-history"], pages["bulk"] = pages["run-doubt"]+"/history", "/bulk/cancel?workflow=test"
 	type page struct{ name, path string }
 	todo := make(chan page, len(pages))
@@ -89,6 +90,8 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 				switch at.name {
 				case "decision", "approval":
 					p.eval(`document.querySelector('details.verdict').open = true; true`)
+				case "inbox", "run-question":
+					p.eval(`document.querySelectorAll('details:has([name=data])').forEach(d => { d.open = true }); true`)
 				case "schedules":
 					p.eval(`document.querySelector('#create').open = true; true`)
 				case "tools", "schedule":
@@ -171,6 +174,12 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 			p.says(`Call "payment" to pay`)
 			act(run, `form[action$="/continue"]`, nil).says("The run continues")
 		},
+		"signal and answer": func() {
+			run := runtest.Review(t, s.Scene)
+			act("/runs/"+run.String(), "#signal", func(p *tab) { p.typeIn("#signal-name", "ping") }).says("1 sent and not received")
+			act("/inbox", "#questions form", nil).says("Signal sent")
+			runtest.Await(t, s.Scene, run, "succeeded")
+		},
 		"did not happen": func() {
 			id := doubts["did_not_happen"]
 			act(card(id), form("did_not_happen"), func(p *tab) { p.typeIn("#did_not_happen-confirm", id[len(id)-4:]) }).says("Decision recorded")
@@ -243,7 +252,7 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("closed: nothing is written") }).says("The gate is closed: because")
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("open: normal operation") }).says("The gate is set")
 	if got := s.Text(`SELECT string_agg(DISTINCT action, ' ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'ada' AND reason = 'because'`); got !=
-		"acknowledge approve assign authorize cancel continue deny gate pause_queue pause_tool query resolve resume_queue resume_tool retry settle snooze" {
+		"acknowledge approve assign authorize cancel continue deny gate pause_queue pause_tool query resolve resume_queue resume_tool retry settle signal snooze" {
 		t.Errorf("the audit log has %q", got)
 	}
 	p.quiet()

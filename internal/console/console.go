@@ -100,6 +100,7 @@ func (c *Console) routes() {
 	post("/runs/{id}/cancel", access.Operator, c.cancelRun)
 	post("/runs/{id}/continue", access.Operator, c.continueRun)
 	c.mux.Handle("POST /bulk/{action}", c.serve(c.applyBulk))
+	post("/runs/{id}/signal", access.Operator, c.sendSignal)
 	post("/retry", access.Operator, c.retryTask)
 	post("/decide", access.Operator, c.decide)
 	post("/care", access.Operator, c.careForMany)

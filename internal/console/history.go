@@ -122,6 +122,8 @@ func entryMoment(j store.JournalEntry) moment {
 		m.What = "Step " + step + " prepared operations"
 	case "checkpoint":
 		m.What = "Checkpoint"
+	case "event":
+		m.What = "Step " + step + " recorded an event"
 	case "note":
 		m.What = strings.TrimSuffix("Recorded for replay: "+step, ": ")
 	case "park":

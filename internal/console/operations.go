@@ -16,6 +16,9 @@ type inboxPage struct {
 	// ByTool counts the doubts of each tool that can be asked about at once.
 	ByTool  []toolDoubts
 	Blocked []store.BlockedRun
+
+	Questions      []store.OpenQuestion
+	OlderQuestions string
 }
 
 // inboxRow is an operation that waits, and how urgent it is.
@@ -49,7 +52,10 @@ func (c *Console) inbox(q *request) error {
 	if view == "" {
 		p.Blocked = blocked
 	}
-	p.Tabs = q.tabsOf("show", "decision", "approval", "contradiction", "mine", "unassigned")
+	if err := c.addQuestions(q, &p, view); err != nil {
+		return err
+	}
+	p.Tabs = q.tabsOf("show", "question", "decision", "approval", "contradiction", "mine", "unassigned")
 	count := map[string]int{}
 	for _, i := range items {
 		if i.AssignedTo == q.person.Name {

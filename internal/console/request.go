@@ -71,7 +71,7 @@ func (q *request) checkAction(least access.Role) error {
 		return errNotYou
 	}
 	if err := q.ParseForm(); err != nil {
-		return mistake{"the form could not be read"}
+		return mistake{"the form could not be read, or is larger than 1 MiB"}
 	}
 	return control.CheckReason(q.by())
 }
@@ -213,6 +213,8 @@ type frame struct {
 var done = map[string]string{
 	"continued": "The run continues when a worker takes it.",
 	"cancelled": "Run cancelled. Operations already sent are still resolved.",
+	"signalled": "Signal sent.",
+	"duplicate": "A signal with this name and key was already sent. Nothing changed.",
 	"retried":   "The task has a new run.",
 	"decided":   "Decision recorded.",
 	"sent":      "Resend authorized. It starts after earlier attempts have timed out.",

@@ -52,7 +52,8 @@ func (s *samples) take(ctx context.Context) error {
 	next.Contract, errs[1] = s.control.Contract(ctx)
 	items, err := s.control.BrowseInbox(ctx, false)
 	blocked, blockedErr := s.control.ListBlockedRuns(ctx)
-	next.Inbox, errs[2] = len(items)+len(blocked), errors.Join(err, blockedErr)
+	questions, questionsErr := s.control.CountQuestions(ctx)
+	next.Inbox, errs[2] = len(items)+len(blocked)+questions, errors.Join(err, blockedErr, questionsErr)
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}

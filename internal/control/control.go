@@ -38,6 +38,7 @@ type plainQueries interface {
 	GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error)
 	LeaseTerms(ctx context.Context, id protocol.RunID) ([]store.LeaseTerm, error)
 	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
+	CountQuestions(ctx context.Context) (int, error)
 	BrowseInbox(ctx context.Context, snoozed bool) ([]store.InboxItem, error)
 	BrowseOverview(ctx context.Context) (store.Overview, error)
 	BrowseThroughput(ctx context.Context) ([]store.Minute, error)

@@ -12,16 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Page sizes of a run's steps.
-const (
-	DefaultStepPage = 200
-	MaxStepPage     = 1000
-)
+// DefaultStepPage is the default number of steps per page.
+const DefaultStepPage = 200
 
 // maxListedOutput is the size in bytes of the largest output in a list of steps.
 const maxListedOutput = 16 << 10
 
-// RunSteps returns a page of a run's steps, including those of the runs that it resumes.
+// RunSteps returns a page of a run's steps, including those of the runs that it resumes. Each
+// call reads all their journal entries, but only the page's outputs.
 func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error) {
 	page := store.StepPage{Steps: []store.StepView{}, Counts: map[store.StepStatus]int{}}
 	if q.Status != "" && !slices.Contains(store.StepStatuses(), q.Status) {
@@ -40,7 +38,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 		page.Counts[st.Status]++
 		switch {
 		case st.Number <= q.After, q.Status != "" && st.Status != q.Status, q.StepID != "" && st.StepID != q.StepID:
-		case len(page.Steps) >= min(cmp.Or(q.Limit, DefaultStepPage), MaxStepPage):
+		case len(page.Steps) >= cmp.Or(q.Limit, DefaultStepPage):
 			page.More = true
 		default:
 			page.Steps, sources = append(page.Steps, st.StepView), append(sources, st.source)
@@ -60,8 +58,12 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	if err != nil {
 		return store.StepPage{}, err
 	}
+	whole := private(run)
 	for i, output := range outputs {
-		addOutput(&page.Steps[i], output, private(run))
+		addOutput(&page.Steps[i], output, whole)
+		if question := page.Steps[i].Question; question != nil {
+			maskQuestion(question, run.Workflow, whole)
+		}
 	}
 	return page, nil
 }

@@ -3,51 +3,88 @@ package control
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
+// planWorkflow is the name of the built-in workflow whose input lists its steps.
+const planWorkflow = "plan"
+
 // step is an unmasked step without its output.
 type step struct {
 	store.StepView
 
-	// source.RunID is the run that last worked on the step.
+	// run last worked on the step.
+	run    protocol.RunID
 	source store.StepSource
+	// retried is set once a retry policy has scheduled another attempt.
+	retried bool
 }
 
-// stepPayload has the members of a payload of store.StepRecords that describe a step. Package
-// workflow defines those of journal entries.
+// stepPayload has the members of a payload of store.StepRecords that describe a step.
 type stepPayload struct {
+	// Package workflow writes these.
 	MS    *int64
 	Sleep *struct{ MS int64 }
-	Note  struct{ Error *struct{ Message string } }
-	// Error is that of a failed attempt.
-	Error       string
-	Operation   store.OperationView
+	Note  struct{ Error *stepError }
+	Child *struct {
+		TaskID   protocol.TaskID `json:"task_id"`
+		Workflow string
+	}
+	Received *struct {
+		protocol.Event
+		Invalid string
+	}
+	Select *struct {
+		Winner protocol.StepID
+		Sent   []protocol.StepID
+	}
+
+	// The worker writes these when an attempt fails or the run parks.
+	Error     string
+	Events    []string
+	Questions []protocol.Question
+
+	// The query adds these.
+	Operation store.OperationView
+	ChildRun  struct {
+		RunID      *protocol.RunID `json:"run_id"`
+		Status     protocol.RunStatus
+		Revision   protocol.Revision
+		FinishedAt time.Time `json:"finished_at"`
+		Error      string
+	} `json:"child_run"`
 	AvailableAt time.Time `json:"available_at"`
+	Buffered    map[string]int
 }
 
 // stepBuilder turns a run's records into steps.
 type stepBuilder struct {
-	run   protocol.RunID
+	run   store.RunView
 	steps []*step
 	byID  map[protocol.StepID]*step
-	// idleSince is the latest time at which the code cannot have been in its next step.
-	idleSince time.Time
+	// signals has the latest step of each signal name, and waiting those that still wait.
+	signals, waiting map[string]*step
+	// idleSince is the time of the latest record, and progressAt that of the latest step.
+	idleSince, progressAt time.Time
 	// attempt holds the failed attempts since the last progress, or is nil.
 	attempt *step
+	// retryable has the local steps that failed since the last backoff.
+	retryable []*step
 	// ended is when the run finished, or zero.
 	ended time.Time
 }
 
 func buildSteps(run store.RunView, records []store.JournalEntry) []*step {
-	b := stepBuilder{run: run.RunID, byID: map[protocol.StepID]*step{}}
+	b := stepBuilder{run: run, byID: map[protocol.StepID]*step{}, signals: map[string]*step{}, waiting: map[string]*step{}}
 	for _, e := range records {
 		b.add(e)
 	}
-	b.addPlanned(run)
+	b.addPlanned()
 	return b.steps
 }
 
@@ -59,37 +96,63 @@ func (b *stepBuilder) add(e store.JournalEntry) {
 		b.addStep(e, p)
 	case "operation":
 		b.addOperation(e, p.Operation)
+	case "event":
+		b.addEvent(e, p)
 	case "note":
 		if p.Note.Error != nil {
-			b.addError(e, p.Note.Error.Message)
+			b.addError(e, *p.Note.Error)
 		}
 	case "retry":
 		b.addAttempt(e, p.Error)
 	case "park":
-		b.attempt = nil
-	case "complete", "fail", "cancel":
-		if b.attempt = nil; e.RunID == b.run {
-			b.ended = e.CreatedAt
-		}
+		b.attempt, b.progressAt = nil, cmp.Or(b.progressAt, e.CreatedAt)
+		b.addWaits(e, p.Events, p.Questions)
+	case "complete", "cancel":
+		b.addEnd(e, store.StepCancelled)
+	case "fail":
+		b.addEnd(e, store.StepFailed)
 	case "now":
 		b.finish(e.CreatedAt, p.AvailableAt)
+		for _, name := range slices.Sorted(maps.Keys(p.Buffered)) {
+			b.addBuffered(name, p.Buffered[name])
+		}
 	}
 	b.idleSince = later(b.idleSince, e.CreatedAt)
 }
 
-// begin returns the step of e without its earlier outcome. Within one run, it keeps its start.
+func (b *stepBuilder) append(view store.StepView) *step {
+	view.Number = len(b.steps) + 1
+	b.steps = append(b.steps, &step{StepView: view})
+	return b.steps[len(b.steps)-1]
+}
+
+// begin returns the step of e, an entry with which the code went on from any wait.
 func (b *stepBuilder) begin(e store.JournalEntry, kind string, start time.Time) *step {
 	st := b.byID[e.StepID]
-	switch {
-	case st == nil || e.StepID == "":
-		st = &step{StepView: store.StepView{Number: len(b.steps) + 1}}
-		b.steps, b.byID[e.StepID] = append(b.steps, st), st
-	case st.source.RunID == e.RunID:
+	if amended := st != nil && st.OperationID != ""; !amended {
+		b.endWaits(e, store.StepCancelled)
+		b.progressAt = e.CreatedAt
+	}
+	return b.restart(st, e, kind, start)
+}
+
+// restart clears the outcome of st, or adds a step if st is nil. Within one run, a step keeps its start.
+func (b *stepBuilder) restart(st *step, e store.JournalEntry, kind string, start time.Time) *step {
+	if st == nil {
+		st = b.append(store.StepView{})
+	} else if st.run == e.RunID {
 		start = st.StartedAt
 	}
 	st.StepView = store.StepView{Number: st.Number, StepID: e.StepID, Kind: kind, StartedAt: start}
-	st.source, b.attempt = store.StepSource{RunID: e.RunID}, nil
+	st.run, st.source, b.attempt = e.RunID, store.StepSource{}, nil
+	if e.StepID != "" {
+		b.byID[e.StepID] = st
+	}
 	return st
+}
+
+func entrySource(e store.JournalEntry) store.StepSource {
+	return store.StepSource{RunID: e.RunID, Revision: e.Revision}
 }
 
 // estimateStart returns the start of work that ended with e and has no recorded duration.
@@ -107,17 +170,19 @@ func (b *stepBuilder) estimateStart(e store.JournalEntry) time.Time {
 
 func (b *stepBuilder) addStep(e store.JournalEntry, p stepPayload) {
 	if p.Sleep != nil {
-		st := b.begin(e, "sleep", e.CreatedAt)
-		st.Status, st.WakeAt = store.StepWaiting, e.CreatedAt.Add(millis(p.Sleep.MS))
+		if until := e.CreatedAt.Add(millis(p.Sleep.MS)); !b.addBackoff(e.StepID, until) {
+			st := b.begin(e, "sleep", e.CreatedAt)
+			st.Status, st.WakeAt = store.StepWaiting, until
+		}
 		return
 	}
 	start := b.estimateStart(e)
 	if p.MS != nil {
 		start = e.CreatedAt.Add(-millis(*p.MS))
 	}
-	st := b.begin(e, "do", start)
+	st := b.beginLocal(e, start)
 	st.end(store.StepSucceeded, e.CreatedAt)
-	st.source.Revision = e.Revision
+	st.source = entrySource(e)
 }
 
 func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView) {
@@ -144,72 +209,90 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 }
 
 // addError records an error that the workflow handled.
-func (b *stepBuilder) addError(e store.JournalEntry, message string) {
-	st := b.byID[e.StepID]
-	if st == nil || st.Kind == "do" {
-		st = b.begin(e, "do", b.estimateStart(e))
+func (b *stepBuilder) addError(e store.JournalEntry, failure stepError) {
+	st := cmp.Or(b.byID[e.StepID], b.unnamedWait())
+	switch {
+	case st == nil || st.Kind == "do":
+		if st = b.beginLocal(e, b.estimateStart(e)); !failure.permanent() {
+			b.retryable = append(b.retryable, st)
+		}
+	case st.Kind == "signal":
+		st.StepID, b.byID[e.StepID] = e.StepID, st
+		delete(b.waiting, st.Target)
 	}
-	// A call that timed out keeps its operation's status, because it may still take effect.
-	if st.Error = message; st.OperationID == "" {
+	// A call or child that timed out keeps its own status, because it may still take effect.
+	if st.Error = failure.Message; !st.outlivesRun() {
 		st.end(store.StepFailed, e.CreatedAt)
 	}
 }
 
-// addAttempt records an error that the workflow returned. The journal does not name its step.
-func (b *stepBuilder) addAttempt(e store.JournalEntry, message string) {
-	if e.RunID != b.run {
+// addEnd records the end of a run. Steps that still wait for a signal get the given status.
+func (b *stepBuilder) addEnd(e store.JournalEntry, status store.StepStatus) {
+	b.endWaits(e, status)
+	if b.attempt, b.progressAt = nil, (time.Time{}); e.RunID != b.run.RunID {
 		return
 	}
-	if b.attempt == nil {
-		b.attempt = b.begin(e, "attempt", b.estimateStart(e))
+	if b.ended = e.CreatedAt; e.StepID == store.ContinueAsNew {
+		st := b.append(store.StepView{Kind: "continue_as_new", StartedAt: e.CreatedAt, RunID: b.run.ContinuedAs})
+		st.run = e.RunID
+		st.end(store.StepSucceeded, e.CreatedAt)
 	}
-	b.attempt.Attempts++
-	b.attempt.Error = message
-	b.attempt.end(store.StepFailed, e.CreatedAt)
 }
 
 // finish settles what depends on the time and on the end of the run. availableAt is when a worker
 // may take the run, or zero.
 func (b *stepBuilder) finish(now, availableAt time.Time) {
-	if st := b.attempt; st != nil {
-		st.Status, st.FinishedAt, st.NextRetryAt = store.StepRetrying, time.Time{}, availableAt
+	if b.attempt != nil {
+		b.attempt.retryAt(availableAt)
+	}
+	if availableAt.After(now) {
+		for _, st := range b.waiting {
+			st.WakeAt = availableAt
+		}
 	}
 	for _, st := range b.steps {
 		switch {
 		case !st.FinishedAt.IsZero():
 		case st.Kind == "sleep" && !st.WakeAt.After(cmp.Or(b.ended, now)):
 			st.end(store.StepSucceeded, st.WakeAt)
-		case !b.ended.IsZero() && st.OperationID == "":
+		case !b.ended.IsZero() && !st.outlivesRun():
 			st.end(store.StepCancelled, b.ended)
 		}
-		if st.source.RunID != b.run {
-			st.FromRun = &st.source.RunID
+		if st.run != b.run.RunID {
+			st.FromRun = &st.run
 		}
 		st.DurationMS = max(0, cmp.Or(st.FinishedAt, now).Sub(st.StartedAt).Milliseconds())
 	}
 }
 
 // addPlanned adds the steps of a plan that the run has not reached.
-func (b *stepBuilder) addPlanned(run store.RunView) {
+func (b *stepBuilder) addPlanned() {
 	var plan struct {
 		Steps []struct {
-			ID   protocol.StepID
-			Tool string
+			ID           protocol.StepID
+			Tool, Signal string
 		}
 	}
-	if run.Workflow != "plan" || json.Unmarshal(run.Input, &plan) != nil {
+	if b.run.Workflow != planWorkflow || json.Unmarshal(b.run.Input, &plan) != nil {
 		return
 	}
 	for _, planned := range plan.Steps {
-		if b.byID[planned.ID] == nil {
-			st := b.begin(store.JournalEntry{StepID: planned.ID}, "call", time.Time{})
-			st.Status, st.Target = store.StepNotStarted, planned.Tool
+		switch wait := b.signals[planned.Signal]; {
+		case b.byID[planned.ID] != nil:
+		case wait != nil && wait.StepID == "":
+			wait.StepID = planned.ID
+		case planned.Signal != "":
+			b.append(store.StepView{StepID: planned.ID, Kind: "signal", Target: planned.Signal, Status: store.StepNotStarted})
+		default:
+			b.append(store.StepView{StepID: planned.ID, Kind: "call", Target: planned.Tool, Status: store.StepNotStarted})
 		}
 	}
 }
 
+func (st *step) outlivesRun() bool { return st.Kind == "call" || st.Kind == "child" }
+
 func (st *step) end(status store.StepStatus, at time.Time) {
-	st.Status, st.FinishedAt, st.WakeAt, st.NextRetryAt = status, at, time.Time{}, time.Time{}
+	st.Status, st.FinishedAt, st.WakeAt, st.NextRetryAt, st.Question = status, at, time.Time{}, time.Time{}, nil
 }
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -49,3 +49,14 @@ func ExampleClient_ApplyBulk() {
 		}
 	}
 }
+
+func ExampleClient_SendSignal() {
+	sent, err := operatorClient().SendSignal(context.Background(), store.Signal{
+		TaskID: "order-1", Name: "payment", Data: []byte(`{"paid": true}`),
+		Key: "evt_81", // makes it safe to send the signal again
+	}, store.Actor{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(sent.RunID, sent.Duplicate)
+}

@@ -172,6 +172,9 @@ func queryOnce[T any](
 		return nil, notSent{err}
 	}
 	defer conn.Release()
+	if ctx.Value(keyedKey{}) != nil {
+		return queryKeyed(ctx, conn, sql, args, scan)
+	}
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err

@@ -4,11 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // -- name: RelayChildUpdates
@@ -50,18 +48,4 @@ func (s *Store) relayOnce(ctx context.Context) (skipped int, err error) {
 		s.hints.send(ChannelRuns)
 		after, skipped = *rows[0].Last, skipped+rows[0].Skipped
 	}
-}
-
-// -- name: ParentOf
-const parentOfSQL = `SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE c.task_id = $1`
-
-// ParentOf returns the parent run of a child task. It is zero for any other task.
-func (s *Store) ParentOf(ctx context.Context, task protocol.TaskID) (protocol.RunID, error) {
-	rows, err := query(ctx, s.pool, true, "read parent", func(int) (string, []any) {
-		return parentOfSQL, []any{string(task)}
-	}, pgx.RowTo[uuid.UUID])
-	if err != nil || len(rows) == 0 {
-		return protocol.RunID{}, err
-	}
-	return protocol.RunID(rows[0]), nil
 }

@@ -134,6 +134,16 @@ func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, e
 	})
 }
 
+// -- name: CountQuestions
+const countQuestionsSQL = `SELECT coalesce(sum(jsonb_array_length(w.questions)), 0)
+  FROM (SELECT x.questions FROM leasehold.run_waits x WHERE x.questions IS NOT NULL LIMIT $1) w`
+
+// CountQuestions counts the open questions of up to MaxCounted runs.
+func (s *Store) CountQuestions(ctx context.Context) (int, error) {
+	counts, err := selectRows(ctx, s, "count questions", countQuestionsSQL, []any{MaxCounted}, pgx.RowTo[int])
+	return one("question count", counts, err)
+}
+
 // -- name: ReadEvents
 const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at FROM leasehold.read_events($1, $2, $3, $4)`
 

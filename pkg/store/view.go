@@ -68,6 +68,11 @@ type RunView struct {
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
 	// LastError is the error of the last attempt while the run is retried. Lists leave it out.
 	LastError json.RawMessage `json:"last_error,omitempty"`
+	// Parent is the parent run of a child task. Lists leave it out.
+	Parent *protocol.RunID `json:"parent_run_id,omitempty"`
+	// ContinuedFrom and ContinuedAs link the runs of a continue-as-new. Lists leave them out.
+	ContinuedFrom *protocol.RunID `json:"continued_from,omitempty"`
+	ContinuedAs   *protocol.RunID `json:"continued_as,omitempty"`
 }
 
 // OperationView is an operation as a person sees it.
@@ -219,6 +224,11 @@ type RunFilter struct {
 	Labels string
 }
 
+// otherRuns selects the other runs of r's task as x. Continue-as-new ends one run and creates the
+// next with one timestamp.
+const otherRuns = `(SELECT ` + runRow + ` FROM leasehold.agent_runs x UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x) x
+     WHERE $6 AND x.task_id = r.task_id AND x.run_id <> r.run_id`
+
 // -- name: ListRuns
 const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
     r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,
@@ -226,6 +236,9 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
     CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
     r.created_at, r.updated_at, r.finished_at, t.compensates,
     (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at,
+    (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE $6 AND c.task_id = r.task_id),
+    (SELECT x.run_id FROM ` + otherRuns + ` AND x.finished_at = r.created_at AND x.result ? 'continued_with' LIMIT 1),
+    (SELECT x.run_id FROM ` + otherRuns + ` AND x.created_at = r.finished_at AND r.result ? 'continued_with' LIMIT 1),
     e.payload -> 'blocked', CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END
   FROM (SELECT ` + runRow + ` FROM leasehold.agent_runs x
         UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x WHERE $8) r
@@ -271,14 +284,16 @@ func (s *Store) runs(
 			r                        RunView
 			owner                    *string
 			resumed, undoes, undoing *uuid.UUID
+			parent, previous, next   *uuid.UUID
 		)
 		err := row.Scan((*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority,
 			(*string)(&r.Status), (*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &resumed, &owner,
 			(*int64)(&r.Epoch), &r.ExpiresAt, &r.Why, (*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure),
 			(*[]byte)(&r.Checkpoint), &r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &undoes, &undoing,
-			&r.ArchivedAt, &r.Blocked, (*[]byte)(&r.LastError))
+			&r.ArchivedAt, &parent, &previous, &next, &r.Blocked, (*[]byte)(&r.LastError))
 		r.Owner = deref(owner)
 		decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
+		r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
 		r.ResumedFrom = (*protocol.RunID)(resumed)
 		r.Compensates, r.CompensatedBy = (*protocol.RunID)(undoes), (*protocol.RunID)(undoing)
 		if r.Owner == "" {

@@ -13,6 +13,7 @@ type StepStatus string
 // The states of a step.
 const (
 	StepNotStarted StepStatus = "not_started" // only a plan knows its steps in advance
+	StepBuffered   StepStatus = "buffered"    // signals that no step has received
 	StepWaiting    StepStatus = "waiting"
 	StepRunning    StepStatus = "running"
 	StepRetrying   StepStatus = "retrying"
@@ -24,7 +25,7 @@ const (
 
 // StepStatuses returns all states of a step.
 func StepStatuses() []StepStatus {
-	return []StepStatus{StepSucceeded, StepFailed, StepUnknown, StepRetrying, StepRunning, StepWaiting, StepCancelled, StepNotStarted}
+	return []StepStatus{StepSucceeded, StepFailed, StepUnknown, StepRetrying, StepRunning, StepWaiting, StepCancelled, StepBuffered, StepNotStarted}
 }
 
 // StepView is a step of a run, as the CLI, the API and the console show it.
@@ -32,10 +33,11 @@ type StepView struct {
 	// Number is the position among all steps of the run, from 1.
 	Number int             `json:"number"`
 	StepID protocol.StepID `json:"step_id,omitempty"`
-	// Kind is do, call, sleep or attempt. An attempt has no StepID: it stands for consecutive
-	// executions of the workflow that returned an error.
+	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. An attempt stands
+	// for consecutive executions of the workflow that returned an error. The last two have no
+	// StepID, and a signal may have none until it is received.
 	Kind string `json:"kind"`
-	// Target is the tool of a call.
+	// Target is the tool of a call, the name of a signal or the workflow of a child.
 	Target string     `json:"target,omitempty"`
 	Status StepStatus `json:"status"`
 	// Detail explains the status. Its wording may change.
@@ -55,6 +57,12 @@ type StepView struct {
 	Error         string `json:"error,omitempty"`
 	// OperationID is the latest operation of a call.
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
+	// TaskID is the task of a child.
+	TaskID protocol.TaskID `json:"task_id,omitempty"`
+	// RunID is the latest run of a child, or the run that continues this one.
+	RunID *protocol.RunID `json:"run_id,omitempty"`
+	// Question is set while a signal step waits for an operator's answer.
+	Question *protocol.Question `json:"question,omitempty"`
 	// FromRun is the earlier run that executed the step, if this run resumes it.
 	FromRun *protocol.RunID `json:"from_run,omitempty"`
 }
@@ -66,7 +74,7 @@ type StepQuery struct {
 	Status StepStatus
 	// After is the Number of the last step of the previous page.
 	After int
-	// Limit is the page size: 200 by default, and at most 1,000.
+	// Limit is the page size: 200 by default, and at most 1,000 in the API.
 	Limit int
 }
 

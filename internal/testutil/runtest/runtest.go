@@ -68,3 +68,36 @@ func Checkout(t testing.TB, s *ledgertest.Scene) protocol.RunID {
 	Await(t, s, id, "retrying")
 	return id
 }
+
+// Review returns a run of the task "review". It has called a child, and waits in a select for the
+// signal "approval", which it asks for, the signal "withdraw" or a timer. It then continues
+// as a new run, which fails on the signal "close".
+func Review(t testing.TB, s *ledgertest.Scene) protocol.RunID {
+	t.Helper()
+	type approval struct {
+		Approved bool `json:"approved"`
+	}
+	deposit := workflow.Define("deposit", func(ctx context.Context, run *workflow.Run, account string) (string, error) {
+		_, err := run.Call(ctx, "charge", "pay", map[string]int{"amount": 5})
+		return "paid from " + account, err
+	})
+	review := workflow.Define("review", func(ctx context.Context, run *workflow.Run, approved bool) (string, error) {
+		if approved {
+			reason, err := workflow.Signal[string]("close").Receive(ctx, run, "end")
+			return "", workflow.Fail(errors.Join(err, errors.New(reason)))
+		}
+		if _, err := deposit.Call(ctx, run, "reserve", "DE-4711"); err != nil {
+			return "", err
+		}
+		ask := workflow.Signal[approval]("approval").Ask(ctx, run, "ask", "Refund 49 EUR to DE-4711?")
+		_, err := workflow.Select(ctx, run, "decide", ask,
+			workflow.Signal[string]("withdraw").Next(ctx, run, "withdrawn"), workflow.Timer(ctx, run, "limit", time.Hour))
+		if err != nil {
+			return "", err
+		}
+		return "", workflow.ContinueAsNew(true)
+	})
+	id := Start(t, s, review, deposit)
+	Await(t, s, id, "waiting for signal approval, signal withdraw")
+	return id
+}

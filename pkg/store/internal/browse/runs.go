@@ -6,6 +6,7 @@ const RunActivity = `CASE
       WHEN e.payload ? 'blocked' THEN format('blocked: %s (recorded: %s; requested: %s)',
         e.payload #>> '{blocked,reason}', e.payload #>> '{blocked,recorded}', e.payload #>> '{blocked,requested}')
       WHEN l.owner IS NOT NULL AND l.expires_at > clock_timestamp() THEN 'executing'
+      WHEN w.run_id IS NOT NULL AND e.payload ? 'events' THEN 'waiting for ' || (` + awaited + `)
       WHEN w.run_id IS NOT NULL THEN 'waiting for ' || w.remaining || ' operation(s)'
       WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = r.queue) THEN 'queued, and its queue is paused'
       WHEN e.payload ? 'missing_tool' THEN 'waiting for a worker with tool ' || (e.payload ->> 'missing_tool')
@@ -15,6 +16,17 @@ const RunActivity = `CASE
       WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
       ELSE 'nothing will wake it'
     END`
+
+// awaited describes the keys of a wait w that includes signals or children. Only a signal's name
+// has no slash. The wait counts finished keys down, and does not remove them.
+const awaited = `SELECT CASE
+        WHEN e.payload ? 'any' THEN concat_ws(', ', k.signals, nullif(k.children, 0) || ' child task(s)', nullif(k.calls, 0) || ' operation(s)')
+        WHEN k.calls = 0 THEN w.remaining || ' child task(s)'
+        ELSE w.remaining || ' child task(s) and operation(s)' END
+      FROM (SELECT left(string_agg('signal ' || id, ', ') FILTER (WHERE id NOT LIKE '%/%'), 500) AS signals,
+              count(*) FILTER (WHERE id LIKE '%/%' AND id NOT LIKE '%/%/%/%') AS children,
+              count(*) FILTER (WHERE id LIKE '%/%/%/%') AS calls
+            FROM unnest(w.operations) id) k`
 
 // LastEntry joins the latest journal entry of a running run r as e.
 const LastEntry = `
@@ -62,7 +74,7 @@ const runsPage = `
     CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + LastEntry + `
     LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
     LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
-    LEFT JOIN LATERAL (SELECT y.run_id, y.remaining FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
+    LEFT JOIN LATERAL (SELECT y.run_id, y.remaining, y.operations FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
     LEFT JOIN LATERAL (SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = f.run_id
                        ORDER BY y.epoch DESC LIMIT 1) j ON true
   ) r ON true

@@ -17,7 +17,12 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
   SELECT l.run_id, e.revision, e.kind, coalesce(e.step_id, ''), e.payload, e.created_at
   FROM line l CROSS JOIN LATERAL (
     SELECT j.revision, j.kind, j.step_id, j.created_at,
-      CASE WHEN j.kind IN ('step','note','retry') AND jsonb_typeof(j.payload) = 'object' THEN j.payload - 'do' END AS payload
+      CASE WHEN j.kind = 'event' THEN (j.payload #- '{received,data}') || jsonb_build_object('child_run', (
+          SELECT to_jsonb(c) FROM leasehold.agent_tasks t CROSS JOIN LATERAL (
+            SELECT ` + childRun + ` FROM leasehold.agent_runs x WHERE x.run_id = t.active_run_id
+            UNION ALL SELECT ` + childRun + ` FROM leasehold.archived_runs x WHERE x.run_id = t.active_run_id LIMIT 1) c
+          WHERE t.task_id = j.payload #>> '{child,task_id}'))
+        WHEN j.kind IN ('step','note','retry','park') AND jsonb_typeof(j.payload) = 'object' THEN j.payload - 'do' END AS payload
     FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.run_journal x WHERE x.run_id = l.run_id
           UNION ALL
           SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.archived_run_journal x WHERE x.run_id = l.run_id) j
@@ -28,10 +33,15 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     UNION ALL SELECT 0, 'lease', NULL, x.created_at, NULL FROM leasehold.lease_journal x WHERE x.run_id = l.run_id
     UNION ALL SELECT 0, 'lease', NULL, x.created_at, NULL FROM leasehold.archived_lease_journal x WHERE x.run_id = l.run_id
     UNION ALL
-    SELECT 0, 'now', NULL, clock_timestamp(),
-      (SELECT jsonb_build_object('available_at', q.available_at) FROM leasehold.run_queue q WHERE q.run_id = l.run_id)
+    SELECT 0, 'now', NULL, clock_timestamp(), jsonb_build_object(
+      'available_at', (SELECT q.available_at FROM leasehold.run_queue q WHERE q.run_id = l.run_id),
+      'buffered', (SELECT jsonb_object_agg(s.name, s.count) FROM (
+        SELECT x.name, count(*) FROM leasehold.run_events x
+        WHERE x.run_id = l.run_id AND NOT x.received AND x.child_run_id IS NULL GROUP BY x.name) s))
     WHERE l.depth = 0 OFFSET 0) e
   ORDER BY l.depth DESC, e.kind = 'now', e.created_at, e.revision, length(e.step_id), e.step_id`
+
+const childRun = `x.run_id, x.status, x.revision, x.finished_at, coalesce(x.failure ->> 'error', x.failure ->> 'message') AS error`
 
 const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status, x.attempts, x.hold, x.attention,
     x.next_attempt_at, x.created_at, x.updated_at`
@@ -46,9 +56,11 @@ const StepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output
     coalesce(e.basis, ''), CASE WHEN s.fits OR o.hidden IS NULL THEN e.evidence END
   FROM unnest($1::uuid[], $2::bigint[], $3::text[]) WITH ORDINALITY q(run_id, revision, operation_id, n)
   LEFT JOIN LATERAL (
-    SELECT y.payload -> 'do' AS output FROM (
-      SELECT x.payload FROM leasehold.run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision
-      UNION ALL SELECT x.payload FROM leasehold.archived_run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision) y
+    SELECT CASE y.kind WHEN 'step' THEN y.payload -> 'do' WHEN 'event' THEN y.payload #> '{received,data}'
+      WHEN 'complete' THEN y.payload END AS output
+    FROM (
+      SELECT x.kind, x.payload FROM leasehold.run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision
+      UNION ALL SELECT x.kind, x.payload FROM leasehold.archived_run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision) y
     OFFSET 0) j ON true
   LEFT JOIN LATERAL (
     SELECT x.status, x.result, x.request_body, x.capabilities -> 'hidden' AS hidden

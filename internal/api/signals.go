@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+type newSignal struct {
+	Name     string          `json:"name"`
+	Data     json.RawMessage `json:"data,omitempty" doc:"any JSON value up to 1 MiB; null by default"`
+	Key      string          `json:"key,omitempty" doc:"signals with the same name and key are delivered once"`
+	Question string          `json:"question,omitempty" doc:"step id of a question; the signal is refused unless that question is open"`
+	Reason   string          `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log with your name."`
+}
+
+type signalInput struct {
+	ID   string `path:"id"`
+	Body newSignal
+}
+
+func (a *API) signalRoutes() {
+	for target, summary := range map[string]string{
+		"run":  "Send a signal to one run",
+		"task": "Send a signal that follows a task through continue-as-new",
+	} {
+		register(a, access.Operator, huma.Operation{
+			OperationID: "signal-" + target, Method: http.MethodPost, Path: "/" + target + "s/{id}/signals", Tags: []string{target + "s"},
+			Summary: summary, Errors: []int{http.StatusNotFound}, MaxBodyBytes: protocol.MaxSignalBytes + maxBody,
+		}, func(ctx context.Context, in *signalInput) (_ *body[store.SentSignal], err error) {
+			signal := store.Signal{Name: in.Body.Name, Data: in.Body.Data, Key: in.Body.Key, Question: protocol.StepID(in.Body.Question)}
+			if target == "task" {
+				signal.TaskID = protocol.TaskID(in.ID)
+			} else if signal.RunID, err = (RunID{in.ID}).parse(); err != nil {
+				return nil, err
+			}
+			return answer(a.Control.SendSignal(ctx, signal, by(ctx, in.Body.Reason)))
+		})
+	}
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "list-questions", Method: http.MethodGet, Path: "/inbox/questions", Tags: []string{"runs"},
+		Summary: "List open questions, the newest first",
+	}, func(ctx context.Context, in *struct {
+		Earlier
+		Paging
+	},
+	) (*body[list[store.OpenQuestion]], error) {
+		page, err := in.page(in.Before)
+		if err != nil {
+			return nil, err
+		}
+		return paged(a.Control.Questions(ctx, page))
+	})
+}

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func (e *env) runSignal() *cobra.Command {
+	var (
+		signal store.Signal
+		data   string
+	)
+	cmd := &cobra.Command{
+		Use:   "signal {RUN | TASK} NAME",
+		Short: "Send a signal to a run, or answer its question",
+		Long: `Send a signal. It is buffered until the workflow receives it. A signal to a run
+reaches only that run; a signal to a task follows it through continue-as-new.
+Signalling a finished run is a conflict (exit code 4).`,
+		Example: `  leasehold run signal order-1 approval --data '{"approved": true}'
+  leasehold run signal order-1 payment --data @payment.json --key evt_81`,
+		Args: exactArgs("RUN", "NAME"),
+		RunE: e.withLedger(func(ctx context.Context, l ledger, args []string) (err error) {
+			signal.Name = args[1]
+			if signal.Data, err = signalData(data); err != nil {
+				return usageError{fmt.Errorf("--data: %w", err)}
+			}
+			return e.sendSignal(ctx, l, args[0], signal)
+		}),
+	}
+	cmd.Flags().StringVar(&data, "data", "null", "the signal's data as JSON, or @FILE")
+	cmd.Flags().StringVar(&signal.Key, "key", "", "deliver signals with this name and key only once")
+	cmd.Flags().StringVar((*string)(&signal.Question), "question", "", "send only if this step's question is still open")
+	return cmd
+}
+
+func signalData(text string) ([]byte, error) {
+	if name, ok := strings.CutPrefix(text, "@"); ok {
+		content, err := document.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		text = strings.TrimPrefix(string(content), "\ufeff")
+	}
+	if text == "" {
+		return nil, errors.New("must be JSON, and is empty")
+	}
+	return []byte(text), nil
+}
+
+func (e *env) sendSignal(ctx context.Context, l ledger, id string, signal store.Signal) error {
+	if err := protocol.ValidateSignalName(signal.Name); err != nil {
+		return usageError{err}
+	}
+	run, byTask, err := findRun(ctx, l, id)
+	if err != nil {
+		return err
+	}
+	if signal.TaskID = run.TaskID; !byTask {
+		signal.RunID = run.RunID
+	}
+	sent, err := l.SendSignal(ctx, signal, e.by())
+	if err != nil {
+		return err
+	}
+	outcome := "sent"
+	if sent.Duplicate {
+		outcome = "duplicate"
+	}
+	return e.print(sent, nil, [][]string{{sent.RunID.String(), outcome}})
+}
+
+func (e *env) runQuestions() *cobra.Command {
+	var p pageFlags
+	cmd := &cobra.Command{
+		Use: "questions", Short: `List open questions, which "run signal" answers`, Example: `  leasehold run questions`,
+		Args: noArgs,
+		RunE: e.withLedger(func(ctx context.Context, l ledger, _ []string) error {
+			list, err := readList(e, p, store.OpenQuestion.Cursor, func(page store.Page) ([]store.OpenQuestion, error) { return l.ListQuestions(ctx, page) })
+			if err != nil {
+				return err
+			}
+			rows := make([][]string, len(list))
+			for i, q := range list {
+				rows[i] = []string{string(q.TaskID), q.Signal, string(q.Step), q.Text, compactJSON(q.Example), q.Problem, stamp(q.Since)}
+			}
+			return e.print(list, []string{"task", "signal", "step", "question", "example", "problem", "since"}, rows)
+		}),
+	}
+	p.add(cmd)
+	return cmd
+}

@@ -1,0 +1,117 @@
+package cli_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+	plans "github.com/leasehold/leasehold/pkg/workflow/plan"
+)
+
+func (s *served) expectQuestions(texts ...string) {
+	s.t.Helper()
+	for via, request := range map[string]string{"cli": "run questions", "remote-cli": "run questions", "api": "/inbox/questions", "console": "/inbox"} {
+		s.expect(via, request, 200, texts...)
+	}
+}
+
+func TestQuestionIsAnsweredAndItsTaskContinues(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	id := runtest.Review(t, s.Scene)
+	run, child := id.String(), s.activeRun(string(protocol.ChildTaskID(id, "reserve")))
+	s.expectQuestions("Refund 49 EUR", "approved")
+	s.expect("console", "/inbox", 200, "<title>(1)")
+	s.expectRunViews(run, "Refund 49 EUR", "paid from DE-4711", child)
+	s.expect("remote-cli", "run show "+child, 200, "parent         "+run)
+	s.expect("console", "/runs/"+child, 200, `href="/runs/`+run)
+
+	s.expect("cli", `run signal review approval --data {"aproved":true}`, 200)
+	runtest.Await(t, s.Scene, id, "waiting for signal")
+	s.expectQuestions("aproved")
+	early := "run signal review close --key k --data @" + s.file("data.json", "\ufeff\"out of stock\"\r\n")
+	s.expect("cli", early, 200, "sent")
+	s.expect("remote-cli", early, 200, "duplicate")
+	s.expectSteps("review", "reserve child succeeded, limit sleep waiting, ask signal waiting, signal waiting, signal buffered")
+
+	answer := "/runs/" + run + `/signal name=approval&question=ask&data={"approved":true}&reason=fine`
+	s.expect("console", answer, 200, "Signal sent")
+	s.expect("console", answer, 409)
+	s.expectQuestions("!Refund")
+	code, out, messages := s.as("vera", "run", "watch", run, "--interval", "100ms")
+	next := s.activeRun("review")
+	if code != cli.ExitRunFailed || !strings.Contains(out, "run\t"+next) || !strings.Contains(messages, "out of stock") {
+		t.Errorf("watch: exit code %d\n%s%s", code, out, messages)
+	}
+
+	s.archive()
+	s.expectSteps(run, "reserve child succeeded, limit sleep cancelled, ask signal succeeded, signal cancelled, decide select succeeded, continue_as_new succeeded")
+	s.expectRunViews(run, "sent by otto", "ask was first", "approved", child, next)
+	s.expectSteps("review", "end signal succeeded")
+	s.expect("cli", "run show review", 200, "continues      "+run)
+}
+
+func TestHiddenFieldsAreMaskedAcrossParentAndChild(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	id := runtest.Review(t, s.Scene)
+	s.rewrite(`UPDATE leasehold.tool_operations SET capabilities = capabilities || '{"hidden": {"request": ["/account"]}}'`)
+	s.expectRunViews(id.String(), "reserve", "!DE-4711")
+	s.expectQuestions("approval", "!DE-4711")
+	// Now only the parent has a hidden field.
+	s.rewrite(`UPDATE leasehold.tool_operations SET run_id = '` + id.String() + `'`)
+	s.expect("cli", "run show -o json "+string(protocol.ChildTaskID(id, "reserve")), 200, "!DE-4711")
+}
+
+func TestStepsShowSignalTimeoutsAndChildren(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	broken := workflow.Define("broken", func(context.Context, *workflow.Run, int) (int, error) {
+		return 0, workflow.Fail(errors.New("no stock"))
+	})
+	id := runtest.Start(t, s.Scene, workflow.New("parent", func(ctx context.Context, run *workflow.Run) (any, error) {
+		limited, cancel := context.WithTimeout(ctx, time.Hour)
+		defer cancel()
+		_, _ = workflow.Signal[int]("reply").Receive(limited, run, "wait")
+		_, _ = broken.Call(ctx, run, "first", 1)
+		return workflow.Child[int, int]("no-worker").Call(ctx, run, "second", 2)
+	}), broken)
+	runtest.Await(t, s.Scene, id, "waiting for signal reply")
+	if wait := s.expectSteps("parent", "signal waiting")[0]; wait.WakeAt.IsZero() {
+		t.Errorf("the wait has no timeout: %+v", wait)
+	}
+	s.rewrite(`UPDATE leasehold.run_journal SET payload = '{"note": {"timeout_ms": 0}}' WHERE kind = 'note';
+		UPDATE leasehold.run_queue SET ready = true, available_at = now()`)
+	s.Until("the second child", func() bool { return s.Text(`SELECT count(*)::text FROM leasehold.child_tasks`) == "2" })
+	runtest.Await(t, s.Scene, id, "waiting for 1 child task(s)")
+	s.expectSteps("parent", "wait signal failed, first child failed, second child waiting")
+	s.expectRunViews(id.String(), "deadline exceeded", "no stock")
+}
+
+func TestQuestionsOfPlansAreListedOnce(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	runtest.Start(t, s.Scene, plans.New())
+	tasks := []string{`- {task_id: silent, workflow: plan, input: {steps: [{id: ask, signal: go}]}}`}
+	for i := range 51 {
+		tasks = append(tasks, fmt.Sprintf(`- {task_id: t%d, workflow: plan, input: {steps: [{id: ask, signal: go, question: ship-%d}]}}`, i, i))
+	}
+	s.expect("cli", "task create -f "+s.file("tasks.yaml", strings.Join(tasks, "\n")), 200)
+	s.Until("all runs wait", func() bool { return s.Text(`SELECT count(*)::text FROM leasehold.run_waits`) == "52" })
+	s.expectSteps("silent", "ask signal waiting")
+	for via, request := range map[string]string{"remote-cli": "run questions", "api": "/inbox/questions?", "console": "/inbox"} {
+		rows := s.walk(via, request, `ship-\d+`)
+		for i := range 51 {
+			if n := rows[fmt.Sprint("ship-", i)]; n != 1 {
+				t.Errorf("%s lists question %d %d times", via, i, n)
+			}
+		}
+	}
+}

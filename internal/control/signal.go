@@ -1,0 +1,50 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// SendSignal sends a signal to a run or a task. The reason is optional, because applications
+// send signals too.
+func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.Actor) (store.SentSignal, error) {
+	sent, err := s.store.SendSignal(ctx, signal, by)
+	if invalid, ok := errors.AsType[*protocol.FieldError](err); ok {
+		err = FieldError{invalid.Field, "is not valid: " + invalid.Err.Error()}
+	}
+	return sent, err
+}
+
+// ListQuestions returns up to p.Limit open questions, newest first.
+func (s *Service) ListQuestions(ctx context.Context, p store.Page) ([]store.OpenQuestion, error) {
+	questions, err := s.store.ListQuestions(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	tasks := make([]protocol.TaskID, len(questions))
+	for i, q := range questions {
+		tasks[i] = q.TaskID
+	}
+	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
+	if err != nil {
+		return nil, err
+	}
+	for i, q := range questions {
+		maskQuestion(&questions[i].Question, q.Workflow, slices.Contains(private, q.TaskID))
+	}
+	return questions, nil
+}
+
+// Questions returns a page of open questions, newest first.
+func (s *Service) Questions(ctx context.Context, p store.Page) (Page[store.OpenQuestion], error) {
+	return ReadPage(p, store.OpenQuestion.Cursor, func(p store.Page) ([]store.OpenQuestion, error) { return s.ListQuestions(ctx, p) })
+}
+
+// maskQuestion hides text that code may have built from a hidden field. A plan's question is literal.
+func maskQuestion(q *protocol.Question, workflow string, private bool) {
+	q.Text, q.Problem = maskText(q.Text, private && workflow != planWorkflow), maskText(q.Problem, private)
+}
