@@ -65,7 +65,7 @@ func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report
 	if err != nil {
 		return Report{}, err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
+	defer func() { err = errors.Join(withContextError(ctx, err), db.Close()) }()
 	conn, err := db.Conn(ctx)
 	if err != nil {
 		return Report{}, fmt.Errorf("connect: %w", err)
@@ -89,6 +89,15 @@ func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report
 		return err
 	})
 	return report, err
+}
+
+// withContextError makes err match the error of an ended context. The driver reports a statement
+// that was interrupted at some points only as a closed connection.
+func withContextError(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
 // run is one Up under the lock.

@@ -76,7 +76,7 @@ func readStatus(ctx context.Context, r release, dsn string) (_ State, err error)
 	if err != nil {
 		return State{}, err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
+	defer func() { err = errors.Join(withContextError(ctx, err), db.Close()) }()
 	conn, err := db.Conn(ctx)
 	if err != nil {
 		return State{}, fmt.Errorf("connect: %w", err)
