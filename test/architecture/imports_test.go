@@ -139,7 +139,7 @@ func TestImportsFlowOneWay(t *testing.T) {
 // module is not named like a part of ours.
 func TestAModuleOfTheExamplesUsesWhatAStrangerCanUse(t *testing.T) {
 	t.Parallel()
-	packages := listIn(t, "examples/customadapter")
+	packages := append(listIn(t, "examples/customadapter"), listIn(t, "examples/order")...)
 	for _, p := range packages {
 		if ours(p.ImportPath) {
 			t.Errorf("%s is named like a part of this module, and could import internal/", p.ImportPath)

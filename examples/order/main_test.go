@@ -1,0 +1,28 @@
+package main
+
+import (
+	"context"
+	"io"
+	"log"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestProgramShipsOrRefunds(t *testing.T) {
+	t.Parallel()
+	for answer, want := range map[string]string{"y": "shipped as parcel-1", "n": `refund "payment-1"`} {
+		t.Run(answer, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			var out strings.Builder
+			printer := log.New(&out, "", 0)
+			err := run(ctx, strings.NewReader(answer), printer)
+			printer.SetOutput(io.Discard)
+			if got := out.String(); err != nil || !strings.HasPrefix(got, "charge 900\nShip the piano?") || !strings.Contains(got, want) {
+				t.Errorf("%v\n%s", err, got)
+			}
+		})
+	}
+}
