@@ -139,7 +139,9 @@ BEGIN
   v_tasks := ARRAY(
     SELECT DISTINCT r.task_id FROM unnest(v_page) AS i(id)
     CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = i.id OFFSET 0) r
-    WHERE r.finished_at <= now() - retention_of(r.tenant_id, r.workflow, r.queue, p_tenant, p_workflow, p_queue, p_age_ms));
+    WHERE r.finished_at <= now() - retention_of(r.tenant_id, r.workflow, r.queue, p_tenant, p_workflow, p_queue, p_age_ms)
+      -- A task that keeps continuing as new has many old runs, which are not worth locking.
+      AND NOT task_is_live(r.task_id));
 
   -- In the order of everybody: tasks, runs, operations.
   v_tasks := ARRAY(SELECT t.task_id FROM agent_tasks t WHERE t.task_id = ANY (v_tasks) AND t.compensates IS NULL

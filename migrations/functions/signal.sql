@@ -53,3 +53,9 @@ BEGIN
   RETURN NEXT;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;
+
+-- first_journal_format keeps a plan with a signal step from workers of format 1, which would fail
+-- it as invalid. It has no settings, so that it is inlined.
+CREATE OR REPLACE FUNCTION leasehold.first_journal_format(p_workflow text, p_input jsonb) RETURNS integer
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
+$$ SELECT CASE WHEN p_workflow = 'plan' AND p_input @? '$.steps[*].signal' THEN 2 ELSE 1 END $$;

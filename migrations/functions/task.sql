@@ -39,9 +39,9 @@ BEGIN
 
   -- No subscripts: each would scan its array of variable-length values from the start.
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
-                          deadline, created_at, updated_at)
+                          deadline, created_at, updated_at, journal_format)
   SELECT q.run_id, q.task_id, 'pending', q.tenant, q.workflow, q.queue, q.priority,
-         coalesce(q.input, 'null'), q.max_attempts, q.deadline, v_at, v_at
+         coalesce(q.input, 'null'), q.max_attempts, q.deadline, v_at, v_at, first_journal_format(q.workflow, q.input)
   FROM unnest(v_new, v_run, p_task, p_tenant, p_workflow, p_queue, p_priority, p_input, p_max_attempts, p_deadline)
          AS q(created, run_id, task_id, tenant, workflow, queue, priority, input, max_attempts, deadline)
   WHERE q.created;
@@ -181,7 +181,7 @@ BEGIN
                           resumed_from, created_at, updated_at, journal_format)
   VALUES (v_new, p_task, 'pending', v_old.tenant_id, v_old.workflow, v_old.queue, v_old.priority, v_old.input,
           v_old.max_attempts, CASE WHEN p_fresh THEN NULL ELSE v_old.run_id END, v_at, v_at,
-          CASE WHEN p_fresh THEN 1 ELSE v_old.journal_format END);
+          CASE WHEN p_fresh THEN first_journal_format(v_old.workflow, v_old.input) ELSE v_old.journal_format END);
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, v_at);
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = v_at WHERE t.task_id = p_task;
   INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)

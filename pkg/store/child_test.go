@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -152,5 +154,21 @@ func TestParentReadsAnArchivedChildAndIsArchivedWithItsEvents(t *testing.T) {
 	rows = slices.DeleteFunc(rows, func(r store.ArchivedRow) bool { return r.Kind != "message" })
 	if left := b.text(`SELECT count(*)::text FROM leasehold.run_events`); err != nil || len(rows) != 2 || left != "0" {
 		t.Errorf("%d events are archived and %s are left: %v", len(rows), left, err)
+	}
+}
+
+func TestArchiveWalksPastAYoungChildWithAnOldID(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	parent := b.running()
+	b.running().must(store.WriteComplete, nil)
+	b.until("the retention to end", func() bool {
+		return b.text(`SELECT (max(finished_at) < now() - interval '1 second')::text FROM leasehold.agent_runs`) == "true"
+	})
+	for i := range 14 { // two pages
+		b.child(parent, protocol.StepID(strconv.Itoa(i)))
+	}
+	if moved := b.archive(store.Retention{{After: time.Second}}); moved.Tasks != 1 {
+		t.Errorf("archived %+v", moved)
 	}
 }

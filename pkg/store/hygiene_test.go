@@ -21,6 +21,7 @@ var unpinned = map[string]string{
 	"operation_may_become": "inlined into the trigger's expression; reads no table",
 	"acts_twice":           "inlined into the trigger's expression; reads no table",
 	"mark":                 "inlined; reads no table",
+	"first_journal_format": "inlined; reads no table",
 	"milliseconds":         "inlined; reads no table",
 	"new_run_id":           "inlined; reads no table",
 

@@ -117,6 +117,7 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 		log := w.log.With("run_id", a.Lease.RunID, "owner", a.Lease.Owner, "epoch", a.Lease.Epoch)
 		if a.Exhausted {
 			w.metrics.LeaseAcquired("exhausted")
+			signal(w.childUpdates)
 			log.WarnContext(ctx, "run failed without an execution: attempts or deadline used up",
 				"revision", a.Revision, "attempt", a.Attempt)
 			w.cfg.Tracer.RunEnded(tracing.Ended{

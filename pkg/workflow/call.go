@@ -3,7 +3,6 @@ package workflow
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -85,19 +84,19 @@ func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {
 		return nil, err
 	}
 	batch, err := r.newBatch(calls, recordDeadline)
-	if err == nil {
-		err = batch.start(ctx)
-	}
 	if err != nil {
 		return nil, r.fail(id, err)
 	}
-	err = batch.await(ctx, batch.calls...)
-	// Released programs may rely on a call being sent after its timeout.
-	_, cancellable := r.backend.(EventBackend)
-	if err == nil || cancellable && r.options.Strict && r.over() == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return batch.finish(ctx, id)
+	if err := batch.start(ctx); err != nil {
+		if r.cancelsOnTimeout(ctx, err) {
+			return nil, batch.abandon(ctx, id)
+		}
+		return nil, r.fail(id, err)
 	}
-	return nil, r.fail(id, err)
+	if err := batch.await(ctx, batch.calls...); err != nil && !r.cancelsOnTimeout(ctx, err) {
+		return nil, r.fail(id, err)
+	}
+	return batch.finish(ctx, id)
 }
 
 // intent builds the unsealed intent of a call.

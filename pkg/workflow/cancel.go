@@ -3,6 +3,7 @@ package workflow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -65,6 +66,29 @@ func (b *batch) sent() (steps []protocol.StepID) {
 func (b *batch) cancelledByTimeout(c pendingCall) bool {
 	cancel := b.journal.cancels[c.op.Step]
 	return cancel.timedOut && cancel.position > c.op.position && b.journal.last(c.op).Status == protocol.OperationCancelled
+}
+
+// cancelsOnTimeout reports whether err is a timeout that cancels unsent calls. It does so only under
+// strict replay: released programs may rely on a call being sent after its timeout.
+func (r *Run) cancelsOnTimeout(ctx context.Context, err error) bool {
+	_, supported := r.backend.(EventBackend)
+	return supported && r.options.Strict && r.over() == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && errors.Is(err, context.Cause(ctx))
+}
+
+// abandon ends a batch that timed out before all its calls were registered. An earlier execution may
+// have registered some of them, or an earlier version.
+func (b *batch) abandon(ctx context.Context, id protocol.StepID) error {
+	var registered []pendingCall
+	for _, c := range b.calls {
+		if op, ok := b.journal.binding(c.intent.Step); ok {
+			registered = append(registered, pendingCall{op: op})
+		}
+	}
+	b.calls = registered
+	if err := b.cancelUnsent(ctx, id, true); err != nil {
+		return err
+	}
+	return b.timeoutError(ctx, id)
 }
 
 // finish returns the results after a wait. Calls that are still open have timed out.

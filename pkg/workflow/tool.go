@@ -3,6 +3,7 @@ package workflow
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -43,7 +44,11 @@ func (t Tool[In, Out]) Start(ctx context.Context, run *Run, id protocol.StepID, 
 			return nil, err
 		}
 		b.async = true
-		return callSource{b}, b.start(ctx)
+		if err = b.start(ctx); err != nil && errors.Is(err, context.Cause(ctx)) {
+			_, earlier := run.journal.find(id, operation.mayHaveEffect)
+			err = timedOut(ctx, id, earlier)
+		}
+		return callSource{b}, err
 	})}
 }
 

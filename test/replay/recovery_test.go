@@ -188,3 +188,24 @@ func TestPatchBetweenStartAndGetDoesNotApplyToARunThatPassedIt(t *testing.T) {
 	p.signal(`1`)
 	p.ends("false", "a")
 }
+
+func TestTimeoutReportsAnEarlierVersionInFlight(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		_, err := workflow.All(ctx, r, slow.Start(ctx, r, "a", "a"), slow.Start(ctx, r, "b", "b"), echo.Start(ctx, r, "c", "c"))
+		return "", err
+	})
+	p.until(`(SELECT count(*) FROM leasehold.tool_operations WHERE status <> 'prepared') = 3`)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		v2 := workflow.Tool[string, string]{Name: "slow", Version: 2}
+		expired, cancel := context.WithTimeout(ctx, 0)
+		defer cancel()
+		_, a := v2.Call(expired, r, "a", "a2")
+		_, b := v2.Start(expired, r, "b", "b2").Get(ctx)
+		echo.Call(ctx, r, "c", "c")
+		return classify(a) + "; " + classify(b), r.Sleep(ctx, "moved-on", 0)
+	})
+	p.Exec(`SELECT leasehold.wake_runs(ARRAY[run_id], operations) FROM leasehold.run_waits`) // in case it was parked
+	p.ends("timeout, sent; timeout, sent", "a b c")
+}

@@ -1,9 +1,12 @@
 package doctor
 
 // openKeys counts, as n.open, the operations, signals and children that the wait w still lacks.
-const openKeys = ` LATERAL (
-    SELECT count(*) FILTER (WHERE CASE WHEN a.id LIKE '%/%/%/%' THEN o.status IN ('prepared','dispatching','unknown')
-      ELSE NOT EXISTS (SELECT FROM leasehold.run_events e WHERE e.run_id = w.run_id AND e.name = a.id AND NOT e.received) END) AS open
+// p is the run's park entry.
+const openKeys = `
+  LEFT JOIN LATERAL (SELECT j.payload FROM leasehold.run_journal j WHERE j.run_id = w.run_id ORDER BY j.revision DESC LIMIT 1) p ON true
+  CROSS JOIN LATERAL (
+    SELECT count(*) FILTER (WHERE o.status IN ('prepared','dispatching','unknown') OR (p.payload -> 'events' ? a.id
+      AND NOT EXISTS (SELECT FROM leasehold.run_events e WHERE e.run_id = w.run_id AND e.name = a.id AND NOT e.received))) AS open
     FROM unnest(w.operations) AS a(id) LEFT JOIN leasehold.tool_operations o ON o.operation_id = a.id) n`
 
 // -- name: DoctorRunAsleep
@@ -12,7 +15,7 @@ const runAsleepSQL = `
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id AND l.owner IS NOT NULL)
     AND NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = r.run_id)
-    AND NOT EXISTS (SELECT FROM leasehold.run_waits w CROSS JOIN` + openKeys + `
+    AND NOT EXISTS (SELECT FROM leasehold.run_waits w` + openKeys + `
                     WHERE w.run_id = r.run_id AND n.open > 0)`
 
 // An operation that is named twice is counted twice, on both sides.
@@ -20,8 +23,7 @@ const runAsleepSQL = `
 // -- name: DoctorWaitCount
 const waitCountSQL = `
   SELECT w.run_id::text, 'waits for ' || w.remaining || ' operations, ' || n.open || ' are open'
-  FROM leasehold.run_waits w CROSS JOIN` + openKeys + `
-  LEFT JOIN LATERAL (SELECT j.payload FROM leasehold.run_journal j WHERE j.run_id = w.run_id ORDER BY j.revision DESC LIMIT 1) p ON true
+  FROM leasehold.run_waits w` + openKeys + `
   WHERE CASE WHEN p.payload ? 'any' THEN w.remaining <> 1 OR n.open < cardinality(w.operations)
     -- A child that is retried ends twice. Its parent then wakes early and parks again.
     WHEN p.payload ? 'events' THEN w.remaining > n.open
