@@ -119,17 +119,13 @@ func start(t *testing.T, s *ledgertest.Scene, registry *tools.Registry) {
 }
 
 // awaitVerdictsOrReview waits until every operation is final, or is flagged for an
-// operator and has no authorized resend outstanding. The time limit applies to each
-// operation, so that a slow machine passes and a stuck operation is named.
+// operator and has no authorized resend outstanding.
 func awaitVerdictsOrReview(s *ledgertest.Scene) {
-	firstOpen := func() string {
-		return s.Text(`SELECT min(tool_name || ' ' || step_id) FROM leasehold.tool_operations
+	s.Until("a verdict or manual review for every operation", func() bool {
+		return s.Text(`SELECT count(*)::text FROM leasehold.tool_operations
 			WHERE status NOT IN ('succeeded','failed_final')
-			  AND (attention IS NULL OR leasehold.resend_authorized(operation_id, revision))`)
-	}
-	for open := firstOpen(); open != "null"; open = firstOpen() {
-		s.Until("a verdict or manual review for "+open, func() bool { return firstOpen() != open })
-	}
+			  AND (attention IS NULL OR leasehold.resend_authorized(operation_id, revision))`) == "0"
+	})
 }
 
 func acceptDuplicate(t *testing.T, s *ledgertest.Scene, id protocol.OperationID) {

@@ -37,6 +37,8 @@ type Intake struct {
 func (in Intake) Run(ctx context.Context) {
 	poll := time.NewTimer(backoff.Spread(in.Poll))
 	defer poll.Stop()
+	now := make(chan time.Time)
+	close(now)
 	for failures := 0; ctx.Err() == nil; {
 		in.Beat()
 		again, err := in.once(ctx)
@@ -49,11 +51,12 @@ func (in Intake) Run(ctx context.Context) {
 			continue
 		}
 		failures = 0
-		if again {
-			continue
-		}
 		var paced <-chan time.Time
-		if soon := in.Slots.Soon(); soon > 0 {
+		if again {
+			// The loop still passes through the select. Otherwise one busy tool would keep it from
+			// the polls and notifications that bring the dry tools back.
+			paced = now
+		} else if soon := in.Slots.Soon(); soon > 0 {
 			paced = time.After(soon)
 		}
 		select {

@@ -194,3 +194,20 @@ func TestAnIntakeBacksOffWhileTheDatabaseIsAwayAndDoesNotGiveUp(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+func TestBusyToolDoesNotStarveOneThatWasIdle(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		in, polls := new(queue).intake(NewSlots(registry(t, map[string]int{"busy": 4, "idle": 4}), 0)), 0
+		in.Take = func(_ context.Context, offer map[string]int) (map[string]int, error) {
+			<-time.After(10 * time.Millisecond)
+			polls += min(offer["idle"], 1)
+			return map[string]int{"busy": offer["busy"]}, nil
+		}
+		if in.Run(ctx); polls < 45 {
+			t.Errorf("the idle tool was polled %d times in a minute", polls)
+		}
+	})
+}
