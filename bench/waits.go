@@ -95,7 +95,7 @@ func runChildren(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-func waitingFlow(name string, parked *atomic.Int64) workflow.Workflow {
+func signalFlow(name string, parked *atomic.Int64) workflow.Workflow {
 	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 		defer parked.Add(1)
 		ctx, cancel := context.WithTimeout(ctx, 24*time.Hour)
@@ -112,7 +112,7 @@ func parkRuns(ctx context.Context, d *database, n int) (err error) {
 	var parked atomic.Int64
 	loops, life := newRoles(ctx)
 	defer func() { err = firstOf(err, loops.stop()) }()
-	if _, err := startWorker(life, loops, d, 1000, worker.Metrics{}, nil, waitingFlow(benchFlow, &parked)); err != nil {
+	if _, err := startWorker(life, loops, d, 1000, worker.Metrics{}, nil, signalFlow(benchFlow, &parked)); err != nil {
 		return err
 	}
 	return until(ctx, 10*time.Minute, "all runs to park", func() (bool, error) {
@@ -147,7 +147,7 @@ func runWaiting(ctx context.Context, b *bench, r *recorder) (err error) {
 		}
 	}
 	for _, d := range list {
-		_, err := startWorker(life, loops, d, 100, worker.Metrics{}, nil, waitingFlow(benchFlow, new(atomic.Int64)))
+		_, err := startWorker(life, loops, d, 100, worker.Metrics{}, nil, signalFlow(benchFlow, new(atomic.Int64)))
 		if err := errors.Join(err, startDispatcher(life, loops, d, 100, echo{}, dispatcher.Hooks{}), startReconciler(life, loops, d)); err != nil {
 			return err
 		}
