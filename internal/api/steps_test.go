@@ -35,10 +35,10 @@ func sendSignals(t *testing.T, s *scene, run protocol.RunID) {
 	t.Helper()
 	for i, signal := range []store.Signal{{RunID: run}, {TaskID: "two-steps"}} {
 		signal.Name, signal.Key, signal.Data = "go", "k", []byte(`12345678901234567890`)
-		if _, err := s.as("vera").SendSignal(t.Context(), signal, store.Actor{}); err == nil {
+		if _, err := s.as("vera").SendSignal(t.Context(), signal, store.Actor{Reason: "a test"}); err == nil {
 			t.Error("a viewer sent a signal")
 		}
-		if sent, err := s.as("otto").SendSignal(t.Context(), signal, store.Actor{}); err != nil || sent != (store.SentSignal{RunID: run, Duplicate: i == 1}) {
+		if sent, err := s.as("otto").SendSignal(t.Context(), signal, store.Actor{Reason: "a test"}); err != nil || sent != (store.SentSignal{RunID: run, Duplicate: i == 1}) {
 			t.Errorf("signal %d = %+v, %v", i, sent, err)
 		}
 	}

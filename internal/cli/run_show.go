@@ -86,7 +86,10 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	filtered := q != store.StepQuery{}
 	history = history || e.output == "json" || !e.table() && !filtered
 	if e.output != "tsv" || filtered {
-		if d.Steps, err = readSteps(ctx, l, d.RunID, q); err != nil {
+		d.Steps, err = readSteps(ctx, l, d.RunID, q)
+		if errors.Is(err, protocol.ErrNotFound) && !filtered {
+			d.Steps, history = nil, true // an older server has no steps
+		} else if err != nil {
 			return err
 		}
 	}

@@ -93,6 +93,8 @@ func TestStepsShowSignalTimeoutsAndChildren(t *testing.T) {
 	runtest.Await(t, s.Scene, id, "waiting for 1 child task(s)")
 	s.expectSteps("parent", "wait signal failed, first child failed, second child waiting")
 	s.expectRunViews(id.String(), "deadline exceeded", "no stock")
+	s.expect("cli", "task retry --status failed --dry-run", 200, "0 run(s) match")
+	s.expect("cli", "task retry --workflow broken --dry-run", 200, "1 run(s) match")
 }
 
 func TestQuestionsOfPlansAreListedOnce(t *testing.T) {

@@ -81,6 +81,8 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 		})
 		return page, nil
 	}
+	// A parent may have handled its child's failure. If it has not, retrying it resumes the child.
+	page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool { return f.Workflow == "" && run.TaskID.IsChild() })
 	tasks := make([]protocol.TaskID, len(page.Runs))
 	for i, run := range page.Runs {
 		tasks[i] = run.TaskID

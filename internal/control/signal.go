@@ -34,7 +34,7 @@ func (s *Service) ListQuestions(ctx context.Context, p store.Page) ([]store.Open
 		return nil, err
 	}
 	for i, q := range questions {
-		maskQuestion(&questions[i].Question, q.Workflow, slices.Contains(private, q.TaskID))
+		maskQuestion(&questions[i].Question, q.TaskID, q.Workflow, slices.Contains(private, q.TaskID))
 	}
 	return questions, nil
 }
@@ -44,7 +44,8 @@ func (s *Service) Questions(ctx context.Context, p store.Page) (Page[store.OpenQ
 	return ReadPage(p, store.OpenQuestion.Cursor, func(p store.Page) ([]store.OpenQuestion, error) { return s.ListQuestions(ctx, p) })
 }
 
-// maskQuestion hides text that code may have built from a hidden field. A plan's question is literal.
-func maskQuestion(q *protocol.Question, workflow string, private bool) {
-	q.Text, q.Problem = maskText(q.Text, private && workflow != planWorkflow), maskText(q.Problem, private)
+// maskQuestion hides text that code may have built from a hidden field.
+func maskQuestion(q *protocol.Question, task protocol.TaskID, workflow string, private bool) {
+	literal := workflow == planWorkflow && !task.IsChild()
+	q.Text, q.Problem = maskText(q.Text, private && !literal), maskText(q.Problem, private)
 }

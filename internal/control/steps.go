@@ -62,7 +62,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	for i, output := range outputs {
 		addOutput(&page.Steps[i], output, whole)
 		if question := page.Steps[i].Question; question != nil {
-			maskQuestion(question, run.Workflow, whole)
+			maskQuestion(question, run.TaskID, run.Workflow, whole)
 		}
 	}
 	return page, nil

@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 
 	"github.com/leasehold/leasehold/pkg/client"
@@ -13,7 +12,7 @@ import (
 func operatorClient() *client.Client {
 	c, err := client.New("https://console.example.org", client.WithToken(os.Getenv("LEASEHOLD_TOKEN")))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	return c
 }
@@ -22,11 +21,11 @@ func ExampleClient_RunSteps() {
 	ctx, c := context.Background(), operatorClient()
 	task, err := c.GetTask(ctx, "order-1")
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	page, err := c.RunSteps(ctx, task.ActiveRunID, store.StepQuery{Status: store.StepFailed})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	for _, step := range page.Steps {
 		fmt.Println(step.StepID, step.Error)
@@ -39,7 +38,7 @@ func ExampleClient_ApplyBulk() {
 	for {
 		batch, err := c.ApplyBulk(ctx, r)
 		if err != nil {
-			log.Fatal(err)
+			panic(err)
 		}
 		for _, item := range batch.Items {
 			fmt.Println(item.TaskID, item.Outcome, item.Error)
@@ -56,7 +55,7 @@ func ExampleClient_SendSignal() {
 		Key: "evt_81", // makes it safe to send the signal again
 	}, store.Actor{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	fmt.Println(sent.RunID, sent.Duplicate)
 }
