@@ -19,7 +19,7 @@ func nextStep(err error, path string) string {
 	noun, look := "operation", "show"
 	if parts := strings.Fields(path); len(parts) > 1 {
 		switch parts[1] {
-		case "task", "run":
+		case "task", "run", "schedule":
 			noun = parts[1]
 		case "queue", "tool":
 			noun, look = parts[1], "list"

@@ -71,7 +71,7 @@ func TestSchedulesAgreeAcrossInterfaces(t *testing.T) {
 				{"delete s", "/s/delete $", 200, ""},
 				{"delete s", "/s/delete $", 404, ""},
 				{"pause s", "/s/pause $", 404, ""},
-				{"show s", "/s", 404, ""},
+				{"show s", "/s", 404, map[string]string{"cli": "leasehold schedule list"}[via]},
 			} {
 				request := "schedule " + tc.cli
 				if body, ok := map[string]string{"api": "{}", "console": "reason=x"}[via]; ok {

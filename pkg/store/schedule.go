@@ -90,8 +90,8 @@ func (n NewSchedule) Validate() error {
 // -- name: CreateSchedule
 const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
 
-// CreateSchedule stores a schedule. Repeating a definition changes nothing. The error wraps
-// ErrInvalid, or ErrConflict if the name has another definition.
+// CreateSchedule stores a schedule. It does not check or encrypt a plan. Repeating a definition
+// changes nothing. The error wraps ErrInvalid, or ErrConflict if the name has another definition.
 func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) error {
 	verb := fmt.Sprintf("create schedule %q", n.Name)
 	n = n.withDefaults()
