@@ -237,7 +237,7 @@ func TestEachStockProcessStartsServesItsMetricsAndStopsOnSIGTERM(t *testing.T) {
 func TestEveryAnnouncedLoopBeats(t *testing.T) {
 	t.Parallel()
 	for role, loops := range map[config.Role]int{
-		config.RoleWorker: 2, config.RoleDispatcher: 2, config.RoleReconciler: 8,
+		config.RoleWorker: 2, config.RoleDispatcher: 2, config.RoleReconciler: 9,
 	} {
 		t.Run(string(role), func(t *testing.T) {
 			t.Parallel()

@@ -2,7 +2,7 @@ package client_test
 
 import (
 	"context"
-	"log"
+	"fmt"
 	"os"
 	"time"
 
@@ -14,13 +14,14 @@ func ExampleClient_CreateSchedule() {
 	ctx := context.Background()
 	c, err := client.New("https://console.example.org", client.WithToken(os.Getenv("LEASEHOLD_TOKEN")))
 	if err != nil {
-		log.Fatal(err)
+		fmt.Println(err)
+		return
 	}
 	err = c.CreateSchedule(ctx, store.NewSchedule{
 		Name: "nightly", Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Overlap: store.OverlapSkip,
 		Task: store.NewTask{Workflow: "report"}, Deadline: time.Hour,
 	}, store.Actor{Reason: "daily sales report"})
 	if err != nil {
-		log.Fatal(err)
+		fmt.Println(err)
 	}
 }
