@@ -41,10 +41,11 @@ END $$;
 
 -- is_printable reports whether text has 1 to p_bytes bytes and no control or invisible characters.
 CREATE OR REPLACE FUNCTION leasehold.is_printable(p_text text, p_bytes integer) RETURNS boolean
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET standard_conforming_strings = on AS $$
-  SELECT octet_length(p_text) BETWEEN 1 AND p_bytes AND p_text !~
-    '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u1680\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ue000-\uf8ff\ufeff\ufff9-\ufffb\U000e0000-\U000e007f]'
-$$;
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET standard_conforming_strings = on AS $$
+BEGIN
+  RETURN octet_length(p_text) BETWEEN 1 AND p_bytes AND p_text !~
+    '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u1680\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ue000-\uf8ff\ufeff\ufff9-\ufffb\U000e0000-\U000e007f]';
+END $$;
 
 -- submit_task creates a task, or returns the active run of the same task. NULL stands for the
 -- default. A conflict is an error, so that a caller cannot overlook it and commit.
