@@ -89,6 +89,11 @@ func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
 		same("task", got, err, want, err2)
 	}
 	{
+		got, err := vera.TaskResult(ctx, "t/2", time.Millisecond)
+		want, err2 := s.Operator.TaskResult(ctx, "t/2", 0)
+		same("result", got, err, want, err2)
+	}
+	{
 		got, err := vera.GetRun(ctx, run)
 		want, err2 := s.Operator.GetRun(ctx, run)
 		same("run", got, err, want, err2)
