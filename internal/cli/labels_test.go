@@ -16,7 +16,9 @@ func TestLabelsThroughEveryInterface(t *testing.T) {
 		}
 		return out
 	}
-	create := func(fields string) string { return "task create -f " + s.file("task.yaml", "{workflow: w, "+fields+"}") }
+	create := func(fields string) string {
+		return "task create -f " + s.file("task.yaml", "{workflow: w, "+fields+"}")
+	}
 	expect("cli", create("task_id: job-a, labels: {team: old, site: Köln}")+" --label team=pay", 200, "created")
 	expect("remote-cli", create("task_id: job-b")+" --label team=pay", 200, "created")
 	expect("api", `/tasks {"task_id":"job-c","workflow":"w","labels":{"site":"Köln"}}`, 200, "job-c")

@@ -34,17 +34,16 @@ func (s *Store) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Du
 // PollTaskResult returns a task's state when the task has finished, or after wait. It holds
 // no connection between polls. The error wraps ErrNotFound for an unknown task.
 func PollTaskResult(ctx context.Context, db Querier, id protocol.TaskID, wait time.Duration) (TaskResult, error) {
-	end := time.Now().Add(wait)
+	waiting, stop := context.WithTimeout(ctx, wait)
+	defer stop()
 	for attempt := 0; ; attempt++ {
 		r, err := readTaskResult(ctx, db, id)
-		left := time.Until(end)
-		if err != nil || r.Status.Terminal() || left <= 0 {
+		if err != nil || r.Status.Terminal() || waiting.Err() != nil {
 			return r, err
 		}
 		select {
-		case <-ctx.Done():
-			return r, ctx.Err()
-		case <-time.After(min(left, backoff.Delay(20*time.Millisecond, 500*time.Millisecond, attempt))):
+		case <-waiting.Done(): // one last poll, which fails if ctx has ended
+		case <-time.After(backoff.Delay(20*time.Millisecond, 500*time.Millisecond, attempt)):
 		}
 	}
 }
