@@ -15,7 +15,16 @@ func TestGOGCOverridesTheDefault(t *testing.T) {
 	}
 	t.Setenv("GOGC", "")
 	setGCPercent()
-	if got := debug.SetGCPercent(77); got != gcPercent {
-		t.Errorf("without GOGC the heap may grow by %d %%, want %d", got, gcPercent)
+	if got := debug.SetGCPercent(77); got != maxGCPercent {
+		t.Errorf("without GOGC the heap may grow by %d %%, want %d", got, maxGCPercent)
+	}
+}
+
+func TestGCPercentFallsAsTheHeapGrows(t *testing.T) {
+	t.Parallel()
+	for live, want := range map[uint64]int{0: 400, 32 << 20: 400, 128 << 20: 100, 4 << 30: 50} {
+		if got := gcPercent(live); got != want {
+			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
+		}
 	}
 }

@@ -53,7 +53,7 @@ func DefaultConfig() Config {
 		Poll:           time.Second,
 		StoreTimeout:   5 * time.Second,
 		BacklogResults: 2000,
-		BacklogBytes:   64 << 20,
+		BacklogBytes:   16 << 20,
 		PauseBase:      250 * time.Millisecond,
 		PauseCap:       30 * time.Second,
 		PauseLongest:   time.Hour,

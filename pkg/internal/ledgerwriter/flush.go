@@ -140,7 +140,7 @@ func (w *Writer[T]) drop(e *entry[T]) {
 func (w *Writer[T]) remove(e *entry[T]) {
 	for i, p := range w.pending {
 		if p == e {
-			w.pending = append(w.pending[:i], w.pending[i+1:]...)
+			w.pending = slices.Delete(w.pending, i, i+1) // clears the tail, which would keep a result alive
 			return
 		}
 	}
