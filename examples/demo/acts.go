@@ -24,7 +24,7 @@ func (s *stage) play(ctx context.Context) (incident, error) {
 // ordinaryDay: nothing goes wrong.
 func (s *stage) ordinaryDay(ctx context.Context, _ *incident) error {
 	const orders = 6
-	s.timeline.act("1. An ordinary day",
+	s.timeline.act("1. Normal operation",
 		"Each order is a plan in JSON: charge the card, ship, notify. Nothing goes wrong yet.")
 	began := time.Now()
 	var tasks []task
@@ -54,15 +54,15 @@ func (s *stage) ordinaryDay(ctx context.Context, _ *incident) error {
 // frozenWorker: a worker that holds a lease stops for longer than the lease
 // lives, and comes back believing that nothing happened.
 func (s *stage) frozenWorker(ctx context.Context, in *incident) error {
-	s.timeline.act("2. A worker freezes, and comes back",
-		"A long GC pause, a suspended VM: the worker is not dead, it is late. When it wakes it",
-		"still believes it owns the run. No lock can stop it; the database has to refuse it.")
+	s.timeline.act("2. A worker freezes and resumes",
+		"After a long GC pause or a VM suspension, a worker resumes with an expired lease.",
+		"Another worker owns the run by then, so the database must reject the stale writes.")
 	for _, id := range []string{"order-frozen", "order-frozen-again", "order-frozen-thrice"} {
 		refused, err := s.freeze(ctx, in, id)
 		if refused || err != nil {
 			return err
 		}
-		s.timeline.now("demo", plain, "the worker noticed by itself that its lease had run out, and stopped; once more")
+		s.timeline.now("demo", plain, "the worker detected its expired lease before writing; repeating the scenario")
 	}
 	return nil // what is missing is for the judge to say
 }
@@ -91,7 +91,7 @@ func (s *stage) freeze(ctx context.Context, in *incident, id string) (refused bo
 	held := v.term(v.runOf(id).ID)
 	worker := s.workers[held.Worker]
 	if worker == nil {
-		return false, fmt.Errorf("the lease of %s is held by %q, which is no worker of ours", id, held.Worker)
+		return false, fmt.Errorf("the lease of %s is held by %q, which is not a demo worker", id, held.Worker)
 	}
 	in.frozen = append(in.frozen, held)
 	if err := worker.signal(syscall.SIGSTOP); err != nil {
@@ -107,7 +107,7 @@ func (s *stage) freeze(ctx context.Context, in *incident, id string) (refused bo
 	if err := worker.signal(syscall.SIGCONT); err != nil {
 		return false, err
 	}
-	s.timeline.now("you", hand, "SIGCONT %s, which knows nothing of this and goes on as epoch %d", worker.name, held.Epoch)
+	s.timeline.now("you", hand, "SIGCONT %s, which resumes with stale epoch %d", worker.name, held.Epoch)
 	if _, err = s.watcher.await(ctx, 20*time.Second, id+" is done", func(v *view) bool { return v.finished(id) }); err != nil {
 		return false, err
 	}
@@ -121,9 +121,9 @@ func (s *stage) freeze(ctx context.Context, in *incident, id string) (refused bo
 // would have stored that is gone.
 func (s *stage) killedDispatcher(ctx context.Context, _ *incident) error {
 	const id = "order-crashed"
-	s.timeline.act("3. A dispatcher is killed between the charge and its record",
-		"The card is charged, and whoever asked for it died before writing that down.",
-		"Retrying blindly charges twice; forgetting it gives the goods away.")
+	s.timeline.act("3. A dispatcher is killed before it records a charge",
+		"The card is charged, but the dispatcher dies before it stores the response.",
+		"A blind retry could charge twice, so the reconciler must determine the outcome.")
 	s.watcher.watch(id)
 	if err := s.payments.arm(ctx, fault{Endpoint: "charges", Fault: "hold_answer", Where: map[string]string{"order": id}}); err != nil {
 		return err
@@ -141,12 +141,12 @@ func (s *stage) killedDispatcher(ctx context.Context, _ *incident) error {
 	}
 	victim := s.dispatchers[charged[0].Client]
 	if victim == nil {
-		return fmt.Errorf("the charge of %s was sent by %q, which is no dispatcher of ours", id, charged[0].Client)
+		return fmt.Errorf("the charge of %s was sent by %q, which is not a demo dispatcher", id, charged[0].Client)
 	}
 	if err := s.fleet.kill(victim); err != nil {
 		return err
 	}
-	s.timeline.now("you", hand, "SIGKILL %s: the money is taken, the answer is lost", victim.name)
+	s.timeline.now("you", hand, "SIGKILL %s: the card is charged and the response is lost", victim.name)
 	_, err = s.watcher.await(ctx, 30*time.Second, "the order whose dispatcher was killed is done", func(v *view) bool {
 		return v.finished(id)
 	})
@@ -157,8 +157,8 @@ func (s *stage) killedDispatcher(ctx context.Context, _ *incident) error {
 func (s *stage) cancelledRun(ctx context.Context, in *incident) error {
 	const id, people = "payouts-friday", 8
 	s.timeline.act("4. A run is cancelled half-way",
-		"What has not been sent never will be. What is under way is not declared undone:",
-		"it converges to what really happened.")
+		"Unsent operations are cancelled.",
+		"Operations in flight finish, and their outcomes are recorded.")
 	s.watcher.watch(id)
 	err := s.payments.arm(ctx, fault{Endpoint: "charges", Fault: "delay", Where: map[string]string{"order": id}, Millis: 2000, Times: people})
 	if err != nil {
@@ -167,7 +167,7 @@ func (s *stage) cancelledRun(ctx context.Context, in *incident) error {
 	if err := s.create(ctx, payouts(id, people)); err != nil {
 		return err
 	}
-	v, err := s.watcher.await(ctx, 15*time.Second, "some payouts are under way and some are not", func(v *view) bool {
+	v, err := s.watcher.await(ctx, 15*time.Second, "some payouts are in flight and others are unsent", func(v *view) bool {
 		run := v.runOf(id).ID
 		sent, claimed, waiting := 0, 0, 0
 		for _, o := range v.operationsOf(run) {
@@ -192,8 +192,8 @@ func (s *stage) cancelledRun(ctx context.Context, in *incident) error {
 		return err
 	}
 	in.cancelledAt = time.Now()
-	s.timeline.now("operator", plain, "the cancel is acknowledged: from now on nothing of this run may leave")
-	_, err = s.watcher.await(ctx, 30*time.Second, "every payout of the cancelled run is a fact", func(v *view) bool {
+	s.timeline.now("operator", plain, "cancellation confirmed: no further operation of this run will be sent")
+	_, err = s.watcher.await(ctx, 30*time.Second, "every payout of the cancelled run is final", func(v *view) bool {
 		return v.runOf(id).Status == "cancelled" && allFinal(v.operationsOf(in.cancelled))
 	})
 	return err
@@ -202,9 +202,9 @@ func (s *stage) cancelledRun(ctx context.Context, in *incident) error {
 // droppedAnswer: the remote has no key and no query, so nobody can know.
 func (s *stage) droppedAnswer(ctx context.Context, _ *incident) error {
 	const id = "order-unheard"
-	s.timeline.act("5. An answer is lost that nobody can ask for again",
+	s.timeline.act("5. A lost response needs manual review",
 		"The notification service has no idempotency key and no query. Did it send the mail?",
-		"Sending again may repeat it, forgetting may lose it: this one is for a person.")
+		"A resend could duplicate it, so an operator must decide.")
 	s.watcher.watch(id)
 	err := s.payments.arm(ctx, fault{Endpoint: "notifications", Fault: "drop_answer", Where: map[string]string{"order": id}})
 	if err != nil {
@@ -213,7 +213,7 @@ func (s *stage) droppedAnswer(ctx context.Context, _ *incident) error {
 	if err := s.create(ctx, order(id)); err != nil {
 		return err
 	}
-	v, err := s.watcher.await(ctx, 30*time.Second, "a person is asked to look at the notification", func(v *view) bool {
+	v, err := s.watcher.await(ctx, 30*time.Second, "the notification needs manual review", func(v *view) bool {
 		o := v.operation(v.runOf(id).ID, "notify")
 		return o.Status == "unknown" && o.Attention != ""
 	})
@@ -221,7 +221,7 @@ func (s *stage) droppedAnswer(ctx context.Context, _ *incident) error {
 		return err
 	}
 	o := v.operation(v.runOf(id).ID, "notify")
-	s.timeline.now("reconciler", hand, "notify: stays unknown; it was sent once and never will be again by itself")
+	s.timeline.now("reconciler", hand, "notify: stays unknown; it was sent once and will not be resent automatically")
 	desk, err := s.desk(ctx)
 	if err != nil {
 		return err
@@ -235,7 +235,7 @@ func (s *stage) droppedAnswer(ctx context.Context, _ *incident) error {
 
 // settle waits until nothing moves any more.
 func (s *stage) settle(ctx context.Context) (*view, error) {
-	return s.watcher.await(ctx, 30*time.Second, "every operation is a fact or on a person's desk", func(v *view) bool {
+	return s.watcher.await(ctx, 30*time.Second, "every operation is final or in manual review", func(v *view) bool {
 		for _, o := range v.operations {
 			if !final(o) && (o.Status != "unknown" || o.Attention == "") {
 				return false

@@ -51,7 +51,7 @@ func judge(v *view, in incident) verdict {
 	out.need(out.Duplicates == 0, "%d effects happened more than once", out.Duplicates)
 	out.need(out.Lost == 0, "%d effects are in one ledger and not in the other", out.Lost)
 	out.need(out.Cancelled >= 1, "no run was cancelled")
-	out.need(out.Unknown >= 1, "no doubt was left for a person")
+	out.need(out.Unknown >= 1, "no operation needs manual review")
 	out.need(out.Takeovers >= 1, "no run was taken over")
 	return out
 }
@@ -84,19 +84,19 @@ func (out *verdict) compare(v *view) {
 		case "succeeded":
 			if n == 0 {
 				out.Lost++
-				out.need(false, "%s is succeeded, and the service knows nothing of it", o.ID)
+				out.need(false, "%s succeeded, but the service has no record of it", o.ID)
 			}
 		case "unknown":
 			// The service may know more: that is what the doubt means.
 			if o.Attention != "" {
 				out.Unknown++
 			} else {
-				out.need(false, "%s is unknown and nobody is asked to look at it", o.ID)
+				out.need(false, "%s is unknown but not in manual review", o.ID)
 			}
 		case "cancelled", "failed_final":
 			if n > 0 {
 				out.Lost++
-				out.need(false, "%s is %s, and the service did it", o.ID, o.Status)
+				out.need(false, "%s is %s, but the service executed it", o.ID, o.Status)
 			}
 		default:
 			out.need(false, "%s is still %s", o.ID, o.Status)
@@ -109,7 +109,7 @@ func (out *verdict) compare(v *view) {
 		out.Effects++
 		if !slices.ContainsFunc(v.operations, func(o operation) bool { return o.ID == e.OperationID && o.Run == e.RunID }) {
 			out.Lost++
-			out.need(false, "the service did %s for %q, which Leasehold knows nothing of", e.EffectID, e.OperationID)
+			out.need(false, "the service executed %s for %q, which is not in the ledger", e.EffectID, e.OperationID)
 		}
 	}
 }
@@ -147,11 +147,11 @@ func (out *verdict) checkWrites(v *view) {
 		} else {
 			out.need(slices.ContainsFunc(v.leases, func(l lease) bool {
 				return l.Run == w.Run && l.Owner == w.Owner && l.Epoch == w.Epoch
-			}), "revision %d of run %s bears a term that nobody was given: epoch %d", w.Revision, w.Run, w.Epoch)
+			}), "revision %d of run %s has a lease that was never granted: epoch %d", w.Revision, w.Run, w.Epoch)
 		}
 		out.need(w.Epoch >= before.Epoch, "revision %d of run %s was written by a former owner: epoch %d after epoch %d",
 			w.Revision, w.Run, w.Epoch, before.Epoch)
-		out.need(w.Owner == "" || !out.outdated(v, w), "revision %d of run %s was written at epoch %d when a newer one was out",
+		out.need(w.Owner == "" || !out.outdated(v, w), "revision %d of run %s was written at epoch %d after a newer one was granted",
 			w.Revision, w.Run, w.Epoch)
 		newest[w.Run] = w
 	}

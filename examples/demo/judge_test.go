@@ -72,10 +72,10 @@ func TestJudgeNamesWhatWentWrong(t *testing.T) {
 		}, "more than once"},
 		{"an effect that was recorded never happened", func(v *view, _ *incident) {
 			v.entries = append(v.entries[:1], v.entries[2:]...)
-		}, "o1 is succeeded, and the service knows nothing"},
+		}, "o1 succeeded, but the service has no record"},
 		{"a cancelled operation was done", func(v *view, _ *incident) {
 			v.entries = append(v.entries, entry{Kind: effect, OperationID: "o3", RunID: "r2"})
-		}, "o3 is cancelled, and the service did it"},
+		}, "o3 is cancelled, but the service executed it"},
 		{"an effect belongs to no operation", func(v *view, _ *incident) {
 			v.entries = append(v.entries, entry{Kind: effect, OperationID: "o9", RunID: "r1"})
 		}, `"o9"`},
@@ -90,10 +90,10 @@ func TestJudgeNamesWhatWentWrong(t *testing.T) {
 		}, "still dispatching"},
 		{"a doubt is on nobody's desk", func(v *view, _ *incident) {
 			v.operations[3].Attention = ""
-		}, "nobody is asked"},
+		}, "not in manual review"},
 		{"no doubt was left", func(v *view, _ *incident) {
 			v.operations[3].Status = "succeeded"
-		}, "no doubt was left"},
+		}, "no operation needs manual review"},
 		{"a run failed", func(v *view, _ *incident) {
 			v.runs[0].Status = "failed"
 		}, "failed"},
@@ -114,10 +114,10 @@ func TestJudgeNamesWhatWentWrong(t *testing.T) {
 		}, "written by a former owner"},
 		{"a former owner wrote first", func(v *view, _ *incident) {
 			v.writes = append(v.writes[:1:1], write{Run: "r1", Revision: 2, Kind: "step", Owner: "a", Epoch: 1, At: v.writes[1].At})
-		}, "when a newer one was out"},
+		}, "after a newer one was granted"},
 		{"somebody wrote without a term", func(v *view, _ *incident) {
 			v.writes[1].Owner = "x"
-		}, "a term that nobody was given"},
+		}, "never granted"},
 		{"the history has a gap", func(v *view, _ *incident) {
 			v.writes[1].Revision = 3
 		}, "no revision 2"},

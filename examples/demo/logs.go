@@ -40,7 +40,7 @@ func (r record) refused() string {
 	}
 	switch r.Msg {
 	case "lease renewal refused":
-		return "a renewal of the lease: " + r.Reason
+		return "lease renewal: " + r.Reason
 	case "protected write refused":
 		return fmt.Sprintf("a protected write (%s): %s", r.Kind, r.Reason)
 	}

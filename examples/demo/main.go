@@ -32,7 +32,7 @@ const limit = 115 * time.Second
 
 func main() {
 	bin := flag.String("bin", "", "folder with worker, dispatcher, reconciler, leasehold and payments; empty builds them")
-	keep := flag.String("keep", "", "folder to keep configuration and logs in; empty keeps nothing of a demo that ends well")
+	keep := flag.String("keep", "", "folder to keep configuration and logs in; if empty, they are deleted after a successful demo")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -34,7 +34,7 @@ func news(old, next *view, inFocus func(task string) bool) []event {
 	for runID, cs := range unsent {
 		add(runID, event{
 			at: cs[0].At, who: "ledger", tone: good,
-			what: fmt.Sprintf("%d operations were only prepared: cancelled, none of them will ever be sent", len(cs)),
+			what: fmt.Sprintf("%d unsent operations were cancelled", len(cs)),
 		})
 	}
 	for _, e := range next.entries[len(old.entries):] {
@@ -90,22 +90,22 @@ func changeNews(c change, v *view) event {
 		e.what = fmt.Sprintf("%s: %s", step, c.To)
 		switch c.To {
 		case "unknown":
-			e.what += " (no answer is not a failure)"
+			e.what += " (no response; the effect may exist)"
 			e.tone = hand
 		case "succeeded":
 			e.tone = good
 		}
 	case "expire":
 		e.who, e.tone = "reconciler", hand
-		e.what = step + ": the claim's holder is gone; it may have been sent, so it is unknown, not undone"
+		e.what = step + ": the claim expired; the request may have been sent, so the outcome is unknown"
 	case "resend":
-		e.who, e.what = "reconciler", step+": sent once more under the same key"
+		e.who, e.what = "reconciler", step+": resent with the same idempotency key"
 	case "resolve":
 		if c.To != "unknown" {
-			e.who, e.what, e.tone = "reconciler", fmt.Sprintf("%s: asked the remote; the fact is %s", step, c.To), good
+			e.who, e.what, e.tone = "reconciler", fmt.Sprintf("%s: queried the remote service; the outcome is %s", step, c.To), good
 		}
 	case "evidence":
-		e.what = step + ": a late answer is kept as evidence"
+		e.what = step + ": a late response is stored as evidence"
 	}
 	return e
 }
@@ -117,7 +117,7 @@ func entryNews(e entry, v *view) event {
 	case arrival:
 		out.what, out.tone = fmt.Sprintf("%s: request arrives from %s", step, e.Client), quiet
 	case effect:
-		out.what = fmt.Sprintf("%s: done, it is %s in the service's own ledger", step, e.EffectID)
+		out.what = fmt.Sprintf("%s: executed and recorded as %s", step, e.EffectID)
 	}
 	return out
 }

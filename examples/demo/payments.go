@@ -63,25 +63,25 @@ func (p *payments) ledger(ctx context.Context, after int64) ([]entry, error) {
 func (p *payments) do(ctx context.Context, method, path string, body []byte, into any) error {
 	req, err := http.NewRequestWithContext(ctx, method, p.url+path, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("ask the payments service: %w", err)
+		return fmt.Errorf("query the payments service: %w", err)
 	}
 	resp, err := p.client.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask the payments service: %w", err)
+		return fmt.Errorf("query the payments service: %w", err)
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return fmt.Errorf("ask the payments service: %w", err)
+		return fmt.Errorf("query the payments service: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("ask the payments service: %s %s: %s", method, path, strings.TrimSpace(string(answer)))
+		return fmt.Errorf("query the payments service: %s %s: %s", method, path, strings.TrimSpace(string(answer)))
 	}
 	if into == nil {
 		return nil
 	}
 	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("ask the payments service: %w", err)
+		return fmt.Errorf("query the payments service: %w", err)
 	}
 	return nil
 }

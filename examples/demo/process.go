@@ -88,7 +88,7 @@ func (f *fleet) wait(p *process) {
 	told := f.told[p]
 	f.mu.Unlock()
 	if !told {
-		f.died(fmt.Errorf("%s ended although nobody told it to (%v); its log ends with:\n%s", p.name, p.cmd.ProcessState, p.tail()))
+		f.died(fmt.Errorf("%s exited unexpectedly (%v); its log ends with:\n%s", p.name, p.cmd.ProcessState, p.tail()))
 	}
 }
 

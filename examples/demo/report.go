@@ -36,17 +36,17 @@ func (r report) err() error {
 	if len(r.verdict.problems) == 0 {
 		return nil
 	}
-	return errors.New("the ledgers do not tell the same good story:\n  " + strings.Join(r.verdict.problems, "\n  "))
+	return errors.New("ledger verification failed:\n  " + strings.Join(r.verdict.problems, "\n  "))
 }
 
 func (r report) print(out io.Writer, t *timeline) error {
 	t.act("The two ledgers, side by side",
-		"Left what Leasehold says, right what the payments service did. Neither has asked the other.")
+		"Leasehold's operations are on the left, and the payments service's own records on the right.")
 	if err := r.table(out); err != nil {
 		return err
 	}
 	if r.err() == nil {
-		fmt.Fprintln(out, t.paint(good, "\nNothing twice, nothing lost, and the one doubt is on a person's desk instead of in a retry loop.\n"))
+		fmt.Fprintln(out, t.paint(good, "\nNo effect was duplicated or lost. One unknown operation awaits manual review.\n"))
 	}
 	v := r.verdict
 	s := summary{
@@ -67,7 +67,7 @@ func (r report) print(out io.Writer, t *timeline) error {
 // table has a row for each run.
 func (r report) table(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\n   TASK\tRUN\tEPOCHS\tLEASEHOLD SAYS\tTHE SERVICE DID\t")
+	fmt.Fprintln(w, "\n   TASK\tRUN\tEPOCHS\tOPERATIONS\tREMOTE SERVICE\t")
 	runs := slices.Clone(r.view.runs)
 	slices.SortStableFunc(runs, func(a, b run) int {
 		// Those of one call have about one time, in no order that means anything.

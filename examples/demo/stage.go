@@ -81,7 +81,7 @@ func (s *stage) startPayments(ctx context.Context) error {
 		return err
 	}
 	s.payments = &payments{client: &http.Client{Timeout: 5 * time.Second}}
-	err = poll(ctx, 10*time.Second, "the payments service says where it listens", func() bool {
+	err = poll(ctx, 10*time.Second, "the payments service prints its address", func() bool {
 		content, _ := os.ReadFile(p.log) // not there yet is no news
 		_, after, found := strings.Cut(string(content), "listening on ")
 		url, _, whole := strings.Cut(after, "\n")
@@ -91,7 +91,7 @@ func (s *stage) startPayments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.timeline.now("demo", plain, "a payments service that knows nothing of Leasehold runs on %s", s.payments.url)
+	s.timeline.now("demo", plain, "an independent payments service runs on %s", s.payments.url)
 	return nil
 }
 
@@ -188,7 +188,7 @@ func poll(ctx context.Context, limit time.Duration, what string, ok func() bool)
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return fmt.Errorf("waited %s in vain until %s", limit, what)
+			return fmt.Errorf("timed out after %s waiting until %s", limit, what)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

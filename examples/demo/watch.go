@@ -108,7 +108,7 @@ func (w *watcher) inFocus(task string) bool {
 // await returns the first view in which ok holds; what says what that means,
 // for whoever has to read that it never did.
 func (w *watcher) await(ctx context.Context, limit time.Duration, what string, ok func(*view) bool) (*view, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("waited %s in vain until %s", limit, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %s waiting until %s", limit, what))
 	defer cancel()
 	for {
 		v, next := w.now()

@@ -27,7 +27,7 @@ func TestRefusalsAreReadFromTheWorkersLogs(t *testing.T) {
 	}
 	write(`{"time":"2026-01-02T03:04:05Z","msg":"run acquired","run_id":"r","owner":"a","epoch":1}` + "\n")
 	write("panic: not JSON\n" +
-		`{"msg":"lease renewal without an answer","error":"timeout","run_id":"r","owner":"a","epoch":1}` + "\n" +
+		`{"msg":"lease renewal is unconfirmed","error":"timeout","run_id":"r","owner":"a","epoch":1}` + "\n" +
 		`{"msg":"protected write refused","reason":"conflict","run_id":"r","owner":"a","epoch":1}` + "\n")
 	write(`{"time":"2026-01-02T03:04:09Z","msg":"lease renewal refused","run_id":"r","owner":"a","epoch":1,"rea`)
 	if len(l.refusals) != 0 {
@@ -36,7 +36,7 @@ func TestRefusalsAreReadFromTheWorkersLogs(t *testing.T) {
 	write(`son":"lease_lost"}` + "\n")
 	want := refusal{
 		Worker: "worker-1", Run: "r", Owner: "a", Epoch: 1,
-		Reason: "lease_lost", What: "a renewal of the lease: lease_lost", At: time.Date(2026, 1, 2, 3, 4, 9, 0, time.UTC),
+		Reason: "lease_lost", What: "lease renewal: lease_lost", At: time.Date(2026, 1, 2, 3, 4, 9, 0, time.UTC),
 	}
 	if len(l.refusals) != 1 || l.refusals[0] != want {
 		t.Errorf("refusals %+v, want %+v", l.refusals, want)

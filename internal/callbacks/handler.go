@@ -148,7 +148,7 @@ func (h *handler) keep(ctx context.Context, tool Tool, body []byte, s *said) ans
 		Message: callback.Fingerprint(s.tool, m.OperationID, body),
 	})
 	if err != nil {
-		h.Logger.WarnContext(ctx, "callback could not be kept",
+		h.Logger.WarnContext(ctx, "failed to store callback",
 			"operation_id", m.OperationID, "run_id", m.RunID, "tool", s.tool, "error", err)
 		return answerOf(codeUnavailable).because("the message could not be kept; send it again")
 	}

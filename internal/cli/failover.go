@@ -62,7 +62,7 @@ func (e *env) standing(ctx context.Context, st *store.Store) (s standing, w cont
 	case c.Standby:
 		s.Broken = "this server is a standby"
 	case water.Incarnation > c.Incarnation && c.Difference == "":
-		s.Broken = fmt.Sprintf("the ledger is at incarnation %d elsewhere, and at %d here: this is an old primary, or an acknowledgement was not finished",
+		s.Broken = fmt.Sprintf("the witness has incarnation %d, but this database has %d: this is an old primary, or an acknowledgement was not finished",
 			water.Incarnation, c.Incarnation)
 	case c.Difference != "":
 		s.Broken = c.Difference
@@ -73,7 +73,7 @@ func (e *env) standing(ctx context.Context, st *store.Store) (s standing, w cont
 	case c.Stuck:
 		s.Broken = contract.Stuck
 	case c.ReadOnly:
-		s.Broken = "this server takes no writes (default_transaction_read_only)"
+		s.Broken = "this server is read-only (default_transaction_read_only)"
 	}
 	if s.acknowledgeable() {
 		loss := contract.Missing(c, water)
@@ -121,37 +121,37 @@ func (e *env) printStanding(s standing) error {
 		gate += ", drained"
 	}
 	if c.Difference != "" {
-		gate = "closed by itself"
+		gate = e.label("closed automatically", "closed by itself")
 	}
 	pairs := []pair{
 		{"gate", gate},
-		{"because", s.Broken},
+		{e.label("reason", "because"), s.Broken},
 		{"incarnation", strconv.FormatInt(int64(c.Incarnation), 10)},
 		{"durability", string(c.Durability)},
 		{"server", serverText(c.Live)},
-		{"known", serverText(c.Known)},
-		{"log", c.LSN},
+		{e.label("expected", "known"), serverText(c.Known)},
+		{e.label("WAL position", "log"), c.LSN},
 		{"replayed", c.Replayed},
-		{"beat", fmt.Sprintf("%d at %s", c.Beat.Number, c.Beat.LSN)},
+		{e.label("heartbeat", "beat"), fmt.Sprintf("%d at %s", c.Beat.Number, c.Beat.LSN)},
 	}
 	if s.Water == nil {
 		pairs = append(pairs, pair{"witness", "none (contract.witness_file)"})
 	} else {
-		pairs = append(pairs, pair{"witness", fmt.Sprintf("incarnation %d, beat %d at %s, epochs up to %d, at %s",
+		pairs = append(pairs, pair{"witness", fmt.Sprintf("incarnation %d, heartbeat %d at %s, epochs up to %d, at %s",
 			s.Water.Incarnation, s.Water.Number, s.Water.LSN, s.Water.TopEpoch, stamp(s.Water.At))})
 	}
 	if s.Loss != nil {
-		pairs = append(pairs, pair{"lost", s.Loss.Verdict + ": " + s.Loss.Why})
+		pairs = append(pairs, pair{e.label("data loss", "lost"), s.Loss.Verdict + ": " + s.Loss.Why})
 		if s.Loss.Verdict == contract.LossCertain {
-			pairs = append(pairs, pair{"missing", fmt.Sprintf("%d beats, %d bytes of log", s.Loss.Beats, s.Loss.Bytes)})
+			pairs = append(pairs, pair{"missing", fmt.Sprintf("%d heartbeats, %d bytes of WAL", s.Loss.Beats, s.Loss.Bytes)})
 		}
 	}
 	n := s.Counts
 	pairs = append(pairs,
 		pair{"sending", strconv.FormatInt(n.Sending, 10)},
-		pair{"in doubt", strconv.FormatInt(n.Unknown, 10)},
-		pair{"held", fmt.Sprintf("%d operations, and what %d tasks plan", n.Held, n.Tasks)},
-		pair{"orphans", fmt.Sprintf("%d operations that there is evidence of, and no row (leasehold doctor)", n.Orphans)})
+		pair{e.label("unknown", "in doubt"), strconv.FormatInt(n.Unknown, 10)},
+		pair{"held", fmt.Sprintf("%d operations, and new operations of %d tasks", n.Held, n.Tasks)},
+		pair{"orphans", fmt.Sprintf("%d operations with evidence but no ledger row (leasehold doctor)", n.Orphans)})
 	return e.printPairs(s, pairs)
 }
 
@@ -211,7 +211,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 			return err
 		}
 		e.say("the gate is closed and all writes have finished; WAL position %s", c.LSN)
-		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {"log", c.LSN}, {"beat", strconv.FormatInt(c.Beat.Number, 10)}})
+		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {e.label("WAL position", "log"), c.LSN}, {e.label("heartbeat", "beat"), strconv.FormatInt(c.Beat.Number, 10)}})
 	})
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for writes in progress")
 	return cmd

@@ -146,7 +146,7 @@ func readTop(ctx context.Context, st ledger) (v topView, err error) {
 // gate is its state in a word, and why.
 func (v topView) gate() string {
 	if v.Contract.Difference != "" {
-		return "closed by itself: " + v.Contract.Difference
+		return "closed automatically: " + v.Contract.Difference
 	}
 	return strings.Join(nonempty(v.Contract.State, v.Contract.Reason), ": ")
 }

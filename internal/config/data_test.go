@@ -21,7 +21,7 @@ func TestADataPolicyIsRefusedByItsField(t *testing.T) {
 		{"the whole and a part", `{result: {"": mask, /a: encrypt}}`, `result./a: is a part of ""`},
 		{"another section", `{answer: {/a: mask}}`, "answer"},
 		{"no section", `encrypt`, "must be a section with request, result and evidence"},
-		{"what names operations", `{request: {/account: encrypt}}`, "tools.x: data.request./account: encrypt is in what capabilities.resource_key (/account/id)"},
+		{"what names operations", `{request: {/account: encrypt}}`, "tools.x: data.request./account: encrypt overlaps capabilities.resource_key (/account/id)"},
 		{"all right", `{request: {/a: encrypt, /b: omit-from-logs, /c: store}, result: {/a: mask}, evidence: {/body: encrypt}}`, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestWhatIsEncryptedNeedsKeysAndNoKeyIsPrinted(t *testing.T) {
 		{"the public half", encrypting + keys(seal, digest), "", "needs data.seal_keyset, data.open_keyset"},
 		{"all", encrypting + keys(seal, open, digest), "", ""},
 		{"the worker does not read the private half", encrypting + keys(seal, digest, "open_keyset_file: /nowhere"), "", "data.open_keyset_file: open /nowhere"},
-		{"the wrong half", encrypting + keys("seal_keyset_file: DIR/open", open, digest), "data.seal_keyset: is no Tink keyset of public keys", "data.seal_keyset"},
+		{"the wrong half", encrypting + keys("seal_keyset_file: DIR/open", open, digest), "data.seal_keyset: is not a Tink keyset of public keys", "data.seal_keyset"},
 		{"no client for the KMS", encrypting + keys(seal, open, digest, "kms_uri: gcp-kms://k"), "", `data.kms_uri: no client for "gcp-kms://k" is linked`},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -36,7 +36,7 @@ const (
 // first, or because the gate was closed and nothing was under way by then.
 func Missing(c store.Contract, water store.Beat) Loss {
 	if water.Number == 0 {
-		return Loss{Verdict: LossPossible, Why: "no witness has seen how far the ledger had come"}
+		return Loss{Verdict: LossPossible, Why: "no witness has recorded the database's progress"}
 	}
 	l := Loss{Beats: max(water.Number-c.Beat.Number, 0)}
 	here := c.LSN
@@ -47,17 +47,17 @@ func Missing(c store.Contract, water store.Beat) Loss {
 	switch {
 	case l.Beats > 0 || l.Bytes > 0:
 		l.Verdict = LossCertain
-		l.Why = fmt.Sprintf("beat %d was acknowledged at %s, and this database ends with beat %d at %s",
+		l.Why = fmt.Sprintf("heartbeat %d was acknowledged at %s, but this database ends with heartbeat %d at %s",
 			water.Number, water.LSN, c.Beat.Number, here)
 	case c.Beat.Number == water.Number && c.Beat.Nonce != water.Nonce:
-		l.Verdict, l.Why = LossCertain, fmt.Sprintf("its beat %d is another than the acknowledged one: it has a history of its own", water.Number)
+		l.Verdict, l.Why = LossCertain, fmt.Sprintf("heartbeat %d differs from the acknowledged one: the database has diverged", water.Number)
 	case c.Drained:
-		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and nothing was under way, and the last acknowledged beat (%d) is here", water.Number)
+		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and drained, and the last acknowledged heartbeat (%d) is present", water.Number)
 	case c.Durability == store.DurabilitySynchronous:
-		l.Verdict, l.Why = LossNone, fmt.Sprintf("commits waited for a standby, and the last acknowledged beat (%d) is here", water.Number)
+		l.Verdict, l.Why = LossNone, fmt.Sprintf("commits waited for a standby, and the last acknowledged heartbeat (%d) is present", water.Number)
 	default:
 		l.Verdict = LossPossible
-		l.Why = fmt.Sprintf("the last acknowledged beat (%d) is here, but commits did not wait for a standby: what came after it may be missing", water.Number)
+		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but commits did not wait for a standby: later commits may be missing", water.Number)
 	}
 	return l
 }

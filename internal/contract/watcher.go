@@ -42,7 +42,7 @@ const (
 )
 
 // Stuck is said of a server whose commits wait for a standby that is not there.
-const Stuck = "commits wait for a standby (synchronous_standby_names), and none is there: give this server one, or empty that setting"
+const Stuck = "commits wait for a standby (synchronous_standby_names), but none is connected: add a standby or clear that setting"
 
 // Reasons are all of them.
 func Reasons() []string {

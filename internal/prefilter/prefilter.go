@@ -227,9 +227,9 @@ func (f *Filter) tell(ctx context.Context, err error) {
 	f.mu.Unlock()
 	switch {
 	case err != nil && !before:
-		f.cfg.Logger.WarnContext(ctx, "the prefilter cannot be asked", "policy", f.cfg.WhenUnavailable, "error", err)
+		f.cfg.Logger.WarnContext(ctx, "prefilter is unavailable", "policy", f.cfg.WhenUnavailable, "error", err)
 	case err == nil && before:
-		f.cfg.Logger.InfoContext(ctx, "the prefilter answers again")
+		f.cfg.Logger.InfoContext(ctx, "prefilter is available again")
 	}
 }
 

@@ -154,7 +154,7 @@ func TestWithoutRedisAWorkerDoesWhatThePolicySays(t *testing.T) {
 				done(true)
 			}
 		}
-		if heard.get("unavailable") != 3 || strings.Count(log.String(), "cannot be asked") != 1 {
+		if heard.get("unavailable") != 3 || strings.Count(log.String(), "prefilter is unavailable") != 1 {
 			t.Errorf("%s: %v, logged %q", policy, heard.of, log.String())
 		}
 		r.start()
@@ -165,7 +165,7 @@ func TestWithoutRedisAWorkerDoesWhatThePolicySays(t *testing.T) {
 			}
 			return heard.get("taken") > 0
 		})
-		if !strings.Contains(log.String(), "answers again") {
+		if !strings.Contains(log.String(), "available again") {
 			t.Errorf("%s: logged %q", policy, log.String())
 		}
 	}

@@ -136,7 +136,7 @@ CREATE OR REPLACE FUNCTION leasehold.supersede_gate(p_incarnation bigint) RETURN
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '1s' AS $$
 DECLARE
-  v_reason text := format('the ledger lives on elsewhere: the witness has seen incarnation %s', p_incarnation);
+  v_reason text := format('another server is the primary: the witness has seen incarnation %s', p_incarnation);
 BEGIN
   UPDATE database_gate g SET state = 'closed', reason = v_reason, updated_at = clock_timestamp()
   WHERE g.incarnation < p_incarnation AND g.state <> 'closed';

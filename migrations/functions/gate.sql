@@ -66,15 +66,15 @@ BEGIN
   SELECT * INTO g FROM database_gate;
   v_live := (SELECT c.system_identifier::text FROM pg_control_system() c);
   IF g.system_identifier <> v_live THEN
-    RETURN format('this ledger was restored into another server (system identifier %s, it lived in %s)',
+    RETURN format('this ledger was restored into another server (system identifier %s, previously %s)',
                   v_live, g.system_identifier);
   END IF;
   v_live := left(pg_walfile_name(pg_current_wal_lsn()), 8);
   IF g.timeline <> v_live THEN
-    RETURN format('this server was promoted or restored (timeline %s, the ledger lived on %s)', v_live, g.timeline);
+    RETURN format('this server was promoted or restored (timeline %s, previously %s)', v_live, g.timeline);
   END IF;
   IF g.postmaster_start <> pg_postmaster_start_time() THEN
-    RETURN format('this server was started at %s, and nobody has looked yet whether it is the same ledger',
+    RETURN format('this server was started at %s, and its identity has not been verified yet',
                   pg_postmaster_start_time());
   END IF;
   RETURN NULL;

@@ -94,7 +94,7 @@ func (d *Dispatcher) listen(ctx context.Context) {
 		if errors.Is(err, store.ErrNoHints) { // the store has said so
 			pause = backoff.Spread(time.Minute)
 		} else if err != nil && ctx.Err() == nil {
-			d.log.DebugContext(ctx, "hints about operations are not heard at present", "error", err)
+			d.log.DebugContext(ctx, "operation notifications are unavailable", "error", err)
 		}
 		sending.Sleep(ctx, pause)
 	}

@@ -14,7 +14,7 @@ func (d *Dispatcher) drain(ctx context.Context, flights *sending.Flights) error 
 	d.log.InfoContext(ctx, "dispatcher is draining")
 	flying := flights.Land(d.cfg.DrainTimeout, d.cfg.DrainGrace)
 	if rest := d.writer.Drain(d.cfg.FlushTimeout); len(rest) > 0 {
-		d.log.ErrorContext(ctx, "results could not be written before the stop", "items", len(rest))
+		d.log.ErrorContext(ctx, "results were not stored before shutdown", "items", len(rest))
 		d.recordEvidence(ctx, rest)
 	}
 	if flying > 0 {

@@ -77,7 +77,7 @@ func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 	switch {
 	case errors.Is(err, protocol.ErrClaimLost), errors.Is(err, protocol.ErrNotFound):
 		d.hooks.Late(r.tool)
-		log.WarnContext(ctx, "result came after its claim was lost and is kept as evidence",
+		log.WarnContext(ctx, "late response stored as evidence",
 			"tool", r.tool, "kind", r.Basis)
 	case refusedByState(err) || r.reduced:
 		log.ErrorContext(ctx, "result was refused and is kept as evidence",
@@ -121,7 +121,7 @@ func (d *Dispatcher) recordEvidence(ctx context.Context, results []result) {
 		return
 	}
 	for _, r := range results {
-		d.log.ErrorContext(ctx, "result is lost to the ledger",
+		d.log.ErrorContext(ctx, "failed to store result or evidence",
 			"operation_id", r.Claim.OperationID, "owner", r.Claim.Owner, "revision", r.Claim.Revision,
 			"tool", r.tool, "kind", r.Basis, "status", r.Status, "remote_id", r.RemoteID, "error", err)
 	}

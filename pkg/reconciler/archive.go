@@ -33,7 +33,7 @@ func (p *archivePass) step(ctx context.Context) (more bool, err error) {
 		p.r.hooks.Archived(moved)
 	}
 	if next.IsZero() && p.moved.Tasks > 0 {
-		p.r.log.InfoContext(ctx, "a pass has archived tasks",
+		p.r.log.InfoContext(ctx, "tasks archived",
 			"tasks", p.moved.Tasks, "runs", p.moved.Runs, "rows", p.moved.Entries)
 		p.moved = store.Archived{}
 	}

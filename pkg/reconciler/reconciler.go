@@ -101,7 +101,7 @@ func (r *Reconciler) drain(ctx context.Context, flights *sending.Flights) error 
 	for _, c := range r.writer.Drain(r.cfg.FlushTimeout) {
 		// Nothing is wrong in the ledger: the doubt is one still, and the next
 		// reconciler will ask again.
-		r.log.WarnContext(ctx, "conclusion was not written before the stop",
+		r.log.WarnContext(ctx, "reconciliation result was not stored before shutdown",
 			"operation_id", c.Claim.OperationID, "status", c.Status, "basis", c.Basis)
 		c.span.End()
 	}

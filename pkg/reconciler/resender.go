@@ -66,7 +66,7 @@ func (r *Reconciler) grant(
 	case err != nil:
 		// Not granted, or not known to be: either way nothing may be sent.
 		r.hooks.Refused(q.doubt.Tool)
-		r.log.InfoContext(ctx, "grant was refused",
+		r.log.InfoContext(ctx, "resend authorization was refused",
 			"operation_id", q.doubt.Claim.OperationID, "owner", q.doubt.Claim.Owner, "asked", what, "error", err)
 		return claim, &refusal{conclusion: q.notGranted(what, err, r.backoff(q)), ours: true}
 	}

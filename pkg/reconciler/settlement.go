@@ -94,12 +94,12 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 				open.Attention = attentionUncovered
 			}
 		} else {
-			log.ErrorContext(ctx, "conclusion was refused", "error", err)
+			log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
 		}
 		again = true
 		r.writer.Add(open)
 	case final:
-		log.ErrorContext(ctx, "conclusion could not be stored", "error", err)
+		log.ErrorContext(ctx, "failed to store reconciliation result", "error", err)
 		again = true
 		r.writer.Add(c.withoutFact(attentionUnstorable, err, attentionUnstorable, 0))
 	default:

@@ -89,7 +89,7 @@ func (r *Reconciler) expireClaims(ctx context.Context) (more bool, err error) {
 		}
 		r.hooks.Expired(label)
 		r.cfg.Tracer.ClaimExpired(ctx, tracing.Call{RunID: e.RunID, OperationID: e.ID, Tool: e.Tool}, e.Revision)
-		r.log.WarnContext(ctx, "claim ran out and its operation is unknown",
+		r.log.WarnContext(ctx, "claim expired; the operation is unknown",
 			"operation_id", e.ID, "run_id", e.RunID, "revision", e.Revision, "tool", e.Tool)
 	}
 	return len(expired) >= r.cfg.SweepLimit, nil
@@ -103,7 +103,7 @@ func (r *Reconciler) requeueRuns(ctx context.Context) (more bool, err error) {
 	for _, o := range outcomes {
 		r.hooks.Requeued(o.SinceExpiry)
 		r.cfg.Tracer.LeaseExpired(ctx, protocol.Lease{RunID: o.RunID, Owner: o.Owner, Epoch: o.Epoch}, o.SinceExpiry)
-		r.log.WarnContext(ctx, "lease ran out and its run is in the queue again",
+		r.log.WarnContext(ctx, "lease expired; run requeued",
 			"run_id", o.RunID, "owner", o.Owner, "epoch", o.Epoch, "since_expiry", o.SinceExpiry.String())
 	}
 	return len(outcomes) >= r.cfg.SweepLimit, nil
@@ -118,7 +118,7 @@ func (r *Reconciler) clampLeases(ctx context.Context) (more bool, err error) {
 		return false, fmt.Errorf("clamp leases: %w", err)
 	}
 	for _, c := range clamped {
-		r.log.WarnContext(ctx, "lease was dated in the future and is shortened", "run_id", c.Lease.RunID,
+		r.log.WarnContext(ctx, "lease expiry exceeded the maximum TTL and was shortened", "run_id", c.Lease.RunID,
 			"owner", c.Lease.Owner, "epoch", c.Lease.Epoch, "by", c.By.String())
 	}
 	if len(clamped) > 0 {

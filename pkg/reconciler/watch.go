@@ -32,7 +32,7 @@ func (r *Reconciler) watch(ctx context.Context) {
 		}
 		failures++
 		if failures&(failures-1) == 0 {
-			r.log.WarnContext(ctx, "watch failed", "error", err, "failures", failures)
+			r.log.WarnContext(ctx, "watchdog check failed", "error", err, "failures", failures)
 		}
 		// Whoever is told nothing must ask for himself.
 		r.claimsDue.tell()
@@ -57,7 +57,7 @@ func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
 	if by := r.clock.stepped(); by != 0 {
 		r.clockSet.tell()
 		r.hooks.ClockStepped(by)
-		r.log.ErrorContext(ctx, "the database's clock was set", "by", by.String())
+		r.log.ErrorContext(ctx, "database clock jumped", "by", by.String())
 	}
 	if found.Claims {
 		r.claimsDue.tell()
@@ -87,7 +87,7 @@ func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
 	}
 	if n > 0 {
 		r.hooks.Terminated(n)
-		r.log.WarnContext(ctx, "silent clients that held locks were disconnected", "count", n)
+		r.log.WarnContext(ctx, "disconnected stalled clients that held locks", "count", n)
 	}
 	return next, nil
 }

@@ -19,7 +19,7 @@ type Guard interface {
 }
 
 // errSealed keeps ciphertext away from a tool that could take it for a value.
-var errSealed = errors.New("the request holds a sealed value in a field that this process does not open: the tool's data.request says nothing of it, or the process has no policy for the tool")
+var errSealed = errors.New("the request has an encrypted field that is not in this process's data.request policy for the tool")
 
 // RefuseSealed returns an error if body still contains an encrypted value.
 func RefuseSealed(body json.RawMessage) error {

@@ -107,7 +107,7 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 	})
 	if err != nil {
 		w.metrics.LeaseAcquired("error")
-		w.log.WarnContext(ctx, "runs not acquired", "error", err)
+		w.log.WarnContext(ctx, "failed to acquire runs", "error", err)
 		return 0
 	}
 	w.assignBudgets(runs)

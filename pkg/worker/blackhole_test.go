@@ -90,7 +90,7 @@ func TestAWorkerCutOffFromTheDatabaseStopsWorkingWhenItsTrustEnds(t *testing.T) 
 	case <-time.After(limit):
 		t.Fatal("the step was not stopped")
 	}
-	eventually(t, "the session to end", func() bool { return b.log.count("session over without a word", run.String()) == 1 },
+	eventually(t, "the session to end", func() bool { return b.log.count("execution abandoned", run.String()) == 1 },
 		func() any { return b.log.all() })
 	if later.Load() != 0 || b.kinds(t, run) != "start" {
 		t.Errorf("%d steps started afterwards, journal %q", later.Load(), b.kinds(t, run))

@@ -137,7 +137,7 @@ func (s *session) over(cause error) {
 	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.unsure && s.life.Err() == nil:
 		s.release()
 	default:
-		s.log.Warn("session over without a word about its run", "revision", s.revision.Load(), "error", cause)
+		s.log.Warn("execution abandoned without an outcome", "revision", s.revision.Load(), "error", cause)
 	}
 }
 
@@ -149,14 +149,14 @@ func (s *session) release() {
 	var err error
 	for try := 1; try <= releaseTries; try++ {
 		if err = s.store.ReleaseLease(ctx, s.lease); err == nil {
-			s.log.Info("run handed back", "revision", s.revision.Load())
+			s.log.Info("run released", "revision", s.revision.Load())
 			return
 		}
 		if !sleep(ctx, backoff.Delay(25*time.Millisecond, 100*time.Millisecond, try)) {
 			break
 		}
 	}
-	s.log.Warn("run not handed back: its lease will expire", "revision", s.revision.Load(), "error", err)
+	s.log.Warn("failed to release run: its lease will expire", "revision", s.revision.Load(), "error", err)
 }
 
 // A release is a courtesy. The drain does not wait for it longer than for

@@ -147,7 +147,7 @@ func (s *session) link() {
 	}
 	parent, err := s.store.ReadTraceParent(s.ctx, s.lease)
 	if err != nil {
-		s.log.DebugContext(s.ctx, "trace of the task's creation not read", "error", err)
+		s.log.DebugContext(s.ctx, "failed to read the task's trace context", "error", err)
 		return
 	}
 	s.span.Link(parent)
@@ -173,7 +173,7 @@ func (s *session) read() (*store.RunState, error) {
 			s.log.Warn("read of a run refused", "revision", s.revision.Load(), "reason", reasonOf(err), "error", err)
 			return nil, err
 		}
-		s.log.WarnContext(s.ctx, "run not read", "error", err)
+		s.log.WarnContext(s.ctx, "failed to read run", "error", err)
 		s.pause(try)
 		from = nil
 	}
@@ -214,7 +214,7 @@ func (s *session) renewed(err error) error {
 		return err
 	default:
 		s.metrics.LeaseRenewed("unknown")
-		s.log.WarnContext(s.ctx, "lease renewal without an answer", "revision", s.revision.Load(), "error", err)
+		s.log.WarnContext(s.ctx, "lease renewal is unconfirmed", "revision", s.revision.Load(), "error", err)
 		return err
 	}
 }

@@ -71,7 +71,7 @@ func TestAnOwnerThatLostItsLeaseIsToldBySomeRefusedCallAndWritesNoOutcome(t *tes
 		return b.log.count("lease renewal refused", "reason=lease_lost", "run_id="+run.String(), "epoch=1", "revision=1", "owner=") == 1
 	}, func() any { return b.log.all() })
 	eventually(t, "the session to end", func() bool {
-		return b.log.count("session over without a word", run.String()) == 1
+		return b.log.count("execution abandoned", run.String()) == 1
 	}, func() any { return b.log.all() })
 	if now := b.run(t, run); now.Status != "running" || now.Revision != after.Revision || now.Epoch != 2 || !now.Owned {
 		t.Errorf("run is %+v, want it untouched in the new owner's hands", now)
@@ -265,7 +265,7 @@ func TestSomebodyElsesRowAtTheExpectedRevisionStopsTheSession(t *testing.T) {
 	eventually(t, "the conflict to be reported", func() bool {
 		return b.log.count("protected write refused", "reason=conflict", run.String()) == 1
 	}, func() any { return b.log.all() })
-	eventually(t, "the session to end", func() bool { return b.log.count("session over", run.String()) == 1 },
+	eventually(t, "the session to end", func() bool { return b.log.count("execution abandoned", run.String()) == 1 },
 		func() any { return b.log.all() })
 	if kinds := b.kinds(t, run); kinds != "start checkpoint" {
 		t.Errorf("journal is %q, want nothing on top of the other's row", kinds)

@@ -20,7 +20,7 @@ func (w *Worker) sweep(ctx context.Context) {
 		swept, err := w.store.RequeueExpired(ctx, sweepBatch)
 		if err != nil {
 			if ctx.Err() == nil {
-				w.log.WarnContext(ctx, "expired leases not swept", "error", err)
+				w.log.WarnContext(ctx, "failed to requeue expired leases", "error", err)
 			}
 			continue
 		}

@@ -221,7 +221,7 @@ func (w *waiter) read(ctx context.Context, due []asked) {
 	ops, err := w.readWithinBudgets(call, due, leases, ids)
 	if err != nil {
 		if ctx.Err() == nil {
-			w.log.WarnContext(ctx, "operations not read", "error", err)
+			w.log.WarnContext(ctx, "failed to read operations", "error", err)
 		}
 		return
 	}

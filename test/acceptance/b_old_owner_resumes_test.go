@@ -204,7 +204,7 @@ func TestBAStoppedWorkersComputedStepIsNotTheRuns(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w.Until("A has given the run up", func() bool { return a.Count(run.String(), "session over") > 0 })
+	w.Until("A has given the run up", func() bool { return a.Count(run.String(), "execution abandoned") > 0 })
 	if after := stateOfRun(w, run); after != before {
 		t.Errorf("the run was\n%s\nand is\n%s", before, after)
 	}

@@ -234,7 +234,7 @@ func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
 	f.Tasks, f.Retried = len(people.created), people.retried
 	people.mu.Unlock()
 	f.StaleWrites = t.cast.staleWrites(a.Takeovers)
-	f.StaleResults = t.cast.count("result came after its claim was lost")
+	f.StaleResults = t.cast.count("late response stored as evidence")
 	f.Restarts = t.cast.ended()
 	f.Seed = seed
 	f.floors()

@@ -103,7 +103,7 @@ func TestWorkGoesOnWhenTheServersClockIsSetForward(t *testing.T) {
 		t.Errorf("the owner from then on: %v", r.Err)
 	}
 	w.Until("the step is counted", func() bool { return reconciler.Metric(`leasehold_database_clock_steps_total{direction="forward"}`) > 0 })
-	if reconciler.Count("the database's clock was set") == 0 {
+	if reconciler.Count("database clock jumped") == 0 {
 		t.Error("runs were taken over, and no log says why")
 	}
 	for _, run := range runs {

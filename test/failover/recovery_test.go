@@ -195,7 +195,7 @@ func TestATermThatOnlyTheLostPrimaryHadIsNobodysAfterwards(t *testing.T) {
 	// acknowledgement would wait for one for ever.
 	s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
 	if a := s.command(after, standby, "failover", "acknowledge", "--fenced", "--reason", "too early"); a.Code != 4 ||
-		!strings.Contains(a.Errors, "empty that setting") || water(t, s).Incarnation != 1 {
+		!strings.Contains(a.Errors, "clear that setting") || water(t, s).Incarnation != 1 {
 		t.Errorf("acknowledged without the standby that commits wait for: %+v", a)
 	}
 	s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)

@@ -232,7 +232,7 @@ func TestOneBrokenConnectionOfTheHeartbeatAbortsNothing(t *testing.T) {
 	if n := net.Reset(func(hello []byte) bool { return bytes.Contains(hello, []byte("beats")) }); n == 0 {
 		t.Fatal("the heartbeat has no connection")
 	}
-	s.Until("a renewal got no answer", func() bool { return s.worker.Count("lease renewal without an answer") > 0 })
+	s.Until("a renewal got no answer", func() bool { return s.worker.Count("lease renewal is unconfirmed") > 0 })
 	before := renewed()
 	s.Until("all were renewed again, twice", func() bool { return renewed() >= before+40 })
 	n := lapsed()

@@ -80,7 +80,7 @@ func (s *clockScene) calm(run protocol.RunID, workers ...*lab.Process) {
 		s.t.Errorf("%d claims were taken for expired", n)
 	}
 	for _, w := range workers {
-		for _, words := range []string{"execution cancelled", "lease renewal refused", "protected write refused", "session over"} {
+		for _, words := range []string{"execution cancelled", "lease renewal refused", "protected write refused", "execution abandoned"} {
 			if n := w.Count(words); n != 0 {
 				s.t.Errorf("%s: %d times %q", w.Name, n, words)
 			}

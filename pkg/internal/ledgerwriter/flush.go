@@ -58,7 +58,7 @@ func (w *Writer[T]) flush(ctx context.Context, batch []*entry[T]) {
 	errs, err := w.cfg.Write(call, items)
 	stop()
 	if err == nil && len(errs) != len(items) {
-		err = errors.New("the ledger did not answer for every result")
+		err = errors.New("the database returned the wrong number of outcomes")
 	}
 	if w.cfg.Flushed != nil {
 		w.cfg.Flushed(len(items), time.Since(began), err)
@@ -78,7 +78,7 @@ func (w *Writer[T]) flush(ctx context.Context, batch []*entry[T]) {
 func (w *Writer[T]) failed(ctx context.Context, batch []*entry[T], err error) {
 	w.failures++
 	if w.failures&(w.failures-1) == 0 {
-		w.cfg.Logger.WarnContext(ctx, "results could not be written and are kept",
+		w.cfg.Logger.WarnContext(ctx, "failed to store results; retrying",
 			"error", err, "items", len(batch), "failures", w.failures)
 	}
 	w.limit = max(1, len(batch)/2)

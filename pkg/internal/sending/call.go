@@ -27,7 +27,7 @@ func Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Requ
 func Query(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	querier, ok := tool.Adapter.(tools.Querier)
 	if !ok {
-		return forQuery.refuse("not asked: the adapter cannot query")
+		return forQuery.refuse("not queried: the adapter cannot query")
 	}
 	return enter(ctx, log, tool, req, d, forQuery, querier.Query)
 }
@@ -37,7 +37,7 @@ func Query(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Req
 func Cancel(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	canceller, ok := tool.Adapter.(tools.Canceller)
 	if !ok {
-		return forQuery.refuse("not asked: the adapter cannot cancel")
+		return forQuery.refuse("not queried: the adapter cannot cancel")
 	}
 	return enter(ctx, log, tool, req, d, forQuery, canceller.Cancel)
 }
@@ -69,7 +69,7 @@ func enter(
 		err = tools.RefuseSealed(req.Body)
 	}
 	if err != nil {
-		log.ErrorContext(ctx, "request could not be opened and was not sent",
+		log.ErrorContext(ctx, "request could not be decrypted and was not sent",
 			"tool", tool.Name, "operation_id", req.OperationID, "run_id", req.RunID, "error", err)
 		return how.refuse("not sent: " + err.Error())
 	}

@@ -45,7 +45,7 @@ func (in Intake) Run(ctx context.Context) {
 		if err != nil {
 			failures++
 			if failures&(failures-1) == 0 {
-				in.Logger.WarnContext(ctx, "no work can be taken at present", "error", err, "failures", failures)
+				in.Logger.WarnContext(ctx, "failed to claim operations", "error", err, "failures", failures)
 			}
 			Sleep(ctx, backoff.Delay(in.Poll/4, 4*in.Poll, failures))
 			continue

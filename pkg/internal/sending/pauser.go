@@ -147,6 +147,6 @@ func (p *Pauser) announce(ctx context.Context, tool string, d time.Duration, rea
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), p.cfg.Timeout)
 	defer stop()
 	if err := p.cfg.Share(ctx, tool, d, reason); err != nil {
-		p.cfg.Logger.WarnContext(ctx, "the pause of a tool could not be shared", "tool", tool, "error", err)
+		p.cfg.Logger.WarnContext(ctx, "failed to store a tool's pause", "tool", tool, "error", err)
 	}
 }

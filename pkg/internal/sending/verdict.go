@@ -91,7 +91,7 @@ func (m manner) judge(o tools.Outcome) Verdict {
 	if !m.allows(o.Kind) {
 		v.Kind = tools.Unknown
 		v.Detail = strings.TrimSpace(
-			fmt.Sprintf("the adapter must not answer this with kind %q. %s", Text(string(o.Kind)), v.Detail))
+			fmt.Sprintf("the adapter returned the invalid outcome %q. %s", Text(string(o.Kind)), v.Detail))
 	}
 	switch v.Kind {
 	case tools.Succeeded:

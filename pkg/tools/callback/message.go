@@ -71,7 +71,7 @@ func Parse(body []byte) (Message, error) {
 		}
 		key := t.String()
 		if seen[key] {
-			return Message{}, fmt.Errorf("%w: key %q is there twice", protocol.ErrInvalid, key)
+			return Message{}, fmt.Errorf("%w: key %q appears twice", protocol.ErrInvalid, key)
 		}
 		seen[key] = true
 		value, err := d.ReadValue()
@@ -86,7 +86,7 @@ func Parse(body []byte) (Message, error) {
 		return Message{}, fmt.Errorf("%w: body is not one JSON object", protocol.ErrInvalid)
 	}
 	if _, err := d.ReadToken(); !errors.Is(err, io.EOF) {
-		return Message{}, fmt.Errorf("%w: something follows the body's object", protocol.ErrInvalid)
+		return Message{}, fmt.Errorf("%w: unexpected data after the JSON object", protocol.ErrInvalid)
 	}
 	return m, m.validate()
 }

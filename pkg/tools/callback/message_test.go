@@ -55,7 +55,7 @@ func TestABodyThatCouldBeMisreadIsRefusedByItsKey(t *testing.T) {
 		{"nothing", ``, "not a JSON object"},
 		{"a list", `[]`, "not a JSON object"},
 		{"cut off", `{` + rest + `,"outcome":"succ`, "not JSON"},
-		{"two objects", `{` + rest + `,"outcome":"succeeded"}{}`, "something follows"},
+		{"two objects", `{` + rest + `,"outcome":"succeeded"}{}`, "unexpected data"},
 		{"a key twice", `{` + rest + `,"outcome":"succeeded","outcome":"rejected"}`, `"outcome" is there twice`},
 		{"a misspelt key", `{` + rest + `,"outcome":"succeeded","digest":"00"}`, `unknown key "digest"`},
 		{"a key in capitals", `{` + rest + `,"Outcome":"succeeded"}`, `unknown key "Outcome"`},

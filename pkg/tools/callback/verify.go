@@ -25,7 +25,7 @@ const maxSignatures = 4
 
 var (
 	// ErrSignature means that the signature matches none of the tool's secrets.
-	ErrSignature = errors.New("the signature is not the tool's")
+	ErrSignature = errors.New("the signature does not match the tool's secrets")
 	// ErrStale means that the signature is valid but its timestamp is outside the
 	// window.
 	ErrStale = errors.New("the message was signed too long ago, or in the future")

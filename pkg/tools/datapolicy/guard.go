@@ -63,7 +63,7 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 		req.Body, err = req.Encoding.Encode(req.Body)
 	}
 	if err != nil {
-		return req, nil, errors.New("what was sealed in the request cannot be sent as JSON")
+		return req, nil, errors.New("the decrypted request is not valid JSON")
 	}
 	id := req.OperationID
 	return req, func(o tools.Outcome) tools.Outcome { return g.keep(id, parts.Tenant, known, o) }, nil
@@ -73,7 +73,7 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 func (g *guard) Keep(id protocol.OperationID, o tools.Outcome) tools.Outcome {
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "an outcome of no operation"}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "the outcome has no valid operation ID"}
 	}
 	return g.keep(id, parts.Tenant, newSecrets(), o)
 }

@@ -60,7 +60,7 @@ func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 			k.seal, err = hybrid.NewHybridEncrypt(h)
 		}
 		if err != nil {
-			errs = append(errs, errors.New("data.seal_keyset: is no Tink keyset of public keys for hybrid encryption, in JSON"))
+			errs = append(errs, errors.New("data.seal_keyset: is not a Tink keyset of public keys for hybrid encryption, in JSON"))
 		}
 	}
 	if from.Digest != "" {
@@ -69,7 +69,7 @@ func NewKeys(ctx context.Context, from Source) (*Keys, error) {
 			k.digest, err = prf.NewPRFSet(h)
 		}
 		if err != nil {
-			errs = append(errs, errors.New("data.digest_keyset: is no Tink keyset of PRF keys, in JSON"))
+			errs = append(errs, errors.New("data.digest_keyset: is not a Tink keyset of PRF keys, in JSON"))
 		}
 	}
 	if from.Open != "" {
@@ -90,7 +90,7 @@ func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
 		h, err := insecurecleartextkeyset.Read(read)
 		if err != nil {
 			// Tink's own error is left out: it may quote what it could not read.
-			return nil, errors.New("data.open_keyset: is no Tink keyset of private keys for hybrid decryption, in JSON; one that a KMS has encrypted needs data.kms_uri")
+			return nil, errors.New("data.open_keyset: is not a Tink keyset of private keys for hybrid decryption, in JSON; one that a KMS has encrypted needs data.kms_uri")
 		}
 		return h, nil
 	}
@@ -130,7 +130,7 @@ func purposeOf(document, pointer string) string { return escape(document) + "#" 
 // to it, so it cannot be passed for another tenant's.
 func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKey uint32) (json.RawMessage, error) {
 	if !k.Seals() {
-		return nil, errors.New("no keys to seal with")
+		return nil, errors.New("no encryption keys are configured")
 	}
 	if digestKey == 0 {
 		digestKey = k.digest.PrimaryID
@@ -141,7 +141,7 @@ func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKe
 	}
 	box, err := k.seal.Encrypt(value, contextOf(tenant, purpose, mac))
 	if err != nil {
-		return nil, fmt.Errorf("seal value for %s: %w", purpose, err)
+		return nil, fmt.Errorf("encrypt value for %s: %w", purpose, err)
 	}
 	s, err := protocol.NewSealed(base64.RawURLEncoding.EncodeToString(box), purpose, mac)
 	if err != nil {
@@ -154,15 +154,15 @@ func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKe
 // checks that it is what its commitment, and so the digest, says.
 func (k *Keys) openValue(tenant string, s protocol.Sealed) (json.RawMessage, error) {
 	if !k.Opens() {
-		return nil, errors.New("this process has no key to open sealed values (data.open_keyset, data.digest_keyset)")
+		return nil, errors.New("this process has no decryption key (data.open_keyset, data.digest_keyset)")
 	}
 	box, err := base64.RawURLEncoding.DecodeString(s.Box)
 	if err != nil {
-		return nil, fmt.Errorf("sealed value for %s is broken", s.For)
+		return nil, fmt.Errorf("encrypted value for %s is malformed", s.For)
 	}
 	value, err := k.open.Decrypt(box, contextOf(tenant, s.For, s.MAC))
 	if err != nil {
-		return nil, fmt.Errorf("sealed value for %s cannot be opened: no key of data.open_keyset fits, or it is another tenant's", s.For)
+		return nil, fmt.Errorf("value for %s cannot be decrypted: no key in data.open_keyset matches, or it belongs to another tenant", s.For)
 	}
 	id, _, _ := strings.Cut(s.MAC, ".")
 	digestKey, _ := strconv.ParseUint(id, 10, 32)
@@ -171,7 +171,7 @@ func (k *Keys) openValue(tenant string, s protocol.Sealed) (json.RawMessage, err
 		return nil, err
 	}
 	if mac != s.MAC {
-		return nil, fmt.Errorf("sealed value for %s is not what its digest says", s.For)
+		return nil, fmt.Errorf("encrypted value for %s does not match its digest", s.For)
 	}
 	return value, nil
 }
@@ -184,7 +184,7 @@ func (k *Keys) commit(tenant, purpose string, value []byte, digestKey uint32) (s
 	}
 	mac, err := key.ComputePRF(bytes.Join([][]byte{[]byte("leasehold/digest/1"), []byte(tenant), []byte(purpose), value}, []byte{0}), 32)
 	if err != nil {
-		return "", fmt.Errorf("commit to value for %s: %w", purpose, err)
+		return "", fmt.Errorf("digest value for %s: %w", purpose, err)
 	}
 	return strconv.FormatUint(uint64(digestKey), 10) + "." + hex.EncodeToString(mac), nil
 }

@@ -40,7 +40,7 @@ func NewKeysets() (Keysets, error) {
 func Rotate(openKeyset []byte) (Keysets, error) {
 	h, err := insecurecleartextkeyset.Read(keysetReader(string(openKeyset)))
 	if err != nil {
-		return Keysets{}, errors.New("is no Tink keyset of private keys in JSON, or is encrypted")
+		return Keysets{}, errors.New("is not a Tink keyset of private keys in JSON, or is encrypted")
 	}
 	m := keyset.NewManagerFromHandle(h)
 	id, err := m.Add(hybrid.DHKEM_X25519_HKDF_SHA256_HKDF_SHA256_AES_256_GCM_Key_Template())
@@ -60,11 +60,11 @@ func Rotate(openKeyset []byte) (Keysets, error) {
 func halves(open *keyset.Handle) (k Keysets, err error) {
 	public, err := open.Public()
 	if err != nil {
-		return k, fmt.Errorf("take public half: %w", err)
+		return k, fmt.Errorf("derive public keyset: %w", err)
 	}
 	var b bytes.Buffer
 	if err := public.WriteWithNoSecrets(keyset.NewJSONWriter(&b)); err != nil {
-		return k, fmt.Errorf("write public half: %w", err)
+		return k, fmt.Errorf("write public keyset: %w", err)
 	}
 	k.Seal = b.Bytes()
 	k.Open, err = plainText(open)

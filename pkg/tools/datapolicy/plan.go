@@ -55,7 +55,7 @@ func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawM
 		}
 		sealed, err := r.sealInput(task, tenant, value, pointer)
 		if err != nil {
-			return nil, fmt.Errorf("seal %s of the input: %w", quoteEmpty(pointer), err)
+			return nil, fmt.Errorf("encrypt %s of the input: %w", quoteEmpty(pointer), err)
 		}
 		return sealed, nil
 	})
@@ -67,7 +67,7 @@ func (r *Requests) SealAt(task protocol.TaskID, tenant string, input json.RawMes
 		return r.sealInput(task, tenant, value, pointer)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("seal %s of the input: %w", quoteEmpty(pointer), err)
+		return nil, fmt.Errorf("encrypt %s of the input: %w", quoteEmpty(pointer), err)
 	}
 	return sealed, nil
 }

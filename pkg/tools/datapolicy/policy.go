@@ -76,7 +76,7 @@ func (p *Policy) ValidateFor(c tools.Capabilities) error {
 		}
 		for _, field := range slices.Sorted(maps.Keys(p.Request)) {
 			if p.Request[field] != ActionStore && protocol.PointersOverlap(field, key.pointer) {
-				errs = append(errs, fmt.Errorf("data.request.%s: %s is in what capabilities.%s (%s) names operations by, which is stored and shown: it cannot be hidden",
+				errs = append(errs, fmt.Errorf("data.request.%s: %s overlaps capabilities.%s (%s), which is stored and shown: it cannot be hidden",
 					quoteEmpty(field), p.Request[field], key.name, key.pointer))
 			}
 		}

@@ -49,7 +49,7 @@ func (r *Requests) Seal(
 		switch {
 		case errors.Is(err, protocol.ErrNotFound):
 		case err != nil:
-			return nil, nil, fmt.Errorf("seal %s of tool %q: %w", quoteEmpty(field), tool, err)
+			return nil, nil, fmt.Errorf("encrypt %s of tool %q: %w", quoteEmpty(field), tool, err)
 		default:
 			body = sealed
 		}

@@ -93,7 +93,7 @@ func (v Variable) check() (variable, error) {
 	made := variable{name: v.Name, value: v.Value}
 	switch {
 	case v.Name == "" || strings.ContainsAny(v.Name, "=\x00"):
-		return made, fmt.Errorf("%q is no name of a variable", v.Name)
+		return made, fmt.Errorf("%q is not a valid variable name", v.Name)
 	case strings.ContainsRune(v.Value, 0):
 		return made, errors.New("holds a NUL")
 	case v.ValueEnv == "" && v.ValueFile == "":

@@ -71,7 +71,7 @@ func directory(path string) error {
 	case err != nil:
 		return fmt.Errorf("dir: %w", err)
 	case !info.IsDir():
-		return fmt.Errorf("dir: %s is no directory", path)
+		return fmt.Errorf("dir: %s is not a directory", path)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (a *adapter) listed(ctx context.Context, tool string, since time.Time) (jso
 		Until time.Time `json:"until"`
 	}{modeList, tool, since.UTC(), time.Now().UTC().Add(listing.Ahead).Truncate(time.Second)})
 	if err != nil {
-		return nil, fmt.Errorf("encode the question: %w", err)
+		return nil, fmt.Errorf("encode list request: %w", err)
 	}
 	environ, err := a.environ(a.known)
 	if err != nil {

@@ -48,7 +48,7 @@ func TestAListOfACommandThatMayLackSomeIsAnError(t *testing.T) {
 		{"it does not know", "echo '[]'; exit 198", "exit status 198"},
 		{"it broke off", `echo '[{"operation_id":"a'`, "not one JSON document"},
 		{"it said nothing", "true", "not one JSON document"},
-		{"it is no list", "echo '{}'", "no array"},
+		{"it is no list", "echo '{}'", "not an array"},
 		{"it names no operation", `echo '[{"id":"a"}]'`, "none of 1 entries"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -113,7 +113,7 @@ func (a *adapter) watch(ctx context.Context, group *procgroup.Group) (ended erro
 			return
 		case <-ctx.Done():
 		}
-		ended = errors.New("it was ended: out of time")
+		ended = errors.New("terminated after a timeout")
 		group.Terminate()
 		grace := time.NewTimer(a.Grace)
 		defer grace.Stop()

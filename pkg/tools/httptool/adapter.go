@@ -106,16 +106,16 @@ func (a *adapter) ask(
 ) tools.Outcome {
 	v, err := a.values(req)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "not asked: " + err.Error()}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}
 	}
 	hreq, err := e.build(v, a.known, a.askMarks(v))
 	if err != nil {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not asked: " + err.Error()})
+		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
 	}
 	trace(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not asked: " + err.Error()})
+		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
 	}
 	o := e.judgeAsked(x, v, http)
 	o.Answer = a.answer(hreq, x)
@@ -189,7 +189,7 @@ func unanswered(x response) (tools.Outcome, bool) {
 	case !x.Sent:
 		return tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + x.Err.Error()}, true
 	case x.Unprocessed:
-		return tools.Outcome{Kind: tools.NotExecuted, Detail: "refused unprocessed: " + x.Err.Error()}, true
+		return tools.Outcome{Kind: tools.NotExecuted, Detail: "refused before processing: " + x.Err.Error()}, true
 	case x.Status > 0:
 		return tools.Outcome{Kind: tools.Unknown, Detail: fmt.Sprintf("HTTP %d, but the response is incomplete: %s", x.Status, x.Err)}, true
 	}

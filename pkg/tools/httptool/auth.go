@@ -103,7 +103,7 @@ func (c *checker) ownHeaders(cfg *Config, auth bool) {
 		case auth && strings.EqualFold(u.name, "Authorization"):
 			c.refuse("auth", "conflicts with %s, which sets Authorization too: keep one of them", u.key)
 		case strings.EqualFold(u.name, "Proxy-Authorization"):
-			c.refuse(u.key, "would tell the tool what is for the proxy: set proxy.username and proxy.password_file")
+			c.refuse(u.key, "would send proxy credentials to the remote service: set proxy.username and proxy.password_file")
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (c *checker) username(key, name string) {
 	case name == "":
 		c.refuse(key, "is missing")
 	case strings.Contains(name, ":") || !sendable(name):
-		c.refuse(key, "%q has a colon, which would end it, or a control character", name)
+		c.refuse(key, "%q contains a colon or a control character", name)
 	}
 }
 
@@ -172,7 +172,7 @@ func (c *checker) oauth2(o OAuth2) func(*secret.Redactor, http.RoundTripper) ide
 	clientSecret := c.secretOf(key, "client_secret", o.ClientSecretEnv, o.ClientSecretFile)
 	for i, s := range o.Scopes {
 		if s == "" || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == '"' || r == '\\' || r > '~' }) {
-			c.refuse(fmt.Sprintf("%s.scopes[%d]", key, i), "%q is no scope", s)
+			c.refuse(fmt.Sprintf("%s.scopes[%d]", key, i), "%q is not a valid scope", s)
 		}
 	}
 	if !slices.Contains([]string{"", styleHeader, styleParams}, o.AuthStyle) {

@@ -55,9 +55,9 @@ func (c *checker) cancel(cfg *Config, allowed []string) endpoint {
 func cancelByHTTP(status int) (tools.Kind, string) {
 	switch status {
 	case http.StatusAccepted:
-		return tools.InProgress, "noted, not done"
+		return tools.InProgress, "cancellation accepted and pending"
 	case http.StatusNotFound:
 		return tools.Absent, "not found"
 	}
-	return tools.Unknown, "no statement about the operation"
+	return tools.Unknown, "inconclusive response"
 }

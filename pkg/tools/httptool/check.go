@@ -88,7 +88,7 @@ func (c *checker) headerName(key, name string) {
 	case name == "":
 		c.refuse(key, "is missing")
 	case strings.ContainsFunc(name, func(r rune) bool { return !token(r) }):
-		c.refuse(key, "%q is no header name", name)
+		c.refuse(key, "%q is not a valid header name", name)
 	case strings.EqualFold(name, "Content-Type"):
 		c.refuse(key, "set content_type instead")
 	case ownHeader(name):

@@ -151,7 +151,7 @@ func (c *checker) places(s *spec) {
 		at := named{fmt.Sprintf("marks[%d]", i), m.place}
 		for _, p := range all {
 			if at.Header != "" && strings.EqualFold(at.Header, p.Header) {
-				c.refuse(at.key+".header", "%s is %s's already", at.Header, p.key)
+				c.refuse(at.key+".header", "%s is already used by %s", at.Header, p.key)
 			}
 		}
 		for _, h := range s.call.headers {
@@ -211,7 +211,7 @@ func (c *checker) promise(cfg *Config, s *spec) {
 		}
 	case tools.ClassDeterministicID:
 		if !keyed {
-			c.refuse("key", "a tool of class %q needs a place for the name: set key.field or key.pointer, or use ${key} in url or body", s.caps.Class)
+			c.refuse("key", "a tool of class %q must send the operation's ID: set key.field or key.pointer, or use ${key} in url or body", s.caps.Class)
 		}
 	case tools.ClassOperationQuery, tools.ClassNone:
 	}
@@ -235,7 +235,7 @@ func (c *checker) limits(cfg *Config) {
 		c.refuse("max_answer", "must be between 1 and %d bytes, not %d", 64<<20, cfg.MaxAnswer)
 	}
 	if cfg.Timeout > cfg.Capabilities.MaxRequest {
-		c.refuse("capabilities.max_request", "must be at least timeout (%s): the remote may still execute what is being waited for", cfg.Timeout)
+		c.refuse("capabilities.max_request", "must be at least timeout (%s): the remote can execute a request for at least that long", cfg.Timeout)
 	}
 }
 
@@ -266,7 +266,7 @@ func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []strin
 	case mediaType == "application/x-www-form-urlencoded":
 		e.form, place = true, always(asQuery)
 		if cfg.body == "" {
-			c.refuse(at+"body", "is missing: a form does not come of the operation's request by itself")
+			c.refuse(at+"body", "is missing: a form needs a body template")
 		}
 	default:
 		c.refuse(at+"content_type", "%q is neither JSON nor application/x-www-form-urlencoded", cfg.contentType)

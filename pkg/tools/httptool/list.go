@@ -62,9 +62,9 @@ func (c *checker) list(cfg *Config, call endpoint) *list {
 	l.reader = listing.New(from, of.Link, func(key, format string, args ...any) { c.refuse("list."+key, format, args...) })
 	switch nowhere := (l.page == Place{}); {
 	case nowhere && l.reader.Asks() && !l.reader.Addressed():
-		c.refuse("list.page", "is missing: where does what names the next page go?")
+		c.refuse("list.page", "is missing: set where to send the next page's token")
 	case !nowhere && !l.reader.Asks():
-		c.refuse("list.page", "is for next, which says what goes there")
+		c.refuse("list.page", "requires list.next")
 	case (l.page.Field != "" || l.page.Pointer != "") && (l.form || l.bodyless()):
 		c.refuse("list.page", "field and pointer need a body that is a JSON object")
 	}
@@ -169,7 +169,7 @@ func (a *adapter) listed(ctx context.Context, v values, token json.RawMessage, b
 	case x.Status != http.StatusOK:
 		return listing.Page{}, nil, errors.New(status(x))
 	case x.Oversized:
-		return listing.Page{}, nil, fmt.Errorf("a page has more than max_answer (%d bytes): ask for smaller ones", a.maxAnswer)
+		return listing.Page{}, nil, fmt.Errorf("a page has more than max_answer (%d bytes): reduce the page size", a.maxAnswer)
 	}
 	page := listing.Page{Doc: document(x)}
 	if page.Doc == nil {
@@ -189,7 +189,7 @@ func (l *list) address(base *url.URL, text string) (*url.URL, error) {
 	u, err := base.Parse(text)
 	switch {
 	case err != nil || len(text) > longestAddress:
-		return nil, errors.New("what names the next page is no address; set list.page to say where it goes")
+		return nil, errors.New("the next page's token is not a URL; set list.page")
 	case u.User != nil || origin(u) != origin(&l.home):
 		return nil, errors.New("the next page is at another host")
 	}

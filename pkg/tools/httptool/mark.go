@@ -38,7 +38,7 @@ func addAt(body []byte, pointer string, value json.RawMessage) ([]byte, error) {
 	}
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(body, &members); err != nil || members == nil {
-		return nil, errors.New("there is something on the way that is not a JSON object")
+		return nil, errors.New("a parent of the field is not a JSON object")
 	}
 	inner, there := members[name]
 	if !there {

@@ -41,7 +41,7 @@ func (c *checker) owner(key string, list []Owned, allowed []string) owner {
 		out = append(out, made)
 	}
 	if len(list) > 0 && !tells {
-		c.refuse(key, "has neither ${%s} nor ${%s} in it: every operation would own what it finds", exprOperation, exprKey)
+		c.refuse(key, "has neither ${%s} nor ${%s} in it: it would match effects of other operations", exprOperation, exprKey)
 	}
 	return out
 }
@@ -102,11 +102,11 @@ func (o owner) find(x response, body verdict.Body, v values, search verdict.Sear
 	case len(mine) == 1:
 		return mine[0], verdict.Decision{}
 	case len(mine) > 1:
-		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "more than one effect bears the mark of this operation"}
+		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "more than one effect matches query.owner"}
 	case !listed:
-		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "it exists, and it is not this operation's"}
+		return body, verdict.Decision{Kind: tools.KeyConflict, Reason: "the resource exists but does not belong to this operation"}
 	}
-	return body, search.Absent(x.payload, len(list), "nothing in the list bears the mark of this operation")
+	return body, search.Absent(x.payload, len(list), "no list entry matches query.owner")
 }
 
 func (o owner) holds(h http.Header, entry verdict.Body, v values) (bool, error) {

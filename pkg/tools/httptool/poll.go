@@ -80,7 +80,7 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 		case !p.url.uses(exprRemote):
 			c.refuse("poll.url", "has no ${%s}", exprRemote)
 		case cfg.RemoteID == "":
-			c.refuse("poll.url", "needs the tool's remote_id: nothing else says which id it is")
+			c.refuse("poll.url", "needs the tool's remote_id: the poll URL is built from it")
 		}
 		return p
 	}
@@ -137,7 +137,7 @@ func (p *poll) remember(o *tools.Outcome, base *url.URL, h http.Header) {
 func (p *poll) admit(u *url.URL) (home bool, err error) {
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
-		return false, errors.New("it is no address of HTTP")
+		return false, errors.New("it is not an HTTP URL")
 	case u.User != nil:
 		return false, errors.New("it holds a password")
 	case len(u.String()) > longestAddress:
@@ -195,7 +195,7 @@ func (p *poll) request(req tools.Request, v values, known *secret.Redactor, mark
 // that a tool which can be asked otherwise is.
 func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
 	notAsked := func(err error) (tools.Outcome, bool) {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not asked: " + err.Error()}), false
+		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}), false
 	}
 	v, err := a.values(req)
 	if err != nil {
@@ -244,12 +244,12 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 func (p *poll) byHTTP(status int) (tools.Kind, string) {
 	switch {
 	case status == http.StatusAccepted:
-		return tools.InProgress, "accepted, not done"
+		return tools.InProgress, "accepted and in progress"
 	case status >= 200 && status < 300 && p.readsBodies():
 		// A word that no rule knows is no success.
-		return tools.Unknown, "no rule knows this state"
+		return tools.Unknown, "no rule matches this state"
 	case status >= 200 && status < 300:
 		return tools.Succeeded, "done"
 	}
-	return tools.Unknown, "no statement about the work"
+	return tools.Unknown, "inconclusive poll response"
 }

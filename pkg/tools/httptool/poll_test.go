@@ -118,7 +118,7 @@ func TestAnAnswerInProgressSaysWhereToAsk(t *testing.T) {
 		{"our own host at another port", "{}", []string{"Location", "http://127.0.0.1:1/status/1"}, `{}`, "", "another host"},
 		{"our own host in another scheme", "{}", []string{"Location", "https://$HOST/status/1"}, `{}`, "", "another host"},
 		{"a password", "{}", []string{"Location", "http://a:b@$HOST/status/1"}, `{}`, "", "holds a password"},
-		{"no web address", "{}", []string{"Location", "file:///etc/passwd"}, `{}`, "", "no address of HTTP"},
+		{"no web address", "{}", []string{"Location", "file:///etc/passwd"}, `{}`, "", "not an HTTP URL"},
 		{"nonsense", "{}", []string{"Location", "http://[::"}, `{}`, "", "not used"},
 		{"too long", "{}", []string{"Location", "/" + strings.Repeat("x", 5000)}, `{}`, "", "longer than"},
 	} {
@@ -158,7 +158,7 @@ func TestAStoredAddressOfAnotherHostIsNeverAsked(t *testing.T) {
 		req.RemoteID = id
 		o := ask(t, made, req)
 		mustBe(t, o, tools.Unknown)
-		if !strings.HasPrefix(o.Detail, "not asked: ") {
+		if !strings.HasPrefix(o.Detail, "not queried: ") {
 			t.Errorf("%q: %s", id, o.Detail)
 		}
 	}

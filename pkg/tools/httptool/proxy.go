@@ -57,7 +57,7 @@ func (c *checker) proxy(p Proxy) func(known *secret.Redactor) chooseProxy {
 	}
 	u := c.endpointURL("proxy.url", p.URL)
 	if u != nil && (u.Path != "" && u.Path != "/" || u.RawQuery != "") {
-		c.refuse("proxy.url", "has a path, which a proxy has not")
+		c.refuse("proxy.url", "must not have a path")
 	}
 	if u != nil && u.Scheme == "http" && p.CAFile != "" {
 		c.refuse("proxy.ca_file", "is set, and proxy.url does not begin with https")

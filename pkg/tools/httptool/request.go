@@ -17,7 +17,7 @@ import (
 
 // errUnfit: this operation's request can never be sent through this
 // configuration, on this attempt or any other.
-var errUnfit = errors.New("the operation does not fit the tool")
+var errUnfit = errors.New("the request does not match the tool's configuration")
 
 func unfit(what string, err error) error { return fmt.Errorf("%w: %s: %w", errUnfit, what, err) }
 

@@ -47,7 +47,7 @@ func (c *checker) rule(key string, r Rule, allowed, kinds []string) rule {
 	}
 	for _, s := range r.Status {
 		if s < 200 || s > 599 {
-			c.refuse(key+".status", "%d is no final HTTP status", s)
+			c.refuse(key+".status", "%d is not a final HTTP status", s)
 		}
 	}
 	if len(r.Status) == 0 && !made.reads && len(r.Contains) == 0 {
@@ -103,21 +103,21 @@ func (e endpoint) readsBodies() bool {
 func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 	switch status {
 	case http.StatusAccepted:
-		return tools.InProgress, "accepted, not done"
+		return tools.InProgress, "accepted and in progress"
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
 		// Our credentials are at fault, not the intent. It is sent again once
 		// they are in order.
-		return tools.NotExecuted, "our credentials were refused"
+		return tools.NotExecuted, "the credentials were refused"
 	case http.StatusTooManyRequests:
 		return tools.NotExecuted, "too many requests"
 	case http.StatusConflict:
 		if class == tools.ClassIdempotencyKey {
-			return tools.InProgress, "another request of the same key is at work"
+			return tools.InProgress, "another request with the same key is in progress"
 		}
-		return tools.Unknown, "a conflict, perhaps with our own earlier request"
+		return tools.Unknown, "a conflict, possibly with an earlier attempt"
 	case http.StatusUnprocessableEntity:
 		if class == tools.ClassIdempotencyKey && attempt > 1 {
-			return tools.KeyConflict, "the repetition does not match what the key was used for"
+			return tools.KeyConflict, "the resend differs from the key's original request"
 		}
 		return tools.Rejected, "refused"
 	case http.StatusBadRequest, http.StatusPaymentRequired, http.StatusUnavailableForLegalReasons:
@@ -130,7 +130,7 @@ func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 			// A router says these too, without asking the application. Of a first
 			// request that is as good; but the application may have executed an
 			// earlier one before somebody changed the route.
-			return tools.Unknown, "the repetition was refused, perhaps not by the application"
+			return tools.Unknown, "the resend was refused, possibly by an intermediary"
 		}
 		return tools.Rejected, "refused"
 	}
@@ -140,18 +140,18 @@ func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 	case status >= 300 && status < 400:
 		return tools.Unknown, "a redirect, which is not followed"
 	}
-	return tools.Unknown, "no statement about the effect"
+	return tools.Unknown, "inconclusive response"
 }
 
 // queryByHTTP is the same for the answer to a query.
 func queryByHTTP(status int) (tools.Kind, string) {
 	switch {
 	case status == http.StatusAccepted:
-		return tools.InProgress, "accepted, not done"
+		return tools.InProgress, "accepted and in progress"
 	case status >= 200 && status < 300:
 		return tools.Succeeded, "found"
 	case status == http.StatusNotFound:
 		return tools.Absent, "not found"
 	}
-	return tools.Unknown, "no statement about the operation"
+	return tools.Unknown, "inconclusive response"
 }

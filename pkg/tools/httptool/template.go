@@ -236,7 +236,7 @@ func (v values) token(expr string) (json.RawMessage, error) {
 	text, ok := v.texts[name]
 	if !ok {
 		// The remote id, that is: checkExpr has seen to the others.
-		return nil, errors.New("no response has given its id yet")
+		return nil, errors.New("the remote ID is not known yet")
 	}
 	switch name {
 	case exprIncarnation, exprEpoch, exprSinceUnix, exprUntilUnix:

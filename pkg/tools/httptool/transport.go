@@ -33,7 +33,7 @@ type TLS struct {
 func (c *checker) checkTLS(cfg *Config, s *spec) {
 	t := cfg.TLS
 	if (t.CertFile == "") != (t.KeyFile == "") {
-		c.refuse("tls", "cert_file and key_file need each other")
+		c.refuse("tls", "cert_file and key_file must be set together")
 	}
 	if _, ok := versions[t.MinVersion]; !ok {
 		c.refuse("tls.min_version", `%q is not "1.2" or "1.3"`, t.MinVersion)
@@ -283,7 +283,7 @@ func authorities(pem []byte, path string, also bool) (*x509.CertPool, error) {
 	if also {
 		var err error
 		if pool, err = x509.SystemCertPool(); err != nil {
-			return nil, fmt.Errorf("read the system's authorities: %w", err)
+			return nil, fmt.Errorf("read system CA certificates: %w", err)
 		}
 	}
 	if !pool.AppendCertsFromPEM(pem) {

@@ -73,7 +73,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := fill(a.cfg.Query.Arguments, req)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: a.server.known.Line("not asked: " + err.Error())}
+		return tools.Outcome{Kind: tools.Unknown, Detail: a.server.known.Line("not queried: " + err.Error())}
 	}
 	x := a.exchange(ctx, a.cfg.Query.Tool, args, req)
 	return a.finish(x, a.judgeQuery(x))
@@ -84,7 +84,7 @@ func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
 func (a *adapter) arguments(req tools.Request) (any, error) {
 	members := map[string]json.RawMessage{}
 	if err := json.Unmarshal(req.Body, &members); err != nil || members == nil {
-		return nil, errors.New("the request is not a JSON object, and a tool's arguments are one")
+		return nil, errors.New("the request is not a JSON object, which MCP requires")
 	}
 	for _, add := range []struct{ name, value string }{
 		{a.cfg.OperationID, string(req.OperationID)}, {a.cfg.RunID, req.RunID.String()},
@@ -93,7 +93,7 @@ func (a *adapter) arguments(req tools.Request) (any, error) {
 			continue
 		}
 		if _, taken := members[add.name]; taken {
-			return nil, fmt.Errorf("the request has an argument %q of its own, which is the place of an identity", add.name)
+			return nil, fmt.Errorf("the request has an argument %q that is reserved for the operation or run ID", add.name)
 		}
 		members[add.name], _ = json.Marshal(add.value) // a string: nothing can fail
 	}

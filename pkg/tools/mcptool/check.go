@@ -55,13 +55,13 @@ func check(cfg *Config) (tools.Capabilities, error) {
 		refuse("capabilities: %w", err)
 	}
 	if caps.Class == tools.ClassDeterministicID && cfg.OperationID == "" {
-		refuse("operation_id_argument: a tool of class %q needs a place for the name", caps.Class)
+		refuse("operation_id_argument: a tool of class %q must send the operation's ID", caps.Class)
 	}
 	if cfg.Timeout <= 0 {
 		refuse("timeout: must be above zero, not %s", cfg.Timeout)
 	}
 	if cfg.Timeout > cfg.Capabilities.MaxRequest {
-		refuse("capabilities.max_request: must be at least timeout (%s): the server may still execute what is being waited for", cfg.Timeout)
+		refuse("capabilities.max_request: must be at least timeout (%s): the server can execute a request for at least that long", cfg.Timeout)
 	}
 	return caps, errors.Join(errs...)
 }
@@ -107,7 +107,7 @@ func (s Server) check(refuse func(string, ...any)) {
 
 func (p Param) check(at string, refuse func(string, ...any)) {
 	if p.Name == "" || strings.ContainsAny(p.Name, "=: \t\r\n\x00") {
-		refuse("%s.name: %q is no name", at, p.Name)
+		refuse("%s.name: %q is not a valid name", at, p.Name)
 	}
 	given := 0
 	for _, v := range []string{p.Value, p.ValueEnv, p.ValueFile} {

@@ -33,7 +33,7 @@ func TestAMistakeIsRefusedByTheNameOfItsKey(t *testing.T) {
 		{"a list of no operation", server + "list: {tool: l, whole: true}", "list.operation_id: is missing"},
 		{"a list without an end", server + "list: {tool: l, operation_id: /op}", "list.next: is missing"},
 		{"a page without an argument", server + "list: {tool: l, operation_id: /op, next: {count: pages}}", "list.page_argument: is missing"},
-		{"an argument without a page", server + "list: {tool: l, operation_id: /op, whole: true, page_argument: p}", "list.page_argument: is for next"},
+		{"an argument without a page", server + "list: {tool: l, operation_id: /op, whole: true, page_argument: p}", "list.page_argument: requires list.next"},
 		{"two values of an argument", server + "list: {tool: l, operation_id: /op, next: {token: /t}, page_argument: p, arguments: {p: 1}}", "list.page_argument: is one of"},
 		{"an operation's placeholder", server + "list: {tool: l, operation_id: /op, whole: true, arguments: {a: '${operation_id}'}}", "list.arguments.a:"},
 		{"a class without its query", server + "capabilities: {class: operation_query}", "capabilities:"},

@@ -41,7 +41,7 @@ func flightOf(ctx context.Context) *flight {
 
 var (
 	errAgain  = errors.New("refused to send the same call twice")
-	errSealed = errors.New("the call is over")
+	errSealed = errors.New("the call has ended")
 )
 
 // board lets one tools/call through, once.

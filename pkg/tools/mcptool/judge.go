@@ -80,7 +80,7 @@ func failed(x exchange, attempt int) tools.Outcome {
 	case x.inSession && x.status == http.StatusNotFound:
 		return tools.Outcome{Kind: tools.NotExecuted, Detail: "the session has expired: " + why}
 	case refusal != nil:
-		return tools.Outcome{Kind: tools.Unknown, Detail: "an error of the protocol, which is no statement about the effect: " + why}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "inconclusive protocol error: " + why}
 	}
 	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no response: " + why}
 }
@@ -130,7 +130,7 @@ func text(r *mcp.CallToolResult) string {
 			return t.Text
 		}
 	}
-	return "it gave no text"
+	return "no error text"
 }
 
 // scalar is the text of a JSON string, number or boolean; "" for all else.

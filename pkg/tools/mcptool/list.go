@@ -46,9 +46,9 @@ func (cfg *Config) checkList(refuse func(string, ...any)) {
 	_, taken := l.Arguments[l.Page]
 	switch {
 	case reader.Asks() && l.Page == "":
-		refuse("list.page_argument: is missing: where does what names the next page go?")
+		refuse("list.page_argument: is missing: set where to send the next page's token")
 	case !reader.Asks() && l.Page != "":
-		refuse("list.page_argument: is for next, which says what goes there")
+		refuse("list.page_argument: requires list.next")
 	case taken:
 		refuse("list.page_argument: is one of arguments")
 	}

@@ -101,7 +101,7 @@ func (s *shared) get(ctx context.Context) (*session, error) {
 	case r := <-made:
 		return r.session, r.err
 	case <-ctx.Done():
-		return nil, fmt.Errorf("make a session: %w", ctx.Err())
+		return nil, fmt.Errorf("open session: %w", ctx.Err())
 	}
 }
 
@@ -129,9 +129,9 @@ func (s *shared) connect(ctx context.Context) (*session, error) {
 	made, err := client.Connect(ctx, transport, &mcp.ClientSessionOptions{ProtocolVersion: legacy})
 	if err != nil {
 		if c, ok := transport.(*command); ok && c.stderr.end() != "" {
-			return nil, fmt.Errorf("make a session: %w; its stderr ends with: %s", err, c.stderr.end())
+			return nil, fmt.Errorf("open session: %w; its stderr ends with: %s", err, c.stderr.end())
 		}
-		return nil, fmt.Errorf("make a session: %w", err)
+		return nil, fmt.Errorf("open session: %w", err)
 	}
 	it := &session{ClientSession: made, over: make(chan struct{})}
 	s.ending.Go(func() {

@@ -113,7 +113,7 @@ func (p *process) Write(ctx context.Context, msg jsonrpc.Message) error {
 	select {
 	case p.turn <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("write to the server: another message is in its way: %w", ctx.Err())
+		return fmt.Errorf("write to the server: blocked by another write: %w", ctx.Err())
 	}
 	defer func() { <-p.turn }()
 	return p.write(ctx, msg, append(data, '\n'))

@@ -40,7 +40,7 @@ func fill(args map[string]any, req tools.Request) (any, error) {
 			"operation_id": string(req.OperationID), "run_id": req.RunID.String(), "remote_id": req.RemoteID,
 		}[expr]
 		if value == "" {
-			return nil, errors.New("no response has given its id yet")
+			return nil, errors.New("the remote ID is not known yet")
 		}
 		return json.Marshal(value)
 	})

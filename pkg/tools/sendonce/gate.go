@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var errSealed = errors.New("the connection was given up")
+var errSealed = errors.New("the connection was abandoned")
 
 // gate is the lowest point of a connection that is still ours: below it there
 // is only the operating system. It lets bytes out only while the request that

@@ -27,7 +27,7 @@ type Proxy struct {
 
 // errAhead is a proxy that speaks before it was spoken to: what it said would be
 // taken for the remote's words.
-var errAhead = errors.New("the proxy sent something ahead of the tunnel")
+var errAhead = errors.New("the proxy sent unexpected data before the tunnel opened")
 
 // via returns the proxy for u, or nil.
 func (c *Client) via(u *url.URL) (*Proxy, error) {

@@ -114,7 +114,7 @@ func TestUntilATunnelStandsNothingHasBeenSent(t *testing.T) {
 		{"403", refuse(403), "403 Forbidden"},
 		{"a redirect", refuse(302), "302 Found"},
 		{"201", refuse(201), "201 Created"},
-		{"words ahead of the tunnel", wiretest.Manners{Ahead: "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"}, "ahead of the tunnel"},
+		{"words ahead of the tunnel", wiretest.Manners{Ahead: "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"}, "before the tunnel"},
 		{"it dies during the handshake", wiretest.Manners{Tunnel: func(client, _ net.Conn) {
 			_, _ = io.ReadFull(client, make([]byte, 100))
 			_ = client.Close()

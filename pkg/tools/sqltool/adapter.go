@@ -63,7 +63,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	// The last look. If we are stopped right here for longer than Timeout, the
 	// server has ended the transaction by the time COMMIT arrives.
 	if err := ctx.Err(); err != nil {
-		return a.outcome(tools.NotExecuted, "not committed: too late", err)
+		return a.outcome(tools.NotExecuted, "not committed: the deadline passed", err)
 	}
 	if err := tx.commit(limited); err != nil {
 		return a.outcome(tools.Unknown, "no reliable response to COMMIT", err)
@@ -90,10 +90,10 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.outcome(tools.Unknown, "the record could not be read", err)
 	}
 	if absent && a.mayBeForgotten(req) {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "there is no record of it, and one of its age may have been deleted"}
+		return tools.Outcome{Kind: tools.Unknown, Detail: "no effect record exists, but it may have been deleted after its retention"}
 	}
 	if absent {
-		return tools.Outcome{Kind: tools.Absent, Detail: "there is no record of it, and no transaction is writing one"}
+		return tools.Outcome{Kind: tools.Absent, Detail: "no effect record exists, and no transaction is writing one"}
 	}
 	return a.find(limited, tx, req)
 }
@@ -127,7 +127,7 @@ func (a *adapter) find(ctx context.Context, tx *transaction, req tools.Request) 
 	if digest != req.Digest {
 		return tools.Outcome{Kind: tools.KeyConflict, Detail: "the record is of a request with digest " + digest}
 	}
-	return a.succeeded("there is a record of it", result)
+	return a.succeeded("the effect record exists", result)
 }
 
 func (a *adapter) silence() string { return strconv.FormatInt(a.Timeout.Milliseconds(), 10) }

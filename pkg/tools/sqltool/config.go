@@ -137,7 +137,7 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 		refuse("connections: must be above zero, not %d", cfg.Connections)
 	}
 	if cfg.Capabilities.MaxRequest < 2*cfg.Timeout {
-		refuse("capabilities.max_request: must be at least twice the timeout (%s): so long may a commit still come about", cfg.Timeout)
+		refuse("capabilities.max_request: must be at least twice the timeout (%s): a commit can take that long", cfg.Timeout)
 	}
 	if cfg.Capabilities.Retention <= 0 {
 		refuse("capabilities.retention: must be above zero")

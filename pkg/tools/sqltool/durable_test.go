@@ -63,7 +63,7 @@ func TestACommitIsAFactWhateverTheRoleTheDatabaseOrTheEffectHasSet(t *testing.T)
 		select {
 		case o := <-done:
 			mustBe(t, o, tools.Unknown)
-			if !strings.Contains(o.Detail, "broken off") {
+			if !strings.Contains(o.Detail, "was interrupted") {
 				t.Errorf("detail %q", o.Detail)
 			}
 			return true

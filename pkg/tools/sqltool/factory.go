@@ -80,7 +80,7 @@ func (a *adapter) parse(dsn secret.Source) (*pgxpool.Config, error) {
 	config, err := pgxpool.ParseConfig(text)
 	if err != nil {
 		// Its words quote the connection string.
-		return nil, errors.New("is not a connection string that can be read")
+		return nil, errors.New("is not a valid connection string")
 	}
 	a.known.Learn(config.ConnConfig.Password)
 	return config, nil

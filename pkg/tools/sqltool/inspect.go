@@ -41,7 +41,7 @@ func (a *adapter) inspect(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	_, err = conn.PgConn().Prepare(ctx, "", "EXPLAIN "+sql, nil)
-	if err := judged(err, "is no SELECT, INSERT, UPDATE, DELETE, MERGE or VALUES"); err != nil {
+	if err := judged(err, "is not a SELECT, INSERT, UPDATE, DELETE, MERGE or VALUES"); err != nil {
 		return err
 	}
 	if err := ordinary(ctx, conn); err != nil {

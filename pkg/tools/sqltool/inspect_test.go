@@ -18,7 +18,7 @@ func TestAStatementThatCouldEndItsTransactionIsRefusedAtStartUp(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.do(t, `CREATE PROCEDURE move() LANGUAGE plpgsql AS $$ BEGIN COMMIT; END $$`)
-	const kind, several = "is no SELECT, INSERT", "is not one statement"
+	const kind, several = "is not a SELECT, INSERT", "is not one statement"
 	for _, tt := range []struct{ name, statement, says string }{
 		{"COMMIT", `COMMIT`, kind},
 		{"COMMIT in another spelling", "/* */ eNd -- it\n", kind},
@@ -102,7 +102,7 @@ func TestAStatementIsJudgedByTheFirstConnectionIfTheDatabaseWasAway(t *testing.T
 	forward(t, u.Host, server)
 	o := bad.Call(t.Context(), request(one))
 	mustBe(t, o, tools.NotSent)
-	if !strings.Contains(o.Detail, "is no SELECT") {
+	if !strings.Contains(o.Detail, "is not a SELECT") {
 		t.Errorf("detail %q", o.Detail)
 	}
 	mustBe(t, bad.Query(t.Context(), request(one)), tools.Unknown)

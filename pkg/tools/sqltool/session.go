@@ -42,7 +42,7 @@ func (a *adapter) open(ctx context.Context) (*transaction, error) {
 	return &transaction{tx, conn}, nil
 }
 
-var errNotReplicated = errors.New("the wait for the synchronous standby was broken off: it is committed here and perhaps nowhere else")
+var errNotReplicated = errors.New("the wait for the synchronous standby was interrupted: the commit may not be replicated")
 
 // commit's error means that it may be committed or not.
 func (t *transaction) commit(ctx context.Context) error {
@@ -79,7 +79,7 @@ func heed(c *pgconn.PgConn, n *pgconn.Notice) {
 	}
 }
 
-var errStandby = errors.New("the server is a standby: what it has not heard of yet would pass for absent")
+var errStandby = errors.New("the server is a standby: replication lag could hide an effect")
 
 // primary refuses a standby at connection, so that the next host of the
 // connection string is tried. One that a pooler slips in later refuses BEGIN,

@@ -37,7 +37,7 @@ func New(cfg paging.Config, elsewhere bool, refuse func(key, format string, args
 		}
 	}
 	if cfg.OperationID == "" {
-		refuse("operation_id", "is missing: where does an entry say which operation it was made for?")
+		refuse("operation_id", "is missing: set the JSON Pointer to an entry's operation ID")
 	}
 	if cfg.Kept < 0 {
 		refuse("kept", "must not be below zero")
@@ -65,7 +65,7 @@ func (r *Reader) checkNext(elsewhere bool, refuse func(key, format string, args 
 	case ways == 0:
 		refuse("next", "is missing: set the next page's location, or whole: true if one response lists everything; effects on unread pages would count as absent")
 	case ways > 1:
-		refuse("next", "says more than once where the next page is")
+		refuse("next", "has more than one source for the next page")
 	case next.More != "" && next.Last == "":
 		refuse("next.more", "belongs to last")
 	case next.Count != "" && next.Count != CountPages && next.Count != CountItems:

@@ -113,7 +113,7 @@ func (r *Reader) items(doc json.RawMessage) ([]json.RawMessage, error) {
 	}
 	var items []json.RawMessage
 	if err := json.Unmarshal(value, &items); err != nil || items == nil {
-		return nil, fmt.Errorf("what a page has at list.items (%s) is no array", r.cfg.Items)
+		return nil, fmt.Errorf("the value at list.items (%s) is not an array", r.cfg.Items)
 	}
 	return items, nil
 }
@@ -229,7 +229,7 @@ func tokenAt(doc json.RawMessage, pointer string) (json.RawMessage, error) {
 		}
 		return value, nil
 	case '{', '[', 't':
-		return nil, fmt.Errorf("what names the next page (%s) is no string or number", pointer)
+		return nil, fmt.Errorf("the next page's token (%s) is not a string or number", pointer)
 	}
 	return value, nil
 }
@@ -264,7 +264,7 @@ func dateAt(doc json.RawMessage, pointer string) (time.Time, error) {
 	}
 	number, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(number) || math.Abs(number) > 1e15 {
-		return time.Time{}, fmt.Errorf("what it has at list.at (%s) is no date: RFC 3339, or seconds or milliseconds since 1970", pointer)
+		return time.Time{}, fmt.Errorf("the value at list.at (%s) is not a date: RFC 3339, or seconds or milliseconds since 1970", pointer)
 	}
 	if math.Abs(number) < inMilliseconds {
 		number *= 1000
