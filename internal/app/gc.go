@@ -7,30 +7,31 @@ import (
 	"runtime/metrics"
 )
 
-// A process usually has a small live heap and allocates for every step, so Go's default GOGC of 100
-// spends about a quarter of the CPU time on collection. A fixed high value would instead multiply
-// the memory taken by large responses. GOGC therefore varies to allow about gcHeadroom of garbage.
-const (
-	gcHeadroom   = 128 << 20
-	minGCPercent = 50
-	maxGCPercent = 400
-)
+// gcPercent is the default of GOGC. A process has a small live heap and allocates for every
+// step, so Go's default of 100 spends about a quarter of the CPU time on collection.
+const gcPercent = 400
 
-func gcPercent(liveBytes uint64) int {
-	return int(min(max(100*gcHeadroom/max(liveBytes, 1), minGCPercent), maxGCPercent))
+// setGCPercent applies gcPercent and softLimit unless GOGC is set. GOMEMLIMIT still bounds the heap.
+func setGCPercent() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+		adjustMemoryLimit(debug.SetMemoryLimit(-1))
+	}
 }
 
-// setGCPercent applies gcPercent now and after each collection, unless GOGC is set. GOMEMLIMIT
-// still bounds the heap.
-func setGCPercent() {
-	if os.Getenv("GOGC") != "" {
-		return
-	}
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gogc:percent"}}
-	metrics.Read(samples)
-	if percent := gcPercent(samples[0].Value.Uint64()); uint64(percent) != samples[1].Value.Uint64() {
-		debug.SetGCPercent(percent) // stops the world
+// softLimit keeps gcPercent from multiplying the memory that large responses take. A process with
+// much live memory collects about as often as with Go's default.
+func softLimit(live int64) int64 { return max(256<<20, 2*live) }
+
+// adjustMemoryLimit applies softLimit now and after each collection. It can run a cycle late, which
+// only causes an early collection. Adjusting GOGC that late would let a growing heap overshoot.
+func adjustMemoryLimit(ceiling int64) {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(s)
+	live, current := int64(s[0].Value.Uint64()+s[1].Value.Uint64()), int64(s[2].Value.Uint64())
+	if limit := min(softLimit(live), ceiling); limit != current {
+		debug.SetMemoryLimit(limit)
 	}
 	// The next collection frees this object. It holds a pointer, so it is allocated on its own.
-	runtime.AddCleanup(new(*byte), func(struct{}) { setGCPercent() }, struct{}{})
+	runtime.AddCleanup(new(*byte), adjustMemoryLimit, ceiling)
 }

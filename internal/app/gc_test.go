@@ -1,8 +1,11 @@
 package app
 
 import (
+	"math"
+	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 )
 
 func TestGOGCOverridesTheDefault(t *testing.T) {
@@ -15,16 +18,21 @@ func TestGOGCOverridesTheDefault(t *testing.T) {
 	}
 	t.Setenv("GOGC", "")
 	setGCPercent()
-	if got := debug.SetGCPercent(77); got != maxGCPercent {
-		t.Errorf("without GOGC the heap may grow by %d %%, want %d", got, maxGCPercent)
+	if got := debug.SetGCPercent(77); got != gcPercent {
+		t.Errorf("without GOGC the heap may grow by %d %%, want %d", got, gcPercent)
 	}
 }
 
-func TestGCPercentFallsAsTheHeapGrows(t *testing.T) {
-	t.Parallel()
-	for live, want := range map[uint64]int{0: 400, 32 << 20: 400, 128 << 20: 100, 4 << 30: 50} {
-		if got := gcPercent(live); got != want {
-			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
+func TestMemoryLimitFollowsTheLiveHeap(t *testing.T) {
+	adjustMemoryLimit(math.MaxInt64)
+	live := make([]byte, 200<<20)
+	for deadline := time.Now().Add(time.Minute); debug.SetMemoryLimit(-1) < 400<<20; runtime.GC() {
+		if time.Now().After(deadline) {
+			t.Fatal("the limit did not rise")
 		}
 	}
+	if limit := debug.SetMemoryLimit(-1); limit > 600<<20 {
+		t.Errorf("limit = %d MiB with 200 MiB live", limit>>20)
+	}
+	runtime.KeepAlive(live)
 }

@@ -67,7 +67,10 @@ func (d *Dispatcher) limit(tool string) int {
 
 // full: sending more would only make more answers that cannot be kept.
 func (d *Dispatcher) full() bool {
+	d.backlogged.Store(true) // first, so that a result stored meanwhile still wakes the dispatcher
 	results, bytes := d.writer.Backlog()
 	d.hooks.Backlog(results, bytes)
-	return results >= d.cfg.BacklogResults || bytes >= d.cfg.BacklogBytes
+	full := results >= d.cfg.BacklogResults || bytes >= d.cfg.BacklogBytes
+	d.backlogged.Store(full)
+	return full
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -51,5 +52,16 @@ func TestClaimIsRecoveredAfterLostReplyAndOutage(t *testing.T) {
 		if n := b.remote.Arrivals(id); n != 1 {
 			t.Errorf("%s was sent %d times", id, n)
 		}
+	}
+}
+
+func TestClaimingResumesWhenTheBacklogHasRoom(t *testing.T) {
+	t.Parallel()
+	b, cfg := setup(t), fast()
+	cfg.Poll, cfg.BacklogBytes = time.Hour, 1
+	ids := b.Plan("pay", keyed(), `{"n":1}`, `{"n":2}`, `{"n":3}`, `{"n":4}`, `{"n":5}`, `{"n":6}`)
+	ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
+	for _, id := range ids {
+		b.Until("every result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
 	}
 }

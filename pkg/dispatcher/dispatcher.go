@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -26,6 +27,8 @@ type Dispatcher struct {
 	pauser *sending.Pauser
 	writer *ledgerwriter.Writer[result]
 	hint   chan struct{}
+	// backlogged is set while claiming waits for results to be stored.
+	backlogged atomic.Bool
 }
 
 // New checks cfg against the tools and returns a dispatcher that has done
@@ -79,16 +82,21 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	return err
 }
 
+// wake makes the dispatcher claim before its next poll.
+func (d *Dispatcher) wake() {
+	select {
+	case d.hint <- struct{}{}:
+	default:
+	}
+}
+
 // listen turns hints into wake-ups. It is a courtesy: without it, or with a
 // pooler that does not carry LISTEN, polling finds the same work.
 func (d *Dispatcher) listen(ctx context.Context) {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		err := d.store.Listen(ctx, store.ChannelOperations, func(store.Hint) {
 			failures = 0
-			select {
-			case d.hint <- struct{}{}:
-			default:
-			}
+			d.wake()
 		})
 		pause := backoff.Delay(d.cfg.Poll, time.Minute, failures)
 		if errors.Is(err, store.ErrNoHints) { // the store has said so

@@ -67,6 +67,9 @@ func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error)
 // nothing: a result that it did not take is kept as evidence, by the ledger
 // itself where the claim was lost, and by us otherwise.
 func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
+	if d.backlogged.Swap(false) {
+		d.wake()
+	}
 	if err == nil {
 		if r.Status == protocol.OperationUnknown {
 			d.hooks.Unknown(r.tool)
