@@ -69,7 +69,7 @@ func TestNewsTellsOnlyWhatIsNewAboutTasksInFocusInOrder(t *testing.T) {
 	for _, e := range news(old, next, func(task string) bool { return task == "shown" }) {
 		got = append(got, e.who+": "+e.what)
 	}
-	want := []string{"payments: charge: done", "reconciler: charge: ", "worker-2: TAKES OVER shown", "database: REFUSES worker-1", "ledger: run of shown is succeeded"}
+	want := []string{"payments: charge: executed", "reconciler: charge: ", "worker-2: TAKES OVER shown", "database: REFUSES worker-1", "ledger: run of shown is succeeded"}
 	if len(got) != len(want) {
 		t.Fatalf("news are %q, want %d of them", got, len(want))
 	}

@@ -56,7 +56,7 @@ func TestABodyThatCouldBeMisreadIsRefusedByItsKey(t *testing.T) {
 		{"a list", `[]`, "not a JSON object"},
 		{"cut off", `{` + rest + `,"outcome":"succ`, "not JSON"},
 		{"two objects", `{` + rest + `,"outcome":"succeeded"}{}`, "unexpected data"},
-		{"a key twice", `{` + rest + `,"outcome":"succeeded","outcome":"rejected"}`, `"outcome" is there twice`},
+		{"a key twice", `{` + rest + `,"outcome":"succeeded","outcome":"rejected"}`, `"outcome" appears twice`},
 		{"a misspelt key", `{` + rest + `,"outcome":"succeeded","digest":"00"}`, `unknown key "digest"`},
 		{"a key in capitals", `{` + rest + `,"Outcome":"succeeded"}`, `unknown key "Outcome"`},
 		{"no outcome", `{` + rest + `}`, "outcome must be"},

@@ -40,7 +40,7 @@ func TestWhoWeAreIsRefusedAtStartUpByTheNameOfTheSetting(t *testing.T) {
 		{"an authority for nobody", "proxy: {url: 'http://host:1', ca_file: /c}", "proxy.ca_file: is set, and proxy.url does not begin with https"},
 		{"a proxy of another kind", "proxy: {url: 'socks5://host:1'}", "proxy.url: must begin with http:// or https://"},
 		{"a proxy with its password", "proxy: {url: 'http://u:p@host:1'}", "proxy.url: must not hold a password"},
-		{"a proxy with a path", "proxy: {url: 'http://host:1/x'}", "proxy.url: has a path"},
+		{"a proxy with a path", "proxy: {url: 'http://host:1/x'}", "proxy.url: must not have a path"},
 		{"a proxy's user without a password", "proxy: {url: 'http://host:1', username: u}", "proxy: needs exactly one of password_env and password_file"},
 		{"a proxy's password without a user", "proxy: {url: 'http://host:1', password_env: P}", "proxy.username: is missing"},
 	} {

@@ -273,7 +273,7 @@ func TestAMistakeInAListIsRefusedByTheNameOfItsKey(t *testing.T) {
 		{"an end that nobody knows", "url: http://h/, operation_id: /id", "list.next: is missing"},
 		{"two ways on", "url: http://h/, operation_id: /id, whole: true, link: true", "list.next: has more than one source"},
 		{"a way on without a place", "url: http://h/, operation_id: /id, next: {count: pages}", "list.page: is missing"},
-		{"a place without a way on", "url: http://h/, operation_id: /id, whole: true, page: {param: p}", "list.page: is for next"},
+		{"a place without a way on", "url: http://h/, operation_id: /id, whole: true, page: {param: p}", "list.page: requires list.next"},
 		{"a place in no body", "url: http://h/, operation_id: /id, next: {count: pages}, page: {field: p}", "list.page: field and pointer"},
 		{"a count of something else", "url: http://h/, operation_id: /id, next: {count: bytes}, page: {param: p}", "list.next.count:"},
 		{"more of nothing", "url: http://h/, operation_id: /id, next: {token: /t, more: /m}", "list.next.more: belongs to last"},
