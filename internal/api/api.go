@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -174,11 +175,11 @@ func register[I, O any](a *API, least access.Role, o huma.Operation, f func(cont
 	}
 	huma.Register(a.huma, o, func(ctx context.Context, in *I) (*O, error) {
 		out, err := f(ctx, in)
-		if field, ok := errors.AsType[control.FieldError](err); ok {
+		if field, ok := errors.AsType[*protocol.FieldError](err); ok && field.Field != "" {
 			if o.Method == http.MethodGet {
-				return nil, wrong("query."+field.Field, field.Problem)
+				return nil, wrong("query."+field.Field, field.Err.Error())
 			}
-			return nil, wrong("body."+field.Field, field.Problem)
+			return nil, wrong("body."+field.Field, field.Err.Error())
 		}
 		if err != nil {
 			return nil, a.problem(ctx, o.OperationID, err)

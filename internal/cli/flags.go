@@ -8,14 +8,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // flagError names the flag that corresponds to an invalid field. Other errors are unchanged.
 func flagError(err error) error {
-	if field, ok := errors.AsType[control.FieldError](err); ok {
-		return usageError{fmt.Errorf("--%s %s", strings.ReplaceAll(field.Field, "_", "-"), field.Problem)}
+	if field, ok := errors.AsType[*protocol.FieldError](err); ok && field.Field != "" {
+		return usageError{fmt.Errorf("--%s %w", strings.ReplaceAll(field.Field, "_", "-"), field.Err)}
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -55,7 +56,7 @@ name is a conflict (exit code 4).`,
 				return usageError{err}
 			}
 			err := l.CreateSchedule(ctx, n, e.by())
-			if field, ok := errors.AsType[control.FieldError](err); ok && (field.Field == "name" || strings.HasPrefix(field.Field, "task.")) {
+			if field, ok := errors.AsType[*protocol.FieldError](err); ok && (field.Field == "name" || strings.HasPrefix(field.Field, "task.")) {
 				return usageError{errors.New(field.Error())} // these fields are not flags
 			}
 			if err != nil {

@@ -118,8 +118,8 @@ func (q *request) fail(err error) {
 		f.Detail = "You are " + q.person.Name + ", " + q.person.Role.String() + ". Nothing was done."
 	case errors.Is(err, protocol.ErrInvalid):
 		f.Status, f.Headline = http.StatusUnprocessableEntity, "Invalid input"
-		if field, ok := errors.AsType[control.FieldError](err); ok {
-			f.Detail = word(field.Field) + " " + field.Problem
+		if field, ok := errors.AsType[*protocol.FieldError](err); ok && field.Field != "" {
+			f.Detail = word(field.Field) + " " + field.Err.Error()
 		}
 	case errors.Is(err, protocol.ErrSecondPerson):
 		f.Status, f.Headline = http.StatusConflict, "A second operator must confirm"

@@ -25,7 +25,7 @@ type Page[T any] struct {
 }
 
 // ErrCursor reports a cursor that no list returned.
-var ErrCursor error = FieldError{"cursor", "is not valid; omit it for the first page"}
+var ErrCursor = invalidField("cursor", "is not valid; omit it for the first page")
 
 // ParsePage validates the pagination parameters of a request.
 func ParsePage(limit int, before time.Time, cursor string) (store.Page, error) {

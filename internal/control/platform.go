@@ -36,7 +36,7 @@ func (s *Service) SetGate(ctx context.Context, state string, by store.Actor) err
 			return err
 		}
 		if now.Difference != "" {
-			return FieldError{"state", "the database server has changed (" + now.Difference + "): run `leasehold failover acknowledge`"}
+			return invalidField("state", "the database server has changed ("+now.Difference+"): run `leasehold failover acknowledge`")
 		}
 	}
 	return s.store.SetGate(ctx, state, by)

@@ -62,7 +62,7 @@ func (s *Service) Runs(ctx context.Context, q RunQuery) (Page[store.RunView], er
 		return Page[store.RunView]{page.Runs, page.Next, page.Partial}, err
 	}
 	if q.Status == "live" || q.Queue+q.Tenant != "" || q.Since > 0 {
-		return Page[store.RunView]{}, FieldError{"task_id", "task_id and before cannot be combined with queue, tenant, since or status=live"}
+		return Page[store.RunView]{}, invalidField("task_id", "task_id and before cannot be combined with queue, tenant, since or status=live")
 	}
 	f := store.RunFilter{Status: protocol.RunStatus(q.Status), TaskID: q.TaskID, Workflow: q.Workflow, Labels: q.Labels}
 	return ReadPage(store.Page{Limit: q.Limit, Before: q.Before, After: q.After}, RunCursor,

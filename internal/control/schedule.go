@@ -21,7 +21,7 @@ func Preparer(ctx context.Context, cfg *config.Config) (p taskspec.Preparer, err
 // CreateSchedule validates a schedule, encrypts the sensitive fields of its plan and stores it.
 func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by store.Actor) error {
 	if problems := taskspec.Problems(n.Validate()); len(problems) > 0 {
-		return FieldError{problems[0].Field, problems[0].Cause}
+		return invalidField(problems[0].Field, problems[0].Cause)
 	}
 	cfg, err := s.options.Config()
 	if err != nil {
@@ -34,7 +34,7 @@ func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by st
 	// All tasks of the schedule share the ciphertext, which is bound to this id.
 	n.Task.TaskID = protocol.TaskID("schedule/" + n.Name)
 	if problems := taskspec.Problems(preparer.Prepare(&n.Task)); len(problems) > 0 {
-		return FieldError{"task." + problems[0].Field, problems[0].Cause}
+		return invalidField("task."+problems[0].Field, problems[0].Cause)
 	}
 	return s.store.CreateSchedule(ctx, n, by)
 }

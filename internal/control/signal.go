@@ -14,7 +14,7 @@ import (
 func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.Actor) (store.SentSignal, error) {
 	sent, err := s.store.SendSignal(ctx, signal, by)
 	if invalid, ok := errors.AsType[*protocol.FieldError](err); ok {
-		err = FieldError{invalid.Field, "is not valid: " + invalid.Err.Error()}
+		err = invalidField(invalid.Field, "is not valid: "+invalid.Err.Error())
 	}
 	return sent, err
 }

@@ -23,7 +23,7 @@ const maxListedOutput = 16 << 10
 func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error) {
 	page := store.StepPage{Steps: []store.StepView{}, Counts: map[store.StepStatus]int{}}
 	if q.Status != "" && !slices.Contains(store.StepStatuses(), q.Status) {
-		return page, FieldError{"status", fmt.Sprintf("must be one of %v", store.StepStatuses())}
+		return page, invalidField("status", fmt.Sprintf("must be one of %v", store.StepStatuses()))
 	}
 	run, err := s.store.GetRun(ctx, id)
 	if err != nil {

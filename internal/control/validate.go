@@ -1,6 +1,7 @@
 package control
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -8,18 +9,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// FieldError reports an invalid field of a request. Nothing was changed. It matches
-// protocol.ErrInvalid.
-type FieldError struct {
-	// Field is spelled as in the API, such as "remote_id".
-	Field   string
-	Problem string
+// invalidField refuses a request before anything has changed. field is spelled as in the API, such
+// as "remote_id".
+func invalidField(field, problem string) error {
+	return &protocol.FieldError{Field: field, Err: errors.New(problem)}
 }
-
-func (e FieldError) Error() string { return e.Field + ": " + e.Problem }
-
-// Unwrap returns protocol.ErrInvalid.
-func (FieldError) Unwrap() error { return protocol.ErrInvalid }
 
 // CheckReason requires a reason for the audit log.
 func CheckReason(by store.Actor) error {
@@ -36,7 +30,7 @@ func require(ok bool, field, problem string) error {
 	if ok {
 		return nil
 	}
-	return FieldError{field, problem}
+	return invalidField(field, problem)
 }
 
 func checkDuration(field string, d time.Duration, maxDays int) error {
@@ -45,7 +39,7 @@ func checkDuration(field string, d time.Duration, maxDays int) error {
 
 func checkLabels(filter string) error {
 	if _, err := protocol.ParseLabels(filter); err != nil {
-		return FieldError{"label", err.Error()}
+		return invalidField("label", err.Error())
 	}
 	return nil
 }

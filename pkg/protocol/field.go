@@ -1,6 +1,6 @@
 package protocol
 
-// FieldError reports an invalid field of a task or plan. It matches ErrInvalid.
+// FieldError reports an invalid field of a task, plan or request. It matches ErrInvalid.
 type FieldError struct {
 	// Field is a path such as "steps[2].tool". It is empty for the whole value.
 	Field string
