@@ -1,9 +1,10 @@
 -- Blocked runs. A worker whose code does not fit a run's journal parks the run with the mismatch
 -- in the payload, and tries again later. The run stays running and uses no attempt.
 
--- last_entry returns the journal entry that says what a run is doing.
+-- last_entry returns the journal entry that says what a run is doing. Without ROWS 1 the planner
+-- expects 1,000 rows for each run of a list, and spends a second on JIT compilation.
 CREATE OR REPLACE FUNCTION leasehold.last_entry(p_run uuid) RETURNS TABLE (kind text, payload jsonb)
-LANGUAGE sql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+LANGUAGE sql STABLE STRICT ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
   SELECT j.kind, CASE WHEN j.kind IN ('park','retry') THEN j.payload END FROM run_journal j
   WHERE j.run_id = p_run AND (j.kind, j.step_id) IS DISTINCT FROM ('checkpoint', 'repeated')
