@@ -297,6 +297,22 @@ func aPageKeepsItselfFresh(t *testing.T, b *rod.Browser) {
 		s.Until(js, func() bool { return p.eval("String(Boolean("+js+"))") == "true" })
 	}
 	fresh(`document.querySelector('#items tbody a')`)
+	// A box is ticked while a refresh is in flight, and the response has another list.
+	p.eval(`const load = fetch
+		window.fetch = async (...args) => {
+			const response = await load(...args), text = await response.text()
+			return { ok: true, text: async () => {
+				document.querySelector('#items').dataset.stale = 'yes'
+				document.querySelector('#items input').checked = true
+				setTimeout(() => { window.refreshed = true })
+				return text
+			} }
+		}; true`)
+	s.Doubt("mail", mail, `{"to":"bob"}`)
+	fresh(`window.refreshed`)
+	if got := p.eval(`String(document.querySelectorAll('#items :checked').length)`); got != "1" {
+		t.Errorf("%s boxes are ticked after the refresh, want 1", got)
+	}
 	p.visit("/operations/" + string(id))
 	p.eval(`document.querySelector('details.verdict').open = true; document.querySelector('#happened-reason').focus(); true`)
 	p.typeIn("#happened-reason", "half a sen")

@@ -36,16 +36,17 @@
 
   function still() {
     const at = document.activeElement
-    return busy || document.hidden || (at && at.closest('form:not(.quiet)')) || document.querySelector('[data-live] details[open], [data-live] :checked')
+    return document.hidden || (at && at.closest('form:not(.quiet)')) || document.querySelector('[data-live] details[open], [data-live] :checked')
   }
 
   async function refresh() {
-    if (still()) return
+    if (busy || still()) return
     busy = true
     try {
       const answer = await fetch(location.href, { headers: { Accept: 'text/html' }, cache: 'no-store' })
       if (!answer.ok || answer.redirected) return
       const next = new DOMParser().parseFromString(await answer.text(), 'text/html')
+      if (still()) return // the operator began to edit while the page was loading
       for (const old of document.querySelectorAll('[data-live][id]')) {
         const fresh = next.getElementById(old.id)
         if (!fresh || fresh.isEqualNode(old) || old.contains(document.activeElement) || old.matches(':hover')) continue
