@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -28,21 +27,22 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := run(ctx, os.Stdin, log.New(os.Stdout, "", 0))
+	err := run(ctx, os.Stdin, os.Stdout)
 	if stop(); err != nil {
-		log.Fatal(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
 
 // printing returns a tool that only prints its request.
-func printing(out *log.Logger, name, result string) tools.Factory {
+func printing(out io.Writer, name, result string) tools.Factory {
 	return functool.New(name, functool.Options{}, func(_ context.Context, request json.RawMessage) (string, error) {
-		out.Printf("%s %s", name, request)
+		fmt.Fprintf(out, "%s %s\n", name, request)
 		return result, nil
 	})
 }
 
-func run(ctx context.Context, in io.Reader, out *log.Logger) (err error) {
+func run(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	db, err := devdb.Start(ctx, devdb.Options{})
 	if err != nil {
 		return err
@@ -69,34 +69,34 @@ func run(ctx context.Context, in io.Reader, out *log.Logger) (err error) {
 }
 
 // place submits an order and waits for its end.
-func place(ctx context.Context, pool *pgxpool.Pool, out *log.Logger) error {
+func place(ctx context.Context, pool *pgxpool.Pool, out io.Writer) error {
 	task, err := client.Submit(ctx, pool, store.NewTask{TaskID: "order-1", Workflow: order.Name(), Input: []byte(`{"item": "piano", "cents": 900}`)})
 	if err != nil {
 		return err
 	}
 	parcel, err := client.Wait[string](ctx, client.Database(pool), task.TaskID)
 	if failed, ok := errors.AsType[*client.FailedError](err); ok {
-		out.Print(failed)
+		fmt.Fprintln(out, failed)
 		_, err = client.WaitFinished(ctx, client.Database(pool), protocol.TaskID("compensate/"+task.RunID.String()))
 	} else if err == nil {
-		out.Print("shipped as ", parcel)
+		fmt.Fprintln(out, "shipped as", parcel)
 	}
 	return err
 }
 
 // answer stands in for the console's inbox: it asks open questions on the terminal.
-func answer(ctx context.Context, operator *store.Store, in io.Reader, out *log.Logger) {
+func answer(ctx context.Context, operator *store.Store, in io.Reader, out io.Writer) {
 	for lines, tick := bufio.NewScanner(in), time.Tick(200*time.Millisecond); ctx.Err() == nil; <-tick {
 		questions, err := operator.ListQuestions(ctx, store.Page{})
 		for _, q := range questions {
-			if out.Printf("%s [y/n, within %s]", q.Text, answerWithin); !lines.Scan() {
+			if fmt.Fprintf(out, "%s [y/n, within %s]\n", q.Text, answerWithin); !lines.Scan() {
 				return
 			}
 			data := fmt.Appendf(nil, `{"approved": %t}`, strings.HasPrefix(strings.ToLower(lines.Text()), "y"))
 			_, err = operator.SendSignal(ctx, store.Signal{RunID: q.RunID, Name: q.Signal, Question: q.Step, Data: data}, store.Actor{Name: "terminal"})
 		}
 		if err != nil && ctx.Err() == nil {
-			out.Print(err)
+			fmt.Fprintln(out, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"log"
 	"strings"
 	"testing"
 	"time"
@@ -16,11 +15,10 @@ func TestProgramShipsOrRefunds(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()
-			var out strings.Builder
-			printer := log.New(&out, "", 0)
-			err := run(ctx, strings.NewReader(answer), printer)
-			printer.SetOutput(io.Discard)
-			if got := out.String(); err != nil || !strings.HasPrefix(got, "charge 900\nShip the piano?") || !strings.Contains(got, want) {
+			output, out := io.Pipe()
+			go func() { out.CloseWithError(run(ctx, strings.NewReader(answer), out)) }()
+			printed, err := io.ReadAll(output)
+			if got := string(printed); err != nil || !strings.HasPrefix(got, "charge 900\nShip the piano?") || !strings.Contains(got, want) {
 				t.Errorf("%v\n%s", err, got)
 			}
 		})

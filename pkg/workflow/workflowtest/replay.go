@@ -20,7 +20,7 @@ import (
 // run that the workflows would block, or whose recorded steps they do not reach. It executes no step.
 func Replay(t testing.TB, path string, workflows ...workflow.Workflow) {
 	t.Helper()
-	content, err := os.ReadFile(path) //nolint:gosec // the test names its own file
+	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
