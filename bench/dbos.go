@@ -60,22 +60,27 @@ func (b *bench) dbosQueue(ctx context.Context, n int) (sample, error) {
 // execute enqueues the workflows from one number up to another, and waits until as many
 // as the latter have run.
 func (s *dbosScene) execute(ctx context.Context, from, to int) error {
+	if err := enqueueAll(from, to, s.enqueue); err != nil {
+		return err
+	}
+	return until(ctx, 3*time.Minute, "DBOS's queue", func() (bool, error) { return s.worked.Load() >= int64(to), nil })
+}
+
+// enqueueAll has 8 clients call enqueue for each number from one up to another.
+func enqueueAll(from, to int, enqueue func(i int) error) error {
 	var group errgroup.Group
 	const clients = 8
 	for c := range clients {
 		group.Go(func() error {
 			for i := from + c; i < to; i += clients {
-				if err := s.enqueue(i); err != nil {
+				if err := enqueue(i); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return until(ctx, 3*time.Minute, "DBOS's queue", func() (bool, error) { return s.worked.Load() >= int64(to), nil })
+	return group.Wait()
 }
 
 // dbos5 is a workflow of five steps that do nothing.
@@ -149,11 +154,35 @@ func (b *bench) dbosSteps(ctx context.Context, conns, inFlight int) (sample, err
 	})
 }
 
-// dbosSides are the settings that did best in a search by hand: which wins
-// depends on the machine, so each run of this program tries both.
+const dbosBaseline = "DBOS steps, best of three settings"
+
+// dbosSides are the two settings that did best in a search, and Leasehold's own number of
+// clients. The winner depends on the machine, so each run tries all three.
 func (b *bench) dbosSides() []side {
-	return []side{
-		{"DBOS, 100 workflows, pool 20", func(ctx context.Context) (sample, error) { return b.dbosSteps(ctx, 20, 100) }},
-		{"DBOS, 32 workflows, pool 64", func(ctx context.Context) (sample, error) { return b.dbosSteps(ctx, 64, 32) }},
+	settings := []struct{ clients, conns int }{{100, 20}, {32, 64}, {stepClients, 32}}
+	if b.opts.short {
+		settings[0].clients, settings[0].conns = 8, 4
+		settings = settings[:1]
 	}
+	var sides []side
+	for _, s := range settings {
+		sides = append(sides, side{
+			fmt.Sprintf("DBOS, %d workflows, pool %d", s.clients, s.conns),
+			func(ctx context.Context) (sample, error) { return b.dbosSteps(ctx, s.conns, s.clients) },
+		})
+	}
+	return sides
+}
+
+// recordAgainstDBOS records our rate against that of the fastest of dbosSides. If one of
+// them failed, the figure has no baseline.
+func recordAgainstDBOS(r *recorder, name string, ours medians, theirs []medians) {
+	best := theirs[0]
+	for _, m := range theirs {
+		if len(m) == 0 || m.rate() > best.rate() {
+			best = m
+		}
+	}
+	r.ratio(name, ours.rate(), best.rate(), "wal_bytes", ours.extra("wal"), "commits_each", ours.extra("commits"),
+		"dbos_wal_bytes", best.extra("wal"), "dbos_commits_each", best.extra("commits"))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +18,8 @@ type figure struct {
 	Goal     goal
 	// What says in one sentence what the figure means, for docs/reference/benchmarks.md.
 	What string
+	// Default figures are measured without -all, and are those of the performance page.
+	Default bool
 }
 
 // goal is a bound on a figure's ratio to its baseline, or on its value. The zero
@@ -69,8 +72,15 @@ type experiment struct {
 	// Operational experiments report what a person who runs a database asks
 	// for; they are listed apart and have no goals.
 	Operational bool
-	Figures     []figure
-	Run         func(ctx context.Context, b *bench, r *recorder) error
+	// Programs says that it runs the shipped binaries, which are built before any experiment.
+	Programs bool
+	Figures  []figure
+	Run      func(ctx context.Context, b *bench, r *recorder) error
+}
+
+// isDefault reports whether the experiment has only default figures.
+func (e *experiment) isDefault() bool {
+	return !slices.ContainsFunc(e.Figures, func(f figure) bool { return !f.Default })
 }
 
 // result is the JSON of one figure.
@@ -98,6 +108,12 @@ type recorder struct {
 
 func newRecorder(e *experiment, note func(string, ...any)) *recorder {
 	return &recorder{exp: e, results: map[string]*result{}, note: note}
+}
+
+// wants reports whether this run measures the figure. A default run skips the other
+// figures of an experiment.
+func (r *recorder) wants(name string) bool {
+	return slices.ContainsFunc(r.exp.Figures, func(f figure) bool { return f.Name == name })
 }
 
 func (r *recorder) figure(name string) figure {

@@ -23,7 +23,7 @@ func latencyExperiments() []experiment {
 			Name: "enqueue_to_start", Row: "enqueue to start, idle system",
 			Figures: []figure{
 				{
-					Name: "enqueue_to_start_p50", Unit: "ms", Goal: valueAtMost(2),
+					Name: "enqueue_to_start_p50", Unit: "ms", Baseline: "River, best settings", Goal: ratioAtMost(1.1), Default: true,
 					What: "median time from task creation to workflow start, one at a time, default settings",
 				},
 				{
@@ -114,20 +114,22 @@ func runEnqueueToStart(ctx context.Context, b *bench, r *recorder) (err error) {
 	defer func() { err = firstOf(err, stopRiver()) }()
 
 	made := 0
-	got, err := b.compare(ctx,
-		side{"task created to workflow started", func(ctx context.Context) (sample, error) {
+	sides := []side{
+		{"task created to workflow started", func(ctx context.Context) (sample, error) {
 			return oneByOne(ctx, n, started, func(ctx context.Context, _ int) error {
 				made++
 				return createOne(ctx, operator, "one-"+strconv.Itoa(made), nil)
 			})
 		}},
-		side{"River: inserted to started", func(ctx context.Context) (sample, error) {
+		{"River: inserted to started", func(ctx context.Context) (sample, error) {
 			return oneByOne(ctx, n, riverStarted, func(ctx context.Context, i int) error {
 				_, err := theirs.client.Insert(ctx, riverArgs{N: i}, nil)
 				return err
 			})
 		}},
-		side{"DBOS: enqueued to started", func(ctx context.Context) (sample, error) {
+	}
+	if r.wants("enqueue_to_start_vs_dbos") {
+		sides = append(sides, side{"DBOS: enqueued to started", func(ctx context.Context) (sample, error) {
 			other, err := b.dbos(ctx, 20)
 			if err != nil {
 				return sample{}, err
@@ -137,6 +139,8 @@ func runEnqueueToStart(ctx context.Context, b *bench, r *recorder) (err error) {
 			other.started = func(int) { begun <- time.Now() }
 			return oneByOne(ctx, n/2+1, begun, func(_ context.Context, i int) error { return other.enqueue(i) })
 		}})
+	}
+	got, err := b.compare(ctx, sides...)
 	if err != nil {
 		return err
 	}
@@ -147,7 +151,10 @@ func runEnqueueToStart(ctx context.Context, b *bench, r *recorder) (err error) {
 		return err
 	}
 	b.draw("enqueue_to_start.svg", drawn)
-	r.value("enqueue_to_start_p50", got[0].quantile(0.5)/1000, "river_p50_ms", got[1].quantile(0.5)/1000)
+	r.ratio("enqueue_to_start_p50", got[0].quantile(0.5)/1000, got[1].quantile(0.5)/1000, "river_p50_ms", got[1].quantile(0.5)/1000)
+	if !r.wants("enqueue_to_start_vs_dbos") {
+		return nil
+	}
 	r.ratio("enqueue_to_start_p99", got[0].quantile(0.99)/1000, got[1].quantile(0.99)/1000)
 	r.ratio("enqueue_to_start_vs_dbos", got[0].quantile(0.5)/1000, got[2].quantile(0.5)/1000, "dbos_p99_ms", got[2].quantile(0.99)/1000)
 	return nil

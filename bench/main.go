@@ -66,14 +66,9 @@ func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // run measures what was asked for. A missed goal is not an error; an experiment
 // that could not be made is one, after all others had their turn.
 func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
-	chosen := []experiment{}
-	for _, e := range experiments() {
-		if opts.wants(&e) {
-			chosen = append(chosen, e)
-		}
-	}
-	if len(chosen) == 0 {
-		return fmt.Errorf("-only %s names no experiment and no figure", opts.only)
+	chosen, err := opts.selected()
+	if err != nil {
+		return err
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, runLimit, errRunLimit)
@@ -145,17 +140,24 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 
 // runLimit bounds the whole. What had no turn by then is in the output, as not
 // measured.
-const runLimit = 45 * time.Minute
+const runLimit = time.Hour
 
-var errRunLimit = errors.New("the run's 45 minutes are over")
+var errRunLimit = errors.New("the run's hour is over")
 
 // experimentLimit bounds one experiment, so that a hang costs its figures and
 // not the run.
 const experimentLimit = 15 * time.Minute
 
+// defaultExperimentLimit replaces it for default figures. The longest takes under two minutes.
+const defaultExperimentLimit = 4 * time.Minute
+
 func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error) {
 	whole := ctx
-	ctx, cancel := context.WithTimeout(ctx, b.opts.time(experimentLimit, 2*time.Minute))
+	limit := experimentLimit
+	if e.isDefault() {
+		limit = defaultExperimentLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, b.opts.time(limit, 2*time.Minute))
 	defer cancel()
 	r := newRecorder(e, b.note)
 	b.faults = nil

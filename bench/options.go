@@ -2,7 +2,10 @@ package main
 
 import (
 	"flag"
+	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -10,6 +13,7 @@ import (
 // options are the program's flags.
 type options struct {
 	short bool
+	all   bool
 	// loops: the experiment under way has sides that begin at once.
 	loops   bool
 	only    string
@@ -29,8 +33,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	flags.BoolVar(&o.short, "short", false, "run everything small, in about three minutes: proves that it runs, measures nothing")
-	flags.StringVar(&o.only, "only", "", "comma-separated names of experiments or figures; all if empty")
+	flags.BoolVar(&o.short, "short", false, "use small loads: a smoke test that measures nothing")
+	flags.BoolVar(&o.all, "all", false, "measure every figure, not only the default ones")
+	flags.StringVar(&o.only, "only", "", "comma-separated names or regular expressions that select any experiment, by its name or a figure's")
 	flags.StringVar(&o.report, "report", "", "markdown file whose marked block is replaced by the results")
 	flags.StringVar(&o.plots, "plots", "", "folder for SVG plots; none if empty")
 	flags.StringVar(&o.explain, "explain", "", "folder for NAME.txt, where the time went, of each experiment with a missed goal; none if empty")
@@ -82,21 +87,50 @@ func (o options) time(full, small time.Duration) time.Duration {
 	return full
 }
 
-// wants reports whether an experiment was asked for, by its name or a figure's.
-func (o options) wants(e *experiment) bool {
+// selected returns the experiments to run. -only selects whole experiments.
+// Without it and without -all, each experiment keeps only its default figures.
+func (o options) selected() ([]experiment, error) {
+	table := experiments()
 	if o.only == "" {
-		return true
-	}
-	for name := range strings.SplitSeq(o.only, ",") {
-		name = strings.TrimSpace(name)
-		if name == e.Name {
-			return true
+		if o.all {
+			return table, nil
 		}
-		for _, f := range e.Figures {
-			if name == f.Name {
-				return true
+		for i := range table {
+			table[i].Figures = slices.DeleteFunc(table[i].Figures, func(f figure) bool { return !f.Default })
+		}
+		return slices.DeleteFunc(table, func(e experiment) bool { return len(e.Figures) == 0 }), nil
+	}
+	wanted := map[string]bool{}
+	for pattern := range strings.SplitSeq(o.only, ",") {
+		if pattern = strings.TrimSpace(pattern); pattern == "" {
+			continue
+		}
+		// A whole name selects only itself: commit_64 is not commit_64_operation.
+		names := matching(table, func(name string) bool { return name == pattern })
+		if len(names) == 0 {
+			expr, err := regexp.Compile(pattern)
+			if err != nil {
+				return nil, fmt.Errorf("-only: %w", err)
 			}
+			names = matching(table, expr.MatchString)
+		}
+		for _, name := range names {
+			wanted[name] = true
 		}
 	}
-	return false
+	if len(wanted) == 0 {
+		return nil, fmt.Errorf("-only %s names no experiment and no figure", o.only)
+	}
+	return slices.DeleteFunc(table, func(e experiment) bool { return !wanted[e.Name] }), nil
+}
+
+// matching lists the experiments whose name, or the name of one of whose figures, matches.
+func matching(table []experiment, match func(name string) bool) []string {
+	var names []string
+	for _, e := range table {
+		if match(e.Name) || slices.ContainsFunc(e.Figures, func(f figure) bool { return match(f.Name) }) {
+			names = append(names, e.Name)
+		}
+	}
+	return names
 }

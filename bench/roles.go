@@ -75,7 +75,7 @@ func startWorker(
 
 // runWorker starts a worker on a store that is open.
 func runWorker(
-	ctx context.Context, r *roles, st *store.Store, slots int, metrics worker.Metrics, change func(*worker.Config),
+	ctx context.Context, r *roles, st worker.Store, slots int, metrics worker.Metrics, change func(*worker.Config),
 	flows ...workflow.Workflow,
 ) error {
 	cfg := worker.DefaultConfig()

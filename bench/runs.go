@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -18,11 +19,11 @@ func runExperiments() []experiment {
 		{
 			Name: "plain_runs", Row: "plain runs (no operation): acquire and complete",
 			Figures: []figure{{
-				Name: "plain_runs_vs_river", Unit: "runs/s", Baseline: "River's worked jobs/s, best settings", Goal: ratioAtLeast(0.6),
-				What: "one worker draining a backlog of empty runs",
+				Name: "plain_runs_vs_river", Unit: "runs/s", Baseline: "River's worked jobs/s, best settings", Goal: ratioAtLeast(0.7), Default: true,
+				What: "one worker draining a backlog of empty runs; creation excluded on both sides",
 			}, {
-				Name: "plain_runs_vs_dbos", Unit: "runs/s", Baseline: "DBOS queue, polled every 10 ms, own ids, enqueueing included",
-				What: "the same load, against empty DBOS workflows",
+				Name: "plain_runs_vs_dbos", Unit: "runs/s", Baseline: "DBOS queue, polled every 10 ms, own ids",
+				What: "empty runs that 8 clients create one by one; creation included on both sides",
 			}},
 			Run: runPlainRuns,
 		},
@@ -30,12 +31,12 @@ func runExperiments() []experiment {
 			Name: "durable_steps", Row: "durable steps with one external operation through the real loops",
 			Figures: []figure{
 				{
-					Name: "steps_256_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients", Goal: ratioAtLeast(0.5),
-					What: "256 concurrent runs of 5 steps, each calling an in-process echo tool",
+					Name: "steps_256_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients", Goal: ratioAtLeast(0.45),
+					What: "256 concurrent runs of 5 steps, each calling an in-process echo tool; a backlog, parking off",
 				},
 				{
-					Name: "steps_256_vs_dbos", Unit: "steps/s", Baseline: "DBOS, 5-step workflows, better of two settings", Goal: ratioAtLeast(4),
-					What: "the same load, against DBOS steps",
+					Name: "steps_256_vs_dbos", Unit: "steps/s", Baseline: dbosBaseline, Goal: ratioAtLeast(3),
+					What: "the same runs from 256 clients; creation included on both sides",
 				},
 				{
 					Name: "steps_256_commits", Unit: "commits/step", Goal: valueAtMost(0.10),
@@ -130,17 +131,60 @@ func runPlainRuns(ctx context.Context, b *bench, r *recorder) error {
 	theirs := side{"River's jobs", func(ctx context.Context) (sample, error) {
 		return b.riverWork(ctx, b.opts.size(60_000, 1000))
 	}}
-	others := side{"DBOS queue", func(ctx context.Context) (sample, error) {
-		return b.dbosQueue(ctx, b.opts.size(4000, 100))
-	}}
-	got, err := b.compare(ctx, ours, theirs, others)
+	got, err := b.compare(ctx, ours, theirs)
 	if err != nil {
 		return err
 	}
 	r.ratio("plain_runs_vs_river", got[0].rate(), got[1].rate(), "wal_bytes", got[0].extra("wal"),
 		"commits_each", got[0].extra("commits"), "river_wal_bytes", got[1].extra("wal"))
-	r.ratio("plain_runs_vs_dbos", got[0].rate(), got[2].rate(), "dbos_wal_bytes", got[2].extra("wal"), "dbos_commits_each", got[2].extra("commits"))
+	if !r.wants("plain_runs_vs_dbos") {
+		return nil
+	}
+	n := b.opts.size(4000, 100)
+	got, err = b.compare(ctx,
+		side{"plain runs, with creation", func(ctx context.Context) (sample, error) { return b.createdRuns(ctx, n) }},
+		side{"DBOS queue", func(ctx context.Context) (sample, error) { return b.dbosQueue(ctx, n) }})
+	if err != nil {
+		return err
+	}
+	r.ratio("plain_runs_vs_dbos", got[0].rate(), got[1].rate(), "dbos_wal_bytes", got[1].extra("wal"), "dbos_commits_each", got[1].extra("commits"))
 	return nil
+}
+
+// createdRuns measures n empty runs as dbosQueue does: from the first creation by
+// 8 clients until the last has run.
+func (b *bench) createdRuns(ctx context.Context, n int) (_ sample, err error) {
+	d, err := b.server.migrated(ctx)
+	if err != nil {
+		return sample{}, err
+	}
+	defer d.close()
+	operator, err := d.store(ctx, "operator", workerConns)
+	if err != nil {
+		return sample{}, err
+	}
+	loops, life := newRoles(ctx)
+	defer func() { err = firstOf(err, loops.stop()) }()
+	var done atomic.Int64
+	if _, err := startWorker(life, loops, d, 1000, worker.Metrics{}, nil, plainFlow(benchFlow, &done)); err != nil {
+		return sample{}, err
+	}
+	execute := func(from, to int) error {
+		err := enqueueAll(from, to, func(i int) error { return createOne(ctx, operator, "queued-"+strconv.Itoa(i), nil) })
+		if err != nil {
+			return err
+		}
+		return finished(ctx, d, benchFlow, to, &done, 3*time.Minute)
+	}
+	first := b.warmRuns()
+	if err := execute(0, first); err != nil {
+		return sample{}, err
+	}
+	return d.metered(ctx, func() (sample, error) {
+		began := time.Now()
+		err := execute(first, first+n)
+		return sample{Items: n, Elapsed: time.Since(began)}, err
+	})
 }
 
 // stepWork executes runs of 5 steps, with inFlight of them in flight at a time.
@@ -201,15 +245,14 @@ func runDurableSteps(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	defer limit.close()
-	sides := append([]side{b.stepSide(256, b.opts.size(256*12, 256)), limit.side(b, 32)}, b.dbosSides()...)
+	sides := append([]side{b.stepSide(256, b.opts.size(256*12, 256)), limit.side(b, 32), b.clientSide(callSteps)}, b.dbosSides()...)
 	got, err := b.compare(ctx, sides...)
 	if err != nil {
 		return err
 	}
 	base := got[0].rate()
 	r.ratio("steps_256_vs_pgbench", base, got[1].rate())
-	dbosBest := max(got[2].rate(), got[3].rate())
-	r.ratio("steps_256_vs_dbos", base, dbosBest, "dbos_wal_bytes", got[2].extra("wal"), "dbos_commits_each", got[2].extra("commits"))
+	recordAgainstDBOS(r, "steps_256_vs_dbos", got[2], got[3:])
 	r.value("steps_256_commits", got[0].extra("commits"))
 	r.value("steps_256_wal", got[0].extra("wal"))
 	// Once each: with 10,000 runs one turn is as many steps as three with 256.

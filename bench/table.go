@@ -3,16 +3,18 @@ package main
 import "slices"
 
 // experiments is the table of all that is measured, in the order of the run:
-// what is quick and judged by a goal first, the large tables last.
+// the default figures first, the large tables last.
 func experiments() []experiment {
 	return slices.Concat(
+		stepExperiments(),
+		runExperiments(),
+		latencyExperiments(),
+		replicaExperiments(),
 		commitExperiments(),
 		fenceExperiments(),
-		runExperiments(),
 		claimExperiments(),
 		leaseExperiments(),
 		historyExperiments(),
-		latencyExperiments(),
 		processExperiments(),
 		waitExperiments(),
 		opsExperiments(),
