@@ -121,7 +121,16 @@ func (c *committer) lead(ctx context.Context, w *Write) WriteResult {
 	case ctx.Err() != nil:
 		err = fmt.Errorf("not written: %w: %w", context.Cause(ctx), err)
 	}
-	return WriteResult{Err: fmt.Errorf("%s run %s: %w", w.Kind, w.Lease.RunID, err)}
+	return failedWrite(w, err)
+}
+
+// failedWrite is the result of a call that returned no row. A lock timeout has waited its full time.
+func failedWrite(w *Write, err error) WriteResult {
+	res := WriteResult{Err: fmt.Errorf("%s run %s: %w", w.Kind, w.Lease.RunID, err)}
+	if errors.Is(err, protocol.ErrBusy) {
+		res.LockWait = millis(lockTimeout(w.TTL))
+	}
+	return res
 }
 
 // follow hands the flushing on after a lone write.
@@ -237,7 +246,7 @@ func (c *committer) send(batch []*pending) {
 		}
 	case err != nil:
 		for _, p := range batch {
-			p.done <- WriteResult{Err: fmt.Errorf("%s run %s: %w", p.w.Kind, p.w.Lease.RunID, err)}
+			p.done <- failedWrite(&p.w, err)
 		}
 	default:
 		for _, r := range rows {
@@ -257,7 +266,7 @@ func (c *committer) sendAlone(p *pending, doubted bool) {
 	c.work.Go(func() {
 		rows, err := c.s.callWrites(doubting(context.Background(), &doubted), []*Write{&p.w}, lockTimeout(p.w.TTL))
 		if err != nil {
-			p.done <- WriteResult{Err: fmt.Errorf("%s run %s: %w", p.w.Kind, p.w.Lease.RunID, err)}
+			p.done <- failedWrite(&p.w, err)
 			return
 		}
 		p.done <- writeResult(&p.w, rows[0])

@@ -189,7 +189,12 @@ func (s *session) heartbeat() {
 			return s.renewed(s.renewer.renew(ctx, s.lease))
 		},
 		Confirm: func(ctx context.Context) error {
-			return s.renewed(s.store.ConfirmLease(ctx, s.lease, s.cfg.LeaseTTL))
+			began := time.Now()
+			err := s.store.ConfirmLease(ctx, s.lease, s.cfg.LeaseTTL)
+			if err == nil || errors.Is(err, protocol.ErrBusy) || definite(err) {
+				s.metrics.LockWait(time.Since(began)) // this call waits for the row that a batch skipped
+			}
+			return s.renewed(err)
 		},
 	})
 	if err != nil {
