@@ -124,8 +124,8 @@ BEGIN
   GET DIAGNOSTICS v_doubts = ROW_COUNT;
 
   -- Before the raise: afterwards nobody owns anything.
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
   FROM agent_runs r JOIN worker_leases l USING (run_id) WHERE l.owner IS NOT NULL ORDER BY r.run_id
   ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
   WITH old AS (

@@ -101,7 +101,8 @@ BEGIN
   END IF;
 END $$;
 
--- acquire_runs takes runs from the queue, one for each given owner. Nothing
+-- acquire_runs takes runs from the queue, one for each given owner: by priority, then started
+-- runs before new ones, then the oldest, across all given workflows and queues. Nothing
 -- waits: rows that somebody else holds are skipped. Any idle worker also makes
 -- due timers ready here. A queue that a person has paused is left out, once for the
 -- whole call: its runs stay where they are. p_repeat asks again after a lost reply:
@@ -132,8 +133,7 @@ DECLARE
   v_new    boolean;
   v_spent  boolean;
   v_at     timestamptz;
-  v_wf     text;
-  v_queue  text;
+  v_depth  bigint := v_want;
 BEGIN
   IF p_repeat THEN
     v_runs := ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL);
@@ -154,18 +154,34 @@ BEGIN
   IF EXISTS (SELECT FROM queue_pauses) THEN
     p_queues := unpaused(p_queues);
   END IF;
-  -- Ids first, then the update by those ids: "UPDATE … WHERE id IN (SELECT …
-  -- LIMIT n FOR UPDATE SKIP LOCKED)" takes more than n under some plans.
-  FOREACH v_wf IN ARRAY p_workflows LOOP
-    FOREACH v_queue IN ARRAY p_queues LOOP
-      EXIT WHEN cardinality(v_found) >= v_want;
-      v_found := v_found || ARRAY(
+  -- The heads of all queues are merged without a lock, and then locked in that order. Locking
+  -- each head would hide rows that this call does not take from other workers. If too many are
+  -- taken or reserved, the merge is repeated with longer heads.
+  LOOP
+    v_runs := ARRAY(
+      SELECT h.run_id
+      FROM (SELECT DISTINCT unnest(p_workflows)) AS w(name), (SELECT DISTINCT unnest(p_queues)) AS u(name),
+      LATERAL (SELECT q.run_id, q.priority, q.run_created_at, q.available_at, q.ctid AS place FROM run_queue q
+               WHERE q.ready AND q.workflow = w.name AND q.queue = u.name
+               ORDER BY q.priority, q.run_created_at, q.available_at LIMIT v_depth) h
+      ORDER BY h.priority, h.run_created_at, h.available_at, h.place LIMIT v_depth);
+    EXIT WHEN cardinality(v_runs) = 0;
+    v_found := v_found || ARRAY(
+      SELECT k.run_id FROM unnest(v_runs) AS c(id)
+      CROSS JOIN LATERAL (
         SELECT q.run_id FROM run_queue q
-        WHERE q.ready AND q.workflow = v_wf AND q.queue = v_queue
+        WHERE q.run_id = c.id
           AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > p_format OFFSET 0)
-        ORDER BY q.priority, q.available_at
-        LIMIT v_want - cardinality(v_found) FOR UPDATE SKIP LOCKED);
-    END LOOP;
+          -- CASE keeps the planner from the partial index, which has no key for this.
+          AND CASE WHEN NOT q.ready THEN false
+                   WHEN q.run_created_at IS NULL OR q.available_at < now() - interval '1 second' THEN true
+                   -- For a second, a woken run is reserved for the worker that has cached its execution.
+                   ELSE (SELECT j.kind = 'park' AND j.payload ->> 'cached_by' <> p_worker FROM run_journal j
+                         WHERE j.run_id = q.run_id ORDER BY j.revision DESC LIMIT 1) IS NOT TRUE END
+        OFFSET 0 FOR UPDATE SKIP LOCKED) k
+      WHERE c.id <> ALL (v_found) LIMIT v_want - cardinality(v_found));
+    EXIT WHEN cardinality(v_found) >= v_want OR cardinality(v_runs) < v_depth;
+    v_depth := v_depth * 4;
   END LOOP;
   IF cardinality(v_found) = 0 THEN
     RETURN;
@@ -339,8 +355,8 @@ BEGIN
 
   UPDATE agent_runs r SET attempts = greatest(r.attempts - 1, 0), updated_at = v_at
   WHERE r.run_id = ANY (v_ok);
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
   FROM agent_runs r WHERE r.run_id = ANY (v_ok) ORDER BY r.run_id
   ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
 
@@ -399,10 +415,10 @@ BEGIN
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
   v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE l.expires_at <= v_at);
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready)
-  SELECT l.run_id, r.workflow, r.queue, r.priority, v_at, true
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT l.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
   FROM unnest(v_leases) AS l
-  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority FROM agent_runs x WHERE x.run_id = l.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority, x.created_at FROM agent_runs x WHERE x.run_id = l.run_id OFFSET 0) r
   ORDER BY l.run_id
   ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
   RETURN QUERY

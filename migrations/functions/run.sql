@@ -328,8 +328,8 @@ BEGIN
       WHERE w.item = ANY (v_ok) ORDER BY p_run[w.item];
       -- A run with a deadline is looked at when the deadline comes, whatever it
       -- waits for.
-      INSERT INTO run_queue AS x (run_id, workflow, queue, priority, available_at, ready)
-      SELECT r.run_id, r.workflow, r.queue, r.priority, t.wake, t.wake <= v_at
+      INSERT INTO run_queue AS x (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+      SELECT r.run_id, r.workflow, r.queue, r.priority, t.wake, t.wake <= v_at, r.created_at
       FROM unnest(v_ok) AS k(i)
       CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = p_run[k.i] OFFSET 0) r
       CROSS JOIN LATERAL (SELECT least(v_at + p_delay_ms[k.i] * interval '1 millisecond', r.deadline) AS wake) t

@@ -46,8 +46,8 @@ BEGIN
   WITH over AS (
     DELETE FROM run_waits w WHERE w.run_id = ANY (v_runs) AND w.remaining <= 0 RETURNING w.run_id
   )
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, clock_timestamp(), true
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT r.run_id, r.workflow, r.queue, r.priority, clock_timestamp(), true, r.created_at
   FROM over CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = over.run_id OFFSET 0) r
   ORDER BY r.run_id
   ON CONFLICT (run_id) DO UPDATE

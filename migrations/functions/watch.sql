@@ -120,7 +120,7 @@ SET statement_timeout = '5s' AS $$
   SELECT 'queued', '', count(*), coalesce(milliseconds(clock_timestamp() - min(q.available_at)), 0), 0::bigint
   FROM (SELECT r.available_at FROM (SELECT x.available_at FROM run_queue x
                                     WHERE x.ready AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))
-                                    ORDER BY x.workflow, x.queue, x.priority, x.available_at LIMIT 10000) r
+                                    ORDER BY x.workflow, x.queue, x.priority, x.run_created_at, x.available_at LIMIT 10000) r
         UNION ALL
         SELECT l.available_at FROM (SELECT x.available_at FROM run_queue x
                                     WHERE NOT x.ready AND x.available_at <= now()

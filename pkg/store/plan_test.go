@@ -166,8 +166,8 @@ func TestAClaimReadsItsPartialIndexInOrderAndNeverSorts(t *testing.T) {
 		t.Error(plan)
 	}
 	plan = b.explained(`SELECT run_id FROM run_queue WHERE ready AND workflow = 'wf' AND queue = 'default'
-	    ORDER BY priority, available_at LIMIT 10 FOR UPDATE SKIP LOCKED`)
-	if !strings.Contains(plan, "run_queue_ready_idx") || strings.Contains(plan, "Sort") {
+	    ORDER BY priority, run_created_at, available_at LIMIT 10`)
+	if !strings.Contains(plan, "run_queue_order_idx") || strings.Contains(plan, "Sort") {
 		t.Error(plan)
 	}
 }

@@ -47,8 +47,8 @@ func (w *world) acquire(r *run, owner protocol.Owner, live bool) (outcome string
 	return ok, takeover, exhausted
 }
 
-// available lists what a worker may acquire from the queue, first come first
-// served within a priority.
+// available lists what a worker may acquire from the queue. Within a priority, started runs come
+// first, in the order of their creation.
 func (w *world) available() []*run {
 	var out []*run
 	for _, r := range w.runs {
@@ -59,6 +59,14 @@ func (w *world) available() []*run {
 	slices.SortStableFunc(out, func(a, b *run) int {
 		if a.priority != b.priority {
 			return a.priority - b.priority
+		}
+		switch {
+		case a.status != protocol.RunPending && b.status != protocol.RunPending:
+			return 0 // w.runs is in that order
+		case a.status != protocol.RunPending:
+			return -1
+		case b.status != protocol.RunPending:
+			return 1
 		}
 		return a.queue.since - b.queue.since
 	})
