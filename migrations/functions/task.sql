@@ -16,7 +16,9 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 DECLARE
   v_at  timestamptz := clock_timestamp();
   v_new boolean[];  -- for each item: this call created it
+  v_all boolean;    -- it created every item
   v_run uuid[];
+  v_inserted bigint;
 BEGIN
   IF coalesce(p_actor, '') = '' THEN
     RAISE EXCEPTION 'actor must be given' USING ERRCODE = 'LH003';
@@ -33,9 +35,15 @@ BEGIN
          AS q(task_id, tenant, workflow, digest, run_id, traceparent, labels, i)
   ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
   ON CONFLICT (task_id) DO NOTHING;
-  v_new := ARRAY(
-    SELECT q.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = q.task_id)
-    FROM unnest(p_task, v_run) WITH ORDINALITY AS q(task_id, run_id, i) ORDER BY q.i);
+  GET DIAGNOSTICS v_inserted = ROW_COUNT;
+  v_all := v_inserted = cardinality(p_task);
+  IF v_all THEN
+    v_new := array_fill(true, ARRAY[cardinality(p_task)]);
+  ELSE
+    v_new := ARRAY(
+      SELECT q.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = q.task_id)
+      FROM unnest(p_task, v_run) WITH ORDINALITY AS q(task_id, run_id, i) ORDER BY q.i);
+  END IF;
 
   -- No subscripts: each would scan its array of variable-length values from the start.
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
@@ -56,6 +64,10 @@ BEGIN
   SELECT p_actor, session_user, 'create', q.task_id, q.run_id, v_at
   FROM unnest(v_new, v_run, p_task) AS q(created, run_id, task_id) WHERE q.created;
 
+  IF v_all THEN
+    RETURN QUERY SELECT q.i::integer, 'created', q.run_id FROM unnest(v_run) WITH ORDINALITY AS q(run_id, i);
+    RETURN;
+  END IF;
   -- A task that already existed returns its active run, whatever its status.
   RETURN QUERY
     SELECT q.i::integer,
@@ -68,13 +80,17 @@ BEGIN
 END $$;
 
 -- create_tasks_v2 is insert_tasks behind the gate. p_labels, or any of its elements, may be NULL.
+-- p_lock_timeout_ms limits the wait for a task id that an open transaction has inserted.
 CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
-  p_traceparent text[], p_actor text, p_labels jsonb[]
+  p_traceparent text[], p_actor text, p_labels jsonb[], p_lock_timeout_ms integer DEFAULT 0
 ) RETURNS TABLE (item integer, outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
+  IF p_lock_timeout_ms > 0 THEN
+    PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
+  END IF;
   -- Nothing is locked yet: take the transaction id before the gate is read.
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);

@@ -52,6 +52,8 @@ type Store struct {
 	logger *slog.Logger
 	warm   sync.Once // opens the beat connections with the first acquisition
 	work   sync.WaitGroup
+
+	creations *creator
 }
 
 // callTimeout bounds one function call whose caller brought no earlier
@@ -85,6 +87,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.writes = newCommitter(s, cfg.Flushed)
+	s.creations = newCreator(s)
 	s.hints = newHinter(s)
 	s.heard = newHearing(cfg.HintsHeard)
 	// A closed gate is no reason to stay away: whoever looks into why it is closed
@@ -162,6 +165,7 @@ const taintKey = "leasehold.tainted"
 // Close waits for the writes that were flushed and closes all connections.
 func (s *Store) Close() {
 	s.writes.close()
+	s.creations.close()
 	s.hints.close()
 	s.work.Wait()
 	s.beats.Close()

@@ -18,24 +18,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: CreateTasks
-const createTasksSQL = `SELECT item, outcome, run_id
-  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
-
-// CreateTasks makes tasks with their first runs, in one call. It is idempotent
+// CreateTasks makes tasks with their first runs, in one transaction. It is idempotent
 // by task id: the same definition again is the same task; another definition
 // under that id is ErrTaskConflict for that item alone. by.Name goes to the
-// audit log.
+// audit log. Small concurrent calls of one actor may share a transaction.
 func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]CreatedTask, error) {
 	out := make([]CreatedTask, len(tasks))
-	var (
-		index                                    []int
-		ids, tenants, workflows, queues, digests []string
-		inputs                                   []*string
-		priorities, attempts                     []int32
-		deadlines, availables                    []*time.Time
-		traceparents, labels                     []*string
-	)
+	valid := make([]taskRow, 0, len(tasks))
 	for i, t := range tasks {
 		out[i].TaskID = t.TaskID
 		input, digest, err := t.normalise()
@@ -43,40 +32,84 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 			out[i].Err = fmt.Errorf("create task %q: %w", t.TaskID, err)
 			continue
 		}
-		index = append(index, i)
-		ids, tenants, workflows = append(ids, string(t.TaskID)), append(tenants, t.Tenant), append(workflows, t.Workflow)
-		queues, inputs, digests = append(queues, t.Queue), append(inputs, jsonText(input)), append(digests, digest)
-		priorities, attempts = append(priorities, int32(t.Priority)), append(attempts, int32(t.MaxAttempts))
-		deadlines, availables = append(deadlines, nullTime(t.Deadline)), append(availables, nullTime(t.AvailableAt))
-		traceparents, labels = append(traceparents, nullText(t.TraceParent)), append(labels, labelsJSON(t.Labels))
+		valid = append(valid, taskRow{NewTask: t, index: i, input: jsonText(input), labels: labelsJSON(t.Labels), digest: digest})
 		tasks[i] = t
 	}
-	if len(index) == 0 {
+	if len(valid) == 0 {
 		return out, nil
 	}
-	type row struct {
-		Item    int
-		Outcome string
-		Run     uuid.UUID
-	}
-	rows, err := query(ctx, s.pool, true, "create tasks", func(int) (string, []any) {
-		return createTasksSQL, []any{
-			ids, tenants, workflows, queues, inputs, digests, priorities, attempts, deadlines, availables,
-			traceparents, by.Name, labels,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := s.creations.create(ctx, by.Name, valid)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range rows {
-		o := &out[index[r.Item-1]]
-		o.RunID, o.Existed = protocol.RunID(r.Run), r.Outcome == "exists"
-		if r.Outcome == "conflict" {
+	for i, r := range rows {
+		o := &out[valid[i].index]
+		o.RunID, o.Existed = protocol.RunID(r.run), r.outcome == "exists"
+		if r.outcome == "conflict" {
 			o.RunID, o.Err = protocol.RunID{}, fmt.Errorf("create task %q: %w", o.TaskID, protocol.ErrTaskConflict)
 		}
 	}
-	s.hints.send(ChannelRuns)
 	return out, nil
+}
+
+// taskRow is a valid task with its encoded values. It may outlive the call that gave it, so
+// NewTask.Input and NewTask.Labels, which belong to the caller, must not be read.
+type taskRow struct {
+	NewTask
+
+	index         int // in the caller's list
+	input, labels *string
+	digest        string
+}
+
+func (t *taskRow) size() int {
+	return len(t.TaskID) + len(t.Workflow) + len(t.Queue) + len(deref(t.input)) + len(deref(t.labels))
+}
+
+type createdRow struct {
+	outcome string
+	run     uuid.UUID
+}
+
+// -- name: CreateTasks
+const createTasksSQL = `SELECT outcome, run_id
+  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14) ORDER BY item`
+
+// insertTasks returns one row for each task, in order. A lockTimeout of 0 sets none.
+func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, lockTimeout time.Duration) ([]createdRow, error) {
+	args := []any{
+		taskColumn(tasks, func(t *taskRow) string { return string(t.TaskID) }),
+		taskColumn(tasks, func(t *taskRow) string { return t.Tenant }),
+		taskColumn(tasks, func(t *taskRow) string { return t.Workflow }),
+		taskColumn(tasks, func(t *taskRow) string { return t.Queue }),
+		taskColumn(tasks, func(t *taskRow) *string { return t.input }),
+		taskColumn(tasks, func(t *taskRow) string { return t.digest }),
+		taskColumn(tasks, func(t *taskRow) int32 { return int32(t.Priority) }),
+		taskColumn(tasks, func(t *taskRow) int32 { return int32(t.MaxAttempts) }),
+		taskColumn(tasks, func(t *taskRow) *time.Time { return nullTime(t.Deadline) }),
+		taskColumn(tasks, func(t *taskRow) *time.Time { return nullTime(t.AvailableAt) }),
+		taskColumn(tasks, func(t *taskRow) *string { return nullText(t.TraceParent) }),
+		actor,
+		taskColumn(tasks, func(t *taskRow) *string { return t.labels }),
+		lockTimeout.Milliseconds(),
+	}
+	rows, err := query(ctx, s.pool, true, "create tasks", func(int) (string, []any) { return createTasksSQL, args },
+		func(row pgx.CollectableRow) (r createdRow, err error) {
+			err = row.Scan(&r.outcome, (*[16]byte)(&r.run))
+			return r, err
+		})
+	if err == nil {
+		s.hints.send(ChannelRuns)
+	}
+	return rows, err
+}
+
+func taskColumn[T any](tasks []taskRow, field func(*taskRow) T) []T {
+	values := make([]T, len(tasks))
+	for i := range tasks {
+		values[i] = field(&tasks[i])
+	}
+	return values
 }
 
 // MaxTaskAttempts is the largest NewTask.MaxAttempts.
