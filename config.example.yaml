@@ -40,7 +40,8 @@ worker:
   heartbeat_interval: 5s # at most a third of lease_ttl
   heartbeat_timeout: 2s
   trust_margin: 2s # stop trusting a lease this long before it expires
-  park_after: 2s # a run that waits longer frees its slot
+  park_after: 2s # a run that waits longer frees its slot; a call only if the slot is needed
+  cache_mib: 32 # parked executions kept in memory to save their replay
   drain_timeout: 30s # after SIGTERM; keep the container's grace period longer
   retry_base: 1s # delay after a failed attempt; doubles up to retry_cap
   retry_cap: 5m

@@ -132,6 +132,7 @@ func workerConfig(c config.Worker, promises map[string]tools.Capabilities) worke
 	wc.HeartbeatTimeout = c.HeartbeatTimeout
 	wc.TrustMargin = c.TrustMargin
 	wc.ParkAfter = c.ParkAfter
+	wc.CacheBytes = c.CacheMiB << 20
 	wc.DrainTimeout = c.DrainTimeout
 	wc.RetryBase = c.RetryBase
 	wc.RetryCap = c.RetryCap

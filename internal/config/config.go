@@ -86,8 +86,11 @@ type Worker struct {
 	// How early a worker stops trusting its lease. Covers scheduling delay; clock skew is
 	// irrelevant.
 	TrustMargin time.Duration `yaml:"trust_margin"`
-	// How long a waiting run keeps its slot.
+	// How long a waiting run keeps its slot. A call keeps a slot that no other run needs five times
+	// as long.
 	ParkAfter time.Duration `yaml:"park_after"`
+	// MiB of parked executions kept in memory to save their replay. 0 disables the cache.
+	CacheMiB int `yaml:"cache_mib"`
 	// Time for steps to finish at shutdown. Their runs are then released.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
 	// First delay after a failed attempt. Doubles, with jitter.
@@ -261,6 +264,7 @@ func Default() Config {
 			HeartbeatTimeout:  2 * time.Second,
 			TrustMargin:       2 * time.Second,
 			ParkAfter:         2 * time.Second,
+			CacheMiB:          32,
 			DrainTimeout:      30 * time.Second,
 			RetryBase:         time.Second,
 			RetryCap:          5 * time.Minute,

@@ -32,6 +32,7 @@ func allLimits() []limits {
 		{"worker.heartbeat_timeout", 10 * ms, maxTTL},
 		{"worker.trust_margin", 10 * ms, maxTTL},
 		{"worker.park_after", 10 * ms, time.Hour},
+		{"worker.cache_mib", 0, 65_536},
 		{"worker.drain_timeout", 100 * ms, time.Hour},
 		{"worker.retry_base", 10 * ms, time.Hour},
 		{"worker.retry_cap", 10 * ms, 24 * time.Hour},

@@ -150,7 +150,7 @@ CREATE OR REPLACE FUNCTION leasehold.finished_operations_v2(
 ) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
-  created_at timestamptz, updated_at timestamptz, reason text
+  created_at timestamptz, updated_at timestamptz, reason text, first_send_at timestamptz
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -162,7 +162,8 @@ BEGIN
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
-           CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END
+           CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END,
+           o.first_send_at
     FROM unnest(p_ids) AS i(id)
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
     WHERE o.status IN ('succeeded','failed_final','cancelled') AND o.run_id = ANY (v_held);

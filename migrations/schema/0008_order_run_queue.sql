@@ -10,3 +10,6 @@ DROP INDEX CONCURRENTLY IF EXISTS leasehold.run_queue_order_idx;
 CREATE INDEX CONCURRENTLY run_queue_order_idx ON leasehold.run_queue (workflow, queue, priority, run_created_at, available_at)
   WHERE ready;
 DROP INDEX CONCURRENTLY IF EXISTS leasehold.run_queue_ready_idx;
+
+-- Its result gains a column. No release has this function.
+DROP FUNCTION IF EXISTS leasehold.finished_operations_v2;

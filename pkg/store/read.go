@@ -24,7 +24,7 @@ const operationColumns = `operation_id, run_id, step_id, effect_version, tool_na
   status, remote_id, result, revision, resolved_by, coalesce(amended_version, 0)`
 
 // -- name: ReadRunsOperations
-const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, updated_at, reason
+const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, updated_at, reason, NULL::timestamptz
   FROM leasehold.read_runs_operations_v2($1, $2, $3)`
 
 // ReadRun reads one run as [Store.ReadRuns] does. The error wraps ErrLeaseLost
@@ -159,13 +159,14 @@ func scanEntry(row pgx.CollectableRow) (JournalEntry, error) {
 
 func scanOperation(row pgx.CollectableRow) (Operation, error) {
 	var (
-		op                 Operation
-		remote, resolvedBy *string
-		created, updated   *time.Time
+		op                     Operation
+		remote, resolvedBy     *string
+		created, updated, sent *time.Time
 	)
 	err := row.Scan((*string)(&op.ID), (*uuid.UUID)(&op.RunID), (*string)(&op.StepID), (*int32)(&op.EffectVersion),
 		&op.Tool, &op.Digest, (*string)(&op.Status), &remote, (*[]byte)(&op.Result), (*int64)(&op.Revision), &resolvedBy,
-		(*int32)(&op.Amended), &created, &updated, &op.Reason)
+		(*int32)(&op.Amended), &created, &updated, &op.Reason, &sent)
+	op.FirstSentAt = deref(sent)
 	op.RemoteID, op.ResolvedBy, op.CreatedAt, op.UpdatedAt = deref(remote), deref(resolvedBy), deref(created), deref(updated)
 	return op, err
 }
@@ -186,7 +187,7 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 }
 
 // -- name: FinishedOperations
-const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason
+const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason, first_send_at
   FROM leasehold.finished_operations_v2($1, $2, $3, $4)`
 
 // ReadOperations returns those of the named operations that are final, of runs
@@ -199,7 +200,8 @@ func (s *Store) ReadOperations(
 }
 
 // -- name: ReadCompensated
-const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, NULL::timestamptz, '' FROM leasehold.read_compensated($1, $2, $3)`
+const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, NULL::timestamptz, '', NULL::timestamptz
+  FROM leasehold.read_compensated($1, $2, $3)`
 
 // ReadCompensated returns the operations that a compensation run is there to
 // undo, as they are now, under that run's live lease. Without the lease, or for

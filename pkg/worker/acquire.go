@@ -52,6 +52,7 @@ func (w *Worker) take(ctx, life, draining context.Context) {
 				began := time.Now()
 				got = w.acquire(ctx, life, draining, asked)
 				p.called(began)
+				w.pressure.backlog.Store(got == asked)
 				done(got < asked)
 			}
 		}
@@ -111,8 +112,14 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 		return 0
 	}
 	w.assignBudgets(runs)
-	ahead := read(life, w.store, runs, w.cfg.LeaseTTL)
-	for _, a := range runs {
+	resumable, unread := make([]*cached, len(runs)), make([]store.Acquired, 0, len(runs))
+	for i, a := range runs {
+		if resumable[i] = w.cache.take(a); resumable[i] == nil {
+			unread = append(unread, a)
+		}
+	}
+	ahead := read(life, w.store, unread, w.cfg.LeaseTTL)
+	for i, a := range runs {
 		w.metrics.LockWait(a.LockWait)
 		log := w.log.With("run_id", a.Lease.RunID, "owner", a.Lease.Owner, "epoch", a.Lease.Epoch)
 		if a.Exhausted {
@@ -128,7 +135,11 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 		w.metrics.LeaseAcquired("success")
 		log.InfoContext(ctx, "run acquired", "revision", a.Revision, "attempt", a.Attempt,
 			"takeover", a.Takeover, "since_expiry", a.SinceExpiry)
-		w.start(newSession(w, life, draining, log, a, ahead, began))
+		s := newSession(w, life, draining, log, a, began)
+		if s.resumable = resumable[i]; s.resumable == nil {
+			s.ahead = ahead
+		}
+		w.start(s)
 	}
 	return len(runs)
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-var _ workflow.EventBackend = (*session)(nil)
-
 // eventStore is the part of *store.Store that signals and children need. The released Store
 // interface cannot gain methods.
 type eventStore interface {
@@ -22,9 +20,12 @@ type eventStore interface {
 	RelayChildUpdates(ctx context.Context) error
 }
 
-// Await implements workflow.EventBackend.
+// Await is workflow.EventBackend's, for one session.
 func (s *session) Await(ctx context.Context, w workflow.Awaited) (ops []workflow.Operation, events []protocol.Event, err error) {
 	parkAt, total := time.Now().Add(s.cfg.ParkAfter), len(w.Operations)+len(w.Events)
+	if len(w.Events) == 0 {
+		parkAt = time.Now().Add(longWait * s.cfg.ParkAfter)
+	}
 	for try := 1; ; try++ {
 		newOps, newEvents, err := s.readArrivals(&w)
 		ops, events = append(ops, newOps...), append(events, newEvents...)
@@ -43,7 +44,7 @@ func (s *session) Await(ctx context.Context, w workflow.Awaited) (ops []workflow
 			sleep(ctx, backoff.Delay(10*time.Millisecond, 250*time.Millisecond, try))
 		default:
 			rec := parkRecord{Events: w.Events, Any: w.Any, Questions: w.Questions}
-			if err := s.park(ctx, store.Wait{Operations: w.Operations}, rec); err != nil {
+			if err := s.park(ctx, store.Wait{Operations: w.Operations}, rec, nil); err != nil {
 				return nil, nil, err
 			}
 		}

@@ -9,8 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-var _ workflow.Backend = (*session)(nil)
-
 // Ready implements workflow.Backend.
 func (s *session) Ready(ctx context.Context) error {
 	if s.ctx.Err() != nil || s.draining.Err() != nil {
@@ -61,6 +59,9 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 			return s.passOn(ctx, tool)
 		}
 		w.Operations = s.operations(rec.Intents)
+		for _, in := range rec.Intents {
+			s.lastTool = in.Tool
+		}
 	}
 	_, err := s.commit(ctx, w)
 	return err
@@ -97,12 +98,17 @@ func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 	return "", false
 }
 
-// Wait implements workflow.Backend: in memory for a moment, then parked.
-func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
-	used := s.acquired.Budget.Used()
+// wait waits for operations in memory, and parks the run if the slot is needed or the wait is
+// long. woken says that they have probably finished.
+func (s *session) wait(ctx context.Context, ids []protocol.OperationID, woken bool) ([]workflow.Operation, error) {
+	used, began := s.acquired.Budget.Used(), time.Now()
 	wait := s.waiter.add(s.lease, ids, s.acquired.Budget)
 	defer s.waiter.remove(wait)
-	park := time.NewTimer(s.cfg.ParkAfter)
+	if woken {
+		s.waiter.hurry(wait)
+	}
+	parkNow, next := s.pressure.shouldPark(s.lastTool, 0)
+	park := time.NewTimer(next)
 	defer park.Stop()
 	for {
 		select {
@@ -118,15 +124,22 @@ func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workf
 			return nil, &workflow.Stopped{Cause: wait.budget.Err()}
 		case <-park.C:
 			if now := wait.budget.Used(); now-used >= busyResponseBytes {
-				used = now
+				used, began, parkNow = now, time.Now(), false
 				park.Reset(s.cfg.ParkAfter)
 				continue
+			}
+			if !parkNow {
+				if parkNow, next = s.pressure.shouldPark(s.lastTool, time.Since(began)); !parkNow {
+					park.Reset(next)
+					continue
+				}
 			}
 			open := s.waiter.stillOpen(wait)
 			if len(open) == 0 {
 				continue // the answer is on its way through wait.done
 			}
-			if err := s.park(ctx, store.Wait{Operations: open}, parkRecord{}); err != nil {
+			// The park may block for as long as the execution is cached.
+			if err := s.park(ctx, store.Wait{Operations: open}, parkRecord{}, func() { s.waiter.remove(wait) }); err != nil {
 				return nil, err
 			}
 			s.waiter.hurry(wait)
@@ -138,7 +151,7 @@ func (s *session) Wait(ctx context.Context, ids []protocol.OperationID) ([]workf
 // Pause implements workflow.Backend.
 func (s *session) Pause(ctx context.Context, d time.Duration) error {
 	if ctx.Err() == nil && untilDeadline(ctx, d) > s.cfg.ParkAfter {
-		if err := s.park(ctx, store.Wait{Timeout: d}, parkRecord{}); err != nil {
+		if err := s.park(ctx, store.Wait{Timeout: d}, parkRecord{}, nil); err != nil {
 			return err
 		}
 		return nil // ready: the database says that the time has come

@@ -12,7 +12,8 @@ import (
 
 // Config says how a worker behaves. Start from DefaultConfig.
 type Config struct {
-	// Name is for people (a host and a process id); it decides nothing.
+	// Name identifies the process, such as by host and process id. A woken run is first offered to
+	// the worker that has cached it, by this name.
 	Name string
 	// Slots is how many runs are executed at once. A parked run takes none.
 	Slots int
@@ -28,8 +29,12 @@ type Config struct {
 	HeartbeatTimeout time.Duration
 	// TrustMargin is how long before its end a lease is no longer trusted here.
 	TrustMargin time.Duration
-	// ParkAfter is how long a run waits in memory before it is parked.
+	// ParkAfter is how long a waiting run keeps its slot. A run that waits for a call keeps it five
+	// times as long if no other run needs it, and frees it earlier if the tool is known to be slow.
 	ParkAfter time.Duration
+	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay.
+	// Zero disables the cache.
+	CacheBytes int
 	// DrainTimeout is how long running steps may go on once Run is told to end.
 	DrainTimeout time.Duration
 	// RetryBase and RetryCap bound the pause after a failed attempt.
@@ -58,6 +63,7 @@ func DefaultConfig() Config {
 		HeartbeatTimeout:  2 * time.Second,
 		TrustMargin:       2 * time.Second,
 		ParkAfter:         2 * time.Second,
+		CacheBytes:        32 << 20,
 		DrainTimeout:      30 * time.Second,
 		RetryBase:         time.Second,
 		RetryCap:          5 * time.Minute,
@@ -78,6 +84,8 @@ func (c Config) Validate() error {
 		return refuse("PollInterval must be positive, not %s", c.PollInterval)
 	case c.ParkAfter <= 0:
 		return refuse("ParkAfter must be positive, not %s", c.ParkAfter)
+	case c.CacheBytes < 0:
+		return refuse("CacheBytes must not be negative, not %d", c.CacheBytes)
 	case c.DrainTimeout <= 0:
 		return refuse("DrainTimeout must be positive, not %s", c.DrainTimeout)
 	case c.RetryBase <= 0 || c.RetryCap < c.RetryBase:

@@ -22,6 +22,8 @@ type parkRecord struct {
 	Events    []string            `json:"events,omitempty"`
 	Any       bool                `json:"any,omitempty"`
 	Questions []protocol.Question `json:"questions,omitempty"`
+	// CachedBy asks the database to offer the run to this worker first.
+	CachedBy string `json:"cached_by,omitempty"`
 	// Since is when the run first lacked the tool or was blocked, by the database's clock.
 	Since time.Time `json:"since,omitzero"`
 }
@@ -46,11 +48,30 @@ func untilDeadline(ctx context.Context, d time.Duration) time.Duration {
 	return d
 }
 
+// A run is reserved for the worker that caches it only if a replay is expensive, because the
+// reservation can delay it.
+const (
+	reserveRevisions = 32
+	reserveBytes     = 256 << 10
+)
+
 // park gives the lease up until what the run waits for is there, or the deadline of ctx. nil
-// means that it is there already, and the lease still held.
-func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord) error {
+// means that it is there already, and the lease still held. If the execution is cached, park calls
+// parked, unless that is nil, and blocks until it is evicted or resumed (errResumed).
+func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, parked func()) error {
 	wait.Timeout = untilDeadline(ctx, wait.Timeout)
 	rec.PauseMillis, rec.Operations = wait.Timeout.Milliseconds(), len(wait.Operations)
+	var entry *cached
+	longSleep := wait.Timeout > cacheIdle && len(wait.Operations)+len(rec.Events) == 0
+	if e := s.attached(); e != nil && rec.MissingTool == "" && !longSleep {
+		entry = s.cache.add(s, e)
+	}
+	if entry != nil {
+		defer s.cache.remove(entry)
+		if entry.revision >= reserveRevisions || entry.size >= reserveBytes {
+			rec.CachedBy = s.cfg.Name
+		}
+	}
 	payload, err := json.Marshal(rec)
 	if err != nil {
 		return fmt.Errorf("encode park: %w", err)
@@ -60,6 +81,15 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord) err
 		return err
 	}
 	s.log.InfoContext(ctx, "run parked", "revision", s.revision.Load(), "operations", len(wait.Operations), "pause", wait.Timeout)
+	if entry != nil && s.attach(nil) {
+		close(s.suspended)
+		if parked != nil {
+			parked()
+		}
+		if entry.suspend() {
+			return errResumed
+		}
+	}
 	s.cancel(errParked)
 	return &workflow.Stopped{Cause: errParked}
 }
@@ -80,7 +110,7 @@ func (s *session) passOn(ctx context.Context, tool string) error {
 		rec.Since = s.lastPark.Since
 	}
 	if tool != "" && s.readAt.Sub(rec.Since) < missingToolGrace*s.cfg.LeaseTTL {
-		if err := s.park(ctx, store.Wait{Timeout: s.cfg.LeaseTTL}, rec); err != nil {
+		if err := s.park(ctx, store.Wait{Timeout: s.cfg.LeaseTTL}, rec, nil); err != nil {
 			return err
 		}
 	}
@@ -101,5 +131,5 @@ func (s *session) block(m protocol.Mismatch, cause error) error {
 		rec.Since = s.lastPark.Since
 	}
 	s.log.Warn("run blocked", "revision", s.revision.Load(), "error", cause)
-	return s.park(s.ctx, store.Wait{Timeout: min(max(s.readAt.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec)
+	return s.park(s.ctx, store.Wait{Timeout: min(max(s.readAt.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec, nil)
 }

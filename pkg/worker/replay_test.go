@@ -28,7 +28,7 @@ func (c code) workflow() workflow.Workflow {
 	return workflow.New("w", func(ctx context.Context, r *workflow.Run) (any, error) { return nil, c(ctx, r) })
 }
 
-// shop is one task on workers that park at every wait. Its tool rejects the first request
+// shop is one task on workers that park and replay at every wait. Its tool rejects the first request
 // of a step whose id starts with "declined", and answers others with the request.
 type shop struct {
 	*bundle
@@ -47,7 +47,7 @@ var operator = store.Actor{Name: "olga", Reason: "checked"}
 func newShop(t *testing.T, task store.NewTask) *shop {
 	t.Helper()
 	s := &shop{bundle: setup(t), t: t, cfg: fast(), seen: map[protocol.StepID]bool{}}
-	s.cfg.ParkAfter = time.Millisecond
+	s.cfg.ParkAfter, s.cfg.CacheBytes = time.Millisecond, 0
 	s.serve(t, func(c store.ClaimedOperation) json.RawMessage {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,13 +24,15 @@ var errParked = errors.New("run is parked")
 // lease is lost or cannot be confirmed, when the run was parked and when the
 // drain runs out of time, with that as its cause.
 type session struct {
-	cfg     Config
-	store   Store
-	renewer *renewer
-	waiter  *waiter
-	wf      workflow.Workflow
-	log     *slog.Logger
-	metrics Metrics
+	cfg      Config
+	store    Store
+	renewer  *renewer
+	waiter   *waiter
+	cache    *cache
+	pressure *pressure
+	wf       workflow.Workflow
+	log      *slog.Logger
+	metrics  Metrics
 	// These are the worker's.
 	childUpdates chan<- struct{}
 	freeSlots    func() int
@@ -39,13 +42,23 @@ type session struct {
 	acquired store.Acquired
 	// ahead reads the run together with those that were acquired with it.
 	ahead *reading
+	// resumable is the run's cached execution, which replaces that read.
+	resumable *cached
+	// execution is the workflow code while it runs under this lease.
+	execution *execution
+	mu        sync.Mutex // guards execution
+	// suspended is closed when the execution has moved to the cache.
+	suspended chan struct{}
+	// lastTool is that of the last registered call.
+	lastTool string
 	// began is when the call that acquired the lease began.
 	began protocol.Instant
 	trust *protocol.Trust
 
 	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	life     context.Context // the worker's; when it ends, nothing is written any more
+	stop     context.CancelCauseFunc // use cancel
+	traced   context.Context         // life with the session's span
+	life     context.Context         // the worker's; when it ends, nothing is written any more
 	draining context.Context
 	done     chan struct{} // closed when the session is over
 
@@ -66,22 +79,23 @@ type session struct {
 	// readAt is the database's clock when the run was read, and lastPark its park before that.
 	readAt   time.Time
 	lastPark parkRecord
+	// readLocally is readAt on this machine's clock.
+	readLocally time.Time
+	deadline    *time.Timer // nil if the run has none
 
 	span *tracing.Span // nil: this run is not traced
 	// born is when the run was created, on this machine's clock.
 	born time.Time
 }
 
-func newSession(
-	w *Worker, life, draining context.Context, log *slog.Logger, a store.Acquired, ahead *reading, began protocol.Instant,
-) *session {
+func newSession(w *Worker, life, draining context.Context, log *slog.Logger, a store.Acquired, began protocol.Instant) *session {
 	s := &session{
-		cfg: w.cfg, store: w.store, renewer: w.renewer, waiter: w.waiter,
+		cfg: w.cfg, store: w.store, renewer: w.renewer, waiter: w.waiter, cache: w.cache, pressure: w.pressure,
 		wf: w.workflows[a.Workflow], log: log, metrics: w.metrics, promises: w.promises,
-		lease: a.Lease, acquired: a, ahead: ahead, began: began,
+		lease: a.Lease, acquired: a, began: began,
 		trust: protocol.NewTrust(w.cfg.TrustMargin),
 		life:  life, draining: draining,
-		done: make(chan struct{}), childUpdates: w.childUpdates,
+		done: make(chan struct{}), suspended: make(chan struct{}), childUpdates: w.childUpdates,
 		freeSlots: func() int { free, _ := w.capacity(); return free },
 	}
 	s.trust.Extend(began, w.cfg.LeaseTTL)
@@ -89,11 +103,11 @@ func newSession(
 	ctx, span := w.cfg.Tracer.Execution(life, tracing.Execution{
 		Lease: a.Lease, TaskID: a.TaskID, Workflow: a.Workflow, Attempt: a.Attempt,
 	})
-	s.span = span
+	s.span, s.traced = span, ctx
 	if a.Takeover {
 		s.span.TakenOver(a.SinceExpiry)
 	}
-	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	s.ctx, s.stop = context.WithCancelCause(ctx)
 	return s
 }
 
@@ -108,7 +122,9 @@ func (s *session) run(stuck func(int)) {
 		s.awaitStop(executed, stuck)
 	}()
 	out := s.execute()
-	close(executed)
+	if close(executed); s.deadline != nil {
+		s.deadline.Stop()
+	}
 	err := s.finish(out)
 	s.cancel(nil)
 	<-beat
@@ -117,26 +133,6 @@ func (s *session) run(stuck func(int)) {
 		s.over(err)
 	}
 	s.span.End()
-}
-
-func (s *session) execute() workflow.Outcome {
-	if s.draining.Err() != nil {
-		return workflow.Outcome{Kind: workflow.Over, Err: errDrained}
-	}
-	state, err := s.read()
-	if err != nil {
-		return workflow.Outcome{Kind: workflow.Over, Err: err}
-	}
-	s.revision.Store(int64(state.Revision))
-	s.born = time.Now().Add(state.CreatedAt.Sub(state.ReadAt))
-	s.readAt, s.lastPark = state.ReadAt, lastPark(state.Journal)
-	if deadline := s.acquired.Deadline; !deadline.IsZero() {
-		defer time.AfterFunc(deadline.Sub(state.ReadAt), func() { s.cancel(protocol.ErrDeadline) }).Stop()
-	}
-	s.link()
-	from := stateOf(state)
-	from.Seal = s.cfg.Seal
-	return workflow.Execute(s.ctx, s.wf, from, s)
 }
 
 // link has the span name what the task was created in. It costs a round trip, and

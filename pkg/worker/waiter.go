@@ -28,6 +28,8 @@ type waiter struct {
 	store Store
 	log   *slog.Logger
 	woken chan struct{}
+	// observe gets the finished operations of each read.
+	observe func([]store.Operation)
 
 	mu    sync.Mutex // guards what follows
 	waits map[*wait]struct{}
@@ -61,9 +63,9 @@ type asked struct {
 	id   protocol.OperationID
 }
 
-func newWaiter(st Store, log *slog.Logger) *waiter {
+func newWaiter(st Store, log *slog.Logger, observe func([]store.Operation)) *waiter {
 	return &waiter{
-		store: st, log: log, woken: make(chan struct{}, 1),
+		store: st, log: log, observe: observe, woken: make(chan struct{}, 1),
 		waits: make(map[*wait]struct{}), named: make(map[string]asked),
 	}
 }
@@ -225,6 +227,7 @@ func (w *waiter) read(ctx context.Context, due []asked) {
 		}
 		return
 	}
+	w.observe(ops)
 	byID := make(map[protocol.OperationID]store.Operation, len(ops))
 	for _, op := range ops {
 		if op.Status.Final() {

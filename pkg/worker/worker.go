@@ -4,7 +4,7 @@
 // It promises: every write of a run bears the lease under which the run was
 // read; no step starts while the lease is in doubt; a lost lease, a doubt about
 // a write or an orderly stop never becomes an outcome of a run; a run that
-// waits longer than a moment is parked and takes no slot, goroutine or renewal;
+// waits longer than a moment is parked and takes no slot or renewal;
 // a stop hands every run back that has come to rest, so that another worker has
 // it at once and no attempt is charged.
 //
@@ -17,6 +17,9 @@
 //	acquire -> read -> execute -> complete | fail | retry | park | release
 //	                      |
 //	                      +--> lost | unconfirmed | conflict: abandoned, no write
+//
+// A parked execution stays in a bounded cache for a few minutes. If its run returns unchanged, the
+// next session continues it instead of reading and replaying the journal.
 package worker
 
 import (
@@ -49,8 +52,10 @@ type Worker struct {
 	log       *slog.Logger
 	metrics   Metrics
 
-	renewer *renewer
-	waiter  *waiter
+	renewer  *renewer
+	waiter   *waiter
+	cache    *cache
+	pressure *pressure
 	// hint says that there may be runs to take.
 	hint chan struct{}
 	// freed says that a slot has become free.
@@ -110,7 +115,8 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	}
 	slices.Sort(w.names)
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
-	w.waiter = newWaiter(st, log)
+	w.cache, w.pressure = newCache(cfg.CacheBytes), newPressure(cfg)
+	w.waiter = newWaiter(st, log, w.pressure.observe)
 	return w, nil
 }
 
@@ -133,6 +139,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	drain(errDrained)
 	w.log.InfoContext(life, "worker is draining", "runs", w.inUse())
 	w.drain()
+	grace, stop := context.WithTimeout(life, stopGrace)
+	defer stop()
+	w.cache.close(grace)
 	end(errDrained)
 	services.Wait()
 	return nil

@@ -83,6 +83,11 @@ func workers() []mutant {
 			test{protocolPkg, "TestTrustEndsOneMarginBeforeTheTTLCountedFromTheAttempt"},
 		},
 		{
+			"cache: stale execution", "a cached execution continues although another worker has advanced its run",
+			[]edit{{file: "pkg/worker/cache.go", old: " || a.Revision != entry.revision || a.Lease.Epoch != entry.parker.lease.Epoch+1"}},
+			test{workerPkg, "TestCachedExecutionIsDroppedAfterAnotherWorkerAdvancedTheRun"},
+		},
+		{
 			"trust: suspend", "a machine that slept believes that its lease holds",
 			[]edit{{file: trustGo, in: "func (t *Trust) Extend(", old: "began.elapsed(now) <= t.doubt.elapsed(now)", new: "began.elapsed(now) > 0"}},
 			test{protocolPkg, "TestADoubtEndsOnlyByAnAttemptThatBeganAfterIt"},

@@ -1,0 +1,147 @@
+package worker
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// cacheIdle is how long a parked execution is kept.
+const cacheIdle = 5 * time.Minute
+
+// cache keeps the executions of parked runs, so that a run that returns to this worker needs no
+// read and no replay. It evicts the oldest. Losing an entry only costs a replay.
+type cache struct {
+	limit int64
+
+	mu      sync.Mutex // guards the fields below
+	entries map[protocol.RunID]*list.Element
+	order   list.List // of *cached, oldest first
+	size    int64
+	closed  bool
+}
+
+// cached is an execution that is blocked in a park.
+type cached struct {
+	execution *execution
+	size      int64
+	// parker is the session that parks it, and revision that of the park.
+	parker   *session
+	revision protocol.Revision
+
+	resume  chan *session // unbuffered: a send succeeds only while the execution waits
+	evicted chan struct{}
+	gone    chan struct{} // closed when the execution no longer waits
+}
+
+func newCache(limit int) *cache {
+	return &cache{limit: int64(limit), entries: map[protocol.RunID]*list.Element{}}
+}
+
+// add stores the execution of s. It precedes the park, because the run can be acquired again
+// before that write returns. It returns nil if the execution does not fit.
+func (c *cache) add(s *session, e *execution) *cached {
+	entry := &cached{
+		execution: e, size: e.size.Load(), parker: s, revision: protocol.Revision(s.revision.Load() + 1),
+		resume: make(chan *session), evicted: make(chan struct{}), gone: make(chan struct{}),
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || entry.size > c.limit {
+		return nil
+	}
+	if old, ok := c.entries[s.lease.RunID]; ok {
+		close(c.unlink(old).evicted)
+	}
+	for c.size+entry.size > c.limit {
+		close(c.unlink(c.order.Front()).evicted)
+	}
+	c.entries[s.lease.RunID] = c.order.PushBack(entry)
+	c.size += entry.size
+	return entry
+}
+
+// unlink removes an element. The caller holds c.mu.
+func (c *cache) unlink(el *list.Element) *cached {
+	entry, _ := c.order.Remove(el).(*cached)
+	delete(c.entries, entry.parker.lease.RunID)
+	c.size -= entry.size
+	return entry
+}
+
+// remove ends the wait of an entry that add returned.
+func (c *cache) remove(entry *cached) {
+	close(entry.gone)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if el, ok := c.entries[entry.parker.lease.RunID]; ok && el.Value == entry {
+		c.unlink(el)
+	}
+}
+
+// take returns the execution of an acquired run if it is current: the park is the run's last
+// write, and no other owner or failover has raised the epoch since. Otherwise it is evicted.
+func (c *cache) take(a store.Acquired) *cached {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	el, ok := c.entries[a.Lease.RunID]
+	if !ok {
+		return nil
+	}
+	entry := c.unlink(el)
+	if a.Exhausted || a.Revision != entry.revision || a.Lease.Epoch != entry.parker.lease.Epoch+1 {
+		close(entry.evicted)
+		return nil
+	}
+	return entry
+}
+
+// close evicts everything, and waits for the workflow code to return until ctx ends.
+func (c *cache) close(ctx context.Context) {
+	var evicted []*cached
+	c.mu.Lock()
+	for c.closed = true; c.order.Len() > 0; {
+		entry := c.unlink(c.order.Front())
+		close(entry.evicted)
+		evicted = append(evicted, entry)
+	}
+	c.mu.Unlock()
+	for _, entry := range evicted {
+		select {
+		case <-entry.execution.finished:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// suspend blocks workflow code until a session resumes it, which it reports, or until it is evicted.
+func (entry *cached) suspend() bool {
+	idle := time.NewTimer(cacheIdle)
+	defer idle.Stop()
+	e := entry.execution
+	select {
+	case s := <-entry.resume:
+		e.session.Store(s)
+		s.attach(e)
+		return true
+	case <-entry.evicted:
+	case <-idle.C:
+	case <-e.ctx.Done():
+	}
+	e.cancel(errParked)
+	return false
+}
+
+// resumeIn continues the execution in s. It reports false if the execution has stopped waiting.
+func (entry *cached) resumeIn(s *session) bool {
+	select {
+	case entry.resume <- s:
+		return true
+	case <-entry.gone:
+		return false
+	}
+}

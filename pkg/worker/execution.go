@@ -1,0 +1,128 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// errResumed ends a wait whose run was parked and acquired again. The wait is repeated in the
+// execution's new session.
+var errResumed = errors.New("execution is resumed")
+
+// What an execution is assumed to hold beside its payloads: stacks and bookkeeping, and per entry.
+const (
+	executionOverhead = 32 << 10
+	entryOverhead     = 1 << 10
+)
+
+// execution is one call of a workflow function. It can outlive its session: while the run is
+// parked, the call stays blocked in the cache, without a lease. It writes only through its
+// current session, and so under that session's lease.
+type execution struct {
+	// ctx ends with the current session, unless that session ends by caching the execution.
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	session atomic.Pointer[session]
+	// size estimates the memory that the execution holds.
+	size atomic.Int64
+
+	finished chan struct{} // closed when outcome is set
+	outcome  workflow.Outcome
+}
+
+var _ workflow.EventBackend = (*execution)(nil)
+
+// sessionValues gives workflow code the trace span of its current session.
+type sessionValues struct {
+	context.Context
+	execution *execution
+}
+
+func (c sessionValues) Value(key any) any { return c.execution.session.Load().traced.Value(key) }
+
+// startExecution calls the workflow in session s.
+func startExecution(s *session, from workflow.State) *execution {
+	e := &execution{finished: make(chan struct{})}
+	e.session.Store(s)
+	e.ctx, e.cancel = context.WithCancelCause(sessionValues{s.life, e})
+	e.size.Store(int64(executionOverhead + len(from.Input) + len(from.Checkpoint)))
+	for _, entry := range from.Journal {
+		e.hold(len(entry.Payload))
+	}
+	e.holdResults(from.Operations)
+	s.attach(e)
+	go func() {
+		e.outcome = workflow.Execute(e.ctx, s.wf, from, e)
+		e.cancel(nil)
+		close(e.finished)
+	}()
+	return e
+}
+
+func (e *execution) hold(bytes int) { e.size.Add(int64(entryOverhead + bytes)) }
+
+func (e *execution) holdResults(ops []workflow.Operation) {
+	for _, op := range ops {
+		e.hold(len(op.Result))
+	}
+}
+
+// Ready implements workflow.Backend.
+func (e *execution) Ready(ctx context.Context) error { return e.session.Load().Ready(ctx) }
+
+// Compensated implements workflow.Backend.
+func (e *execution) Compensated(ctx context.Context) ([]workflow.Operation, error) {
+	return e.session.Load().Compensated(ctx)
+}
+
+// Commit implements workflow.Backend.
+func (e *execution) Commit(ctx context.Context, rec workflow.Record) error {
+	e.hold(len(rec.Payload))
+	for _, in := range rec.Intents {
+		e.hold(len(in.Body))
+	}
+	return e.session.Load().Commit(ctx, rec)
+}
+
+// Wait implements workflow.Backend.
+func (e *execution) Wait(ctx context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
+	ops, err := e.session.Load().wait(ctx, ids, false)
+	for errors.Is(err, errResumed) {
+		s := e.session.Load()
+		if ops, err = s.wait(ctx, ids, true); err == nil || isStop(err) || errors.Is(err, errResumed) {
+			continue
+		}
+		// ctx has ended. As in a replay, results that arrived while the run was parked still count.
+		late, _, readErr := s.Await(ctx, workflow.Awaited{Operations: ids})
+		if readErr != nil || len(late) == len(ids) {
+			ops, err = late, readErr
+		}
+	}
+	e.holdResults(ops)
+	return ops, err
+}
+
+// Pause implements workflow.Backend.
+func (e *execution) Pause(ctx context.Context, d time.Duration) error {
+	for end := time.Now().Add(d); d > 0; d = time.Until(end) {
+		if err := e.session.Load().Pause(ctx, d); !errors.Is(err, errResumed) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Await implements workflow.EventBackend.
+func (e *execution) Await(ctx context.Context, w workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
+	for {
+		if ops, events, err := e.session.Load().Await(ctx, w); !errors.Is(err, errResumed) {
+			e.holdResults(ops)
+			return ops, events, err
+		}
+	}
+}

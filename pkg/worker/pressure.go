@@ -1,0 +1,89 @@
+package worker
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// These are relative to ParkAfter and Slots.
+const (
+	// longWait: a call keeps a slot that no other run needs for this many times ParkAfter.
+	longWait = 5
+	// slowTool: a tool is slow if it takes more than ParkAfter divided by this to respond.
+	slowTool = 8
+	// overcommit bounds the runs that are parked on a slow tool before ParkAfter, per slot.
+	overcommit = 8
+)
+
+// pressure decides when a run that waits for a call gives up its slot. Parking doubles the cost
+// of a step. It pays if other runs need the slot and the wait is spent in the tool; if it is spent
+// in a queue, starting more runs only lengthens that queue.
+type pressure struct {
+	parkAfter time.Duration
+	slots     int
+	// backlog is set while the last acquisition filled every slot that it offered.
+	backlog atomic.Bool
+
+	mu    sync.Mutex // guards tools
+	tools map[string]*toolLatency
+}
+
+// toolLatency has moving averages of one tool's calls.
+type toolLatency struct {
+	// service counts from the send, and total from the registration.
+	service, total time.Duration
+	// nextPark is the earliest time of the next early park.
+	nextPark time.Time
+}
+
+func newPressure(cfg Config) *pressure {
+	return &pressure{parkAfter: cfg.ParkAfter, slots: cfg.Slots, tools: map[string]*toolLatency{}}
+}
+
+// observe records the latency of finished operations.
+func (p *pressure) observe(ops []store.Operation) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, op := range ops {
+		if op.FirstSentAt.IsZero() {
+			continue
+		}
+		// One call that waited a day for an operator must not dominate the averages.
+		most := 2 * longWait * p.parkAfter
+		service, total := min(op.UpdatedAt.Sub(op.FirstSentAt), most), min(op.UpdatedAt.Sub(op.CreatedAt), most)
+		if l, ok := p.tools[op.Tool]; ok {
+			l.service += (service - l.service) / 16
+			l.total += (total - l.total) / 16
+		} else {
+			p.tools[op.Tool] = &toolLatency{service: service, total: total}
+		}
+	}
+}
+
+// shouldPark reports whether to park a run that has waited so long for tool, which may be empty.
+// Otherwise it returns when to ask again.
+func (p *pressure) shouldPark(tool string, waited time.Duration) (bool, time.Duration) {
+	backlog := p.backlog.Load()
+	if waited >= longWait*p.parkAfter || backlog && waited >= p.parkAfter {
+		return true, 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.tools[tool]
+	if l == nil || l.service < p.parkAfter/slowTool {
+		return false, p.parkAfter
+	}
+	// By Little's law, this pace keeps at most overcommit runs per slot parked.
+	if now := time.Now(); backlog && !now.Before(l.nextPark) {
+		gap := l.total / time.Duration(overcommit*p.slots)
+		if burst := now.Add(-gap * time.Duration(p.slots)); l.nextPark.Before(burst) {
+			l.nextPark = burst
+		}
+		l.nextPark = l.nextPark.Add(gap)
+		return true, 0
+	}
+	return false, min(max(waited/2, p.parkAfter/100), p.parkAfter)
+}
