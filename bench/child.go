@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,11 +10,15 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime/debug"
+	"runtime/metrics"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/dispatcher"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/worker"
@@ -27,10 +32,13 @@ type job struct {
 	DSN   string        `json:"dsn"`
 	Slots int           `json:"slots"`
 	TTL   time.Duration `json:"ttl"`
+	// ParkAfter is 50 ms if zero.
+	ParkAfter time.Duration `json:"park_after"`
 }
 
 // childMain is `bench child JOB`: it plays its role until its standard input
-// ends, so that it cannot outlive its parent.
+// ends, so that it cannot outlive its parent. For each line of input it prints
+// the CPU time that it has used, in nanoseconds.
 func childMain(ctx context.Context, args []string) int {
 	var j job
 	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
@@ -40,14 +48,34 @@ func childMain(ctx context.Context, args []string) int {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		cancel()
+		defer cancel()
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			var usage syscall.Rusage
+			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+				return
+			}
+			fmt.Println(usage.Utime.Nano() + usage.Stime.Nano())
+		}
 	}()
+	if os.Getenv("GOGC") == "" {
+		go limitHeap(ctx)
+	}
 	if err := j.run(ctx); err != nil && ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "bench child:", err)
 		return 1
 	}
 	return 0
+}
+
+// limitHeap applies the soft memory limit of the shipped processes (internal/app):
+// twice the live memory, and at least 256 MiB.
+func limitHeap(ctx context.Context) {
+	ceiling := debug.SetMemoryLimit(-1)
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	for wait(ctx, 250*time.Millisecond) == nil {
+		metrics.Read(live)
+		debug.SetMemoryLimit(min(max(256<<20, 2*int64(live[0].Value.Uint64()+live[1].Value.Uint64())), ceiling))
+	}
 }
 
 func (j job) run(ctx context.Context) error {
@@ -58,10 +86,11 @@ func (j job) run(ctx context.Context) error {
 	defer st.Close()
 	if j.Role == "worker" {
 		cfg := worker.DefaultConfig()
-		cfg.Slots, cfg.DrainTimeout, cfg.ParkAfter = j.Slots, time.Second, 50*time.Millisecond
+		cfg.Slots, cfg.DrainTimeout, cfg.ParkAfter = j.Slots, time.Second, cmp.Or(j.ParkAfter, 50*time.Millisecond)
+		cfg.Name = "bench-child"
 		cfg.Tools = map[string]tools.Capabilities{echoTool: echoPromises}
 		timing(&cfg, j.TTL)
-		w, err := worker.New(cfg, st, []workflow.Workflow{waitingFlow()}, quiet(), worker.Metrics{})
+		w, err := worker.New(cfg, st, []workflow.Workflow{waitingFlow(), parkingFlow()}, quiet(), worker.Metrics{})
 		if err != nil {
 			return err
 		}
@@ -87,8 +116,8 @@ func timing(cfg *worker.Config, ttl time.Duration) {
 	}
 }
 
-// waitingFlow does what its input says: {"sleep":true} is parked for an hour,
-// anything else is in the middle of a step until its lease is over.
+// waitingFlow does what its input says: {"sleep":true} stores 6 kB and parks on a
+// call, so that the worker caches it; anything else is in the middle of a step until its lease is over.
 func waitingFlow() workflow.Workflow {
 	return workflow.New(benchFlow, func(ctx context.Context, run *workflow.Run) (any, error) {
 		var in struct {
@@ -98,7 +127,12 @@ func waitingFlow() workflow.Workflow {
 			return nil, err
 		}
 		if in.Sleep {
-			return nil, run.Sleep(ctx, "wait", time.Hour)
+			for _, id := range []protocol.StepID{"a", "b", "c"} {
+				if _, err := run.Do(ctx, id, func(context.Context) (any, error) { return result2kB, nil }); err != nil {
+					return nil, err
+				}
+			}
+			return run.Call(ctx, "wait", echoTool, body200)
 		}
 		return run.Do(ctx, "work", func(ctx context.Context) (any, error) {
 			<-ctx.Done()
@@ -117,9 +151,10 @@ func (silent) Call(ctx context.Context, _ tools.Request) tools.Outcome {
 
 // child is a running role.
 type child struct {
-	cmd   *exec.Cmd
-	stdin io.WriteCloser
-	err   strings.Builder
+	cmd    *exec.Cmd
+	stdin  io.WriteCloser
+	stdout io.Reader
+	err    strings.Builder
 }
 
 func startChild(ctx context.Context, j job) (*child, error) {
@@ -136,7 +171,23 @@ func startChild(ctx context.Context, j job) (*child, error) {
 	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
+	if c.stdout, err = c.cmd.StdoutPipe(); err != nil {
+		return nil, err
+	}
 	return c, c.cmd.Start()
+}
+
+// cpu is the CPU time that the child has used. /proc has it only to 10 ms.
+func (c *child) cpu() (time.Duration, error) {
+	var used time.Duration
+	_, err := fmt.Fprintln(c.stdin)
+	if err == nil {
+		_, err = fmt.Fscanln(c.stdout, &used)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read the child's CPU time: %w", err)
+	}
+	return used, nil
 }
 
 // kill ends the child as a power cut would.

@@ -161,9 +161,11 @@ func runEnqueueToStart(ctx context.Context, b *bench, r *recorder) (err error) {
 }
 
 func createOne(ctx context.Context, operator *store.Store, name string, input json.RawMessage) error {
-	out, err := operator.CreateTasks(ctx, actor, []store.NewTask{{
-		TaskID: protocol.TaskID(name), Workflow: benchFlow, Input: input,
-	}})
+	return createTask(ctx, operator, store.NewTask{TaskID: protocol.TaskID(name), Workflow: benchFlow, Input: input})
+}
+
+func createTask(ctx context.Context, operator *store.Store, task store.NewTask) error {
+	out, err := operator.CreateTasks(ctx, actor, []store.NewTask{task})
 	if err != nil {
 		return err
 	}

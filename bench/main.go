@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -53,6 +54,9 @@ type bench struct {
 	// known are baselines that more than one experiment needs, measured once.
 	known    map[string]float64
 	drawings []drawing
+	// programs is the folder of the shipped binaries, unless building them failed with programsErr.
+	programs    string
+	programsErr error
 }
 
 // note prints a line for people, with the time since the start.
@@ -74,6 +78,14 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, runLimit, errRunLimit)
 	defer cancel()
 	b := &bench{opts: opts, stderr: stderr, began: began, known: map[string]float64{}}
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Programs }) {
+		if b.programs, err = os.MkdirTemp("", "leasehold-bench"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(b.programs)
+		b.note("building the worker, dispatcher and reconciler")
+		b.programsErr = buildPrograms(ctx, b.programs)
+	}
 	if err := b.startProfiled(ctx); err != nil {
 		return err
 	}
@@ -127,11 +139,12 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	}
 	b.note("")
 	b.note("%d figures of %d experiments in %s", len(all), len(chosen), time.Since(began).Round(time.Second))
-	if err := b.writePlots(all); err != nil {
+	plots, err := b.writePlots(all)
+	if err != nil {
 		faults = append(faults, err)
 	}
 	if opts.report != "" {
-		if err := updateReport(opts, head, all); err != nil {
+		if err := updateReport(opts.report, head, all, plots); err != nil {
 			faults = append(faults, err)
 		}
 	}

@@ -32,30 +32,33 @@ func (b *bench) draw(file string, p *plot.Plot) {
 	}
 }
 
-// writePlots writes what was drawn, and the ratios of all goals.
-func (b *bench) writePlots(all []result) error {
+// writePlots writes what was drawn, and the ratios of all goals. It returns the files.
+func (b *bench) writePlots(all []result) (files []string, err error) {
 	if b.opts.plots == "" {
-		return nil
+		return nil, nil
 	}
 	if err := os.MkdirAll(b.opts.plots, 0o755); err != nil {
-		return err
+		return nil, err
 	}
 	ratios, n, err := goalPlot(all)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if n > 0 {
-		height := vg.Length(n)*14 + 80
-		if err := ratios.Save(760, height, filepath.Join(b.opts.plots, "goals.svg")); err != nil {
-			return fmt.Errorf("write plot: %w", err)
+		file := filepath.Join(b.opts.plots, "goals.svg")
+		if err := ratios.Save(760, vg.Length(n)*14+80, file); err != nil {
+			return nil, fmt.Errorf("write plot: %w", err)
 		}
+		files = append(files, file)
 	}
 	for _, d := range b.drawings {
-		if err := d.plot.Save(640, 320, filepath.Join(b.opts.plots, d.file)); err != nil {
-			return fmt.Errorf("write plot %s: %w", d.file, err)
+		file := filepath.Join(b.opts.plots, d.file)
+		if err := d.plot.Save(640, 320, file); err != nil {
+			return files, fmt.Errorf("write plot %s: %w", d.file, err)
 		}
+		files = append(files, file)
 	}
-	return nil
+	return files, nil
 }
 
 // goalPlot shows each judged figure as its distance from its goal on a

@@ -43,8 +43,8 @@ func processExperiments() []experiment {
 			Name: "memory", Row: "memory",
 			Figures: []figure{
 				{
-					Name: "memory_worker", Unit: "MB", Goal: valueAtMost(300),
-					What: "resident memory of a worker process with 1,000 runs in a step and 10,000 parked",
+					Name: "memory_worker", Unit: "MB", Goal: valueAtMost(300), Default: true,
+					What: "resident memory of a worker process with 1,000 runs in a step and 10,000 parked on a call, each with 6 kB of results; cache on",
 				},
 				{
 					Name: "memory_dispatcher", Unit: "MB", Goal: valueAtMost(150),
@@ -262,8 +262,8 @@ func runMemory(ctx context.Context, b *bench, r *recorder) error {
 	}
 	defer func() { _ = w.kill() }()
 	err = until(ctx, 3*time.Minute, "the runs to be parked", func() (bool, error) {
-		n, err := query[int](ctx, d, `SELECT count(*)::integer FROM leasehold.run_journal WHERE kind = 'park'`)
-		return n == parked, err
+		n, err := query[int](ctx, d, `SELECT count(*)::integer FROM leasehold.run_waits`)
+		return n == parked, firstOf(err, wait(ctx, 100*time.Millisecond))
 	})
 	if err != nil {
 		return err
@@ -284,7 +284,7 @@ func runMemory(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	r.value("memory_worker", now/mb, "peak_mb", peak/mb, "live", live, "parked", parked)
-	if err := w.kill(); err != nil {
+	if err := w.kill(); err != nil || !r.wants("memory_dispatcher") {
 		return err
 	}
 	s, err := b.claimScene(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,8 @@ type proxy struct {
 	all      sync.WaitGroup
 	mu       sync.Mutex // guards open
 	open     map[net.Conn]struct{}
+	// received counts the bytes that the server has sent to clients.
+	received atomic.Int64
 }
 
 func startProxy(ctx context.Context, target string, roundTrip time.Duration) (*proxy, error) {
@@ -71,13 +74,13 @@ func (p *proxy) accept(ctx context.Context) {
 		if !p.keep(client) || !p.keep(server) {
 			return
 		}
-		p.all.Go(func() { p.carry(client, server) })
-		p.all.Go(func() { p.carry(server, client) })
+		p.all.Go(func() { p.carry(client, server, new(atomic.Int64)) })
+		p.all.Go(func() { p.carry(server, client, &p.received) })
 	}
 }
 
-// carry passes bytes on, each chunk so long after it was read.
-func (p *proxy) carry(from, to net.Conn) {
+// carry passes bytes on, each chunk so long after it was read, and counts them.
+func (p *proxy) carry(from, to net.Conn, count *atomic.Int64) {
 	type chunk struct {
 		due  time.Time
 		data []byte
@@ -99,6 +102,7 @@ func (p *proxy) carry(from, to net.Conn) {
 		buffer := make([]byte, 32<<10)
 		n, err := from.Read(buffer)
 		if n > 0 {
+			count.Add(int64(n))
 			queue <- chunk{time.Now().Add(p.half), buffer[:n]}
 		}
 		if err != nil {

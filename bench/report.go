@@ -1,9 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -13,9 +16,8 @@ const (
 )
 
 // updateReport replaces the marked block of a markdown file by the results and
-// the plots of a folder.
-func updateReport(o options, h header, all []result) error {
-	path, plots := o.report, o.plots
+// plot files of this run. It deletes the plots that only the old block showed.
+func updateReport(path string, h header, all []result, plots []string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("read report: %w", err)
@@ -24,7 +26,7 @@ func updateReport(o options, h header, all []result) error {
 	if !found {
 		return fmt.Errorf("report %s: no line %q", path, reportBegin)
 	}
-	_, after, found := strings.Cut(rest, reportEnd)
+	old, after, found := strings.Cut(rest, reportEnd)
 	if !found {
 		return fmt.Errorf("report %s: no line %q", path, reportEnd)
 	}
@@ -33,18 +35,26 @@ func updateReport(o options, h header, all []result) error {
 		return err
 	}
 	block := reportBegin + "\n\n" + reportBlock(h, all) + pictures + "\n" + reportEnd
-	return os.WriteFile(path, []byte(before+block+after), 0o644)
+	if err := os.WriteFile(path, []byte(before+block+after), 0o644); err != nil {
+		return err
+	}
+	for _, link := range plotLink.FindAllStringSubmatch(old, -1) {
+		// Only beside the new plots: a run without -plots deletes nothing.
+		file := filepath.Join(filepath.Dir(path), link[1])
+		if len(plots) == 0 || filepath.Dir(file) != filepath.Dir(plots[0]) || slices.Contains(plots, file) {
+			continue
+		}
+		if err := os.Remove(file); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("delete old plot: %w", err)
+		}
+	}
+	return nil
 }
 
+var plotLink = regexp.MustCompile(`(?m)^!\[.*\]\((.+\.svg)\)$`)
+
 // pictures shows each plot, by its path as seen from the report.
-func pictures(report, plots string) (string, error) {
-	if plots == "" {
-		return "", nil
-	}
-	files, err := filepath.Glob(filepath.Join(plots, "*.svg"))
-	if err != nil {
-		return "", fmt.Errorf("list plots: %w", err)
-	}
+func pictures(report string, files []string) (string, error) {
 	var out strings.Builder
 	for _, file := range files {
 		from, err := filepath.Rel(filepath.Dir(report), file)
@@ -66,6 +76,9 @@ func reportBlock(h header, all []result) string {
 		operational[e.Name] = e.Operational
 	}
 	for _, apart := range []bool{false, true} {
+		if !slices.ContainsFunc(all, func(r result) bool { return operational[r.Experiment] == apart }) {
+			continue
+		}
 		if apart {
 			out.WriteString("\nOperational figures, which have no goals:\n\n")
 		} else {

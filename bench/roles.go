@@ -95,17 +95,27 @@ func runWorker(
 func startDispatcher(
 	ctx context.Context, r *roles, d *database, slots int, adapter tools.Adapter, hooks dispatcher.Hooks,
 ) error {
+	reg, err := echoRegistry(slots, adapter)
+	if err != nil {
+		return err
+	}
+	return startDispatcherFor(ctx, r, d, reg, hooks, nil)
+}
+
+// startDispatcherFor starts a dispatcher for the tools of a registry.
+func startDispatcherFor(
+	ctx context.Context, r *roles, d *database, reg *tools.Registry, hooks dispatcher.Hooks, change func(*dispatcher.Config),
+) error {
 	st, err := d.store(ctx, "dispatcher", workerConns)
 	if err != nil {
 		return err
 	}
 	r.closes = append(r.closes, st.Close)
-	reg, err := echoRegistry(slots, adapter)
-	if err != nil {
-		return err
-	}
 	cfg := dispatcher.DefaultConfig()
 	cfg.ClaimBatch, cfg.DrainTimeout = 100, time.Second
+	if change != nil {
+		change(&cfg)
+	}
 	disp, err := dispatcher.New(cfg, st, reg, quiet(), hooks)
 	if err != nil {
 		return err

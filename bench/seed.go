@@ -28,6 +28,8 @@ var (
 	actor = store.Actor{Name: "bench"}
 	// payload256 is a step's result of 256 bytes.
 	payload256 = jsonOfSize(256)
+	// result2kB is a step's result of 2 kB.
+	result2kB = jsonOfSize(2048)
 	// body200 is a request of 200 bytes, in canonical form.
 	body200 = jsonOfSize(200)
 	// echoPromises: the key makes repeats harmless, and nothing can be asked.
