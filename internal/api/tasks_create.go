@@ -39,6 +39,9 @@ type newTask struct {
 	AvailableAt *time.Time      `json:"available_at,omitempty"`
 	TraceParent string          `json:"traceparent,omitempty" doc:"W3C traceparent of the caller"`
 	Labels      protocol.Labels `json:"labels,omitempty" maxProperties:"32" doc:"for filtering lists; a task that exists keeps its own"`
+
+	ConcurrencyKey   string `json:"concurrency_key,omitempty" maxLength:"200" doc:"At most concurrency_limit runs with this key are in progress at once."`
+	ConcurrencyLimit int    `json:"concurrency_limit,omitempty" minimum:"1" maximum:"10000" doc:"default: 1; needs a concurrency_key"`
 }
 
 type taskBatch struct {

@@ -133,6 +133,13 @@ func (d *runDetail) readHistory(ctx context.Context, st ledger) (err error) {
 	return err
 }
 
+func concurrencyKey(key string, limit int) string {
+	if key == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s (limit %d)", key, limit)
+}
+
 func (d *runDetail) summary(history bool) []pair {
 	var revision, owner string
 	if history {
@@ -146,6 +153,7 @@ func (d *runDetail) summary(history bool) []pair {
 		{"now", d.Why},
 		{"revision", revision},
 		{"attempts", fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)},
+		{"concurrency", concurrencyKey(d.ConcurrencyKey, d.ConcurrencyLimit)},
 		{"resumes", runOf(d.ResumedFrom)},
 		{"parent", runOf(d.Parent)},
 		{"continues", runOf(d.ContinuedFrom)},

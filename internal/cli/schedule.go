@@ -138,6 +138,7 @@ func (e *env) showSchedule(ctx context.Context, l ledger, args []string) error {
 		{"queue", v.Queue},
 		{"tenant", v.Tenant},
 		{"labels", v.Labels.String()},
+		{"concurrency", concurrencyKey(v.ConcurrencyKey, v.ConcurrencyLimit)},
 		{"available", after(v.DelayMS)},
 		{"deadline", after(v.DeadlineMS)},
 		{"ticks", fmt.Sprintf("%d fired, %d skipped", v.Fired, v.Skipped)},

@@ -25,7 +25,7 @@ func (s *served) createSchedule(via, name, cron, zone, task string) (status int,
 
 func TestSchedulesAgreeAcrossInterfaces(t *testing.T) {
 	t.Parallel()
-	const task = `{"task_id":"ignored","labels":{"team":"sales"},"workflow":"wf","deadline":"1d","available_at":"5s","input":9007199254740993}`
+	const task = `{"task_id":"ignored","labels":{"team":"sales"},"workflow":"wf","concurrency_key":"reports","concurrency_limit":3,"deadline":"1d","available_at":"5s","input":9007199254740993}`
 	for _, via := range []string{"cli", "remote-cli", "api", "console"} {
 		t.Run(via, func(t *testing.T) {
 			t.Parallel()
@@ -44,6 +44,7 @@ func TestSchedulesAgreeAcrossInterfaces(t *testing.T) {
 				{"s", "@daily", "UTC", `{"workflow":"plan","input":{"steps":[{"id":"a"}]}}`, 422, "input.steps[0]"},
 				{"s", "@daily", "UTC", `{"workflow":"wf","deadline":"2030-01-01T00:00:00Z"}`, 422, "duration such as"},
 				{"s", "@daily", "UTC", `{"workflow":"wf","deadline":"1s","available_at":"2s"}`, 422, "longer than"},
+				{"s", "@daily", "UTC", `{"workflow":"wf","concurrency_limit":2}`, 422, "needs a concurrency_key"},
 				{"s", "@daily", "Asia/Tokyo", task, 200, ""},
 				{"s", "@daily", "Asia/Tokyo", task, 200, ""},
 				{"s", "@daily", "Asia/Tokyo", strings.Replace(task, "sales", "ops", 1), conflict, "another definition"},
@@ -53,7 +54,7 @@ func TestSchedulesAgreeAcrossInterfaces(t *testing.T) {
 					t.Errorf("%+v: status %d\n%s", tc, status, output)
 				}
 			}
-			if got := s.Text(`SELECT concat_ws(' ', cron, overlap, catch_up, deadline_ms, delay_ms, input) FROM leasehold.schedules`); got != "@daily skip all 86400000 5000 9007199254740993" {
+			if got := s.Text(`SELECT concat_ws(' ', cron, overlap, catch_up, deadline_ms, delay_ms, input, concurrency_limit) FROM leasehold.schedules`); got != "@daily skip all 86400000 5000 9007199254740993 3" {
 				t.Errorf("stored %s", got)
 			}
 			for _, tc := range []struct {
@@ -66,6 +67,7 @@ func TestSchedulesAgreeAcrossInterfaces(t *testing.T) {
 				{"pause s", "/s/pause $", 200, ""},
 				{"show s", "/s", 200, "paused"},
 				{"show s", "/s", 200, "sales"},
+				{"show s", "/s", 200, "reports"},
 				{"resume s", "/s/resume $", 200, ""},
 				{"show s", "/s", 200, "15:00:00"},
 				{"delete s", "/s/delete $", 200, ""},

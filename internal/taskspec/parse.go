@@ -96,6 +96,10 @@ func setField(t *store.NewTask, name string, value jsontext.Value) (err error) {
 		t.Priority, err = integer(value, math.MinInt32, math.MaxInt32)
 	case "max_attempts":
 		t.MaxAttempts, err = integer(value, 0, store.MaxTaskAttempts)
+	case "concurrency_key":
+		t.ConcurrencyKey, err = text(value)
+	case "concurrency_limit":
+		t.ConcurrencyLimit, err = integer(value, 1, store.MaxConcurrencyLimit)
 	case "deadline":
 		t.Deadline, err = timestamp(value)
 	case "available_at":
@@ -105,7 +109,8 @@ func setField(t *store.NewTask, name string, value jsontext.Value) (err error) {
 	case "run_id":
 		err = errors.New("is assigned by Leasehold and cannot be set")
 	default:
-		err = errors.New("unknown field; a task has task_id, workflow, input, tenant_id, queue, priority, max_attempts, deadline, available_at, labels and traceparent")
+		err = errors.New("unknown field; a task has task_id, workflow, input, tenant_id, queue, priority, max_attempts, deadline, available_at, " +
+			"concurrency_key, concurrency_limit, labels and traceparent")
 	}
 	return err
 }

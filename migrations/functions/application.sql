@@ -53,6 +53,7 @@ CREATE OR REPLACE FUNCTION leasehold.submit_task(
   task_id text, workflow text, input jsonb DEFAULT NULL, tenant_id text DEFAULT NULL, queue text DEFAULT NULL,
   priority bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, deadline timestamptz DEFAULT NULL,
   available_at timestamptz DEFAULT NULL, labels jsonb DEFAULT NULL, traceparent text DEFAULT NULL,
+  concurrency_key text DEFAULT NULL, concurrency_limit bigint DEFAULT NULL,
   OUT run_id uuid, OUT existed boolean
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -67,6 +68,8 @@ BEGIN
   max_attempts := coalesce(nullif(max_attempts, 0), 10);
   labels := coalesce(nullif(labels, 'null'), '{}');
   traceparent := nullif(traceparent, '');
+  concurrency_key := nullif(concurrency_key, '');
+  concurrency_limit := coalesce(nullif(concurrency_limit, 0), CASE WHEN concurrency_key IS NOT NULL THEN 1 END);
   PERFORM
     require_field('task_id', is_printable(task_id, 200), 'must be 1 to 200 bytes of printable text'),
     -- A worker or reconciler that creates such an id would wait for this transaction.
@@ -77,6 +80,9 @@ BEGIN
     require_field('tenant_id', tenant_id ~ '^[A-Za-z0-9._:-]{1,63}$', 'must have 1 to 63 characters from A-Z, a-z, 0-9 and ._:-'),
     require_field('priority', priority BETWEEN -2147483648 AND 2147483647, 'must be between -2147483648 and 2147483647'),
     require_field('max_attempts', max_attempts BETWEEN 1 AND 1000000, 'must be between 1 and 1000000'),
+    require_field('concurrency_key', concurrency_key IS NULL OR is_printable(concurrency_key, 200), 'must be 1 to 200 bytes of printable text'),
+    require_field('concurrency_limit', concurrency_limit IS NULL OR concurrency_key IS NOT NULL, 'needs a concurrency_key'),
+    require_field('concurrency_limit', coalesce(concurrency_limit, 1) BETWEEN 1 AND 10000, 'must be between 1 and 10000'),
     require_field('deadline', deadline <@ v_years IS NOT FALSE, 'must be in the years 1 to 9999'),
     require_field('available_at', available_at <@ v_years IS NOT FALSE, 'must be in the years 1 to 9999'),
     require_field('traceparent', traceparent ~ '^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$' IS NOT FALSE, 'must be a W3C traceparent of version 00'),
@@ -105,8 +111,9 @@ BEGIN
 
   SELECT c.outcome, c.run_id INTO v_outcome, run_id
   FROM insert_tasks(ARRAY[task_id], ARRAY[tenant_id], ARRAY[workflow], ARRAY[queue], ARRAY[v_input::jsonb],
-    ARRAY[definition_digest(tenant_id, workflow, queue, priority, max_attempts, deadline, v_input)], ARRAY[priority::integer],
-    ARRAY[max_attempts::integer], ARRAY[deadline], ARRAY[available_at], ARRAY[traceparent], session_user::text COLLATE "default", ARRAY[labels]) c;
+    ARRAY[definition_digest(tenant_id, workflow, queue, priority, max_attempts, deadline, v_input, concurrency_key, concurrency_limit)],
+    ARRAY[priority::integer], ARRAY[max_attempts::integer], ARRAY[deadline], ARRAY[available_at], ARRAY[traceparent],
+    session_user::text COLLATE "default", ARRAY[labels], ARRAY[concurrency_key], ARRAY[concurrency_limit::integer]) c;
   IF v_outcome = 'conflict' THEN
     RAISE unique_violation USING MESSAGE = format('task_id: task "%s" exists with a different definition', task_id), COLUMN = 'task_id';
   END IF;

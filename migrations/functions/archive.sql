@@ -68,6 +68,7 @@ BEGIN
       THEN 'a run of another task reads its journal'
     WHEN EXISTS (SELECT FROM run_queue q WHERE q.run_id = ANY (v_runs))
       OR EXISTS (SELECT FROM run_waits w WHERE w.run_id = ANY (v_runs))
+      OR EXISTS (SELECT FROM run_slots s WHERE s.run_id = ANY (v_runs))
       OR EXISTS (SELECT FROM worker_leases l WHERE l.run_id = ANY (v_runs))
       THEN 'a run of it still has a lease, a wait or a place in the queue'
     WHEN EXISTS (SELECT FROM tool_operations o

@@ -21,8 +21,7 @@ BEGIN
          p_resumes, greatest(r.journal_format, 2), p_at, p_at
   FROM agent_runs r, agent_tasks t WHERE r.run_id = p_from AND t.task_id = p_task;
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, p_at);
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  SELECT v_new, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = v_new;
+  PERFORM enqueue_run(v_new, p_task, p_at);
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = p_at WHERE t.task_id = p_task AND t.active_run_id <> v_new;
   -- The history that a failover lost may have had this run too.
   INSERT INTO failover_tasks (task_id, incarnation)

@@ -72,14 +72,16 @@ END $$;
 -- definition_digest takes the canonical input. As in Go, HTML characters and line separators
 -- are escaped, and the ciphertext of encrypted values is left out.
 CREATE OR REPLACE FUNCTION leasehold.definition_digest(
-  p_tenant text, p_workflow text, p_queue text, p_priority bigint, p_max_attempts bigint, p_deadline timestamptz, p_input text
+  p_tenant text, p_workflow text, p_queue text, p_priority bigint, p_max_attempts bigint, p_deadline timestamptz, p_input text,
+  p_key text, p_limit bigint
 ) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET standard_conforming_strings = on AS $$
 DECLARE
-  v_text text := format('{"Tenant":%s,"Workflow":%s,"Queue":%s,"Priority":%s,"MaxAttempts":%s,"Deadline":"%sZ","Input":%s}',
+  v_text text := format('{"Tenant":%s,"Workflow":%s,"Queue":%s,"Priority":%s,"MaxAttempts":%s,"Deadline":"%sZ","Input":%s%s}',
     to_json(p_tenant), to_json(p_workflow), to_json(p_queue), p_priority, p_max_attempts,
-    to_json(coalesce(p_deadline AT TIME ZONE 'UTC', '0001-01-01')) #>> '{}', p_input);
+    to_json(coalesce(p_deadline AT TIME ZONE 'UTC', '0001-01-01')) #>> '{}', p_input,
+    ',"ConcurrencyKey":' || to_json(p_key)::text || ',"ConcurrencyLimit":' || p_limit);  -- NULL adds nothing
 BEGIN
   v_text := replace(replace(replace(v_text, '<', '\u003c'), '>', '\u003e'), '&', '\u0026');
   v_text := regexp_replace(regexp_replace(v_text, '\u2028', '\\u2028', 'g'), '\u2029', '\\u2029', 'g');

@@ -35,7 +35,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
 $$;
 
 -- fail_overdue fails runs past their deadline that no worker holds, each under a new lease. Such
--- a run is in the queue. Its row there is locked too, as in acquire_runs.
+-- a run waits for its concurrency key or is in the queue. Its row there is locked too, as in acquire_runs.
 CREATE OR REPLACE FUNCTION leasehold.fail_overdue() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -50,6 +50,14 @@ BEGIN
     CROSS JOIN LATERAL (
       SELECT l AS lease FROM run_queue q JOIN worker_leases l ON l.run_id = q.run_id JOIN agent_runs r ON r.run_id = q.run_id
       WHERE q.run_id = d.run_id OFFSET 0 FOR NO KEY UPDATE OF q, l, r SKIP LOCKED) h
+    LIMIT 500);
+  v_leases := v_leases || ARRAY(
+    SELECT h.lease
+    FROM (SELECT x.run_id FROM agent_runs x WHERE x.deadline <= now() AND x.finished_at IS NULL ORDER BY x.deadline OFFSET 0) d
+    CROSS JOIN LATERAL (
+      SELECT l AS lease FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
+      WHERE l.run_id = d.run_id AND (SELECT s.state FROM run_slots s WHERE s.run_id = d.run_id) <> 'admitted'
+      OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h
     LIMIT 500);
   IF cardinality(v_leases) = 0 THEN
     RETURN;

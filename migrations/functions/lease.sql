@@ -110,6 +110,8 @@ END $$;
 -- format is newer than the caller's stays in the queue.
 -- outcome: ok | busy (the queue offered it, and somebody holds its lease or its rows) |
 -- missing (it has no lease: it had ended). Of the latter two only the run is told.
+-- A row with the outcome admitted has no run: admit_runs asks the caller to notify workers.
+-- keyed says that the run has a concurrency slot.
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v2(
   p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer
 ) RETURNS TABLE (
@@ -117,7 +119,7 @@ CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v2(
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
   status text, revision bigint, attempts integer, deadline timestamptz,
   takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz
+  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -137,7 +139,7 @@ DECLARE
 BEGIN
   IF p_repeat THEN
     v_runs := ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL);
-    RETURN QUERY SELECT 'ok', a.* FROM acquired_runs(v_runs) a;
+    RETURN QUERY SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0) FROM acquired_runs(v_runs) a;
     IF cardinality(v_runs) > 0 THEN
       RETURN;
     END IF;
@@ -150,6 +152,12 @@ BEGIN
     WHERE q.run_id = ANY (ARRAY(
       SELECT d.run_id FROM run_queue d WHERE NOT d.ready AND d.available_at <= now()
       ORDER BY d.available_at LIMIT 500 FOR UPDATE SKIP LOCKED));
+  END IF;
+  IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() THEN
+    IF admit_runs() THEN
+      SELECT 'admitted', false, 0, false, false INTO outcome, takeover, since_expiry_ms, fresh, keyed;
+      RETURN NEXT;
+    END IF;
   END IF;
   IF EXISTS (SELECT FROM queue_pauses) THEN
     p_queues := unpaused(p_queues);
@@ -208,7 +216,7 @@ BEGIN
       SELECT CASE WHEN l.run_id IS NULL THEN 'missing' ELSE 'busy' END,
         f.id, NULL::text, NULL::bigint, NULL::text, NULL::text, NULL::text, NULL::text,
         NULL::text, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,
-        NULL::jsonb, NULL::timestamptz, NULL::timestamptz
+        NULL::jsonb, NULL::timestamptz, NULL::timestamptz, false
       FROM unnest(v_found) AS f(id)
       LEFT JOIN LATERAL (SELECT x.run_id FROM worker_leases x WHERE x.run_id = f.id OFFSET 0) l ON true
       WHERE f.id <> ALL (v_runs);
@@ -220,7 +228,8 @@ BEGIN
            OR NOT EXISTS (SELECT FROM worker_leases l WHERE l.run_id = q.run_id OFFSET 0));
   END IF;
   RETURN QUERY
-    SELECT 'ok', t.* FROM take_leases(v_free, p_owner[1:cardinality(v_free)], v_new, v_spent, v_ttl, p_worker, v_at) t;
+    SELECT 'ok', t.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = t.run_id OFFSET 0)
+    FROM take_leases(v_free, p_owner[1:cardinality(v_free)], v_new, v_spent, v_ttl, p_worker, v_at) t;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker;
 
@@ -251,8 +260,8 @@ END $$;
 
 -- acquire_lease takes the lease of one run, queued or not, waiting for its row
 -- at most p_lock_timeout_ms.
--- outcome: ok | held (also: reserved for workers of a newer journal format) | lease_lost |
--- missing | terminal | paused | exhausted.
+-- outcome: ok | held (also: reserved for workers of a newer journal format, or not admitted for
+-- its concurrency key) | lease_lost | missing | terminal | paused | exhausted.
 CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
   p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer
 ) RETURNS TABLE (
@@ -300,6 +309,7 @@ BEGIN
   -- term needs another owner.
   v_over := EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner);
   IF (SELECT r.journal_format FROM agent_runs r WHERE r.run_id = p_run) > p_format
+     OR (SELECT s.state FROM run_slots s WHERE s.run_id = p_run) <> 'admitted'
      OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN
     RETURN QUERY SELECT CASE WHEN v_over THEN 'lease_lost' ELSE 'held' END, v_wait,
       p_run, NULL::text, v_lease.epoch, NULL::text, NULL::text, NULL::text, NULL::text,
@@ -400,6 +410,10 @@ DECLARE
   v_leases worker_leases[];
 BEGIN
   PERFORM fail_overdue(), forget_blocks();
+  -- Runs are admitted here only if no worker polls, so that the queue's metrics show them.
+  IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() - interval '5 seconds' THEN
+    PERFORM admit_runs();
+  END IF;
   -- Who goes on has just found some.
   IF p_after = '00000000-0000-0000-0000-000000000000' AND (first_expiry() <= now()) IS NOT TRUE THEN
     RETURN;

@@ -10,8 +10,9 @@ CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
   input jsonb, created_at timestamptz, read_at timestamptz
 )
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT *
-  FROM acquire_runs_v2(p_owner, p_workflows, p_queues, p_ttl_ms, p_worker, p_repeat, 1) v
+  SELECT v.outcome, v.run_id, v.owner, v.epoch, v.task_id, v.tenant_id, v.workflow, v.queue, v.status, v.revision, v.attempts,
+         v.deadline, v.takeover, v.since_expiry_ms, v.exhausted, v.fresh, v.input, v.created_at, v.read_at
+  FROM acquire_runs_v2(p_owner, p_workflows, p_queues, p_ttl_ms, p_worker, p_repeat, 1) v WHERE v.outcome <> 'admitted'
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker;
 

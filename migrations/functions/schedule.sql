@@ -11,7 +11,8 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.create_schedule(
   p_name text, p_cron text, p_time_zone text, p_overlap text, p_catch_up text,
   p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_labels jsonb, p_priority integer, p_max_attempts integer,
-  p_deadline_ms bigint, p_delay_ms bigint, p_digest text, p_actor text, p_reason text
+  p_deadline_ms bigint, p_delay_ms bigint, p_digest text, p_actor text, p_reason text,
+  p_key text DEFAULT NULL, p_limit integer DEFAULT NULL
 ) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -27,9 +28,10 @@ BEGIN
     AND length(t.task_id) = length(scheduled_task_id(p_name, v_at))
   ORDER BY t.task_id DESC LIMIT 1;
   INSERT INTO schedules (name, schedule_id, cron, time_zone, overlap, catch_up, tenant_id, workflow, queue, input, labels,
-                         priority, max_attempts, deadline_ms, delay_ms, task_digest, handled_until, due_at, last_task_id, created_at)
+                         priority, max_attempts, deadline_ms, delay_ms, task_digest, handled_until, due_at, last_task_id, created_at,
+                         concurrency_key, concurrency_limit)
   VALUES (p_name, gen_random_uuid(), p_cron, p_time_zone, p_overlap, p_catch_up, p_tenant, p_workflow, p_queue, p_input, p_labels,
-          p_priority, p_max_attempts, p_deadline_ms, p_delay_ms, p_digest, v_at, v_at, v_last, v_at)
+          p_priority, p_max_attempts, p_deadline_ms, p_delay_ms, p_digest, v_at, v_at, v_last, v_at, p_key, nullif(p_limit, 0))
   ON CONFLICT (name) DO NOTHING;
   IF FOUND THEN
     PERFORM write_audit(p_actor, 'create_schedule', NULL, NULL, NULL, p_reason,
@@ -143,7 +145,8 @@ BEGIN
     SELECT CASE c.outcome WHEN 'created' THEN 'fired' ELSE 'skipped' END INTO v_outcome
     FROM insert_tasks(ARRAY[v_task], ARRAY[v.tenant_id], ARRAY[v.workflow], ARRAY[v.queue], ARRAY[v.input], ARRAY[v.task_digest],
                       ARRAY[v.priority], ARRAY[v.max_attempts], ARRAY[v_at + nullif(v.deadline_ms, 0) * interval '1 ms'],
-                      ARRAY[v_at + nullif(v.delay_ms, 0) * interval '1 ms'], ARRAY[NULL::text], 'schedule/' || v.name, ARRAY[v.labels]) c;
+                      ARRAY[v_at + nullif(v.delay_ms, 0) * interval '1 ms'], ARRAY[NULL::text], 'schedule/' || v.name, ARRAY[v.labels],
+                      ARRAY[v.concurrency_key], ARRAY[v.concurrency_limit]) c;
   END IF;
   UPDATE schedules s
   SET handled_until = p_to, error = NULL,

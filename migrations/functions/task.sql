@@ -4,10 +4,11 @@
 -- insert_tasks makes tasks with their first runs, leases and queue rows. The
 -- same id with the same definition is the same task; with another it is a
 -- conflict. outcome: created | exists | conflict. The caller has entered the gate.
+-- p_key, or any of its elements, is NULL for no concurrency key.
 CREATE OR REPLACE FUNCTION leasehold.insert_tasks(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
-  p_traceparent text[], p_actor text, p_labels jsonb[]
+  p_traceparent text[], p_actor text, p_labels jsonb[], p_key text[], p_limit integer[]
 ) RETURNS TABLE (item integer, outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -29,10 +30,11 @@ BEGIN
   END IF;
 
   INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent, labels,
-                           created_at, updated_at)
-  SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, nullif(q.labels, '{}'), v_at, v_at
-  FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent, p_labels) WITH ORDINALITY
-         AS q(task_id, tenant, workflow, digest, run_id, traceparent, labels, i)
+                           concurrency_key, concurrency_limit, created_at, updated_at)
+  SELECT q.task_id, q.tenant, q.workflow, q.digest, q.run_id, q.traceparent, nullif(q.labels, '{}'),
+         q.key, CASE WHEN q.key IS NOT NULL THEN q.key_limit END, v_at, v_at
+  FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent, p_labels, p_key, p_limit) WITH ORDINALITY
+         AS q(task_id, tenant, workflow, digest, run_id, traceparent, labels, key, key_limit, i)
   ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
   ON CONFLICT (task_id) DO NOTHING;
   GET DIAGNOSTICS v_inserted = ROW_COUNT;
@@ -57,9 +59,14 @@ BEGIN
   SELECT q.run_id, v_at FROM unnest(v_new, v_run) AS q(created, run_id) WHERE q.created;
   INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
   SELECT q.run_id, q.workflow, q.queue, q.priority, coalesce(q.available_at, v_at), coalesce(q.available_at, v_at) <= v_at
-  FROM unnest(v_new, v_run, p_workflow, p_queue, p_priority, p_available_at)
-         AS q(created, run_id, workflow, queue, priority, available_at)
-  WHERE q.created;
+  FROM unnest(v_new, v_run, p_workflow, p_queue, p_priority, p_available_at, p_key)
+         AS q(created, run_id, workflow, queue, priority, available_at, key)
+  WHERE q.created AND q.key IS NULL;
+  IF array_remove(p_key, NULL) <> '{}' THEN
+    PERFORM request_slots(array_agg(q.run_id), array_agg(q.available_at), v_at)
+    FROM unnest(v_new, v_run, p_available_at, p_key) AS q(created, run_id, available_at, key)
+    WHERE q.created AND q.key IS NOT NULL;
+  END IF;
   INSERT INTO audit_log (actor, database_role, action, task_id, run_id, created_at)
   SELECT p_actor, session_user, 'create', q.task_id, q.run_id, v_at
   FROM unnest(v_new, v_run, p_task) AS q(created, run_id, task_id) WHERE q.created;
@@ -84,7 +91,8 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
-  p_traceparent text[], p_actor text, p_labels jsonb[], p_lock_timeout_ms integer DEFAULT 0
+  p_traceparent text[], p_actor text, p_labels jsonb[], p_lock_timeout_ms integer DEFAULT 0,
+  p_key text[] DEFAULT NULL, p_limit integer[] DEFAULT NULL
 ) RETURNS TABLE (item integer, outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -95,7 +103,7 @@ BEGIN
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
   RETURN QUERY SELECT * FROM insert_tasks(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
-    p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, p_labels);
+    p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, p_labels, p_key, p_limit);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks_v2 TO leasehold_operator;
 
@@ -200,8 +208,7 @@ BEGIN
           CASE WHEN p_fresh THEN first_journal_format(v_old.workflow, v_old.input) ELSE v_old.journal_format END);
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, v_at);
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = v_at WHERE t.task_id = p_task;
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  VALUES (v_new, v_old.workflow, v_old.queue, v_old.priority, v_at, true);
+  PERFORM enqueue_run(v_new, p_task, v_at);
   -- A fresh run needs its signals again.
   UPDATE run_events e SET key = NULL WHERE p_fresh AND e.task_id = p_task AND e.key IS NOT NULL;
   PERFORM write_audit(p_actor, 'retry', p_task, v_new, NULL, p_reason,

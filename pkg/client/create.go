@@ -23,6 +23,9 @@ type newTask struct {
 	AvailableAt time.Time       `json:"available_at,omitzero"`
 	TraceParent string          `json:"traceparent,omitempty"`
 	Labels      protocol.Labels `json:"labels,omitempty"`
+
+	ConcurrencyKey   string `json:"concurrency_key,omitempty"`
+	ConcurrencyLimit int    `json:"concurrency_limit,omitempty"`
 }
 
 // Limits of one request. Every server version accepts a body of batchBytes. A

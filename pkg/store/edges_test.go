@@ -211,6 +211,8 @@ var deletable = map[string]string{
 	"schedules":      "an operator deletes a schedule; the audit log says so",
 	"run_queue":      "a place in the queue is given up by the acquisition; it is no history",
 	"child_updates":  "an update is deleted when it is applied",
+	"run_slots":      "a slot is freed when its run has ended",
+	"slot_updates":   "an update is deleted when it is applied",
 	"run_waits":      "a wait ends; it is no history",
 	"tool_state":     "a pause is an advice to dispatchers; it is no history",
 	"run_blocks":     "the sweep removes finished runs; the journal has the history",
@@ -221,6 +223,7 @@ var deletable = map[string]string{
 
 func removals(b *bundle) {
 	b.schedule("")
+	b.task(withKey("k", 0, 0))
 	b.asSuperuser(`INSERT INTO leasehold.run_blocks VALUES (gen_random_uuid())`)
 	for _, table := range b.column(tablesSQL) {
 		if strings.HasPrefix(table, "schema_") {

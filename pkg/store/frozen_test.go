@@ -29,6 +29,8 @@ var movable = map[string]map[string]string{
 	"run_events":     {"run_id": "continue-as-new", "key": "a fresh retry", "received": "once"},
 	"child_tasks":    {"parent_run_id": "the parent's next run"},
 	"child_updates":  {"*": "no history: an outbox"},
+	"run_slots":      {"*": "no history: which runs hold a concurrency key now"},
+	"slot_updates":   {"*": "no history: an outbox"},
 	"run_queue":      {"*": "no history: a run's place now"},
 	"run_waits":      {"*": "no history: what a run waits for now"},
 	"run_blocks":     {"*": "no history: the journal has it"},

@@ -22,7 +22,7 @@ const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, que
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
 // -- name: AcquireRuns
-const acquireRunsSQL = `SELECT outcome, ` + acquiredColumns + ` FROM leasehold.acquire_runs_v2($1, $2, $3, $4, $5, $6, ` + journalFormat + `)`
+const acquireRunsSQL = `SELECT outcome, keyed, ` + acquiredColumns + ` FROM leasehold.acquire_runs_v2($1, $2, $3, $4, $5, $6, ` + journalFormat + `)`
 
 // AcquireRuns takes at most len(r.Owners) runs (100 at once) from the queue.
 // None available is an empty list. A lost reply is asked again by owner, so no
@@ -38,18 +38,25 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		return acquireRunsSQL, []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, attempt > 0}
 	}, func(row pgx.CollectableRow) (offered, error) {
 		var (
-			o   offered
-			err error
+			o     offered
+			keyed bool
+			err   error
 		)
-		o.Acquired, err = scanAcquired(row, &o.outcome)
-		o.TTL = r.TTL
+		o.Acquired, err = scanAcquired(row, &o.outcome, &keyed)
+		o.TTL, o.Keyed = r.TTL, keyed
 		return o, err
 	})
 	out := make([]Acquired, 0, len(list))
 	for _, o := range list {
-		if o.outcome == "ok" {
+		switch {
+		case o.outcome == "admitted":
+			s.hints.send(ChannelRuns)
+		case o.outcome == "ok":
 			out = append(out, o.Acquired)
-		} else if r.Missed != nil {
+			if o.Keyed && o.Exhausted {
+				s.hints.send(ChannelRuns) // its slot is free
+			}
+		case r.Missed != nil:
 			r.Missed(o.outcome)
 		}
 	}

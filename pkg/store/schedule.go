@@ -88,7 +88,7 @@ func (n NewSchedule) Validate() error {
 }
 
 // -- name: CreateSchedule
-const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
+const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
 // CreateSchedule stores a schedule. It does not check or encrypt a plan. Repeating a definition
 // changes nothing. The error wraps ErrInvalid, or ErrConflict if the name has another definition.
@@ -104,6 +104,7 @@ func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) err
 		return createScheduleSQL, []any{
 			n.Name, n.Cron, n.TimeZone, string(n.Overlap), string(n.CatchUp), t.Tenant, t.Workflow, t.Queue, jsonText(input),
 			labelsJSON(t.Labels), t.Priority, t.MaxAttempts, n.Deadline.Milliseconds(), n.Delay.Milliseconds(), digest, by.Name, by.Reason,
+			nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
 		}
 	}, pgx.RowTo[string])
 	if err == nil && outcome[0] == "conflict" {

@@ -31,6 +31,9 @@ type ScheduleView struct {
 	// Input is absent from lists.
 	Input json.RawMessage `json:"input,omitempty"`
 
+	ConcurrencyKey   string `json:"concurrency_key,omitempty"`
+	ConcurrencyLimit int    `json:"concurrency_limit,omitempty"`
+
 	// State is active, paused or failing. Error says why a schedule is failing.
 	State string `json:"state"`
 	Error string `json:"error,omitempty"`
@@ -52,13 +55,13 @@ const scheduleColumns = `s.name, s.cron, s.time_zone, s.overlap, s.catch_up, s.t
   coalesce((SELECT coalesce((SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = t.active_run_id),
                             (SELECT r.status FROM leasehold.archived_runs r WHERE r.run_id = t.active_run_id))
             FROM leasehold.agent_tasks t WHERE t.task_id = s.last_task_id), ''),
-  s.fired, s.skipped, s.created_at`
+  s.fired, s.skipped, s.created_at, coalesce(s.concurrency_key, ''), coalesce(s.concurrency_limit, 0)`
 
 func scanSchedule(row pgx.CollectableRow) (v ScheduleView, err error) {
 	var handled time.Time
 	err = row.Scan(&v.Name, &v.Cron, &v.TimeZone, &v.Overlap, &v.CatchUp, &v.Tenant, &v.Workflow, &v.Queue,
 		&v.Priority, &v.MaxAttempts, &v.DeadlineMS, &v.DelayMS, &v.Labels, &v.State, &v.Error, &handled, &v.LastTaskID, &v.LastStatus,
-		&v.Fired, &v.Skipped, &v.CreatedAt, (*[]byte)(&v.Input))
+		&v.Fired, &v.Skipped, &v.CreatedAt, &v.ConcurrencyKey, &v.ConcurrencyLimit, (*[]byte)(&v.Input))
 	if expr, invalid := cron.Parse(v.Cron, v.TimeZone); invalid == nil && v.State != "paused" {
 		v.NextTick = new(expr.Next(handled))
 	}

@@ -40,7 +40,7 @@ func (g Signal) check() ([]byte, error) {
 	if err := protocol.ValidateSignalName(g.Name); err != nil {
 		return nil, &protocol.FieldError{Field: "name", Err: err}
 	}
-	if err := checkName(g.Key); g.Key != "" && err != nil {
+	if err := checkName(g.Key, maxName); g.Key != "" && err != nil {
 		return nil, &protocol.FieldError{Field: "key", Err: err}
 	}
 	if len(g.Data) == 0 {

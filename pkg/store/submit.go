@@ -20,7 +20,7 @@ type Querier interface {
 }
 
 // -- name: SubmitTask
-const submitTaskSQL = `SELECT run_id, existed FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`
+const submitTaskSQL = `SELECT run_id, existed FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 
 // SubmitTask creates a task with one statement on the caller's connection, and does not retry.
 // Applications use client.Submit, which also checks plans and documents the errors.
@@ -30,6 +30,7 @@ func SubmitTask(ctx context.Context, db Querier, t NewTask) (CreatedTask, error)
 	if err == nil {
 		err = db.QueryRow(ctx, submitTaskSQL, string(t.TaskID), t.Workflow, jsonText(input), t.Tenant, t.Queue, t.Priority, t.MaxAttempts,
 			nullTime(t.Deadline.Truncate(time.Microsecond)), nullTime(t.AvailableAt), labelsJSON(t.Labels), t.TraceParent,
+			t.ConcurrencyKey, t.ConcurrencyLimit,
 		).Scan((*uuid.UUID)(&created.RunID), &created.Existed)
 		err = submitError(db, err)
 	}

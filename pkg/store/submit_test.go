@@ -89,9 +89,14 @@ func TestSubmitBySQLIsTheSameTaskAsInGo(t *testing.T) {
 			task.Tenant, task.Queue, task.Priority, task.MaxAttempts = "acme", "a&b", -i, i
 			task.Deadline, deadline = time.Date(2999, 1, 2, 3, 4, 50, i%3*120_000_999, time.FixedZone("", 3600)), &task.Deadline
 		}
+		if i%3 == 1 {
+			task.ConcurrencyKey, task.ConcurrencyLimit = `<key "ü">\`, i%4
+		}
 		var run string
-		b.noError(app.QueryRow(b.ctx, `SELECT run_id FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8) WHERE NOT existed`, task.TaskID,
-			task.Workflow, strings.ReplaceAll(input, "BOX", "OTHER"), task.Tenant, task.Queue, task.Priority, task.MaxAttempts, deadline).Scan(&run))
+		b.noError(app.QueryRow(b.ctx, `SELECT run_id FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8,
+			concurrency_key => $9, concurrency_limit => $10) WHERE NOT existed`, task.TaskID,
+			task.Workflow, strings.ReplaceAll(input, "BOX", "OTHER"), task.Tenant, task.Queue, task.Priority, task.MaxAttempts, deadline,
+			task.ConcurrencyKey, task.ConcurrencyLimit).Scan(&run))
 		created, err := b.operator.CreateTasks(b.ctx, ada, []store.NewTask{task})
 		b.noError(err)
 		submitted, _ := store.SubmitTask(b.ctx, app, task)
@@ -109,6 +114,8 @@ func TestSubmitNamesTheInvalidField(t *testing.T) {
 	b := setup(t)
 	app := b.db.Conn(t, "submitter")
 	calls := map[string]string{
+		`'t', 'w', concurrency_key => repeat('k', 201)`: "concurrency_key", `'t', 'w', concurrency_limit => 2`: "concurrency_limit",
+		`'t', 'w', concurrency_key => 'k', concurrency_limit => -1`: "concurrency_limit",
 		`NULL, 'w'`: "task_id", `repeat('é', 101), 'w'`: "task_id", `E'a\u200b', 'w'`: "task_id", `'compensate/1', 'w'`: "task_id",
 		`'child/' || gen_random_uuid() || '/a', 'w'`: "task_id", `'schedule/a/2030-01-01T00:00:00Z', 'w'`: "task_id",
 		`'t', ''`: "workflow", `'t', 'plan'`: "input.steps",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -73,10 +74,16 @@ type createdRow struct {
 
 // -- name: CreateTasks
 const createTasksSQL = `SELECT outcome, run_id
-  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14) ORDER BY item`
+  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
 
 // insertTasks returns one row for each task, in order. A lockTimeout of 0 sets none.
 func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, lockTimeout time.Duration) ([]createdRow, error) {
+	var keys []*string
+	var limits []int32
+	if slices.ContainsFunc(tasks, func(t taskRow) bool { return t.ConcurrencyKey != "" }) {
+		keys = taskColumn(tasks, func(t *taskRow) *string { return nullText(t.ConcurrencyKey) })
+		limits = taskColumn(tasks, func(t *taskRow) int32 { return int32(t.ConcurrencyLimit) })
+	}
 	args := []any{
 		taskColumn(tasks, func(t *taskRow) string { return string(t.TaskID) }),
 		taskColumn(tasks, func(t *taskRow) string { return t.Tenant }),
@@ -91,7 +98,7 @@ func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, 
 		taskColumn(tasks, func(t *taskRow) *string { return nullText(t.TraceParent) }),
 		actor,
 		taskColumn(tasks, func(t *taskRow) *string { return t.labels }),
-		lockTimeout.Milliseconds(),
+		lockTimeout.Milliseconds(), keys, limits,
 	}
 	rows, err := query(ctx, s.pool, true, "create tasks", func(int) (string, []any) { return createTasksSQL, args },
 		func(row pgx.CollectableRow) (r createdRow, err error) {
@@ -115,6 +122,11 @@ func taskColumn[T any](tasks []taskRow, field func(*taskRow) T) []T {
 // MaxTaskAttempts is the largest NewTask.MaxAttempts.
 const MaxTaskAttempts = 1_000_000
 
+// MaxConcurrencyLimit is the largest NewTask.ConcurrencyLimit.
+const MaxConcurrencyLimit = 10_000
+
+const maxConcurrencyKey = 200
+
 // maxName limits workflow and queue names, which share one index entry.
 const maxName = 1000
 
@@ -137,6 +149,9 @@ func (t *NewTask) check() ([]byte, error) {
 	if t.MaxAttempts == 0 {
 		t.MaxAttempts = 10
 	}
+	if t.ConcurrencyKey != "" && t.ConcurrencyLimit == 0 {
+		t.ConcurrencyLimit = 1
+	}
 	if len(t.Input) == 0 {
 		t.Input = json.RawMessage("null")
 	}
@@ -151,12 +166,18 @@ func (t *NewTask) check() ([]byte, error) {
 		field("task_id", errors.New(`the prefix "compensate/" is reserved for compensations`))
 	}
 	field("tenant_id", protocol.ValidateTenant(t.Tenant))
-	field("workflow", checkName(t.Workflow))
-	field("queue", checkName(t.Queue))
+	field("workflow", checkName(t.Workflow, maxName))
+	field("queue", checkName(t.Queue, maxName))
 	field("priority", checkRange(t.Priority, math.MinInt32, math.MaxInt32))
 	field("max_attempts", checkRange(t.MaxAttempts, 1, MaxTaskAttempts))
 	if t.TraceParent != "" {
 		field("traceparent", protocol.ValidateTraceParent(t.TraceParent))
+	}
+	if t.ConcurrencyKey != "" {
+		field("concurrency_key", checkName(t.ConcurrencyKey, maxConcurrencyKey))
+		field("concurrency_limit", checkRange(t.ConcurrencyLimit, 1, MaxConcurrencyLimit))
+	} else if t.ConcurrencyLimit != 0 {
+		field("concurrency_limit", errors.New("needs a concurrency_key"))
 	}
 	field("labels", t.Labels.Validate())
 	input, err := canonicalInput(t.Input)
@@ -182,12 +203,12 @@ func canonicalInput(raw []byte) ([]byte, error) {
 	return input, protocol.CheckSize(len(input), protocol.MaxInputBytes)
 }
 
-func checkName(name string) error {
+func checkName(name string, limit int) error {
 	switch {
 	case name == "":
 		return errors.New("must be given")
-	case len(name) > maxName:
-		return fmt.Errorf("has %d bytes; the limit is %d", len(name), maxName)
+	case len(name) > limit:
+		return fmt.Errorf("has %d bytes; the limit is %d", len(name), limit)
 	case !utf8.ValidString(name), strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }):
 		return fmt.Errorf("%q has an unprintable character", name)
 	}
@@ -214,7 +235,13 @@ func (t *NewTask) normalise() (input []byte, digest string, err error) {
 		Priority, MaxAttempts   int
 		Deadline                time.Time
 		Input                   json.RawMessage
-	}{t.Tenant, t.Workflow, t.Queue, t.Priority, t.MaxAttempts, t.Deadline.UTC().Truncate(time.Microsecond), input})
+		// Omitted when unset, so that stored digests stay valid.
+		ConcurrencyKey   string `json:",omitempty"`
+		ConcurrencyLimit int    `json:",omitempty"`
+	}{
+		t.Tenant, t.Workflow, t.Queue, t.Priority, t.MaxAttempts, t.Deadline.UTC().Truncate(time.Microsecond), input,
+		t.ConcurrencyKey, t.ConcurrencyLimit,
+	})
 	if err != nil {
 		return nil, "", fmt.Errorf("encode definition: %w", err)
 	}
@@ -302,6 +329,7 @@ func (s *Store) CancelRun(ctx context.Context, run protocol.RunID, by Actor) err
 	}
 	switch rows[0].Outcome {
 	case "ok":
+		s.hints.send(ChannelRuns)    // the run may have held a concurrency slot
 		_ = s.RelayChildUpdates(ctx) // the cancel is committed, and the next sweep relays what is left
 		return nil
 	case "missing":

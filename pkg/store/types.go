@@ -24,6 +24,10 @@ type NewTask struct {
 	TraceParent string
 	// Labels are not part of the definition: a task that exists keeps its own.
 	Labels protocol.Labels
+	// ConcurrencyKey, if set, makes the task's runs wait while ConcurrencyLimit other runs
+	// with this key are in progress.
+	ConcurrencyKey   string
+	ConcurrencyLimit int // 0 means 1
 }
 
 // CreatedTask is the answer to one NewTask. Err is nil (created now, or the
@@ -91,6 +95,9 @@ type Acquired struct {
 	Exhausted bool
 	// Fresh: the run has its start behind it and nothing else, and resumes no other.
 	Fresh bool
+	// Keyed is set by [Store.AcquireRuns] if the run has a concurrency key. After the run has
+	// ended, the next call admits the key's next run.
+	Keyed bool
 	// LockWait is how long the call waited for row locks.
 	LockWait time.Duration
 	// Budget may be set by the caller to limit the responses that [Store.ReadRuns] reads.

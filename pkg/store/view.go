@@ -73,6 +73,9 @@ type RunView struct {
 	// ContinuedFrom and ContinuedAs link the runs of a continue-as-new. Lists leave them out.
 	ContinuedFrom *protocol.RunID `json:"continued_from,omitempty"`
 	ContinuedAs   *protocol.RunID `json:"continued_as,omitempty"`
+	// ConcurrencyKey and ConcurrencyLimit are those of the task. BrowseRuns leaves them out.
+	ConcurrencyKey   string `json:"concurrency_key,omitempty"`
+	ConcurrencyLimit int    `json:"concurrency_limit,omitempty"`
 }
 
 // OperationView is an operation as a person sees it.
@@ -239,7 +242,8 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
     (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE $6 AND c.task_id = r.task_id),
     (SELECT x.run_id FROM ` + otherRuns + ` AND x.finished_at = r.created_at AND x.result ? 'continued_with' LIMIT 1),
     (SELECT x.run_id FROM ` + otherRuns + ` AND x.created_at = r.finished_at AND r.result ? 'continued_with' LIMIT 1),
-    e.payload -> 'blocked', CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END
+    e.payload -> 'blocked', CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END,
+    coalesce(t.concurrency_key, ''), coalesce(t.concurrency_limit, 0)
   FROM (SELECT ` + runRow + ` FROM leasehold.agent_runs x
         UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x WHERE $8) r
   JOIN leasehold.agent_tasks t ON t.task_id = r.task_id
@@ -290,7 +294,7 @@ func (s *Store) runs(
 			(*string)(&r.Status), (*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &resumed, &owner,
 			(*int64)(&r.Epoch), &r.ExpiresAt, &r.Why, (*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure),
 			(*[]byte)(&r.Checkpoint), &r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &undoes, &undoing,
-			&r.ArchivedAt, &parent, &previous, &next, &r.Blocked, (*[]byte)(&r.LastError))
+			&r.ArchivedAt, &parent, &previous, &next, &r.Blocked, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit)
 		r.Owner = deref(owner)
 		decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
 		r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)

@@ -160,6 +160,9 @@ func (w *Worker) start(s *session) {
 			w.metrics.Slots(n)
 			close(s.done)
 			signal(w.freed)
+			if s.acquired.Keyed {
+				signal(w.hint) // the poll admits the key's next run
+			}
 		}()
 		s.run(w.addStuck)
 	}()

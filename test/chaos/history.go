@@ -19,6 +19,7 @@ var histories = map[string]string{
 	"agent_runs":        "run_id",
 	"worker_leases":     "run_id",
 	"run_queue":         "run_id",
+	"run_slots":         "run_id",
 	"run_waits":         "run_id",
 	"audit_log":         "audit_id",
 }

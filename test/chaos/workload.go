@@ -80,6 +80,9 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 	for i := range batch {
 		batch[i] = store.NewTask{TaskID: protocol.TaskID(fmt.Sprintf("task-%06d", known+i+1)), MaxAttempts: 1000}
 		batch[i].Workflow, batch[i].Input = plan(rng)
+		if n := known + i; n%10 == 0 {
+			batch[i].ConcurrencyKey, batch[i].ConcurrencyLimit = fmt.Sprint("key-", n/10%8), 2
+		}
 		l.created[batch[i].TaskID] = false
 	}
 	l.mu.Unlock()

@@ -14,8 +14,14 @@ const RunActivity = `CASE
       WHEN q.run_id IS NOT NULL THEN CASE e.kind WHEN 'retry' THEN 'attempt failed; retrying at ' ELSE 'sleeping until ' END
         || to_char(q.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
       WHEN l.owner IS NOT NULL THEN 'lease expired, not yet taken over'
-      ELSE 'nothing will wake it'
+      ELSE coalesce((` + awaitedSlot + `), 'nothing will wake it')
     END`
+
+// awaitedSlot describes a run r that has not been admitted for its concurrency key.
+const awaitedSlot = `SELECT CASE
+        WHEN s.available_at > now() THEN 'sleeping until ' || to_char(s.available_at AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"')
+        ELSE format('waiting for concurrency key %s (limit %s)', s.concurrency_key, s.concurrency_limit) END
+      FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state <> 'admitted'`
 
 // awaited describes the keys of a wait w that includes signals or children. Only a signal's name
 // has no slash. The wait counts finished keys down, and does not remove them.

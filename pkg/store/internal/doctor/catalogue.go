@@ -67,6 +67,7 @@ const Triggers = `
     ('archived_run_events','archived_run_events_append_only'), ('archived_run_events','archived_run_events_untruncated'),
     ('child_tasks','child_tasks_kept'), ('child_tasks','child_tasks_untruncated'), ('child_updates','child_updates_untruncated'),
     ('worker_leases','worker_leases_children'),
+    ('worker_leases','worker_leases_slots'), ('run_slots','run_slots_untruncated'), ('slot_updates','slot_updates_untruncated'),
     ('audit_log','audit_log_append_only'), ('audit_log','audit_log_untruncated'),
     ('archived_tasks','archived_tasks_append_only'), ('archived_tasks','archived_tasks_untruncated'),
     ('archived_runs','archived_runs_append_only'), ('archived_runs','archived_runs_untruncated'),

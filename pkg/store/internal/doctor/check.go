@@ -47,7 +47,7 @@ type Row struct{ Subject, Detail string }
 
 // Checks returns all checks in the order in which they run.
 func Checks() []Check {
-	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), eventChecks(), operationChecks(),
+	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), eventChecks(), slotChecks(), operationChecks(),
 		ledgerChecks(), sendChecks(), resendChecks(), factChecks(), doubtChecks(), clockChecks(), scheduleChecks(),
 		catalogueChecks(), privilegeChecks())
 }

@@ -15,6 +15,7 @@ const runAsleepSQL = `
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id AND l.owner IS NOT NULL)
     AND NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = r.run_id)
+    AND NOT EXISTS (SELECT FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state <> 'admitted')
     AND NOT EXISTS (SELECT FROM leasehold.run_waits w` + openKeys + `
                     WHERE w.run_id = r.run_id AND n.open > 0)`
 
