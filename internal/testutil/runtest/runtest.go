@@ -24,6 +24,7 @@ func Start(t testing.TB, s *ledgertest.Scene, workflows ...workflow.Workflow) pr
 	t.Helper()
 	cfg := worker.DefaultConfig()
 	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, time.Millisecond, time.Hour, time.Hour
+	cfg.CacheBytes = 0 // tests rewrite journals, which a cached execution would not read
 	cfg.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}}
 	w, err := worker.New(cfg, s.Worker, workflows, slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err != nil {
