@@ -66,6 +66,7 @@ func startDispatcher(env Env, dc dispatcher.Config, reg *tools.Registry) (func(c
 		Late:    m.Late,
 		Paused:  m.Paused,
 		Held:    m.Held,
+		Limited: m.Limited,
 		Flushed: m.Flushed,
 		Backlog: m.Backlog,
 	})

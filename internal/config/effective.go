@@ -50,13 +50,14 @@ func (c *Config) EffectiveTools() (string, error) {
 			Name   string
 			Kind   string
 			Slots  int
-			Rate   tools.Rate `yaml:",omitempty"`
-			Config *yaml.Node `yaml:",omitempty"`
+			Rate   tools.Rate  `yaml:",omitempty"`
+			Fleet  tools.Fleet `yaml:",omitempty"`
+			Config *yaml.Node  `yaml:",omitempty"`
 			// Where its secrets are; never one itself.
 			Callback *Callback          `yaml:",omitempty"`
 			Data     *datapolicy.Policy `yaml:",omitempty"`
 			Card     card.Card          `yaml:",omitempty"`
-		}{t.Name, t.Kind, t.Slots, t.Rate, maskNode(t.Config), t.Callback, t.Data, t.Card}); err != nil {
+		}{t.Name, t.Kind, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card}); err != nil {
 			return "", fmt.Errorf("print tool %s: %w", t.Name, err)
 		}
 		list.Content = append(list.Content, &n)

@@ -15,13 +15,44 @@ func readRate(n *yaml.Node) (tools.Rate, error) {
 	if n.Kind != yaml.MappingNode {
 		return tools.Rate{}, errors.New("must be a section with per_second and burst" + notThis(n))
 	}
-	var written struct {
-		PerSecond *float64 `yaml:"per_second"`
-		Burst     *int     `yaml:"burst"`
-	}
+	var written writtenRate
 	if err := decodeSettings(n, "rate", &written); err != nil {
 		return tools.Rate{}, err
 	}
+	return written.rate()
+}
+
+// readFleet reads the fleet section of a tool.
+func readFleet(n *yaml.Node) (f tools.Fleet, err error) {
+	if n.Kind != yaml.MappingNode {
+		return f, errors.New("must be a section with slots or rate" + notThis(n))
+	}
+	var written struct {
+		Slots *int         `yaml:"slots"`
+		Rate  *writtenRate `yaml:"rate"`
+	}
+	if err := decodeSettings(n, "fleet", &written); err != nil {
+		return f, err
+	}
+	if written.Slots != nil {
+		if f.Slots = *written.Slots; f.Slots < 1 {
+			return f, fmt.Errorf("slots: must be at least 1, not %d", f.Slots)
+		}
+	}
+	if written.Rate != nil {
+		if f.Rate, err = written.Rate.rate(); err != nil {
+			return f, fmt.Errorf("rate.%w", err)
+		}
+	}
+	return f, f.Validate()
+}
+
+type writtenRate struct {
+	PerSecond *float64 `yaml:"per_second"`
+	Burst     *int     `yaml:"burst"`
+}
+
+func (written writtenRate) rate() (tools.Rate, error) {
 	if written.PerSecond == nil {
 		return tools.Rate{}, errors.New("per_second: is missing")
 	}

@@ -109,7 +109,7 @@ func build(c *Config, t Tool, byKind map[string]tools.Factory, deps tools.Deps) 
 		return tools.Tool{}, err
 	}
 	made := tools.Tool{
-		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Rate: t.Rate, Adapter: adapter, Capabilities: promise,
+		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Rate: t.Rate, Fleet: t.Fleet, Adapter: adapter, Capabilities: promise,
 	}
 	if err := c.checkTimeout(adapter); err != nil {
 		giveUp([]tools.Tool{made})

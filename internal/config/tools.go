@@ -23,6 +23,9 @@ type Tool struct {
 	// Optional limit per dispatcher: `per_second` (may be fractional) and `burst` (default:
 	// one second's worth). Waiting operations stay unclaimed.
 	Rate tools.Rate
+	// Optional limits across all dispatchers and reconcilers: `slots` (concurrent calls) and
+	// `rate` (`per_second` and `burst`).
+	Fleet tools.Fleet
 	// The adapter's settings.
 	Config *yaml.Node
 	// Signing `secrets`, each an `env` or `file` (several during rotation), and the timestamp
@@ -106,6 +109,8 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Slots, _ = v.(int)
 		case "rate":
 			t.Rate, err = readRate(value)
+		case "fleet":
+			t.Fleet, err = readFleet(value)
 		case "config":
 			t.Config = value
 		case "callback":
@@ -115,7 +120,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 		case "card":
 			t.Card, err = readCard(value)
 		default:
-			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{"name", "kind", "slots", "rate", "config", "callback", "data", "card"}))
+			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{"name", "kind", "slots", "rate", "fleet", "config", "callback", "data", "card"}))
 		}
 		if err != nil {
 			for _, e := range unjoin(err) {

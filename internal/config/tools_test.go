@@ -177,6 +177,21 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 		{name: "rate with a key of another", yaml: "tools: [{name: a, kind: fake, rate: {per_second: 2, per_minute: 3}}]", want: []string{
 			"tools[0].rate.per_minute (f:1): unknown key",
 		}},
+		{name: "fleet is no section", yaml: "tools: [{name: a, kind: fake, fleet: 5}]", want: []string{
+			`tools[0].fleet (f:1): must be a section with slots or rate, not "5"`,
+		}},
+		{name: "zero fleet slots", yaml: "tools: [{name: a, kind: fake, fleet: {slots: 0}}]", want: []string{
+			"tools[0].fleet (f:1): slots: must be at least 1, not 0",
+		}},
+		{name: "too many fleet slots", yaml: "tools: [{name: a, kind: fake, fleet: {slots: 3000000000}}]", want: []string{
+			"tools[0].fleet (f:1): slots: must be between 1 and 1000000, not 3000000000",
+		}},
+		{name: "fleet rate without per_second", yaml: "tools: [{name: a, kind: fake, fleet: {rate: {burst: 2}}}]", want: []string{
+			"tools[0].fleet (f:1): rate.per_second: is missing",
+		}},
+		{name: "unknown fleet rate key", yaml: "tools: [{name: a, kind: fake, fleet: {rate: {per_second: 2, per_minute: 3}}}]", want: []string{
+			"tools[0].fleet.rate.per_minute (f:1): unknown key",
+		}},
 		{name: "callback is no section", yaml: "tools: [{name: a, kind: fake, callback: true}]", want: []string{
 			`tools[0].callback (f:1): must be a section with secrets and window, not "true"`,
 		}},
@@ -311,5 +326,16 @@ func TestARateReachesTheToolAndItsBurstIsASecondsWorth(t *testing.T) {
 		if made, _ := reg.Get("a"); made.Rate != want {
 			t.Errorf("%s became %+v", written, made.Rate)
 		}
+	}
+}
+
+func TestFleetLimitsReachTheTool(t *testing.T) {
+	t.Parallel()
+	reg, faults := build1(t, "tools: [{name: a, kind: fake, fleet: {slots: 7, rate: {per_second: 2.5}}, config: {url: x}}]")
+	if len(faults) > 0 {
+		t.Fatal(faults)
+	}
+	if made, _ := reg.Get("a"); made.Fleet != (tools.Fleet{Slots: 7, Rate: tools.Rate{PerSecond: 2.5, Burst: 3}}) {
+		t.Errorf("got %+v", made.Fleet)
 	}
 }

@@ -25,6 +25,8 @@ type toolRow struct {
 
 	Ledger   store.Ledger
 	Activity store.ToolActivity
+	// Bottleneck is the limit that keeps its operations waiting, if any.
+	Bottleneck store.ToolLimit
 }
 
 // tools shows those of the configuration, and those that the ledger knows besides.
@@ -34,6 +36,10 @@ func (c *Console) tools(q *request) error {
 		return err
 	}
 	activity, err := c.Control.ToolActivity(q.Context())
+	if err != nil {
+		return err
+	}
+	bottlenecks, err := c.Control.Bottlenecks(q.Context())
 	if err != nil {
 		return err
 	}
@@ -49,6 +55,9 @@ func (c *Console) tools(q *request) error {
 	}
 	for _, a := range activity {
 		row(a.Tool).Activity = a
+	}
+	for _, b := range bottlenecks {
+		row(b.Tool).Bottleneck = b.Limit
 	}
 	for name, l := range c.samples.now().ByTool {
 		if name != "" {

@@ -45,6 +45,7 @@ type plainQueries interface {
 	Search(ctx context.Context, text string) ([]store.Hit, error)
 	ListQueues(ctx context.Context) ([]store.QueueView, error)
 	ToolPauses(ctx context.Context) ([]store.ToolPause, error)
+	Bottlenecks(ctx context.Context) ([]store.Bottleneck, error)
 	ToolActivity(ctx context.Context) ([]store.ToolActivity, error)
 	WorkerLoads(ctx context.Context) ([]store.WorkerLoad, error)
 	FleetSessions(ctx context.Context) ([]store.Session, error)

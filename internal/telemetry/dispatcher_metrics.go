@@ -17,6 +17,7 @@ type Dispatcher struct {
 	paused  *prometheus.CounterVec
 	pause   *prometheus.CounterVec
 	held    *prometheus.CounterVec
+	limited *prometheus.CounterVec
 	results prometheus.Gauge
 	bytes   prometheus.Gauge
 }
@@ -39,6 +40,9 @@ func NewDispatcher(r prometheus.Registerer, toolNames ...string) *Dispatcher {
 			"Total duration of a tool's automatic pauses. The rate is the fraction of time spent paused.", "tool"),
 		held: counters(r, prefix+"tool_rate_wait_seconds_total",
 			"Total time spent waiting for a tool's rate limit. A rate near 1 means that the limit restricts throughput.", "tool"),
+		limited: counters(r, prefix+"tool_limit_wait_seconds_total",
+			"Total time in which a limit let no further call of a tool start: slots, rate, dispatcher.slots, fleet.slots "+
+				"or fleet.rate. A rate near 1 while operations wait identifies the bottleneck.", "tool", "limit"),
 		results: gauge(r, prefix+"result_backlog",
 			"Responses waiting to be stored in the database. A crash would make their operations unknown."),
 		bytes: gauge(r, prefix+"result_backlog_bytes",
@@ -73,6 +77,11 @@ func (d *Dispatcher) Paused(tool string, pause time.Duration) {
 // Held counts how long a tool's rate held it back.
 func (d *Dispatcher) Held(tool string, waited time.Duration) {
 	d.held.WithLabelValues(tool).Add(waited.Seconds())
+}
+
+// Limited counts how long a limit held a tool back.
+func (d *Dispatcher) Limited(tool, limit string, waited time.Duration) {
+	d.limited.WithLabelValues(tool, limit).Add(waited.Seconds())
 }
 
 // Backlog sets how much waits to be written.

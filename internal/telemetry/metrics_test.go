@@ -39,6 +39,7 @@ func everything(t *testing.T) (*prometheus.Registry, []string) {
 	d.Waited("charge", time.Second)
 	d.Late("charge")
 	d.Paused("charge", time.Second)
+	d.Limited("charge", "slots", time.Second)
 	d.Backlog(1, 2)
 	c := NewContract(base, "identity", "gate")
 	c.Looked(map[string]string{"gate": "drill"}, "no_dispatch", 3, time.Now())

@@ -95,7 +95,7 @@ BEGIN
   PERFORM supersede(ARRAY[p_id], ARRAY[v_version], jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at);
   INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body,
                                status, capabilities, registered_incarnation, registered_epoch, hold, resource_key,
-                               intent_key, created_at, updated_at)
+                               intent_key, created_at, updated_at, lane)
   -- Not an older fence than that of anything the run has sent meanwhile.
   VALUES (v_new, v_op.run_id, v_op.step_id, v_version, v_op.tool_name, p_new_digest, p_body, 'prepared',
           v_op.capabilities, (SELECT g.incarnation FROM database_gate g),
@@ -104,7 +104,7 @@ BEGIN
                     OR (v_op.capabilities ->> 'approval')::boolean THEN 'approval' END,
           CASE WHEN v_op.capabilities ? 'resource_key' THEN resource_of(v_op.capabilities, p_body) END,
           CASE WHEN v_op.capabilities ? 'intent_key' THEN named_in(v_op.capabilities ->> 'intent_key', p_body) END,
-          v_at, v_at);
+          v_at, v_at, lane_of(v_run.priority, v_run.tenant_id));
   IF v_op.capabilities ? 'intent_key' THEN
     PERFORM hold_doubled_intents(ARRAY[v_new], v_at);
   END IF;

@@ -26,13 +26,14 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
     FROM digest, archived_runs r WHERE r.task_id = p_task
   ), operation AS (
     SELECT o.operation_id, row_to_json(o) AS content,
-      ROW(o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest, o.request_body,
+      left(ROW(o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest, o.request_body,
           o.created_at, o.registered_incarnation, o.registered_epoch, o.capabilities, o.resource_key, o.intent_key,
           o.status, o.dispatch_owner, o.dispatch_until, o.remote_id, o.result, o.revision, o.amended_version,
           o.updated_at, o.hold, o.approved_until, o.attempts, o.first_send_at, o.last_send_until, o.unknown_since,
           o.next_attempt_at, o.rounds, o.reconcile_owner, o.reconcile_until, o.attention, o.settled_at,
-          o.resolved_by)::text AS line
-    FROM run JOIN archived_operations o ON o.run_id = run.run_id
+          o.resolved_by)::text, -1)
+      || CASE WHEN digest.version >= 2 THEN ',' || substr(ROW(o.lane)::text, 2) ELSE ')' END AS line
+    FROM digest, run JOIN archived_operations o ON o.run_id = run.run_id
   ), line AS (
     SELECT 'run' AS kind, run.content, run.line FROM run
     UNION ALL SELECT 'step', row_to_json(j),

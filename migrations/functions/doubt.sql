@@ -63,6 +63,27 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
 
+-- due_tools returns the tools that have an unknown operation due, with one index probe for each
+-- tool that has any scheduled.
+CREATE OR REPLACE FUNCTION leasehold.due_tools() RETURNS SETOF text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  v_tool text := '';
+  v_due  timestamptz;
+BEGIN
+  LOOP
+    SELECT o.tool_name, o.next_attempt_at INTO v_tool, v_due FROM tool_operations o
+    WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL AND o.tool_name > v_tool
+    ORDER BY o.tool_name, o.next_attempt_at LIMIT 1;
+    EXIT WHEN NOT FOUND;
+    IF v_due <= now() THEN
+      RETURN NEXT v_tool;
+    END IF;
+  END LOOP;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.due_tools TO leasehold_reconciler;
+
 CREATE OR REPLACE FUNCTION leasehold.capability_ms(p_capabilities jsonb, p_key text) RETURNS interval
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce((p_capabilities ->> p_key)::bigint, 0) * interval '1 millisecond' $$;

@@ -99,6 +99,10 @@ CREATE OR REPLACE TRIGGER run_waits_untruncated BEFORE TRUNCATE ON leasehold.run
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER tool_state_untruncated BEFORE TRUNCATE ON leasehold.tool_state
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER tool_usage_untruncated BEFORE TRUNCATE ON leasehold.tool_usage
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER tool_bottlenecks_untruncated BEFORE TRUNCATE ON leasehold.tool_bottlenecks
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER queue_canaries_untruncated BEFORE TRUNCATE ON leasehold.queue_canaries
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER queue_pauses_untruncated BEFORE TRUNCATE ON leasehold.queue_pauses

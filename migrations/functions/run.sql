@@ -300,12 +300,13 @@ BEGIN
     IF cardinality(p_op_id) > 0 THEN
       INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest,
                                    request_body, status, capabilities, registered_incarnation, registered_epoch,
-                                   hold, resource_key, intent_key, created_at, updated_at)
+                                   hold, resource_key, intent_key, created_at, updated_at, lane)
       SELECT o.id, p_run[o.item], o.step_id, o.version, o.tool, o.digest, o.body, 'prepared',
              o.capabilities, (SELECT g.incarnation FROM database_gate g), p_epoch[o.item],
              CASE WHEN (o.capabilities ->> 'approval')::boolean THEN 'approval' ELSE o.hold END,
              CASE WHEN o.capabilities ? 'resource_key' THEN resource_of(o.capabilities, o.body) END,
-             CASE WHEN o.capabilities ? 'intent_key' THEN named_in(o.capabilities ->> 'intent_key', o.body) END, v_at, v_at
+             CASE WHEN o.capabilities ? 'intent_key' THEN named_in(o.capabilities ->> 'intent_key', o.body) END, v_at, v_at,
+             (SELECT lane_of(r.priority, r.tenant_id) FROM agent_runs r WHERE r.run_id = p_run[o.item])
       FROM unnest(p_op_item, p_op_id, p_op_step, p_op_version, p_op_tool, p_op_digest, p_op_body,
                   p_op_capabilities, p_op_hold)
              AS o(item, id, step_id, version, tool, digest, body, capabilities, hold)

@@ -69,16 +69,19 @@ DECLARE
   v_held   bigint;
   v_until  timestamptz;
   v_tenant text[];
+  v_rank   integer[];  -- each run's priority
   v_at     timestamptz;
   v_ending uuid[] := '{}';
 BEGIN
-  SELECT count(*), min(least(h.expires_at, h.deadline)), array_agg(h.tenant_id ORDER BY q.i) INTO v_held, v_until, v_tenant
+  SELECT count(*), min(least(h.expires_at, h.deadline)), array_agg(h.tenant_id ORDER BY q.i),
+         array_agg(h.priority ORDER BY q.i)
+  INTO v_held, v_until, v_tenant, v_rank
   FROM unnest(p_run, p_owner, p_epoch, p_expected, p_kind, p_ttl_ms) WITH ORDINALITY
          AS q(run_id, owner, epoch, expected, kind, ttl_ms, i)
   -- OFFSET 0: by key, each in a query of its own. Otherwise the planner may look for
   -- one run among all that are running.
   CROSS JOIN LATERAL (
-    SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision, r.resumed_from, r.tenant_id, r.deadline
+    SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision, r.resumed_from, r.tenant_id, r.priority, r.deadline
     FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
     WHERE l.run_id = q.run_id OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h
   WHERE h.owner = q.owner AND h.epoch = q.epoch AND h.status = 'running' AND h.revision = q.expected
@@ -126,9 +129,10 @@ BEGIN
   END IF;
   IF cardinality(p_op_id) > 0 THEN
     INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body,
-                                 status, capabilities, registered_incarnation, registered_epoch, hold, created_at, updated_at)
+                                 status, capabilities, registered_incarnation, registered_epoch, hold, created_at, updated_at, lane)
     SELECT o.id, p_run[o.item], o.step_id, 1, o.tool, o.digest, o.body,
-           'prepared', o.capabilities, g.incarnation, p_epoch[o.item], o.hold, v_at, v_at
+           'prepared', o.capabilities, g.incarnation, p_epoch[o.item], o.hold, v_at, v_at,
+           lane_of(v_rank[o.item], v_tenant[o.item])
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_digest, p_op_body, p_op_capabilities, p_op_hold)
            AS o(item, id, step_id, tool, digest, body, capabilities, hold), database_gate g;
   END IF;

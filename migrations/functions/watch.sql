@@ -60,15 +60,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
-DECLARE
-  v_doubts boolean := false;
 BEGIN
-  FOR i IN 1 .. cardinality(p_tools) LOOP
-    v_doubts := v_doubts OR EXISTS (
-      SELECT FROM tool_operations o
-      WHERE o.status = 'unknown' AND o.tool_name = p_tools[i] AND o.next_attempt_at <= now()
-      ORDER BY o.next_attempt_at LIMIT 1);
-  END LOOP;
   RETURN QUERY SELECT
     EXISTS (SELECT FROM tool_operations o
             WHERE o.status = 'dispatching' AND o.dispatch_until <= now() ORDER BY o.dispatch_until LIMIT 1),
@@ -77,7 +69,7 @@ BEGIN
             WHERE l.owner IS NOT NULL AND l.expires_at <= now()
               AND NOT EXISTS (SELECT FROM run_queue q WHERE q.run_id = l.run_id OFFSET 0))
       OR ((SELECT min(r.deadline) FROM agent_runs r WHERE r.finished_at IS NULL) <= now()) IS TRUE,
-    v_doubts,
+    ARRAY(SELECT due_tools()) && p_tools,
     (SELECT milliseconds(clock_timestamp() - min(s.since)) FROM silent_sessions() s),
     clock_timestamp();
 END $$;
@@ -103,7 +95,7 @@ SET statement_timeout = '5s' AS $$
     SELECT count(*) AS n, milliseconds(clock_timestamp() - min(x.updated_at)) AS oldest
     FROM (SELECT o.updated_at FROM tool_operations o
           WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = tool.name
-          ORDER BY o.updated_at LIMIT 10000) x) p
+          ORDER BY o.lane, o.updated_at LIMIT 10000) x) p
   WHERE tool.name IS NOT NULL
   UNION ALL
   SELECT 'unknown', o.tool_name, count(*), milliseconds(clock_timestamp() - min(o.unknown_since)),

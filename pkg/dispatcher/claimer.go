@@ -21,9 +21,24 @@ func (d *Dispatcher) intake(flights *sending.Flights) sending.Intake {
 		Take: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 			return d.claim(ctx, offer, flights)
 		},
+		Find:   d.finder(),
+		Linger: true,
 		Hint:   d.hint,
 		Beat:   func() { d.hooks.Beat("claim") },
 		Logger: d.log,
+	}
+}
+
+// finder returns the query for tools with work, or nil if the store has none.
+func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
+	st, ok := d.store.(ToolFinder)
+	if !ok {
+		return nil
+	}
+	return func(ctx context.Context) ([]string, error) {
+		call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
+		defer stop()
+		return st.PreparedTools(call)
 	}
 }
 
@@ -31,7 +46,9 @@ func (d *Dispatcher) intake(flights *sending.Flights) sending.Intake {
 // confirmed to us. The call does not end with ctx: giving up on a claim that
 // may have been committed leaves its operations to run out, for nothing.
 func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, flights *sending.Flights) (map[string]int, error) {
-	request := store.ClaimRequest{Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL}
+	request := store.ClaimRequest{
+		Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL, Limits: d.fleet, Limited: d.slots.Defer,
+	}
 	// From before the call: the database counts from a later instant.
 	began := protocol.Now()
 	claimed, err := sending.Confirm(ctx, d.cfg.ClaimTTL, func(repeat bool) ([]store.ClaimedOperation, error) {

@@ -27,6 +27,7 @@ type Dispatcher struct {
 	pauser *sending.Pauser
 	writer *ledgerwriter.Writer[result]
 	hint   chan struct{}
+	fleet  map[string]store.FleetLimits
 	// backlogged is set while claiming waits for results to be stored.
 	backlogged atomic.Bool
 }
@@ -39,7 +40,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	}
 	d := &Dispatcher{
 		cfg: cfg, store: st, tools: reg, hooks: hooks.orNothing(), log: log,
-		hint: make(chan struct{}, 1),
+		hint: make(chan struct{}, 1), fleet: sending.FleetLimits(reg),
 	}
 	d.slots = sending.NewSlots(reg, cfg.Slots).Paced(reg, d.hooks.Held)
 	d.pauser = sending.NewPauser(sending.PauserConfig{
@@ -73,6 +74,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		}
 	})
 	helpers.Go(func() { d.listen(ctx) })
+	helpers.Go(func() { d.reportBottlenecks(ctx) })
 
 	d.intake(flights).Run(ctx)
 
@@ -93,10 +95,22 @@ func (d *Dispatcher) wake() {
 // listen turns hints into wake-ups. It is a courtesy: without it, or with a
 // pooler that does not carry LISTEN, polling finds the same work.
 func (d *Dispatcher) listen(ctx context.Context) {
+	named := make(map[string][]string) // two tools may share a name in notifications
+	for _, tool := range d.tools.Names() {
+		name := store.ToolHintName(tool)
+		named[name] = append(named[name], tool)
+	}
 	for failures := 1; ctx.Err() == nil; failures++ {
-		err := d.store.Listen(ctx, store.ChannelOperations, func(store.Hint) {
+		err := d.store.Listen(ctx, store.ChannelOperations, func(h store.Hint) {
 			failures = 0
-			d.wake()
+			if h.Any() {
+				d.wake()
+			}
+			for name := range h.Names() {
+				for _, tool := range named[name] {
+					d.slots.Wake(tool)
+				}
+			}
 		})
 		pause := backoff.Delay(d.cfg.Poll, time.Minute, failures)
 		if errors.Is(err, store.ErrNoHints) { // the store has said so

@@ -27,6 +27,8 @@ type Hooks struct {
 	Flushed func(n int, took time.Duration, err error)
 	// Backlog: how much waits to be written.
 	Backlog func(results, bytes int)
+	// Limited: no call of the tool could start for d. limit is a store.ToolLimit.
+	Limited func(tool, limit string, d time.Duration)
 }
 
 // orNothing returns h with every nil field replaced by one that does nothing.
@@ -60,6 +62,9 @@ func (h Hooks) orNothing() Hooks {
 	}
 	if h.Backlog == nil {
 		h.Backlog = func(int, int) {}
+	}
+	if h.Limited == nil {
+		h.Limited = func(string, string, time.Duration) {}
 	}
 	return h
 }

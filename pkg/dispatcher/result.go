@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -27,6 +28,8 @@ type result struct {
 	store.OperationResult
 
 	tool string
+	// frees is set if storing the result frees a resource or a fleet slot.
+	frees bool
 	// reduced: it was refused in full and has been stripped of its material.
 	reduced bool
 }
@@ -42,6 +45,7 @@ func (d *Dispatcher) writerConfig() ledgerwriter.Config[result] {
 		Backoff: func(n int) time.Duration {
 			return backoff.Delay(20*time.Millisecond, 2*time.Second, n)
 		},
+		Linger:   sending.Linger,
 		MaxItems: batchResults,
 		MaxBytes: batchBytes,
 		Timeout:  d.cfg.StoreTimeout,
@@ -71,6 +75,9 @@ func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 		d.wake()
 	}
 	if err == nil {
+		if r.frees {
+			d.slots.Release(r.tool)
+		}
 		if r.Status == protocol.OperationUnknown {
 			d.hooks.Unknown(r.tool)
 		}

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"time"
@@ -34,7 +35,8 @@ func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadli
 		"run_id", op.RunID, "operation_id", op.Claim.OperationID,
 		"owner", op.Claim.Owner, "revision", op.Claim.Revision)
 
-	d.writer.Add(result{tool: op.Tool, OperationResult: store.OperationResult{
+	frees := d.fleet[op.Tool].Slots > 0 || bytes.Contains(op.Capabilities, []byte(`"resource_key"`))
+	d.writer.Add(result{tool: op.Tool, frees: frees, OperationResult: store.OperationResult{
 		Claim:       op.Claim,
 		Call:        protocol.NewCallID(),
 		Digest:      op.Digest,

@@ -23,3 +23,16 @@ type Store interface {
 	// Listen calls f for each hint until ctx ends or the connection is lost.
 	Listen(ctx context.Context, channel string, f func(store.Hint)) error
 }
+
+// ToolFinder is optional for a [Store]. Without it, a poll asks for every tool, in
+// several claims if necessary.
+type ToolFinder interface {
+	// PreparedTools returns the tools that have operations waiting for a claim.
+	PreparedTools(ctx context.Context) ([]string, error)
+}
+
+// BottleneckReporter is optional for a [Store]. Without it, the console shows no bottlenecks.
+type BottleneckReporter interface {
+	// ReportBottlenecks records for ttl which limit holds each tool back.
+	ReportBottlenecks(ctx context.Context, byTool map[string]store.ToolLimit, ttl time.Duration) error
+}

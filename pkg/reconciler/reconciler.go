@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -26,6 +27,9 @@ type Reconciler struct {
 	pauser *sending.Pauser
 	writer *ledgerwriter.Writer[conclusion]
 	hint   chan struct{}
+	fleet  map[string]store.FleetLimits
+	// limiter is not nil if fleet has an entry.
+	limiter FleetLimiter
 
 	claimsDue, leasesDue, doubtsDue, clockSet *due
 	schedulesDue                              *due
@@ -44,6 +48,10 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		slots: sending.NewSlots(reg, cfg.Slots), hint: make(chan struct{}, 1),
 		claimsDue: newDue(), leasesDue: newDue(), doubtsDue: newDue(), clockSet: newDue(),
 		schedulesDue: newDue(), pollDue: newDue(),
+	}
+	r.fleet = sending.FleetLimits(reg)
+	if r.limiter, _ = st.(FleetLimiter); r.limiter == nil && len(r.fleet) > 0 {
+		return nil, fmt.Errorf("reconciler: a tool has fleet limits, but the store %T does not implement FleetLimiter", st)
 	}
 	r.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:   st.PauseTool,

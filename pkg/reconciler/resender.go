@@ -5,8 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
@@ -14,8 +16,11 @@ import (
 // resend sends the operation once more, under its own id, if the database
 // grants it.
 func (r *Reconciler) resend(ctx context.Context, q inquiry, step tools.Step, request tools.Request) (conclusion, bool) {
-	granted := protocol.Now()
-	claim, refused := r.grant(ctx, q, "sending again", r.store.GrantResend)
+	granted, ask := protocol.Now(), r.store.GrantResend
+	if limits, ok := r.fleet[q.doubt.Tool]; ok {
+		ask = r.askWithin(limits, &granted)
+	}
+	claim, refused := r.grant(ctx, q, "sending again", ask)
 	if refused != nil {
 		refused.conclusion.Attention = step.Attention
 		return refused.conclusion, refused.ours
@@ -39,6 +44,29 @@ func (r *Reconciler) resend(ctx context.Context, q inquiry, step tools.Step, req
 	return c, true
 }
 
+// askForGrant is a store method that grants a resend or a cancellation.
+type askForGrant = func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error)
+
+// fleetRetry must be well below the second for which a refusal reserves room.
+const fleetRetry = 100 * time.Millisecond
+
+// askWithin asks for a resend within fleet-wide limits. While they leave no room, it asks
+// again for a short time. Each refusal proves that the grant begins later, and moves granted.
+func (r *Reconciler) askWithin(limits store.FleetLimits, granted *protocol.Instant) askForGrant {
+	// It ends before the call times out, which would leave the outcome unknown.
+	patience := min(r.cfg.StoreTimeout/2, r.cfg.ClaimTTL/4)
+	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
+		for began := protocol.Now(); ; sending.Sleep(ctx, backoff.Spread(fleetRetry)) {
+			asked := protocol.Now()
+			claim, err := r.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
+			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= patience {
+				return claim, err
+			}
+			*granted = asked
+		}
+	}
+}
+
 // refusal is how a round ends whose grant was not given. ours is false if the
 // doubt is in other hands: then there is nothing to write.
 type refusal struct {
@@ -48,8 +76,7 @@ type refusal struct {
 
 // grant asks the database for the right to approach the tool once more.
 func (r *Reconciler) grant(
-	ctx context.Context, q inquiry, what string,
-	ask func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error),
+	ctx context.Context, q inquiry, what string, ask askForGrant,
 ) (protocol.Claim, *refusal) {
 	// The database recognises a repeated call by its id.
 	id := protocol.NewCallID()

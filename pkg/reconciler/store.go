@@ -44,3 +44,19 @@ type Store interface {
 	// LedgerStats measures the ledger.
 	LedgerStats(ctx context.Context) (store.LedgerStats, error)
 }
+
+// ToolFinder is optional for a [Store]. Without it, a poll asks for every tool, in
+// several calls if necessary.
+type ToolFinder interface {
+	// DueTools returns the tools that have an unknown operation due.
+	DueTools(ctx context.Context) ([]string, error)
+}
+
+// FleetLimiter is required of a [Store] if a tool has fleet-wide limits.
+type FleetLimiter interface {
+	// GrantLimitedResend is GrantResend within l. If l leaves no room, the error wraps
+	// store.ErrFleetLimit.
+	GrantLimitedResend(
+		ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration, l store.FleetLimits,
+	) (protocol.Claim, error)
+}

@@ -22,11 +22,29 @@ func (r *Reconciler) intake(flights *sending.Flights) sending.Intake {
 		Poll:  r.cfg.Poll,
 		Full:  r.full,
 		Hint:  r.hint,
+		Find:  r.finder(),
 		Take: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 			return r.take(ctx, offer, flights)
 		},
 		Beat:   func() { r.hooks.Beat("take doubts") },
 		Logger: r.log,
+	}
+}
+
+// finder returns the query for tools with due operations, or nil if the store has none.
+func (r *Reconciler) finder() func(context.Context) ([]string, error) {
+	st, ok := r.store.(ToolFinder)
+	if !ok {
+		return nil
+	}
+	return func(ctx context.Context) ([]string, error) {
+		call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
+		defer stop()
+		names, err := st.DueTools(call)
+		if len(names) > 0 {
+			r.doubtsDue.tell()
+		}
+		return names, err
 	}
 }
 
@@ -43,7 +61,7 @@ func (r *Reconciler) take(ctx context.Context, offer map[string]int, flights *se
 	stop()
 	told := protocol.Now()
 	r.hooks.Taken(len(doubts), asked.Elapsed(), err)
-	if err != nil || len(doubts) > 0 {
+	if err != nil || len(doubts) > 0 || r.slots.Unasked() {
 		r.doubtsDue.tell() // there may be more
 	}
 	if err != nil {

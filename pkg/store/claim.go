@@ -1,10 +1,8 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,159 +12,120 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// lowWater remembers, for each tool, how far claims have come, so that a claim
-// steps over the dead index entries behind it. A commit may become visible with an
-// older time than what was claimed meanwhile: the bound keeps a slack for the time
-// that a commit usually takes, a larger one now and then, and a claim without a
-// bound more rarely still. A commit that took longer than the slack delays its own
-// operation until the next of these, and nothing else.
-type lowWater struct {
-	mu    sync.Mutex // guards tools
-	tools map[string]mark
-}
-
-type mark struct {
-	claimed time.Time    // newest prepared_at claimed (database clock)
-	swept   [2]time.Time // last claim with each of sweeps (our clock; only its age is used)
-	// The tool takes one operation at a time of each resource: older ones wait behind
-	// the mark for their turn, which must not wait for a sweep.
-	serial bool
-}
-
-// slack is for every claim. At 10,000 operations a second it is 1,000 dead entries
-// that nothing removes while a forgotten transaction holds an old snapshot.
-const slack = 100 * time.Millisecond
-
-// serialSlack is for every claim of a tool that is serial.
-const serialSlack = time.Minute
-
-// sweeps are made this often, the first that is due, with this slack; 0: no bound.
-var sweeps = [2]struct{ every, slack time.Duration }{
-	{10 * time.Second, 0},
-	{500 * time.Millisecond, 5 * time.Second},
-}
-
-func newLowWater() *lowWater { return &lowWater{tools: make(map[string]mark)} }
-
-// since returns the lower bound for the next claim of a tool.
-func (l *lowWater) since(tool string) time.Time {
-	now := time.Now() //nolint:forbidigo // ages, on our own clock
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	m := l.tools[tool]
-	if m.claimed.IsZero() {
-		return time.Unix(0, 0)
-	}
-	for i, s := range sweeps {
-		if now.Sub(m.swept[i]) < s.every {
-			continue
-		}
-		for ; i < len(sweeps); i++ { // a wider sweep is a narrower one, too
-			m.swept[i] = now
-		}
-		l.tools[tool] = m
-		if s.slack == 0 {
-			return time.Unix(0, 0)
-		}
-		return m.claimed.Add(-max(s.slack, m.slack()))
-	}
-	return m.claimed.Add(-m.slack())
-}
-
-func (m mark) slack() time.Duration {
-	if m.serial {
-		return serialSlack
-	}
-	return slack
-}
-
-func (l *lowWater) advance(tool string, preparedAt time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if m := l.tools[tool]; preparedAt.After(m.claimed) {
-		m.claimed = preparedAt
-		l.tools[tool] = m
-	}
-}
-
-// serial notes that older operations of the tool may wait for their turn.
-func (l *lowWater) serial(tool string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	m := l.tools[tool]
-	m.serial = true
-	l.tools[tool] = m
-}
-
 // -- name: ClaimOperations
 const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name,
-    request_digest, attempts, first_send_at, remote_id, prepared_at, waited_ms, registered_incarnation, registered_epoch,
-    request_body, capabilities
-  FROM leasehold.claim_operations($1, $2, $3, $4, $5, $6)`
+    request_digest, attempts, first_send_at, remote_id, waited_ms, registered_incarnation, registered_epoch,
+    request_body, capabilities, lane, lane_head, limited_by, retry_ms
+  FROM leasehold.claim_operations_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`
 
 // -- name: ReadClaimed
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
 
 // ClaimOperations claims at most r.Slots[tool] operations of each tool, 100 in
-// all. The claim is committed when it returns; the bodies are read afterwards,
+// all. Lower priority values go first, the tenants of one priority take turns, and
+// each tenant's oldest operation goes first.
+//
+// The claim is committed when it returns; the bodies are read afterwards,
 // without a lock. After ErrOutcomeUnknown, repeat the request with Recover set;
 // otherwise what it claimed expires unsent and becomes unknown.
 func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedOperation, error) {
-	var (
-		tools = []string{} // never NULL
-		slots []int32
-		since []time.Time
-	)
-	for tool, n := range r.Slots {
-		if n > 0 && !r.Recover {
-			tools, slots = append(tools, tool), append(slots, int32(n))
-			since = append(since, s.marks.since(tool))
-		}
-	}
-	if len(tools) == 0 && !r.Recover {
+	c := s.claimColumnsOf(r)
+	if len(c.tools) == 0 && !r.Recover {
 		return nil, nil
 	}
 	replyLost := r.Recover
 	owner := r.Owner.String()
-	list, err := query(doubting(ctx, &replyLost), s.pool, true, "claim operations", func(attempt int) (string, []any) {
-		return claimOperationsSQL, []any{owner, tools, slots, since, r.TTL.Milliseconds(), r.Recover || attempt > 0}
-	}, func(row pgx.CollectableRow) (ClaimedOperation, error) {
-		op, prepared, err := scanClaimed(row, r.Owner)
-		// A recovered row has the time of its claim, which would skip older prepared rows.
-		if err == nil && !replyLost {
-			s.marks.advance(op.Tool, prepared)
+	rows, err := query(doubting(ctx, &replyLost), s.pool, true, "claim operations", func(attempt int) (string, []any) {
+		return claimOperationsSQL, []any{
+			owner, orEmpty(c.tools), c.slots, r.TTL.Milliseconds(), r.Recover || attempt > 0,
+			c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts,
 		}
-		return op, err
-	})
-	if err != nil || len(list) == 0 {
+	}, scanClaimRow)
+	if err != nil {
 		return nil, err
+	}
+	var list []ClaimedOperation
+	for _, row := range rows {
+		if row.op.Claim.OperationID == "" {
+			if r.Limited != nil {
+				r.Limited(row.op.Tool, ToolLimit(row.limit.String), millis(row.retryMS.Int64))
+			}
+			continue
+		}
+		if row.lane.Valid { // a recovered claim has none
+			s.marks.served(row.op.Tool, row.lane.String, row.head.Time)
+		}
+		row.op.Claim.Owner = r.Owner
+		list = append(list, row.op)
 	}
 	list, err = s.readBodies(ctx, owner, list)
 	if err != nil {
 		return nil, fmt.Errorf("claim operations: %w: %w", protocol.ErrOutcomeUnknown, err)
 	}
-	for _, op := range list {
-		if bytes.Contains(op.Capabilities, []byte(`"resource_key"`)) {
-			s.marks.serial(op.Tool)
-		}
-	}
 	return list, nil
 }
 
-func scanClaimed(row pgx.CollectableRow, owner protocol.Owner) (ClaimedOperation, time.Time, error) {
+// claimColumns holds the array arguments of claim_operations_v2.
+type claimColumns struct {
+	tools                   []string
+	slots                   []int32
+	lanes                   laneColumns
+	fleetSlots, fleetBursts []int32
+	fleetRates              []float64
+}
+
+func (s *Store) claimColumnsOf(r ClaimRequest) (c claimColumns) {
+	for tool, n := range r.Slots {
+		if n <= 0 || r.Recover {
+			continue
+		}
+		c.tools, c.slots = append(c.tools, tool), append(c.slots, int32(n))
+		s.marks.appendTo(&c.lanes, tool)
+		if len(r.Limits) > 0 {
+			l := r.Limits[tool]
+			c.fleetSlots, c.fleetBursts = append(c.fleetSlots, int32(l.Slots)), append(c.fleetBursts, l.burst())
+			c.fleetRates = append(c.fleetRates, l.PerSecond)
+		}
+	}
+	return c
+}
+
+// claimRow is a claimed operation or, without an operation ID, a limit on op.Tool.
+type claimRow struct {
+	op          ClaimedOperation
+	lane, limit pgtype.Text
+	head        pgtype.Timestamptz
+	retryMS     pgtype.Int8
+}
+
+func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 	var (
-		op       = ClaimedOperation{Claim: protocol.Claim{Owner: owner}}
-		first    *time.Time
-		remote   *string
-		prepared time.Time
+		r        claimRow
+		op       = &r.op
+		first    pgtype.Timestamptz
+		remote   pgtype.Text
 		waitedMS int64
 	)
+	if row.RawValues()[0] == nil {
+		err := row.Scan(nil, nil, nil, nil, nil, &op.Tool, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, &r.limit, &r.retryMS)
+		return r, err
+	}
 	err := row.Scan((*string)(&op.Claim.OperationID), (*int64)(&op.Claim.Revision), (*uuid.UUID)(&op.RunID),
 		(*string)(&op.StepID), (*int32)(&op.EffectVersion), &op.Tool, &op.Digest, &op.Attempt, &first, &remote,
-		&prepared, &waitedMS, (*int64)(&op.Fence.Incarnation), (*int64)(&op.Fence.Epoch),
-		&op.Body, &op.Capabilities)
-	op.FirstSentAt, op.RemoteID, op.Waited = deref(first), deref(remote), millis(waitedMS)
-	return op, prepared, err
+		&waitedMS, (*int64)(&op.Fence.Incarnation), (*int64)(&op.Fence.Epoch),
+		&op.Body, &op.Capabilities, &r.lane, &r.head, &r.limit, &r.retryMS)
+	op.FirstSentAt, op.RemoteID, op.Waited = first.Time, remote.String, millis(waitedMS)
+	return r, err
+}
+
+// -- name: PreparedTools
+const preparedToolsSQL = `SELECT leasehold.prepared_tools()`
+
+// PreparedTools returns the tools that have operations waiting for a claim.
+func (s *Store) PreparedTools(ctx context.Context) ([]string, error) {
+	return query(ctx, s.pool, true, "list tools with prepared operations", func(int) (string, []any) {
+		return preparedToolsSQL, nil
+	}, pgx.RowTo[string])
 }
 
 // readBodies reads the requests that were too large to come with their claim.

@@ -33,6 +33,16 @@ func (s *Store) ExpireClaims(ctx context.Context, limit int) ([]ExpiredClaim, er
 	})
 }
 
+// -- name: DueTools
+const dueToolsSQL = `SELECT leasehold.due_tools()`
+
+// DueTools returns the tools that have an unknown operation due for reconciliation.
+func (s *Store) DueTools(ctx context.Context) ([]string, error) {
+	return query(ctx, s.pool, true, "list tools with due operations", func(int) (string, []any) {
+		return dueToolsSQL, nil
+	}, pgx.RowTo[string])
+}
+
 // -- name: TakeDoubts
 const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name, request_digest,
     attempts, first_send_at, remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,

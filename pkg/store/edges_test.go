@@ -80,6 +80,8 @@ func everything(t *testing.T) *bundle {
 	b.plant(spot{}, `INSERT INTO leasehold.failover_tasks SELECT task_id, 5 FROM leasehold.agent_tasks LIMIT 1`,
 		`UPDATE leasehold.database_gate SET incarnation = 5`,
 		`INSERT INTO leasehold.tool_state (tool_name, paused_until, reason) VALUES ('x', now(), 'x')`,
+		`INSERT INTO leasehold.tool_usage (tool_name) VALUES ('x')`,
+		`INSERT INTO leasehold.tool_bottlenecks VALUES ('x', 'slots', now())`,
 		`INSERT INTO leasehold.queue_canaries (queue, to_queue, share) VALUES ('x', 'y', 1)`,
 		`INSERT INTO leasehold.queue_pauses (queue, actor, reason) VALUES ('x', 'ann', 'x')`)
 	return b
@@ -208,17 +210,19 @@ func backwards(b *bundle) {
 
 // deletable names the tables whose rows may go as such, and why.
 var deletable = map[string]string{
-	"schedules":      "an operator deletes a schedule; the audit log says so",
-	"run_queue":      "a place in the queue is given up by the acquisition; it is no history",
-	"child_updates":  "an update is deleted when it is applied",
-	"run_slots":      "a slot is freed when its run has ended",
-	"slot_updates":   "an update is deleted when it is applied",
-	"run_waits":      "a wait ends; it is no history",
-	"tool_state":     "a pause is an advice to dispatchers; it is no history",
-	"run_blocks":     "the sweep removes finished runs; the journal has the history",
-	"queue_canaries": "a canary ends, and moves no task; the audit log says so",
-	"queue_pauses":   "somebody resumes the queue; the audit log says so",
-	"failover_tasks": "leasehold failover release ends the hold; the audit log says so",
+	"schedules":        "an operator deletes a schedule; the audit log says so",
+	"run_queue":        "a place in the queue is given up by the acquisition; it is no history",
+	"child_updates":    "an update is deleted when it is applied",
+	"run_slots":        "a slot is freed when its run has ended",
+	"slot_updates":     "an update is deleted when it is applied",
+	"run_waits":        "a wait ends; it is no history",
+	"tool_state":       "a pause is an advice to dispatchers; it is no history",
+	"run_blocks":       "the sweep removes finished runs; the journal has the history",
+	"queue_canaries":   "a canary ends, and moves no task; the audit log says so",
+	"queue_pauses":     "somebody resumes the queue; the audit log says so",
+	"failover_tasks":   "leasehold failover release ends the hold; the audit log says so",
+	"tool_usage":       "without its row, a tool has a full token bucket",
+	"tool_bottlenecks": "only the console reads it",
 }
 
 func removals(b *bundle) {

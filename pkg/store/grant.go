@@ -37,7 +37,7 @@ func (s *Store) GrantCancel(
 }
 
 func (s *Store) grant(
-	ctx context.Context, what, sql string, c protocol.Claim, call protocol.CallID, ttl time.Duration,
+	ctx context.Context, what, sql string, c protocol.Claim, call protocol.CallID, ttl time.Duration, more ...any,
 ) (protocol.Claim, error) {
 	type row struct {
 		Outcome  string
@@ -46,9 +46,9 @@ func (s *Store) grant(
 	}
 	verb := fmt.Sprintf("grant %s of %s", what, c.OperationID)
 	rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return sql, []any{
+		return sql, append([]any{
 			string(c.OperationID), c.Owner.String(), int64(c.Revision), uuid.UUID(call), ttl.Milliseconds(),
-		}
+		}, more...)
 	}, pgx.RowToStructByPos[row])
 	if err != nil {
 		return protocol.Claim{}, err
@@ -64,6 +64,8 @@ func (s *Store) grant(
 		return c, nil
 	case "not_allowed":
 		return protocol.Claim{}, fmt.Errorf("%s: %w: %s", verb, protocol.ErrNotAllowed, deref(r.Why))
+	case "limited":
+		return protocol.Claim{}, fmt.Errorf("%s: %w: %w: %s", verb, protocol.ErrNotAllowed, ErrFleetLimit, deref(r.Why))
 	case "missing":
 		return protocol.Claim{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	default:

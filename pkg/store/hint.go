@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ const (
 // Hint says that something may have happened, and perhaps to what. It is never
 // needed: whoever hears none finds the same by asking now and then.
 type Hint struct {
-	// named has a short digest of each operation that the hint is about; empty:
+	// named has a short digest of each operation or tool that the hint is about; empty:
 	// it may be about any.
 	named string
 }
@@ -50,9 +51,14 @@ const (
 )
 
 // HintName is what hints call an operation.
-func HintName(id protocol.OperationID) string {
+func HintName(id protocol.OperationID) string { return hintName(string(id)) }
+
+// ToolHintName is the name of a tool in notifications on ChannelOperations.
+func ToolHintName(tool string) string { return hintName(tool) }
+
+func hintName(subject string) string {
 	sum := fnv.New64a()
-	_, _ = io.WriteString(sum, string(id)) // a hash never fails
+	_, _ = io.WriteString(sum, subject) // a hash never fails
 	return base64.RawStdEncoding.EncodeToString(sum.Sum(nil))
 }
 
@@ -99,29 +105,33 @@ func newHinter(s *Store) *hinter {
 	return h
 }
 
-// sendAny asks for a hint soon that n things have happened, whatever they are.
-func (h *hinter) sendAny(channel string, n int) { h.ask(channel, n, nil) }
+// sendTools announces n new operations of the given tools. Without tools, it wakes
+// all dispatchers.
+func (h *hinter) sendTools(n int, tools []string) {
+	h.ask(ChannelOperations, n, mapSlice(tools, ToolHintName))
+}
 
 // send asks for a hint soon, about the given operations or, without any, about
 // anything. It never blocks and never fails.
 func (h *hinter) send(channel string, ids ...protocol.OperationID) {
-	h.ask(channel, max(1, len(ids)), ids)
+	h.ask(channel, max(1, len(ids)), mapSlice(ids, HintName))
 }
 
-func (h *hinter) ask(channel string, n int, ids []protocol.OperationID) {
+func (h *hinter) ask(channel string, n int, names []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return
 	}
 	w := h.wishes[channel]
-	w.any = w.any || len(ids) == 0 || len(w.named)+len(ids) > maxHinted
+	w.named = append(w.named, names...)
+	if channel == ChannelOperations { // tools repeat
+		slices.Sort(w.named)
+		w.named = slices.Compact(w.named)
+	}
+	w.any = w.any || len(names) == 0 || len(w.named) > maxHinted
 	if w.any {
 		w.named = nil
-	} else {
-		for _, id := range ids {
-			w.named = append(w.named, HintName(id))
-		}
 	}
 	h.wishes[channel] = w
 	h.asked += n

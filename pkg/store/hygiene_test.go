@@ -17,6 +17,7 @@ var dynamic = map[string]string{}
 // unpinned names the functions that have no search path of their own, and why. None
 // of them runs as the owner by itself, and each names its tables with their schema.
 var unpinned = map[string]string{
+	"lane_of":              "inlined into the insert of operations; reads no table",
 	"run_may_become":       "inlined into the trigger's expression; reads no table",
 	"operation_may_become": "inlined into the trigger's expression; reads no table",
 	"acts_twice":           "inlined into the trigger's expression; reads no table",

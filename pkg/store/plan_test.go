@@ -151,8 +151,8 @@ func TestAClaimReadsItsPartialIndexInOrderAndNeverSorts(t *testing.T) {
 	b := setup(t)
 	b.crowd(1000)
 	plan := b.explained(`SELECT operation_id FROM tool_operations WHERE status = 'prepared' AND hold IS NULL
-	    AND tool_name = 'pay' AND updated_at >= '2020-01-01' ORDER BY updated_at LIMIT 10 FOR NO KEY UPDATE SKIP LOCKED`)
-	if !strings.Contains(plan, "tool_operations_prepared_idx") || strings.Contains(plan, "Sort") {
+	    AND tool_name = 'pay' AND lane = '80000000default' AND updated_at >= '2020-01-01' ORDER BY updated_at LIMIT 10 FOR NO KEY UPDATE SKIP LOCKED`)
+	if !strings.Contains(plan, "tool_operations_lane_idx") || strings.Contains(plan, "Sort") {
 		t.Error(plan)
 	}
 	plan = b.explained(`SELECT operation_id FROM tool_operations WHERE status = 'dispatching' AND dispatch_until <= now()
@@ -181,7 +181,7 @@ func TestNoSearchConditionReadsTheClockForEveryRow(t *testing.T) {
 	for _, f := range b.column(`SELECT p.proname || ': ' || l FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace,
 	    regexp_split_to_table(p.prosrc, '\n') l WHERE n.nspname = 'leasehold'
 	    AND l ~ '(expires_at|dispatch_until|available_at|next_attempt_at)\s*[<>]=?\s*clock_timestamp' AND p.proname NOT IN
-	      ('held_runs', 'claim_operations')`) {
+	      ('held_runs', 'claim_operations_v2')`) {
 		t.Error(f)
 	}
 }

@@ -46,7 +46,7 @@ type Store struct {
 	hints  *hinter
 	heard  *hearing
 	probe  time.Duration // how often a silent listener is asked whether it lives
-	marks  *lowWater
+	marks  *laneMarks
 	swept  sweptTo
 	life   *life
 	logger *slog.Logger
@@ -69,7 +69,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, probe: listenProbe, marks: newLowWater(), life: newLife()}
+	s := &Store{logger: cfg.Logger, probe: listenProbe, marks: newLaneMarks(), life: newLife()}
 	var err error
 	if s.pool, err = s.openPool(ctx, cfg, cfg.MaxConns, cfg.AppName, nil); err != nil {
 		return nil, err

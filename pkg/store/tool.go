@@ -49,6 +49,6 @@ func (s *Store) ReleaseTool(ctx context.Context, tool string, by Actor) error {
 	if !rows[0] {
 		return fmt.Errorf("%s: %w: the tool is not paused", verb, protocol.ErrNotAllowed)
 	}
-	s.hints.send(ChannelOperations)
+	s.hints.sendTools(1, []string{tool})
 	return nil
 }

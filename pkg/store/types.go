@@ -281,6 +281,12 @@ type ClaimRequest struct {
 	TTL   time.Duration
 	// Recover returns the live claims of an earlier call's Owner and takes no more.
 	Recover bool
+	// Limits holds the fleet-wide limits of the tools that have any.
+	Limits map[string]FleetLimits
+	// Limited, if not nil, is called before the claim returns for each tool that Limits
+	// held back, with the time to wait before asking again. limit is empty if another
+	// process was claiming the tool at that moment.
+	Limited func(tool string, limit ToolLimit, retry time.Duration)
 }
 
 // ClaimedOperation is a claim and what is needed to send it.

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -147,18 +148,34 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 // once: each hint is a transaction.
 func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int64) ([]writeRow, error) {
 	rows, err := s.makeWrites(ctx, list, lockTimeoutMS)
-	registered := 0
+	var (
+		tools      []string
+		registered int
+		parked     bool
+	)
 	for _, r := range rows {
-		if r.Outcome == "ok" {
-			w := list[r.Item-1]
-			registered += len(w.Operations)
-			if w.Kind == WriteEvent || w.continues() {
-				s.hints.send(ChannelRuns) // it may have created a run
+		w := list[r.Item-1]
+		parked = parked || len(w.Wait.Operations) > 0
+		if r.Outcome != "ok" {
+			continue
+		}
+		registered += len(w.Operations)
+		for _, op := range w.Operations {
+			if !slices.Contains(tools, op.Tool) {
+				tools = append(tools, op.Tool)
 			}
 		}
+		if w.Kind == WriteEvent || w.continues() {
+			s.hints.send(ChannelRuns) // it may have created a run
+		}
 	}
-	if registered > 0 {
-		s.hints.sendAny(ChannelOperations, registered)
+	switch {
+	case parked:
+		// A park locks the awaited operations, so a claim may have skipped them. Their
+		// tools are not known here.
+		s.hints.sendTools(max(1, registered), nil)
+	case registered > 0:
+		s.hints.sendTools(registered, tools)
 	}
 	return rows, err
 }

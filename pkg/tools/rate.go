@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Rate limits how often one process calls a tool. The zero value is unlimited.
+// Rate limits how often a tool is called. The zero value is unlimited.
 type Rate struct {
 	// PerSecond is the average number of calls per second.
 	PerSecond float64 `yaml:"per_second"`

@@ -50,6 +50,8 @@ type Tool struct {
 	Rate Rate
 	// Guard applies the data policy. Nil means no policy.
 	Guard Guard
+	// Fleet holds optional limits across all processes.
+	Fleet Fleet
 }
 
 // Registry is the set of tools a process has. It is immutable once built and
@@ -128,6 +130,9 @@ func (t Tool) validate() error {
 	}
 	if err := t.Rate.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("rate.%w", err))
+	}
+	if err := t.Fleet.Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("fleet.%w", err))
 	}
 	if t.Adapter == nil {
 		errs = append(errs, errors.New("has no adapter"))

@@ -2,27 +2,29 @@ package main
 
 // claims: who may send.
 func claims() []mutant {
-	const claim = "FUNCTION leasehold.claim_operations("
+	const claim = "FUNCTION leasehold.claim_operations_v2("
+	const inLane = "FUNCTION leasehold.lock_in_lane("
+	const nextLane = "FUNCTION leasehold.next_lane("
 	const reread = "  CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r\n"
 	const live = " AND r.status IN ('pending','running')\n    AND (r.deadline IS NULL OR r.deadline > v_at)"
 	crossed := store("TestAClaimReadsTheRunAfterItHasTheOperation")
 	return []mutant{
 		{
 			"claim: resource in flight", "two operations on one real thing are in flight",
-			[]edit{{file: operationSQL, in: "FUNCTION leasehold.resource_is_free(", old: "SELECT NOT EXISTS", new: "SELECT true OR NOT EXISTS"}},
+			[]edit{{file: claimSQL, in: "FUNCTION leasehold.resource_is_free(", old: "SELECT NOT EXISTS", new: "SELECT true OR NOT EXISTS"}},
 			store("TestOfOneResourceOneOperationIsInFlight"),
 		},
 		{
 			"claim: resource lock", "two claims that cross take two operations on one real thing, or wait for each other",
 			[]edit{{
-				file: operationSQL, in: claim,
-				old: "pg_try_advisory_xact_lock(hashtextextended(o.tool_name || ' ' || o.resource_key, 0))\n                 AND ", new: "",
+				file: claimSQL, in: "FUNCTION leasehold.lock_resource(",
+				old: "NOT pg_try_advisory_xact_lock(hashtextextended(p_tool || ' ' || p_resource, 0))", new: "false",
 			}},
 			store("TestAClaimThatIsNotCommittedYetHasItsResourceAlready"),
 		},
 		{
 			"claim: resource twice in a batch", "one claim takes two operations on one real thing",
-			[]edit{{file: operationSQL, in: claim, old: "o.resource_key IS NULL OR NOT EXISTS (  -- the oldest", new: "true OR NOT EXISTS (  -- the oldest"}},
+			[]edit{{file: claimSQL, in: inLane, old: "    CONTINUE WHEN v_resource = ANY (p_seen);\n"}},
 			store("TestOfOneResourceOneOperationIsInFlight"),
 		},
 		{
@@ -38,8 +40,9 @@ func claims() []mutant {
 		{
 			"approval: time", "an approval of long ago is used",
 			[]edit{
-				{file: operationSQL, in: claim, old: " AND (o.approved_until IS NULL OR o.approved_until > now())"},
-				{file: operationSQL, in: claim, old: "    AND (o.approved_until IS NULL OR o.approved_until > v_at)\n"},
+				{file: claimSQL, in: nextLane, old: " AND (o.approved_until IS NULL OR o.approved_until > now())"},
+				{file: claimSQL, in: inLane, old: " AND (o.approved_until IS NULL OR o.approved_until > now())\n        AND o.resource_key", new: " AND o.resource_key"},
+				{file: claimSQL, in: claim, old: "\n    AND (o.approved_until IS NULL OR o.approved_until > v_at)"},
 			},
 			store("TestAnApprovalThatIsNotUsedInTimeIsNone"),
 		},
@@ -51,26 +54,26 @@ func claims() []mutant {
 		{
 			"claim: run's state", "an operation of a run that has ended is sent",
 			[]edit{
-				{file: operationSQL, in: claim, old: reread},
-				{file: operationSQL, in: claim, old: live},
+				{file: claimSQL, in: claim, old: reread},
+				{file: claimSQL, in: claim, old: live},
 			},
 			crossed,
 		},
 		{
 			"claim: run read after the lock", "the join of the textbook reads the run before the operation is locked",
 			[]edit{
-				{file: operationSQL, in: claim, old: reread},
-				{file: operationSQL, in: claim, old: live},
+				{file: claimSQL, in: claim, old: reread},
+				{file: claimSQL, in: claim, old: live},
 				{
-					file: operationSQL, in: claim,
+					file: claimSQL, in: inLane,
 					old: "SELECT o.operation_id FROM tool_operations o\n      WHERE o.status = 'prepared'",
 					new: `SELECT o.operation_id FROM tool_operations o JOIN agent_runs r ON r.run_id = o.run_id
       WHERE r.status IN ('pending','running') AND o.status = 'prepared'`,
 				},
 				{
-					file: operationSQL, in: claim,
-					old: "LIMIT least(p_slots[i], v_room) FOR NO KEY UPDATE SKIP LOCKED",
-					new: "LIMIT least(p_slots[i], v_room) FOR NO KEY UPDATE OF o SKIP LOCKED",
+					file: claimSQL, in: inLane,
+					old: "LIMIT p_limit FOR NO KEY UPDATE SKIP LOCKED",
+					new: "LIMIT p_limit FOR NO KEY UPDATE OF o SKIP LOCKED",
 				},
 			},
 			crossed,
@@ -78,10 +81,10 @@ func claims() []mutant {
 		{
 			"claim: ids first", "UPDATE … WHERE id IN (SELECT … LIMIT n FOR UPDATE SKIP LOCKED) takes more than n",
 			[]edit{{
-				file: operationSQL, in: claim,
-				old: `    FROM unnest(v_found, v_since) AS f(id, prepared_at) WHERE o.operation_id = ANY (ARRAY[f.id])
+				file: claimSQL, in: claim,
+				old: `    FROM unnest(v_found, v_since, v_lanes, v_heads) AS f(id, prepared_at, lane, head) WHERE o.operation_id = ANY (ARRAY[f.id])
 `,
-				new: `    FROM (SELECT v_at) AS f(prepared_at) WHERE o.operation_id IN (
+				new: `    FROM (SELECT v_at, v_lanes[1], v_at) AS f(prepared_at, lane, head) WHERE o.operation_id IN (
         SELECT x.operation_id FROM tool_operations x WHERE x.status = 'prepared' AND x.hold IS NULL
           AND x.tool_name = p_tools[1] ORDER BY x.updated_at LIMIT p_slots[1] FOR NO KEY UPDATE SKIP LOCKED)
 `,
@@ -91,27 +94,61 @@ func claims() []mutant {
 		{
 			"claim: hold", "what waits for an approval is sent",
 			[]edit{
-				{file: operationSQL, in: claim, old: " AND o.hold IS NULL AND o.tool_name", new: " AND o.tool_name"},
-				{file: operationSQL, in: claim, old: " AND o.hold IS NULL AND r.status", new: " AND r.status"},
+				{file: claimSQL, in: nextLane, old: " AND o.hold IS NULL AND o.tool_name", new: " AND o.tool_name"},
+				{
+					file: claimSQL, in: inLane,
+					old: " AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lane\n        AND", new: " AND o.tool_name = p_tool AND",
+				},
+				{file: claimSQL, in: claim, old: " AND o.hold IS NULL AND r.status", new: " AND r.status"},
 			},
 			store("TestWhatIsHeldForAnApprovalIsNotClaimed"),
 		},
 		{
 			"claim: paused tool", "a tool that asked to be left alone is called",
 			[]edit{{
-				file: operationSQL, in: claim,
+				file: claimSQL, in: claim,
 				old: "\n      OR EXISTS (SELECT FROM tool_state s WHERE s.tool_name = p_tools[i] AND s.paused_until > clock_timestamp())",
 			}},
 			store("TestAPausedToolIsNotClaimed"),
 		},
 		{
+			"fleet limit: slots", "replicas together exceed a tool's concurrency",
+			[]edit{{file: toolLimitSQL, old: "p_slots - count(*)", new: "p_slots - 0 * count(*)"}},
+			store("TestFleetSlotsBoundAllReplicas"),
+		},
+		{
+			"fleet limit: rate", "replicas together exceed a tool's rate",
+			[]edit{{file: toolLimitSQL, old: "v_at) - p_calls", new: "v_at)"}},
+			store("TestFleetRateBoundsAllReplicas"),
+		},
+		{
+			"fleet limit: lock", "two crossing claims both use the same room",
+			[]edit{{file: claimSQL, in: claim, old: "pg_try_advisory_xact_lock(fleet_lock_key(p_tools[i]))", new: "true"}},
+			store("TestCrossingClaimsKeepTheFleetLimitWithoutWaiting"),
+		},
+		{
+			"fleet limit: resend", "a resend ignores the limits",
+			[]edit{{file: toolLimitSQL, old: "IF v_fleet.room = 0 THEN", new: "IF false THEN"}},
+			store("TestResendsShareTheFleetRate"),
+		},
+		{
+			"fleet limit: resend in flight", "a resend in flight uses no slot",
+			[]edit{{file: toolLimitSQL, old: "IF v_usage.resend_ids <> '{}' THEN", new: "IF false THEN"}},
+			store("TestResendsShareTheFleetSlots"),
+		},
+		{
+			"claim: bound", "the lower bound passes a locked operation",
+			[]edit{{file: claimSQL, in: claim, old: "f.lane, f.head, NULL::text", new: "f.lane, f.prepared_at, NULL::text"}},
+			store("TestClaimBoundDoesNotPassLockedOperations"),
+		},
+		{
 			"claim: gate", "claims go on while the gate is closed",
-			[]edit{{file: operationSQL, in: claim, old: "  PERFORM enter_gate(true);\n"}},
+			[]edit{{file: claimSQL, in: claim, old: "  PERFORM enter_gate(true);\n"}},
 			store("TestAClosedGateRefusesWritesAndKeepsEvidence"),
 		},
 		{
 			"claim: journaled", "a byte may leave of which the ledger knows nothing",
-			[]edit{{file: operationSQL, in: claim, old: "AS f(id, revision);\n", new: "AS f(id, revision) WHERE false;\n"}},
+			[]edit{{file: claimSQL, in: claim, old: "AS f(id, revision);\n", new: "AS f(id, revision) WHERE false;\n"}},
 			store("TestAResultCountsOnlyWithItsClaimsOwnerRevisionAndDigest"),
 		},
 		{

@@ -12,6 +12,8 @@ const (
 	taskSQL       = "migrations/functions/task.sql"
 	waitSQL       = "migrations/functions/wait.sql"
 	operationSQL  = "migrations/functions/operation.sql"
+	claimSQL      = "migrations/functions/operation_claim.sql"
+	toolLimitSQL  = "migrations/functions/tool_limit.sql"
 	doubtSQL      = "migrations/functions/doubt.sql"
 	approvalSQL   = "migrations/functions/approval.sql"
 	cancelSQL     = "migrations/functions/cancel.sql"

@@ -25,6 +25,9 @@ func (w *Writer[T]) next(now time.Time) (batch []*entry[T], wait time.Duration, 
 	if hold := w.held.Sub(now); hold > 0 {
 		return nil, hold, false
 	}
+	if left := w.lingering.Sub(now); left > 0 && !w.closed && 2*len(w.pending) < w.limit && 2*w.bytes < w.cfg.MaxBytes {
+		return nil, left, false
+	}
 	bytes := 0
 	for _, e := range w.pending {
 		if delay := e.due.Sub(now); delay > 0 {
@@ -68,6 +71,9 @@ func (w *Writer[T]) flush(ctx context.Context, batch []*entry[T]) {
 		return
 	}
 	w.failures = 0
+	if w.cfg.Linger != nil {
+		w.lingering = time.Now().Add(w.cfg.Linger(len(batch)))
+	}
 	w.limit = min(w.cfg.MaxItems, 2*w.limit)
 	for i, e := range batch {
 		w.answered(ctx, e, errs[i])

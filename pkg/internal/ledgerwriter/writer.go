@@ -22,6 +22,9 @@ type Config[T any] struct {
 	Size func(item T) int
 	// Backoff is the delay after the n-th failure in a row, n from 1.
 	Backoff func(n int) time.Duration
+	// Linger is how long to gather items after a call that wrote n. It ends early when
+	// half a batch is waiting. Nil means no delay.
+	Linger func(n int) time.Duration
 	// MaxItems and MaxBytes bound one call.
 	MaxItems int
 	MaxBytes int
@@ -52,6 +55,8 @@ type Writer[T any] struct {
 	// alone, and doubles when one succeeds.
 	failures int
 	limit    int
+	// lingering is when the delay of Config.Linger ends.
+	lingering time.Time
 }
 
 // entry is one result on its way; guarded by the writer's mu.

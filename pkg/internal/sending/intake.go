@@ -26,7 +26,12 @@ type Intake struct {
 	// Take asks for what is offered and starts what it gets. It returns how
 	// much of each tool that was. It takes the slots, too.
 	Take func(ctx context.Context, offer map[string]int) (got map[string]int, err error)
-	// Hint receives when there may be work; nil is allowed.
+	// Find returns the tools that have work. If it is set, a poll calls it when one
+	// call of Take cannot ask for all tools.
+	Find func(ctx context.Context) ([]string, error)
+	// Linger spaces the calls of Take under load, so that each gets more.
+	Linger bool
+	// Hint receives when any tool may have work; nil is allowed. For one tool, use Slots.Wake.
 	Hint <-chan struct{}
 	// Beat is called with each pass, whether the database answers or not.
 	Beat   func()
@@ -39,9 +44,24 @@ func (in Intake) Run(ctx context.Context) {
 	defer poll.Stop()
 	now := make(chan time.Time)
 	close(now)
+	var (
+		spacing claimSpacing
+		refill  bool
+	)
 	for failures := 0; ctx.Err() == nil; {
 		in.Beat()
-		again, err := in.once(ctx)
+		var (
+			asked bool
+			got   int
+			err   error
+		)
+		if refill {
+			err = in.refill(ctx)
+			refill = err != nil
+		}
+		if err == nil {
+			asked, got, err = in.once(ctx)
+		}
 		if err != nil {
 			failures++
 			if failures&(failures-1) == 0 {
@@ -51,8 +71,11 @@ func (in Intake) Run(ctx context.Context) {
 			continue
 		}
 		failures = 0
+		if asked && in.Linger {
+			in.linger(ctx, spacing.after(got, time.Now()))
+		}
 		var paced <-chan time.Time
-		if again {
+		if asked { // there may be more work, or tools that were not asked
 			// The loop still passes through the select. Otherwise one busy tool would keep it from
 			// the polls and notifications that bring the dry tools back.
 			paced = now
@@ -64,29 +87,45 @@ func (in Intake) Run(ctx context.Context) {
 		case <-paced:
 		case <-in.Slots.Freed():
 		case <-in.Hint:
-			in.Slots.Refill()
+			refill = true
 		case <-poll.C:
 			// Drawn anew each time: processes that a stall has brought into step
 			// do not stay in step.
 			poll.Reset(backoff.Spread(in.Poll))
-			in.Slots.Refill()
+			refill = true
 		}
 	}
 }
 
-// once makes one pass. again says that there may be more to be had at once.
-func (in Intake) once(ctx context.Context) (again bool, err error) {
+// refill marks the tools that may have work.
+func (in Intake) refill(ctx context.Context) error {
+	if in.Find == nil || in.Slots.fitsOneOffer(in.Batch) {
+		in.Slots.Refill()
+		return nil
+	}
+	names, err := in.Find(ctx)
+	for _, name := range names {
+		in.Slots.Wake(name)
+	}
+	return err
+}
+
+// once makes one pass. It reports whether it called Take, and how much that got.
+func (in Intake) once(ctx context.Context) (asked bool, total int, err error) {
 	if in.Full != nil && in.Full() {
-		return false, nil
+		return false, 0, nil
 	}
 	offer := in.Slots.Offer(in.Batch, in.Limit)
 	if len(offer) == 0 {
-		return false, nil
+		return false, 0, nil
 	}
 	got, err := in.Take(ctx, offer)
 	if err != nil {
-		return false, err
+		return true, 0, err
 	}
 	in.Slots.Took(offer, got)
-	return len(got) > 0, nil
+	for _, n := range got {
+		total += n
+	}
+	return true, total, nil
 }

@@ -1,9 +1,12 @@
 package sending
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -19,14 +22,28 @@ type Slots struct {
 	names []string
 	free  map[string]int
 	size  map[string]int
-	dry   map[string]bool
+	// wanted holds the tools that may have work. The others are dry.
+	wanted map[string]bool
+	// woken joins wanted at the next offer, so that a claim in progress cannot undo a
+	// wake-up. True also ends a deferral for fleet slots.
+	woken    map[string]bool
+	deferred map[string]deferral
+	waits    waits
 	// paces are of the tools with a rate; held hears for how long one held its
 	// tool back, and soon is when the first of those that do will not.
 	paces map[string]*pace
 	held  func(tool string, d time.Duration)
 	soon  time.Duration
-	// turn moves the start of each share-out, so that no tool is always first.
-	turn int
+	// last is the tool that was dealt to last. The next offer begins after it.
+	last string
+	// unasked is set if the last offer left out a tool that had room.
+	unasked bool
+}
+
+// deferral keeps a tool out of offers because of a fleet-wide limit.
+type deferral struct {
+	limit store.ToolLimit
+	until time.Time
 }
 
 // NewSlots returns the slots of the given tools: their own numbers, and total
@@ -37,13 +54,17 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 		names: reg.Names(),
 		free:  make(map[string]int),
 		size:  make(map[string]int),
-		dry:   make(map[string]bool),
+
+		wanted:   make(map[string]bool),
+		woken:    make(map[string]bool),
+		deferred: make(map[string]deferral),
 	}
 	sum := 0
 	for _, name := range s.names {
 		tool, _ := reg.Get(name)
 		n := max(1, tool.Slots)
 		s.free[name], s.size[name] = n, n
+		s.wanted[name] = true
 		sum += n
 	}
 	s.total = total
@@ -66,12 +87,18 @@ func (s *Slots) Paced(reg *tools.Registry, held func(tool string, d time.Duratio
 	return s
 }
 
-// Soon is how long until a tool that its rate holds back may be offered again;
+// Soon is how long until a tool that a rate or a deferral holds back may be offered again;
 // 0 if there was none at the last offer.
 func (s *Slots) Soon() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.soon
+}
+
+func (s *Slots) retryIn(d time.Duration) {
+	if s.soon == 0 || d < s.soon {
+		s.soon = d
+	}
 }
 
 // keepPace bounds n, the calls of a tool that there are slots for, by its rate.
@@ -86,9 +113,7 @@ func (s *Slots) keepPace(name string, n int, now time.Time) int {
 		if p.since.IsZero() {
 			p.since = now
 		}
-		if next := p.next(now); s.soon == 0 || next < s.soon {
-			s.soon = next
-		}
+		s.retryIn(p.next(now))
 	case !p.since.IsZero():
 		if s.held != nil {
 			s.held(name, now.Sub(p.since))
@@ -106,46 +131,100 @@ func (s *Slots) keepPace(name string, n int, now time.Time) int {
 func (s *Slots) Offer(most int, limit func(tool string) int) map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	room, now := make(map[string]int, len(s.names)), time.Now()
-	s.soon = 0
-	for _, name := range s.names {
-		if s.dry[name] {
-			continue
-		}
-		n := s.free[name]
-		if limit != nil {
-			inFlight := s.size[name] - s.free[name]
-			n = min(n, limit(name)-inFlight)
-		}
-		if n > 0 {
-			n = s.keepPace(name, n, now)
-		}
-		if n > 0 {
-			room[name] = n
+	now := time.Now()
+	for name, released := range s.woken {
+		s.wanted[name] = true
+		if released && s.deferred[name].limit == store.LimitFleetSlots {
+			delete(s.deferred, name)
 		}
 	}
-	return s.share(room, min(s.total, most))
+	clear(s.woken)
+	s.waits.settle(now)
+	s.soon = 0
+	room := make(map[string]int, len(s.wanted))
+	for name := range s.wanted {
+		n, by := s.room(name, limit, now)
+		if n > 0 {
+			room[name] = n
+		} else if by != "" {
+			s.waits.begin(name, by)
+		}
+	}
+	shares := s.share(room, min(s.total, most))
+	s.unasked = len(shares) < len(room)
+	return shares
+}
+
+// room returns how many calls of a tool may start now. If none may, it names the limit,
+// unless the cause is a pause or another process's claim.
+func (s *Slots) room(name string, limit func(tool string) int, now time.Time) (int, store.ToolLimit) {
+	if d, ok := s.deferred[name]; ok {
+		if left := d.until.Sub(now); left > 0 {
+			s.retryIn(left)
+			return 0, d.limit
+		}
+		delete(s.deferred, name)
+	}
+	n := s.free[name]
+	switch {
+	case n <= 0:
+		return 0, store.LimitSlots
+	case s.total <= 0:
+		return 0, store.LimitDispatcherSlots
+	case limit != nil:
+		inFlight := s.size[name] - n
+		if n = min(n, limit(name)-inFlight); n <= 0 {
+			return 0, ""
+		}
+	}
+	return s.keepPace(name, n, now), store.LimitRate
 }
 
 // share deals total out one at a time, the way cards are dealt.
 func (s *Slots) share(room map[string]int, total int) map[string]int {
-	shares := make(map[string]int, len(room))
-	s.turn++
-	for left := total; left > 0; {
-		dealt := false
-		for i := range s.names {
-			name := s.names[(i+s.turn)%len(s.names)]
-			if left > 0 && shares[name] < room[name] {
+	names := slices.Sorted(maps.Keys(room))
+	first, found := slices.BinarySearch(names, s.last)
+	if found {
+		first++
+	}
+	shares := make(map[string]int, min(len(room), max(total, 0)))
+	for left, dealt := total, true; left > 0 && dealt; {
+		dealt = false
+		for i := 0; i < len(names) && left > 0; i++ {
+			if name := names[(first+i)%len(names)]; shares[name] < room[name] {
 				shares[name]++
 				left--
-				dealt = true
+				s.last, dealt = name, true
 			}
-		}
-		if !dealt {
-			break
 		}
 	}
 	return shares
+}
+
+// Unasked reports whether the last offer had to leave out a tool that may have work.
+func (s *Slots) Unasked() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unasked
+}
+
+// fitsOneOffer reports whether one offer of at most most calls can include every tool.
+func (s *Slots) fitsOneOffer(most int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.names) <= min(most, max(s.total, 1))
+}
+
+// halfFree reports whether a tool with a backlog can fill half of a batch or of its slots.
+func (s *Slots) halfFree(batch int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.wanted {
+		if _, deferred := s.deferred[name]; !deferred && 2*s.free[name] >= min(batch, s.size[name]) {
+			return true
+		}
+	}
+	return false
 }
 
 // Take uses one slot of the tool. It may go below zero: what the database has
@@ -166,23 +245,27 @@ func (s *Slots) Give(tool string) {
 	s.free[tool]++
 	s.total++
 	s.mu.Unlock()
+	s.signal()
+}
+
+func (s *Slots) signal() {
 	select {
 	case s.freed <- struct{}{}:
 	default:
 	}
 }
 
-// Freed receives after slots were given back; many may stand for one.
+// Freed receives after slots were given back or a tool was woken; many may stand for one.
 func (s *Slots) Freed() <-chan struct{} { return s.freed }
 
 // Took says what came of an offer: a tool that gave less than it was asked for
-// is dry until Refill.
+// is dry until it is woken, unless it was deferred.
 func (s *Slots) Took(offer, got map[string]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tool, asked := range offer {
-		if got[tool] < asked {
-			s.dry[tool] = true
+		if _, deferred := s.deferred[tool]; got[tool] < asked && !deferred {
+			delete(s.wanted, tool)
 		}
 	}
 }
@@ -191,5 +274,32 @@ func (s *Slots) Took(offer, got map[string]int) {
 func (s *Slots) Refill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	clear(s.dry)
+	for _, name := range s.names {
+		s.wanted[name] = true
+	}
+}
+
+// Wake says that a tool may have work. An unknown name is ignored.
+func (s *Slots) Wake(tool string) { s.wake(tool, false) }
+
+// Release says that a stored result has freed one of the tool's resources or fleet slots.
+func (s *Slots) Release(tool string) { s.wake(tool, true) }
+
+func (s *Slots) wake(tool string, released bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.size[tool] > 0 {
+		s.woken[tool] = s.woken[tool] || released
+		s.signal()
+	}
+}
+
+// maxDeferral bounds how long a tool whose backlog was cancelled counts as waiting.
+const maxDeferral = 5 * time.Second
+
+// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back.
+func (s *Slots) Defer(tool string, limit store.ToolLimit, d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deferred[tool] = deferral{limit, time.Now().Add(min(d, maxDeferral))}
 }

@@ -1,0 +1,139 @@
+-- Fleet-wide limits of a tool: concurrent calls and a token bucket. Callers pass the limits
+-- from their configuration, and 0 is no limit.
+--
+-- An advisory lock for each tool serializes counting and taking. Calls in flight are counted
+-- from the ledger, so a crashed process gives its share back when its claims expire.
+
+CREATE OR REPLACE FUNCTION leasehold.fleet_lock_key(p_tool text) RETURNS bigint
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT hashtextextended('leasehold fleet/' || p_tool, 0) $$;
+
+-- tokens_at refills the bucket. With abs, a clock that was set back costs at most one extra
+-- burst, and does not stop the tool until it has caught up.
+CREATE OR REPLACE FUNCTION leasehold.tokens_at(
+  p leasehold.tool_usage, p_rate double precision, p_burst integer, p_at timestamptz
+) RETURNS double precision
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT least(p_burst, p.tokens + abs(extract(epoch FROM p_at - p.counted_at)) * p_rate) $$;
+
+-- live_resends returns the recorded resends whose grant has neither ended nor expired.
+CREATE OR REPLACE FUNCTION leasehold.live_resends(p leasehold.tool_usage, p_at timestamptz)
+RETURNS TABLE (id text, owner text)
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT r.id, r.owner FROM unnest(p.resend_ids, p.resend_owners) AS r(id, owner)
+  CROSS JOIN LATERAL (SELECT x.reconcile_owner, x.reconcile_until FROM tool_operations x
+                      WHERE x.operation_id = r.id OFFSET 0) o
+  WHERE o.reconcile_owner = r.owner AND o.reconcile_until > p_at
+$$;
+
+-- fleet_room returns how many calls may start now, the limit that decides this, and when to
+-- ask again after they have started. The caller must hold the tool's lock already: VOLATILE
+-- makes this see what the previous holder committed.
+CREATE OR REPLACE FUNCTION leasehold.fleet_room(
+  p_tool text, p_slots integer, p_rate double precision, p_burst integer, p_resend boolean,
+  OUT room integer, OUT limited_by text, OUT retry_ms bigint
+)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  v_at     timestamptz := clock_timestamp();
+  v_usage  tool_usage;
+  v_tokens double precision;
+BEGIN
+  SELECT * INTO v_usage FROM tool_usage u WHERE u.tool_name = p_tool;
+  IF p_slots > 0 THEN
+    SELECT p_slots - count(*) INTO room FROM tool_operations o
+    WHERE o.status = 'dispatching' AND o.dispatch_until > v_at AND o.tool_name = p_tool;
+    IF v_usage.resend_ids <> '{}' THEN
+      room := room - (SELECT count(*) FROM live_resends(v_usage, v_at));
+    END IF;
+    -- A dispatcher that frees a slot claims again at once. This delay is for the others.
+    limited_by := 'fleet.slots';
+    retry_ms := 250;
+  END IF;
+  IF p_rate > 0 THEN
+    v_tokens := tokens_at(v_usage, p_rate, p_burst, v_at);
+    IF room IS NULL OR floor(v_tokens) < room THEN
+      room := floor(v_tokens);
+      limited_by := 'fleet.rate';
+      -- A high rate is claimed in batches, but before the bucket overflows.
+      retry_ms := ceil(greatest((room + 1 - v_tokens) * 1000 / p_rate, least(10, p_burst * 500 / p_rate)));
+    END IF;
+  END IF;
+  IF NOT p_resend AND v_usage.reserved_until BETWEEN v_at AND v_at + interval '1 second' THEN
+    room := room - 1;
+  END IF;
+  room := greatest(room, 0);
+END $$;
+
+-- spend_tokens takes tokens from the bucket. The caller holds the tool's lock.
+CREATE OR REPLACE FUNCTION leasehold.spend_tokens(p_tool text, p_calls integer, p_rate double precision, p_burst integer)
+RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_at timestamptz := clock_timestamp();
+BEGIN
+  INSERT INTO tool_usage AS u (tool_name, tokens, counted_at) VALUES (p_tool, p_burst - p_calls, v_at)
+  ON CONFLICT (tool_name) DO UPDATE SET tokens = tokens_at(u, p_rate, p_burst, v_at) - p_calls, counted_at = v_at;
+END $$;
+
+-- grant_limited_resend is grant_resend within the tool's fleet-wide limits. The additional
+-- outcome 'limited' reserves room for a second. Otherwise dispatchers with a backlog would
+-- take each slot and token first, until the remote has forgotten the key.
+CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend(
+  p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint,
+  p_slots integer, p_rate double precision, p_burst integer
+) RETURNS TABLE (outcome text, revision bigint, why text)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '2s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_tool  text;
+  v_fleet record;
+BEGIN
+  -- The operation is locked first, so that nothing waits while it holds the tool's lock.
+  -- A repeated call or a lost claim finds no row, and grant_resend grants nothing new for it.
+  SELECT o.tool_name INTO v_tool FROM tool_operations o
+  WHERE o.operation_id = p_id AND o.revision = p_revision AND o.reconcile_owner = p_owner FOR NO KEY UPDATE;
+  IF v_tool IS NOT NULL THEN
+    PERFORM pg_advisory_xact_lock(fleet_lock_key(v_tool));
+    PERFORM enter_gate(true);
+    INSERT INTO tool_usage (tool_name) VALUES (v_tool) ON CONFLICT DO NOTHING;
+    v_fleet := fleet_room(v_tool, p_slots, p_rate, p_burst, true);
+    IF v_fleet.room = 0 THEN
+      UPDATE tool_usage u SET reserved_until = clock_timestamp() + interval '1 second' WHERE u.tool_name = v_tool;
+      RETURN QUERY SELECT 'limited', p_revision, v_fleet.limited_by;
+      RETURN;
+    END IF;
+  END IF;
+
+  SELECT g.outcome, g.revision, g.why INTO outcome, revision, why
+  FROM grant_resend(p_id, p_owner, p_revision, p_call, p_ttl_ms) g;
+  IF outcome = 'ok' AND v_tool IS NOT NULL THEN
+    UPDATE tool_usage u
+    SET reserved_until = NULL,
+        (resend_ids, resend_owners) = (SELECT array_agg(r.id) || p_id, array_agg(r.owner) || p_owner
+                                       FROM live_resends(u, clock_timestamp()) r WHERE r.id <> p_id)
+    WHERE u.tool_name = v_tool;
+    IF p_rate > 0 THEN
+      PERFORM spend_tokens(v_tool, 1, p_rate, p_burst);
+    END IF;
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend TO leasehold_reconciler;
+
+-- report_bottlenecks records which limit holds each tool back. No claim reads it.
+CREATE OR REPLACE FUNCTION leasehold.report_bottlenecks(p_tools text[], p_limits text[], p_ttl_ms bigint) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '2s' AS $$
+BEGIN
+  PERFORM pg_current_xact_id();
+  PERFORM enter_gate(false);
+  INSERT INTO tool_bottlenecks (tool_name, limited_by, expires_at)
+  SELECT b.tool, b.limited_by, clock_timestamp() + checked_ttl(p_ttl_ms, 'report ttl')
+  FROM unnest(p_tools, p_limits) AS b(tool, limited_by)
+  ORDER BY b.tool  -- one lock order for all dispatchers
+  ON CONFLICT (tool_name) DO UPDATE SET limited_by = excluded.limited_by, expires_at = excluded.expires_at;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.report_bottlenecks TO leasehold_dispatcher;

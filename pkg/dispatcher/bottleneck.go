@@ -1,0 +1,35 @@
+package dispatcher
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// reportPolls is the number of poll intervals between two reports.
+const reportPolls = 3
+
+// reportBottlenecks passes the time lost to each limit to Hooks.Limited until ctx ends.
+// It also stores the limits that held a tool back for more than half of the time.
+func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
+	every := reportPolls * d.cfg.Poll
+	reporter, _ := d.store.(BottleneckReporter)
+	for sending.Sleep(ctx, every); ctx.Err() == nil; sending.Sleep(ctx, every) {
+		byTool := make(map[string]store.ToolLimit)
+		for b, waited := range d.slots.TakeWaits() {
+			d.hooks.Limited(b.Tool, string(b.Limit), waited)
+			if waited > every/2 {
+				byTool[b.Tool] = b.Limit
+			}
+		}
+		if reporter == nil || len(byTool) == 0 {
+			continue
+		}
+		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)
+		if err := reporter.ReportBottlenecks(call, byTool, 2*every+d.cfg.StoreTimeout); err != nil {
+			d.log.DebugContext(ctx, "failed to report bottlenecks", "error", err)
+		}
+		stop()
+	}
+}

@@ -1,0 +1,123 @@
+package store
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// laneMarks remembers the lanes (see operation_claim.sql) that each tool was last served from.
+// This lets tenants take turns across claims, and lets a claim skip dead index entries.
+//
+// A commit can become visible after newer operations were claimed. So a bound keeps
+// some slack, and periodic sweeps use a wider bound or none. A commit that took longer
+// than the slack delays its operations until the next sweep.
+type laneMarks struct {
+	mu    sync.Mutex // guards tools and turn
+	tools map[string]*toolMarks
+	turn  uint64
+}
+
+type toolMarks struct {
+	lanes []laneMark             // sorted by name
+	swept [len(sweeps)]time.Time // by our clock
+}
+
+type laneMark struct {
+	name string
+	head time.Time // of the oldest operation that was still prepared, by the database's clock
+	turn uint64    // when the lane was last served
+	last bool      // no lane of its priority was served later
+}
+
+const (
+	// maxLanes bounds the lanes remembered for a tool. Each costs a claim one index probe.
+	maxLanes = 8
+	// priorityLen is the length of the priority at the start of a lane's name.
+	priorityLen = 8
+	// slack is 1,000 dead index entries at 10,000 operations a second.
+	slack = 100 * time.Millisecond
+)
+
+// sweeps lists the wider bounds, widest first. A slack of 0 means no bound.
+var sweeps = [2]struct{ every, slack time.Duration }{
+	{10 * time.Second, 0},
+	{500 * time.Millisecond, 5 * time.Second},
+}
+
+func newLaneMarks() *laneMarks { return &laneMarks{tools: make(map[string]*toolMarks)} }
+
+// laneColumns holds the lane arguments of claim_operations_v2.
+type laneColumns struct {
+	ends  []int32
+	names []string
+	since []time.Time
+	last  []bool
+}
+
+// appendTo adds the lanes of a tool to the arguments of a claim.
+func (l *laneMarks) appendTo(c *laneColumns, tool string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.tools[tool]; t != nil {
+		slack := t.nextSlack(time.Now()) //nolint:forbidigo // ages, on our own clock
+		for _, m := range t.lanes {
+			since := time.Unix(0, 0)
+			if slack > 0 {
+				since = m.head.Add(-slack)
+			}
+			c.names, c.since, c.last = append(c.names, m.name), append(c.since, since), append(c.last, m.last)
+		}
+	}
+	c.ends = append(c.ends, int32(len(c.names)))
+}
+
+func (t *toolMarks) nextSlack(now time.Time) time.Duration {
+	for i, s := range sweeps {
+		if now.Sub(t.swept[i]) >= s.every {
+			for ; i < len(sweeps); i++ { // a wider sweep includes the narrower ones
+				t.swept[i] = now
+			}
+			return s.slack
+		}
+	}
+	return slack
+}
+
+// served records a lane's turn. The head moves back if a sweep found older operations.
+func (l *laneMarks) served(tool, lane string, head time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.tools[tool]
+	if t == nil {
+		t = &toolMarks{}
+		l.tools[tool] = t
+	}
+	for i, m := range t.lanes {
+		if strings.HasPrefix(m.name, lane[:min(priorityLen, len(lane))]) {
+			t.lanes[i].last = false
+		}
+	}
+	i, found := slices.BinarySearchFunc(t.lanes, lane, func(m laneMark, name string) int { return strings.Compare(m.name, name) })
+	if !found {
+		t.lanes = slices.Insert(t.lanes, i, laneMark{})
+	}
+	l.turn++
+	t.lanes[i] = laneMark{name: lane, head: head, turn: l.turn, last: true}
+	if len(t.lanes) > maxLanes {
+		t.evict()
+	}
+}
+
+// evict forgets the least recently served lane. It prefers one that does not hold its
+// priority's place in the rotation.
+func (t *toolMarks) evict() {
+	victim := 0
+	for i, m := range t.lanes {
+		if v := t.lanes[victim]; m.last == v.last && m.turn < v.turn || v.last && !m.last {
+			victim = i
+		}
+	}
+	t.lanes = slices.Delete(t.lanes, victim, victim+1)
+}

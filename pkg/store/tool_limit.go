@@ -1,0 +1,86 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// FleetLimits bounds the calls of one tool across all processes. Zero means no limit.
+type FleetLimits struct {
+	// Slots is the maximum number of calls in flight.
+	Slots int
+	// PerSecond and Burst describe a token bucket. Burst is at least 1.
+	PerSecond float64
+	Burst     int
+}
+
+func (l FleetLimits) burst() int32 { return int32(max(1, l.Burst)) }
+
+// ToolLimit is the configuration key of a limit on a tool's calls.
+type ToolLimit string
+
+// The limits that can hold a tool back.
+const (
+	LimitSlots           ToolLimit = "slots"
+	LimitRate            ToolLimit = "rate"
+	LimitDispatcherSlots ToolLimit = "dispatcher.slots"
+	LimitFleetSlots      ToolLimit = "fleet.slots"
+	LimitFleetRate       ToolLimit = "fleet.rate"
+)
+
+// ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent.
+// Claims leave room for one second, so ask again within that time.
+var ErrFleetLimit = errors.New("fleet-wide limit reached")
+
+// -- name: GrantLimitedResend
+const grantLimitedResendSQL = `SELECT outcome, revision, why
+  FROM leasehold.grant_limited_resend($1, $2, $3, $4, $5, $6, $7, $8)`
+
+// GrantLimitedResend is [Store.GrantResend] for a tool with fleet-wide limits. If they
+// leave no room, the error wraps both ErrFleetLimit and ErrNotAllowed.
+func (s *Store) GrantLimitedResend(
+	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration, l FleetLimits,
+) (protocol.Claim, error) {
+	return s.grant(ctx, "re-send", grantLimitedResendSQL, c, call, ttl, l.Slots, l.PerSecond, l.burst())
+}
+
+// -- name: ReportBottlenecks
+const reportBottlenecksSQL = `SELECT leasehold.report_bottlenecks($1, $2, $3)`
+
+// ReportBottlenecks records which limit holds each tool back. The report expires
+// after ttl, at most one hour.
+func (s *Store) ReportBottlenecks(ctx context.Context, byTool map[string]ToolLimit, ttl time.Duration) error {
+	var tools, limits []string
+	for tool, limit := range byTool {
+		tools, limits = append(tools, tool), append(limits, string(limit))
+	}
+	_, err := query(ctx, s.pool, true, "report bottlenecks", func(int) (string, []any) {
+		return reportBottlenecksSQL, []any{tools, limits, min(ttl, time.Hour).Milliseconds()}
+	}, func(pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
+	return err
+}
+
+// Bottleneck is a limit that keeps a tool's prepared operations waiting.
+type Bottleneck struct {
+	Tool  string
+	Limit ToolLimit
+}
+
+// -- name: Bottlenecks
+const bottlenecksSQL = `SELECT b.tool_name, b.limited_by FROM leasehold.tool_bottlenecks b
+  WHERE b.expires_at > now() AND EXISTS (
+    SELECT FROM leasehold.tool_operations o
+    WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = b.tool_name OFFSET 0)
+  ORDER BY b.tool_name`
+
+// Bottlenecks returns the current reports about tools that have prepared operations.
+func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {
+	return query(keyed(ctx), s.pool, true, "list bottlenecks", func(int) (string, []any) {
+		return bottlenecksSQL, nil
+	}, pgx.RowToStructByPos[Bottleneck])
+}
