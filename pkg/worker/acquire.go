@@ -10,27 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-const (
-	// acquireBatch bounds one call, so that its transaction stays short.
-	acquireBatch = 100
-	// gather is the most that a call waits which a hint or a freed slot causes, so
-	// that they add up: one call for ten runs costs little more than one for one.
-	gather = 10 * time.Millisecond
-)
-
-// pace keeps calls of one kind from taking up the database: after each, the next
-// waits twice as long as it took, gather at most. After a quiet time there is
-// nothing to wait for.
-type pace struct{ next time.Time }
-
-// called takes note of a call that began then and has just ended.
-func (p *pace) called(began time.Time) {
-	now := time.Now()
-	p.next = now.Add(min(2*now.Sub(began), gather))
-}
-
-// left is for how long the next call waits.
-func (p *pace) left() time.Duration { return time.Until(p.next) }
+// acquireBatch bounds one call, so that its transaction stays short.
+const acquireBatch = 100
 
 // take fills the slots until ctx ends.
 func (w *Worker) take(ctx, life, draining context.Context) {
@@ -51,7 +32,7 @@ func (w *Worker) take(ctx, life, draining context.Context) {
 			if turn == TurnTaken {
 				began := time.Now()
 				got = w.acquire(ctx, life, draining, asked)
-				p.called(began)
+				p.called(began, got)
 				w.pressure.backlog.Store(got == asked)
 				done(got < asked)
 			}
@@ -78,13 +59,12 @@ func (w *Worker) await(ctx context.Context, more bool, p *pace) {
 	case <-ctx.Done():
 	case <-timer.C:
 	case <-w.hint:
-		// All busy workers heard the same hint: do not come back in step.
-		if left := p.left(); left > 0 {
-			sleep(ctx, backoff.Spread(left))
-		}
 	case <-freed:
-		sleep(ctx, p.left())
 	}
+	p.wait(ctx, w.freed, func() bool {
+		free, _ := w.capacity()
+		return free >= min((w.cfg.Slots+1)/2, acquireBatch)
+	})
 }
 
 // acquire takes up to n runs and starts their sessions.

@@ -44,6 +44,7 @@ type waiter struct {
 // wait is one session's wait for a set of operations.
 type wait struct {
 	lease protocol.Lease
+	added time.Time
 	// done gets all operations once all are final.
 	done chan []store.Operation
 	// overBudget is signalled instead if the responses exceed budget, which may be nil.
@@ -80,6 +81,7 @@ func (w *waiter) add(lease protocol.Lease, ids []protocol.OperationID, budget *s
 		budget: budget, overBudget: make(chan struct{}, 1),
 	}
 	now := time.Now()
+	wt.added = now
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range ids {
@@ -164,11 +166,11 @@ func (w *waiter) run(ctx context.Context) {
 	for {
 		now := time.Now()
 		due, next := w.look(now)
-		for len(due) > 0 {
+		for finished := 0; len(due) > 0; {
 			n := min(len(due), waitBatch)
-			w.read(ctx, due[:n])
+			finished += w.read(ctx, due[:n])
 			due = due[n:]
-			p.called(now)
+			p.called(now, finished)
 		}
 		timer.Reset(next)
 		select {
@@ -177,11 +179,25 @@ func (w *waiter) run(ctx context.Context) {
 		case <-timer.C:
 		case <-w.woken:
 		}
-		// Hints come in crowds; one read answers them all.
-		if !sleep(ctx, p.left()) {
-			return
+		p.wait(ctx, w.woken, w.full)
+	}
+}
+
+// full reports whether lingering would add little to the next read: most of the recent waits have
+// been notified. Older ones wait for a slow tool.
+func (w *waiter) full() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.hinted) >= waitBatch/2 {
+		return true
+	}
+	recent, since := 0, time.Now().Add(-waitHeard)
+	for wt := range w.waits {
+		if wt.added.After(since) {
+			recent++
 		}
 	}
+	return len(w.hinted) >= recent-recent/8
 }
 
 // look returns what is due, and how long nothing else will be.
@@ -208,7 +224,8 @@ func (w *waiter) look(now time.Time) ([]asked, time.Duration) {
 	return due, w.next.Sub(now)
 }
 
-func (w *waiter) read(ctx context.Context, due []asked) {
+// read returns the number of waits that it has ended.
+func (w *waiter) read(ctx context.Context, due []asked) (finished int) {
 	leases := make([]protocol.Lease, 0, len(due))
 	ids := make([]protocol.OperationID, len(due))
 	for i, a := range due {
@@ -225,7 +242,7 @@ func (w *waiter) read(ctx context.Context, due []asked) {
 		if ctx.Err() == nil {
 			w.log.WarnContext(ctx, "failed to read operations", "error", err)
 		}
-		return
+		return 0
 	}
 	w.observe(ops)
 	byID := make(map[protocol.OperationID]store.Operation, len(ops))
@@ -247,6 +264,8 @@ func (w *waiter) read(ctx context.Context, due []asked) {
 		if len(a.wait.open) == 0 {
 			a.wait.done <- a.wait.final
 			delete(w.waits, a.wait)
+			finished++
 		}
 	}
+	return finished
 }
