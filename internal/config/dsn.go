@@ -1,7 +1,9 @@
 package config
 
 import (
+	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 )
 
@@ -91,4 +93,19 @@ func keywordValue(s string) (value, rest string, ok bool) {
 		}
 	}
 	return s, "", !quoted
+}
+
+// splitPassword matches a URL whose password has an unescaped @ or /, so that its rest is parsed as
+// the host, the database or a parameter name. An @ in a plain database name or a value is valid.
+var splitPassword = regexp.MustCompile(`^postgres(?:ql)?://(?:` +
+	`[^@/]*@[^/?]*(?:@|\?[^=]*@)|` + // in the host, or a parameter name
+	`[^/]*:[^/]*/[^?]*@[^?]*[:/]|` + // in the database, and followed by a port or path
+	`[^@/:\[]*:[^@/,]*[^@/,0-9][^@/,]*/.*@)`) // the start of the password is in the port's place
+
+// checkDSN refuses a connection string whose password the driver would quote in its errors.
+func checkDSN(key, dsn string) error {
+	if splitPassword.MatchString(dsn) {
+		return fmt.Errorf("%s: the user name or password has an unescaped @ or /: write them as %%40 and %%2F", key)
+	}
+	return nil
 }

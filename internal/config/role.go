@@ -74,7 +74,7 @@ func (r DatabaseRoles) of(role Role) (RoleDSN, string) {
 
 func (r RoleDSN) resolve(section string) (Secret, error) {
 	if r.DSNFile == "" {
-		return r.DSN, nil
+		return r.DSN, checkDSN(section+".dsn", r.DSN.Reveal())
 	}
 	b, err := document.ReadFile(r.DSNFile)
 	if err != nil {
@@ -86,7 +86,7 @@ func (r RoleDSN) resolve(section string) (Secret, error) {
 	if text == "" {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %s is empty", section, r.DSNFile)
 	}
-	return NewSecret(text), nil
+	return NewSecret(text), checkDSN(section+".dsn_file", text)
 }
 
 // Address returns where role's admin server listens.

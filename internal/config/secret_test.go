@@ -169,3 +169,27 @@ func TestAProblemWithASecretDoesNotShowIt(t *testing.T) {
 		}
 	}
 }
+
+func TestDSNWithAnUnescapedPasswordIsRefusedWithoutQuotingIt(t *testing.T) {
+	t.Parallel()
+	for dsn, valid := range map[string]bool{
+		"postgres://u:a@hunter2@db/x":          false,
+		"postgresql://u:a@b?hunter2@db/x":      false,
+		"postgres://u:a@b/hunter2@db:5432/x":   false,
+		"postgres://u:hunter2/b@db":            false,
+		"postgres://u:a%40hunter2@db:5432/x":   true,
+		"postgres://u:hunter2@db/my@db":        true,
+		"postgres://db:5432/x?user=ann@corp":   true,
+		"postgres://u:hunter2@db?user=a@corp":  true,
+		"postgres://[::1]:5432/x?user=a@corp":  true,
+		"postgres://a:1,b:2/x?user=a@corp":     true,
+		"host=db user=a@corp password=a@b/c@d": true,
+	} {
+		for _, d := range []Database{{DSN: NewSecret(dsn)}, {DSNFile: write(t, dsn)}} {
+			_, err := d.ResolveDSN(RoleWorker)
+			if (err == nil) != valid || err != nil && (strings.Contains(err.Error(), hunter) || !strings.HasPrefix(err.Error(), "database.dsn")) {
+				t.Errorf("%s: %v", dsn, err)
+			}
+		}
+	}
+}
