@@ -161,8 +161,8 @@ var errRunLimit = errors.New("the run's hour is over")
 // not the run.
 const experimentLimit = 15 * time.Minute
 
-// defaultExperimentLimit replaces it for default figures. The longest takes under two minutes.
-const defaultExperimentLimit = 4 * time.Minute
+// defaultExperimentLimit replaces it for default figures.
+const defaultExperimentLimit = 6 * time.Minute
 
 func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error) {
 	whole := ctx

@@ -45,7 +45,7 @@ func (b *bench) fleetSide(f fleet) side {
 	return side{fmt.Sprintf("Call steps, backlog, %d + %d", f.workers, f.dispatchers), func(ctx context.Context) (_ sample, err error) {
 		// Every connection compiles the SQL functions once. With 12 pools, a short
 		// warm-up would count that as the cost of steps.
-		warm, runs := b.opts.size(4*stepClients, 10), b.opts.size(12*stepClients, 40)
+		warm, runs := b.opts.size(4*stepClients, 10), b.opts.size(10*stepClients, 40)
 		d, err := b.server.migrated(ctx)
 		if err != nil {
 			return sample{}, err
