@@ -169,7 +169,7 @@ func TestNoIdentityIsALabel(t *testing.T) {
 	t.Parallel()
 	allowed := []string{
 		"outcome", "reason", "tool", "kind", "call", "status", "by", "next", "loop", "direction", "state", // fixed lists and configured names
-		"version", "go_version", "role",
+		"version", "go_version", "role", "limit",
 		"queue", // only those that people have paused, while they are
 	}
 	base, _ := everything(t)

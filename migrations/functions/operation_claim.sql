@@ -260,6 +260,8 @@ DECLARE
   v_from     integer;
   v_to       integer := 0;
   v_got      record;
+  v_only     record;
+  v_ids      text[];
 BEGIN
   IF p_repeat THEN
     RETURN QUERY
@@ -295,15 +297,35 @@ BEGIN
       END IF;
     END IF;
 
-    v_got := lock_in_turn(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]);
-    CONTINUE WHEN v_got.ids = '{}';
-    v_found := v_found || v_got.ids;
-    v_lanes := v_lanes || v_got.lanes;
-    v_heads := v_heads || v_got.heads;
-    IF p_fleet_rate[i] > 0 THEN
-      PERFORM spend_tokens(p_tools[i], cardinality(v_got.ids), p_fleet_rate[i], p_fleet_burst[i]);
+    -- Fast path: the caller knows one lane and no other has work, so there are no turns to take.
+    SELECT h.updated_at AS head, h.resource_key IS NOT NULL AS keyed INTO v_only
+    FROM (SELECT) one LEFT JOIN (
+      SELECT o.updated_at, o.resource_key FROM tool_operations o
+      WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tools[i] AND o.lane = p_lanes[v_to]
+        AND o.updated_at >= p_since[v_to] AND (o.approved_until IS NULL OR o.approved_until > now())
+      ORDER BY o.updated_at LIMIT 1) h ON true
+    WHERE v_from = v_to
+      AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
+                        AND o.tool_name = p_tools[i] AND o.lane < p_lanes[v_to])
+      AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
+                        AND o.tool_name = p_tools[i] AND o.lane > p_lanes[v_to]);
+    IF FOUND THEN
+      CONTINUE WHEN v_only.head IS NULL;
+      v_ids := (lock_in_lane(p_tools[i], p_lanes[v_to], v_only.head, v_only.keyed, v_room, '{}', '{}')).ids;
+      v_lanes := v_lanes || array_fill(p_lanes[v_to], ARRAY[cardinality(v_ids)]);
+      v_heads := v_heads || array_fill(v_only.head, ARRAY[cardinality(v_ids)]);
+    ELSE
+      v_got := lock_in_turn(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]);
+      v_ids := v_got.ids;
+      v_lanes := v_lanes || v_got.lanes;
+      v_heads := v_heads || v_got.heads;
     END IF;
-    IF v_room < v_want AND cardinality(v_got.ids) = v_room THEN
+    CONTINUE WHEN v_ids = '{}';
+    v_found := v_found || v_ids;
+    IF p_fleet_rate[i] > 0 THEN
+      PERFORM spend_tokens(p_tools[i], cardinality(v_ids), p_fleet_rate[i], p_fleet_burst[i]);
+    END IF;
+    IF v_room < v_want AND cardinality(v_ids) = v_room THEN
       RETURN NEXT;
     END IF;
   END LOOP;

@@ -131,6 +131,11 @@ func TestClaimBoundDoesNotPassLockedOperations(t *testing.T) {
 
 func TestClaimSkipsDeadIndexEntriesUnderAnOldSnapshot(t *testing.T) {
 	t.Parallel()
+	t.Run("one lane", func(t *testing.T) { t.Parallel(); skipsDeadEntries(t, "b") })
+	t.Run("two lanes", func(t *testing.T) { t.Parallel(); skipsDeadEntries(t, "a", "b") })
+}
+
+func skipsDeadEntries(t *testing.T, tenants ...string) {
 	b := setup(t)
 	snapshot, err := b.db.Conn(t, "").BeginTx(b.ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 	if err != nil {
@@ -139,9 +144,12 @@ func TestClaimSkipsDeadIndexEntriesUnderAnOldSnapshot(t *testing.T) {
 	if _, err := snapshot.Exec(b.ctx, `SELECT FROM leasehold.tool_operations`); err != nil {
 		t.Fatal(err)
 	}
-	b.backlog("a", 0, 100, keyed)
-	b.backlog("b", 0, 100, keyed)
-	b.turns(100, 100)
+	lanes, last := []string{}, make([]bool, len(tenants))
+	for _, tenant := range tenants {
+		b.backlog(tenant, 0, 100, keyed)
+		b.turns(100)
+		lanes = append(lanes, "80000000"+tenant)
+	}
 	since := b.text(`SELECT clock_timestamp()::text`)
 	b.backlog("b", 0, 1, keyed)
 
@@ -156,14 +164,14 @@ func TestClaimSkipsDeadIndexEntriesUnderAnOldSnapshot(t *testing.T) {
 			const read = `SELECT pg_stat_get_xact_tuples_returned('leasehold.tool_operations_lane_idx'::regclass)`
 			before := count(read)
 			if got := count(`SELECT count(*) FROM leasehold.claim_operations_v2('x', '{pay}', '{10}', 1000, false,
-			  '{2}', '{80000000a,80000000b}', array_fill($1::text::timestamptz, '{2}'), '{f,t}', NULL, NULL, NULL)`, since); got != 1 {
+			  $1, $2, array_fill($3::text::timestamptz, $1), $4, NULL, NULL, NULL)`, []int{len(lanes)}, lanes, since, last); got != 1 {
 				t.Fatalf("claimed %d operations, want 1", got)
 			}
 			n = count(read) - before
 		})
 		return n
 	}
-	if bounded, all := entries(since), entries("epoch"); bounded > 5 || all < 200 {
+	if bounded, all := entries(since), entries("epoch"); bounded > 5 || all < 100*len(lanes) {
 		t.Errorf("read %d index entries with bounds and %d without", bounded, all)
 	}
 }

@@ -75,6 +75,8 @@ func TestAClaimThatIsNotCommittedYetHasItsResourceAlready(t *testing.T) {
 	if err := tx.QueryRow(b.ctx, claimOne).Scan(&first); err != nil || first != string(ops[0].ID) {
 		t.Fatalf("claimed %s: %v", first, err)
 	}
+	// An older operation becomes visible late, so no row lock keeps the claims apart.
+	b.aged("1 minute", ops[1].ID)
 	got := b.claim("pay", 10, time.Minute)
 	if len(got) != 1 || got[0].Claim.OperationID != ops[2].ID {
 		t.Errorf("claimed %v beside it, want only the one on the other account", got)
