@@ -131,7 +131,7 @@ func (s *dispatchScene) dispatch(ctx context.Context, registered int) error {
 	if err != nil {
 		return err
 	}
-	return startDispatcherFor(ctx, s.loops, s.db, reg, dispatcher.Hooks{}, nil)
+	return startDispatcherFor(ctx, s.loops, s.db, reg, dispatcher.Hooks{})
 }
 
 // probe times n calls, one at a time, spread over the tools. It makes one more first, as a warm-up.

@@ -99,10 +99,7 @@ func runParking(ctx context.Context, b *bench, r *recorder) (err error) {
 	if err != nil {
 		return err
 	}
-	// A claim skips an operation while the park locks it. With the default poll interval
-	// each such step would wait a second, and the worker's idle cost would be measured.
-	poll := func(c *dispatcher.Config) { c.Poll = 20 * time.Millisecond }
-	if err := startDispatcherFor(life, loops, s.db, reg, dispatcher.Hooks{}, poll); err != nil {
+	if err := startDispatcherFor(life, loops, s.db, reg, dispatcher.Hooks{}); err != nil {
 		return err
 	}
 

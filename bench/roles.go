@@ -99,12 +99,12 @@ func startDispatcher(
 	if err != nil {
 		return err
 	}
-	return startDispatcherFor(ctx, r, d, reg, hooks, nil)
+	return startDispatcherFor(ctx, r, d, reg, hooks)
 }
 
 // startDispatcherFor starts a dispatcher for the tools of a registry.
 func startDispatcherFor(
-	ctx context.Context, r *roles, d *database, reg *tools.Registry, hooks dispatcher.Hooks, change func(*dispatcher.Config),
+	ctx context.Context, r *roles, d *database, reg *tools.Registry, hooks dispatcher.Hooks,
 ) error {
 	st, err := d.store(ctx, "dispatcher", workerConns)
 	if err != nil {
@@ -113,9 +113,6 @@ func startDispatcherFor(
 	r.closes = append(r.closes, st.Close)
 	cfg := dispatcher.DefaultConfig()
 	cfg.ClaimBatch, cfg.DrainTimeout = 100, time.Second
-	if change != nil {
-		change(&cfg)
-	}
 	disp, err := dispatcher.New(cfg, st, reg, quiet(), hooks)
 	if err != nil {
 		return err
