@@ -8,15 +8,15 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // The committer lets protected writes of different runs share a round trip and
-// a transaction. There is one flush at a time and no timer: a flush starts when
-// the previous one has returned, with whatever waits by then, so a lone write
-// on an idle store leaves at once, from its caller's own goroutine, and a busy
-// store batches by itself.
+// a transaction. There is one flush at a time. A lone write on an idle store leaves
+// at once, from its caller's own goroutine. On a busy store a flush starts when the
+// previous one has returned, and lingers briefly if it is smaller than recent ones.
 //
 // The flushed call never waits for a row lock. What it could not lock is
 // offered again alone, beside the flusher, with a short wait: one slow row
@@ -30,7 +30,12 @@ type committer struct {
 	waiting  []*pending
 	flushing bool
 	closed   bool
-	work     sync.WaitGroup
+	// recent is the size of recent batches. It decays with each smaller one.
+	recent int
+	// sentAt and took are the start and duration of the last batch. The flusher owns them.
+	sentAt time.Time
+	took   time.Duration
+	work   sync.WaitGroup
 }
 
 // pending is one write on its way.
@@ -47,6 +52,15 @@ type pending struct {
 const (
 	maxItems = 100
 	maxBytes = 1 << 20
+)
+
+// After batches of loadedBatch writes, a write is probably the first of a burst. It waits for the
+// others, maxLinger at most.
+const (
+	loadedBatch = 4
+	maxLinger   = 10 * time.Millisecond
+	// loadMemory is how long a batch counts as recent.
+	loadMemory = 250 * time.Millisecond
 )
 
 func newCommitter(s *Store, told func(int)) *committer {
@@ -67,11 +81,15 @@ func (c *committer) commit(ctx context.Context, w Write) WriteResult {
 		c.mu.Unlock()
 		return WriteResult{Err: errClosed}
 	}
-	if !c.flushing {
-		c.flushing = true
+	if !c.flushing && (c.recent < loadedBatch || time.Since(c.sentAt) > loadMemory) { //nolint:forbidigo // an age, on our own clock
+		c.flushing, c.recent = true, 0
 		c.work.Add(1)
 		c.mu.Unlock()
 		return c.lead(ctx, &w)
+	}
+	if !c.flushing {
+		c.flushing = true
+		c.work.Go(func() { c.flush(0) })
 	}
 	p := &pending{w: w, done: make(chan WriteResult, 1)}
 	c.waiting = append(c.waiting, p)
@@ -141,19 +159,35 @@ func (c *committer) follow() {
 		c.flushing = false
 		return
 	}
-	c.work.Go(c.flush)
+	c.work.Go(func() { c.flush(1) })
 }
 
-// flush sends batches until nothing waits.
-func (c *committer) flush() {
-	for answered := 1; ; {
+// flush sends batches until nothing waits. It expects up to answered more writes soon.
+func (c *committer) flush(answered int) {
+	for {
 		c.gather(answered)
+		c.linger()
 		batch := c.next()
 		if batch == nil {
 			return
 		}
+		c.sentAt = time.Now() //nolint:forbidigo // a duration, on our own clock
 		c.send(batch)
+		c.took = time.Since(c.sentAt) //nolint:forbidigo // as above
 		answered = len(batch)
+	}
+}
+
+// linger waits under load until the batch is as large as recent ones, for at most two call durations.
+func (c *committer) linger() {
+	for left := min(2*c.took, maxLinger); left > 0; left -= time.Millisecond {
+		c.mu.Lock()
+		ready := c.recent < loadedBatch || len(c.waiting) == 0 || len(c.waiting) >= c.recent
+		c.mu.Unlock()
+		if ready {
+			return
+		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -221,6 +255,7 @@ func (c *committer) next() []*pending {
 		c.flushing = false
 		return nil
 	}
+	c.recent = max(len(batch), c.recent*7/8)
 	// Runs that were created together have their rows on the same pages.
 	slices.SortFunc(batch, func(a, b *pending) int { return bytes.Compare(a.w.Lease.RunID[:], b.w.Lease.RunID[:]) })
 	return batch

@@ -191,7 +191,7 @@ func (w *waiter) full() bool {
 	if len(w.hinted) >= waitBatch/2 {
 		return true
 	}
-	recent, since := 0, time.Now().Add(-waitHeard)
+	recent, since := 0, time.Now().Add(-3*maxLinger)
 	for wt := range w.waits {
 		if wt.added.After(since) {
 			recent++

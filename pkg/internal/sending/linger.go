@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	lingerPerItem = 250 * time.Microsecond
-	maxLinger     = 5 * time.Millisecond
+	lingerPerItem = time.Millisecond
+	maxLinger     = 10 * time.Millisecond
 
 	// After toleratedMisses empty claims in a row, each further one doubles the delay.
 	toleratedMisses = 2
