@@ -55,9 +55,10 @@ const (
 )
 
 // After batches of loadedBatch writes, a write is probably the first of a burst. It waits for the
-// others, maxLinger at most.
+// others, until there are fullBatch or maxLinger has passed.
 const (
 	loadedBatch = 4
+	fullBatch   = 32
 	maxLinger   = 10 * time.Millisecond
 	// loadMemory is how long a batch counts as recent.
 	loadMemory = 250 * time.Millisecond
@@ -182,7 +183,7 @@ func (c *committer) flush(answered int) {
 func (c *committer) linger() {
 	for left := min(2*c.took, maxLinger); left > 0; left -= time.Millisecond {
 		c.mu.Lock()
-		ready := c.recent < loadedBatch || len(c.waiting) == 0 || len(c.waiting) >= c.recent
+		ready := c.recent < loadedBatch || len(c.waiting) == 0 || len(c.waiting) >= min(c.recent, fullBatch)
 		c.mu.Unlock()
 		if ready {
 			return

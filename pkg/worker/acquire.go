@@ -63,7 +63,7 @@ func (w *Worker) await(ctx context.Context, more bool, p *pace) {
 	}
 	p.wait(ctx, w.freed, func() bool {
 		free, _ := w.capacity()
-		return free >= min((w.cfg.Slots+1)/2, acquireBatch)
+		return free >= min((w.cfg.Slots+1)/2, fullCall)
 	})
 }
 

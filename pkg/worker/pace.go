@@ -14,6 +14,8 @@ const (
 	lingerStep  = 15 * time.Millisecond
 	lingerCalls = 40
 	maxLinger   = 80 * time.Millisecond
+	// fullCall is enough items. Waiting for more would leave the other processes without work.
+	fullCall = 32
 )
 
 // pace lets work add up between calls of one kind, because a call costs the server as much as

@@ -188,7 +188,7 @@ func (w *waiter) run(ctx context.Context) {
 func (w *waiter) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.hinted) >= waitBatch/2 {
+	if len(w.hinted) >= fullCall {
 		return true
 	}
 	recent, since := 0, time.Now().Add(-3*maxLinger)
