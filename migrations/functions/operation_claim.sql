@@ -92,6 +92,8 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 DECLARE
   v_id       text;
   v_resource text;
+  v_from     timestamptz := p_head;
+  v_skip     text[] := p_seen;
 BEGIN
   IF NOT p_keyed THEN
     ids := ARRAY(
@@ -105,23 +107,32 @@ BEGIN
   END IF;
 
   ids := '{}';
-  FOR v_id, v_resource IN
-    SELECT o.operation_id, o.resource_key FROM tool_operations o
-    WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lane
-      AND o.updated_at >= p_head AND (o.approved_until IS NULL OR o.approved_until > now())
-    ORDER BY o.updated_at
+  <<scan>>
   LOOP
-    CONTINUE WHEN v_resource = ANY (p_seen);
-    IF v_resource IS NOT NULL THEN
-      p_seen := p_seen || v_resource;
-      v_id := lock_resource(p_tool, v_resource);
-    ELSE  -- registered while the tool had no resource_key
-      v_id := (SELECT o.operation_id FROM tool_operations o
-               WHERE o.operation_id = v_id AND v_id <> ALL (p_locked) FOR NO KEY UPDATE SKIP LOCKED);
-    END IF;
-    CONTINUE WHEN v_id IS NULL;
-    ids := ids || v_id;
-    EXIT WHEN cardinality(ids) >= p_limit;
+    FOR v_id, v_resource, p_head IN
+      SELECT o.operation_id, o.resource_key, o.updated_at FROM tool_operations o
+      WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lane
+        AND o.updated_at >= v_from AND (o.approved_until IS NULL OR o.approved_until > now())
+        AND (o.resource_key = ANY (v_skip)) IS NOT TRUE
+      ORDER BY o.updated_at
+    LOOP
+      IF v_resource = ANY (p_seen) THEN
+        -- This resource has a backlog. A new scan skips it several times faster than this loop.
+        v_from := p_head;
+        v_skip := p_seen;
+        CONTINUE scan;
+      ELSIF v_resource IS NOT NULL THEN
+        p_seen := p_seen || v_resource;
+        v_id := lock_resource(p_tool, v_resource);
+      ELSE  -- registered while the tool had no resource_key
+        v_id := (SELECT o.operation_id FROM tool_operations o
+                 WHERE o.operation_id = v_id AND v_id <> ALL (p_locked || ids) FOR NO KEY UPDATE SKIP LOCKED);
+      END IF;
+      CONTINUE WHEN v_id IS NULL;
+      ids := ids || v_id;
+      EXIT WHEN cardinality(ids) >= p_limit;
+    END LOOP;
+    RETURN;
   END LOOP;
 END $$;
 

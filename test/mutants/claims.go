@@ -24,7 +24,7 @@ func claims() []mutant {
 		},
 		{
 			"claim: resource twice in a batch", "one claim takes two operations on one real thing",
-			[]edit{{file: claimSQL, in: inLane, old: "    CONTINUE WHEN v_resource = ANY (p_seen);\n"}},
+			[]edit{{file: claimSQL, in: inLane, old: "        p_seen := p_seen || v_resource;\n"}},
 			store("TestOfOneResourceOneOperationIsInFlight"),
 		},
 		{
@@ -97,7 +97,8 @@ func claims() []mutant {
 				{file: claimSQL, in: nextLane, old: " AND o.hold IS NULL AND o.tool_name", new: " AND o.tool_name"},
 				{
 					file: claimSQL, in: inLane,
-					old: " AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lane\n        AND", new: " AND o.tool_name = p_tool AND",
+					old: " AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lane\n        AND o.updated_at >= p_head",
+					new: " AND o.tool_name = p_tool AND o.updated_at >= p_head",
 				},
 				{file: claimSQL, in: claim, old: " AND o.hold IS NULL AND r.status", new: " AND r.status"},
 			},
