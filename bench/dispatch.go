@@ -179,7 +179,7 @@ func (s *dispatchScene) hotRate(ctx context.Context, n int) (sample, error) {
 }
 
 func runResourceKey(ctx context.Context, b *bench, r *recorder) error {
-	calls, probes := b.opts.size(300, 3), b.opts.size(11, 1)
+	calls, probes := b.opts.size(300, 3), b.opts.size(51, 1)
 	scene := func(name, resourceKey string, measure func(context.Context, *dispatchScene) (sample, error)) side {
 		return side{name, func(ctx context.Context) (sample, error) { return b.withDispatchScene(ctx, 1, resourceKey, measure) }}
 	}
