@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -19,13 +20,14 @@ func (d *Dispatcher) intake(flights *sending.Flights) sending.Intake {
 		Limit: d.limit,
 		Full:  d.full,
 		Take: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
-			return d.claim(ctx, offer, flights)
+			return d.claim(ctx, offer, flights, d.store.ClaimOperations)
 		},
 		Find:   d.finder(),
 		Linger: true,
 		Hint:   d.hint,
 		Beat:   func() { d.hooks.Beat("claim") },
 		Logger: d.log,
+		Turn:   new(sync.Mutex),
 	}
 }
 
@@ -45,21 +47,26 @@ func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
 // claim makes one claim and starts what it got: only what the database has
 // confirmed to us. The call does not end with ctx: giving up on a claim that
 // may have been committed leaves its operations to run out, for nothing.
-func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, flights *sending.Flights) (map[string]int, error) {
+// first makes the first try; a lost reply is recovered with ClaimOperations.
+func (d *Dispatcher) claim(
+	ctx context.Context, offer map[string]int, flights *sending.Flights,
+	first func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error),
+) (map[string]int, error) {
 	request := store.ClaimRequest{
 		Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL, Limits: d.fleet, Limited: d.slots.Defer,
 	}
 	// From before the call: the database counts from a later instant.
 	began := protocol.Now()
 	claimed, err := sending.Confirm(ctx, d.cfg.ClaimTTL, func(repeat bool) ([]store.ClaimedOperation, error) {
+		try := first
 		if repeat {
-			request.Recover = true
+			try, request.Recover = d.store.ClaimOperations, true
 			d.hooks.Beat("claim")
 		}
 		call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
 		defer stop()
 		called := protocol.Now()
-		claimed, err := d.store.ClaimOperations(call, request)
+		claimed, err := try(call, request)
 		d.hooks.Claimed(len(claimed), called.Elapsed(), err)
 		return claimed, err
 	})

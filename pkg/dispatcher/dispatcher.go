@@ -28,6 +28,8 @@ type Dispatcher struct {
 	writer *ledgerwriter.Writer[result]
 	hint   chan struct{}
 	fleet  map[string]store.FleetLimits
+	// exchange stores results with a claim; see exchanger.
+	exchange func([]result) []store.OperationOutcome
 	// backlogged is set while claiming waits for results to be stored.
 	backlogged atomic.Bool
 }
@@ -67,6 +69,8 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 
+	intake := d.intake(flights)
+	d.exchange = d.exchanger(ctx, intake, flights)
 	var helpers sync.WaitGroup
 	helpers.Go(func() {
 		if err := d.writer.Run(background); err != nil {
@@ -76,7 +80,8 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	helpers.Go(func() { d.listen(ctx) })
 	helpers.Go(func() { d.reportBottlenecks(ctx) })
 
-	d.intake(flights).Run(ctx)
+	intake.Run(ctx)
+	intake.Turn.Lock() // never released: the result writer must start no call during the drain
 
 	err := d.drain(background, flights)
 	stop()

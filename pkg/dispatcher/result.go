@@ -56,9 +56,12 @@ func (d *Dispatcher) writerConfig() ledgerwriter.Config[result] {
 
 func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error) {
 	d.hooks.Beat("write")
-	outcomes, err := d.store.CompleteOperations(ctx, plain(batch))
-	if err != nil {
-		return nil, err
+	outcomes := d.exchange(batch)
+	if outcomes == nil {
+		var err error
+		if outcomes, err = d.store.CompleteOperations(ctx, plain(batch)); err != nil {
+			return nil, err
+		}
 	}
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {

@@ -34,17 +34,25 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 		return nil, nil
 	}
 	replyLost := r.Recover
-	owner := r.Owner.String()
 	rows, err := query(doubting(ctx, &replyLost), s.pool, true, "claim operations", func(attempt int) (string, []any) {
-		return claimOperationsSQL, []any{
-			owner, orEmpty(c.tools), c.slots, r.TTL.Milliseconds(), r.Recover || attempt > 0,
-			c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts,
-		}
+		return claimOperationsSQL, c.args(r, r.Recover || attempt > 0)
 	}, scanClaimRow)
 	if err != nil {
 		return nil, err
 	}
-	var list []ClaimedOperation
+	return s.claimed(ctx, r, rows)
+}
+
+func (c *claimColumns) args(r ClaimRequest, repeat bool) []any {
+	return []any{
+		r.Owner.String(), orEmpty(c.tools), c.slots, r.TTL.Milliseconds(), repeat,
+		c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts,
+	}
+}
+
+// claimed returns the operations of a committed claim, with their bodies.
+func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([]ClaimedOperation, error) {
+	list := make([]ClaimedOperation, 0, len(rows))
 	for _, row := range rows {
 		if row.op.Claim.OperationID == "" {
 			if r.Limited != nil {
@@ -58,9 +66,12 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 		row.op.Claim.Owner = r.Owner
 		list = append(list, row.op)
 	}
-	list, err = s.readBodies(ctx, owner, list)
+	list, err := s.readBodies(ctx, r.Owner.String(), list)
 	if err != nil {
 		return nil, fmt.Errorf("claim operations: %w: %w", protocol.ErrOutcomeUnknown, err)
+	}
+	if len(list) == 0 {
+		return nil, nil
 	}
 	return list, nil
 }
@@ -192,16 +203,31 @@ type outcomeRow struct {
 //
 // Workers that wait for one of these hear of it.
 func (s *Store) CompleteOperations(ctx context.Context, results []OperationResult) ([]OperationOutcome, error) {
-	c := resultColumnsOf(results)
+	args := completeArgs(results)
 	rows, err := query(ctx, s.pool, true, "complete operations", func(int) (string, []any) {
-		return completeOperationsSQL, []any{
-			c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases,
-			c.evidence, c.attentions, c.next, singleWait(len(results)),
-		}
-	}, pgx.RowToStructByPos[completedRow])
+		return completeOperationsSQL, args
+	}, scanCompletedRow)
 	if err != nil {
 		return nil, err
 	}
+	return s.completed(results, rows), nil
+}
+
+func completeArgs(results []OperationResult) []any {
+	c := resultColumnsOf(results)
+	return []any{
+		c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases,
+		c.evidence, c.attentions, c.next, singleWait(len(results)),
+	}
+}
+
+func scanCompletedRow(row pgx.CollectableRow) (r completedRow, err error) {
+	err = row.Scan(&r.Item, &r.Outcome, &r.Revision, &r.Woke)
+	return r, err
+}
+
+// completed returns the outcomes of committed results, and notifies workers.
+func (s *Store) completed(results []OperationResult, rows []completedRow) []OperationOutcome {
 	out := make([]OperationOutcome, len(results))
 	woke := false
 	for _, r := range rows {
@@ -212,7 +238,7 @@ func (s *Store) CompleteOperations(ctx context.Context, results []OperationResul
 	if woke {
 		s.hints.send(ChannelRuns)
 	}
-	return out, nil
+	return out
 }
 
 // hintFinished tells workers which operations have been finished.

@@ -3,6 +3,7 @@ package sending
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -36,10 +37,15 @@ type Intake struct {
 	// Beat is called with each pass, whether the database answers or not.
 	Beat   func()
 	Logger *slog.Logger
+	// Turn is held from an offer until its slots are taken. It is needed only with TryWith.
+	Turn *sync.Mutex
 }
 
 // Run takes work until ctx ends.
 func (in Intake) Run(ctx context.Context) {
+	if in.Turn == nil {
+		in.Turn = new(sync.Mutex)
+	}
 	poll := time.NewTimer(backoff.Spread(in.Poll))
 	defer poll.Stop()
 	now := make(chan time.Time)
@@ -60,7 +66,9 @@ func (in Intake) Run(ctx context.Context) {
 			refill = err != nil
 		}
 		if err == nil {
+			in.Turn.Lock()
 			asked, got, err = in.once(ctx)
+			in.Turn.Unlock()
 		}
 		if err != nil {
 			failures++
@@ -108,6 +116,18 @@ func (in Intake) refill(ctx context.Context) error {
 		in.Slots.Wake(name)
 	}
 	return err
+}
+
+// TryWith makes one pass with take in place of Take, unless another pass is in progress.
+// Run reports the errors of its own passes.
+func (in Intake) TryWith(ctx context.Context, take func(context.Context, map[string]int) (map[string]int, error)) {
+	if in.Turn.TryLock() {
+		defer in.Turn.Unlock()
+		if in.Take = take; ctx.Err() == nil {
+			_, _, _ = in.once(ctx)
+			in.Slots.signal() // Run sets the timers of rates and deferrals
+		}
+	}
 }
 
 // once makes one pass. It reports whether it called Take, and how much that got.

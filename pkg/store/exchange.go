@@ -1,0 +1,59 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// CompleteAndClaim is [Store.CompleteOperations] followed by [Store.ClaimOperations], in one round
+// trip and transaction. The claim can use the resources and fleet slots that the results free.
+//
+// It is tried once. If it returns no outcomes, offer the results again with the same call ids.
+// After ErrOutcomeUnknown, also recover the claim as after ClaimOperations.
+func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult, r ClaimRequest) ([]OperationOutcome, []ClaimedOperation, error) {
+	var (
+		batch     pgx.Batch
+		completed []completedRow
+		claimed   []claimRow
+	)
+	// Results may wait for a lock, so they come before the claim has taken any.
+	batch.Queue(completeOperationsSQL, completeArgs(results)...).Query(func(rows pgx.Rows) (err error) {
+		completed, err = pgx.CollectRows(rows, scanCompletedRow)
+		return err
+	})
+	c := s.claimColumnsOf(r)
+	batch.Queue(claimOperationsSQL, c.args(r, r.Recover)...).Query(func(rows pgx.Rows) (err error) {
+		claimed, err = pgx.CollectRows(rows, scanClaimRow)
+		return err
+	})
+	if err := s.commitBatch(ctx, &batch); err != nil {
+		return nil, nil, fmt.Errorf("complete and claim operations: %w", err)
+	}
+	outcomes := s.completed(results, completed)
+	list, err := s.claimed(ctx, r, claimed)
+	return outcomes, list, err
+}
+
+// commitBatch sends a batch, which is one implicit transaction. Only a refusal by the server
+// proves that it was rolled back.
+func (s *Store) commitBatch(ctx context.Context, batch *pgx.Batch) error {
+	ctx, stop := context.WithTimeout(ctx, callTimeout)
+	defer stop()
+	conn, err := s.pool.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Release()
+	err = conn.SendBatch(ctx, batch).Close()
+	if err == nil && conn.Conn().PgConn().CustomData()[taintKey] != nil {
+		err = errNotReplicated
+	}
+	if err != nil && judge(err) != refused {
+		return fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, err)
+	}
+	return name(err)
+}
