@@ -16,7 +16,7 @@ func TestResultsTravelWithTheNextClaim(t *testing.T) {
 	b.allSucceed(ids)
 	shared := b.Text(`SELECT count(*)::text FROM leasehold.operation_journal r
 		JOIN leasehold.operation_journal c ON c.xmin = r.xmin AND c.kind = 'claim' WHERE r.kind = 'result'`)
-	if t.Log(shared); shared == "0" {
+	if shared == "0" {
 		t.Error("no result shared a transaction with a claim")
 	}
 }

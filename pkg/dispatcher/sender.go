@@ -30,10 +30,12 @@ func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadli
 	if verdict.Status == protocol.OperationUnknown {
 		level = slog.LevelInfo
 	}
-	d.log.Log(ctx, level, "tool called",
-		"tool", op.Tool, "kind", verdict.Kind, "detail", verdict.Detail, "took", verdict.Took.String(),
-		"run_id", op.RunID, "operation_id", op.Claim.OperationID,
-		"owner", op.Claim.Owner, "revision", op.Claim.Revision)
+	if d.log.Enabled(ctx, level) { // the arguments allocate
+		d.log.Log(ctx, level, "tool called",
+			"tool", op.Tool, "kind", verdict.Kind, "detail", verdict.Detail, "took", verdict.Took.String(),
+			"run_id", op.RunID, "operation_id", op.Claim.OperationID,
+			"owner", op.Claim.Owner, "revision", op.Claim.Revision)
+	}
 
 	frees := d.fleet[op.Tool].Slots > 0 || bytes.Contains(op.Capabilities, []byte(`"resource_key"`))
 	d.writer.Add(result{tool: op.Tool, frees: frees, OperationResult: store.OperationResult{

@@ -25,7 +25,7 @@ func nullText(s string) *string {
 	if s == "" {
 		return nil
 	}
-	return &s
+	return new(s) // &s would allocate for NULL too
 }
 
 // jsonText is a jsonb parameter: nil is NULL. It is a text and not bytes, which

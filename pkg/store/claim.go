@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -113,6 +112,7 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 	var (
 		r        claimRow
 		op       = &r.op
+		run      pgtype.UUID
 		first    pgtype.Timestamptz
 		remote   pgtype.Text
 		waitedMS int64
@@ -121,11 +121,11 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 		err := row.Scan(nil, nil, nil, nil, nil, &op.Tool, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, &r.limit, &r.retryMS)
 		return r, err
 	}
-	err := row.Scan((*string)(&op.Claim.OperationID), (*int64)(&op.Claim.Revision), (*uuid.UUID)(&op.RunID),
+	err := row.Scan((*string)(&op.Claim.OperationID), (*int64)(&op.Claim.Revision), &run,
 		(*string)(&op.StepID), (*int32)(&op.EffectVersion), &op.Tool, &op.Digest, &op.Attempt, &first, &remote,
 		&waitedMS, (*int64)(&op.Fence.Incarnation), (*int64)(&op.Fence.Epoch),
 		&op.Body, &op.Capabilities, &r.lane, &r.head, &r.limit, &r.retryMS)
-	op.FirstSentAt, op.RemoteID, op.Waited = first.Time, remote.String, millis(waitedMS)
+	op.RunID, op.FirstSentAt, op.RemoteID, op.Waited = run.Bytes, first.Time, remote.String, millis(waitedMS)
 	return r, err
 }
 
@@ -307,20 +307,18 @@ type resultColumns struct {
 }
 
 func resultColumnsOf(results []OperationResult) resultColumns {
-	var c resultColumns
-	for _, r := range results {
-		c.ids = append(c.ids, string(r.Claim.OperationID))
-		c.owners = append(c.owners, r.Claim.Owner.String())
-		c.revisions = append(c.revisions, int64(r.Claim.Revision))
-		c.calls = append(c.calls, uuidElement(r.Call))
-		c.digests = append(c.digests, r.Digest)
-		c.statuses = append(c.statuses, string(r.Status))
-		c.remotes = append(c.remotes, nullText(r.RemoteID))
-		c.results = append(c.results, jsonText(r.Result))
-		c.bases = append(c.bases, nullText(r.Basis))
-		c.evidence = append(c.evidence, jsonText(r.Evidence))
-		c.attentions = append(c.attentions, nullText(r.Attention))
-		c.next = append(c.next, r.NextAttempt.Milliseconds())
+	n := len(results)
+	c := resultColumns{
+		ids: make([]string, n), owners: make([]string, n), digests: make([]string, n), statuses: make([]string, n),
+		revisions: make([]int64, n), next: make([]int64, n), calls: make([]pgtype.UUID, n),
+		remotes: make([]*string, n), bases: make([]*string, n), attentions: make([]*string, n),
+		results: make([]*string, n), evidence: make([]*string, n),
+	}
+	for i, r := range results {
+		c.ids[i], c.owners[i], c.revisions[i] = string(r.Claim.OperationID), r.Claim.Owner.String(), int64(r.Claim.Revision)
+		c.calls[i], c.digests[i], c.statuses[i] = uuidElement(r.Call), r.Digest, string(r.Status)
+		c.remotes[i], c.bases[i], c.attentions[i] = nullText(r.RemoteID), nullText(r.Basis), nullText(r.Attention)
+		c.results[i], c.evidence[i], c.next[i] = jsonText(r.Result), jsonText(r.Evidence), r.NextAttempt.Milliseconds()
 	}
 	return c
 }

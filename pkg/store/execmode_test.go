@@ -81,10 +81,11 @@ func (b *bundle) wholeLife() {
 	if len(c) != 1 || c[0].Claim.OperationID != sure.ID || string(c[0].Body) != `{"amount": 1}` {
 		t.Fatalf("claimed %+v", c)
 	}
-	if o := b.complete(result(c[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatalf("complete: %v", o.Err)
+	outcomes, c, err := b.dispatcher.CompleteAndClaim(b.ctx, []store.OperationResult{result(c[0], protocol.OperationSucceeded)},
+		store.ClaimRequest{Owner: protocol.NewOwner(), Slots: map[string]int{"parcel": 1}, TTL: ttl})
+	if err != nil || outcomes[0].Err != nil {
+		t.Fatalf("complete and claim: %v, %v", outcomes, err)
 	}
-	c = b.claim("parcel", 1, ttl)
 	if o := b.complete(result(c[0], protocol.OperationUnknown)); o.Err != nil {
 		t.Fatalf("complete as unknown: %v", o.Err)
 	}

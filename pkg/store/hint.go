@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"hash/fnv"
-	"io"
 	"iter"
 	"slices"
 	"strings"
@@ -58,8 +57,8 @@ func ToolHintName(tool string) string { return hintName(tool) }
 
 func hintName(subject string) string {
 	sum := fnv.New64a()
-	_, _ = io.WriteString(sum, subject) // a hash never fails
-	return base64.RawStdEncoding.EncodeToString(sum.Sum(nil))
+	_, _ = sum.Write([]byte(subject)) // a hash never fails
+	return base64.RawStdEncoding.EncodeToString(sum.Sum(make([]byte, 0, 8)))
 }
 
 // A commit that nobody waits for: what a crash can take is a hint.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -104,32 +105,31 @@ func (s *Store) AcquireLease(
 }
 
 func scanAcquired(row pgx.CollectableRow, before ...any) (Acquired, error) {
-	var (
-		a                                      Acquired
-		owner, task, tenant, wf, queue, status *string
-		exhausted                              *string
-		epoch, revision                        *int64
-		attempts                               *int
-		deadline                               *time.Time
-		sinceMS                                int64
-		input                                  []byte
-		created, read                          *time.Time
-	)
-	dest := append(before, (*uuid.UUID)(&a.Lease.RunID), &owner, &epoch, &task, &tenant, &wf, &queue, &status,
-		&revision, &attempts, &deadline, &a.Takeover, &sinceMS, &exhausted, &a.Fresh,
-		&input, &created, &read)
+	var v struct {
+		run                                               pgtype.UUID
+		owner, task, tenant, wf, queue, status, exhausted pgtype.Text
+		epoch, revision, attempts, sinceMS                pgtype.Int8
+		deadline, created, read                           pgtype.Timestamptz
+		takeover, fresh                                   bool
+		input                                             []byte
+	}
+	dest := append(before, &v.run, &v.owner, &v.epoch, &v.task, &v.tenant, &v.wf, &v.queue, &v.status,
+		&v.revision, &v.attempts, &v.deadline, &v.takeover, &v.sinceMS, &v.exhausted, &v.fresh,
+		&v.input, &v.created, &v.read)
 	if err := row.Scan(dest...); err != nil {
 		return Acquired{}, err
 	}
-	a.Lease.Owner, a.Lease.Epoch = parseOwner(owner), protocol.Epoch(deref(epoch))
-	a.TaskID, a.Tenant, a.Workflow, a.Queue = protocol.TaskID(deref(task)), deref(tenant), deref(wf), deref(queue)
-	a.Status, a.Revision, a.Attempt = protocol.RunStatus(deref(status)), protocol.Revision(deref(revision)), deref(attempts)
-	a.Deadline, a.SinceExpiry, a.Exhausted = deref(deadline), millis(sinceMS), exhausted != nil
-	if input != nil {
+	a := Acquired{
+		Lease:  protocol.Lease{RunID: v.run.Bytes, Owner: parseOwner(&v.owner.String), Epoch: protocol.Epoch(v.epoch.Int64)},
+		TaskID: protocol.TaskID(v.task.String), Tenant: v.tenant.String, Workflow: v.wf.String, Queue: v.queue.String,
+		Status: protocol.RunStatus(v.status.String), Revision: protocol.Revision(v.revision.Int64), Attempt: int(v.attempts.Int64),
+		Deadline: v.deadline.Time, SinceExpiry: millis(v.sinceMS.Int64), Exhausted: v.exhausted.Valid, Takeover: v.takeover, Fresh: v.fresh,
+	}
+	if v.input != nil {
 		a.state = &RunState{
 			RunID: a.Lease.RunID, TaskID: a.TaskID, Tenant: a.Tenant, Workflow: a.Workflow, Status: a.Status,
-			Revision: a.Revision, Attempt: a.Attempt, Input: input, Checkpoint: []byte(`{}`), // none yet
-			ReadAt: deref(read), CreatedAt: deref(created),
+			Revision: a.Revision, Attempt: a.Attempt, Input: v.input, Checkpoint: []byte(`{}`), // none yet
+			ReadAt: v.read.Time, CreatedAt: v.created.Time,
 			Operations: make(map[protocol.OperationID]Operation),
 		}
 	}

@@ -3,10 +3,10 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -158,17 +158,19 @@ func scanEntry(row pgx.CollectableRow) (JournalEntry, error) {
 }
 
 func scanOperation(row pgx.CollectableRow) (Operation, error) {
-	var (
-		op                     Operation
-		remote, resolvedBy     *string
-		created, updated, sent *time.Time
-	)
-	err := row.Scan((*string)(&op.ID), (*uuid.UUID)(&op.RunID), (*string)(&op.StepID), (*int32)(&op.EffectVersion),
-		&op.Tool, &op.Digest, (*string)(&op.Status), &remote, (*[]byte)(&op.Result), (*int64)(&op.Revision), &resolvedBy,
-		(*int32)(&op.Amended), &created, &updated, &op.Reason, &sent)
-	op.FirstSentAt = deref(sent)
-	op.RemoteID, op.ResolvedBy, op.CreatedAt, op.UpdatedAt = deref(remote), deref(resolvedBy), deref(created), deref(updated)
-	return op, err
+	// One struct of values is one allocation. Each pointer or uuid.UUID would add several.
+	var v struct {
+		Operation
+		run                    pgtype.UUID
+		remote, resolvedBy     pgtype.Text
+		created, updated, sent pgtype.Timestamptz
+	}
+	err := row.Scan((*string)(&v.ID), &v.run, (*string)(&v.StepID), (*int32)(&v.EffectVersion),
+		&v.Tool, &v.Digest, (*string)(&v.Status), &v.remote, (*[]byte)(&v.Result), (*int64)(&v.Revision), &v.resolvedBy,
+		(*int32)(&v.Amended), &v.created, &v.updated, &v.Reason, &v.sent)
+	v.RunID, v.RemoteID, v.ResolvedBy = v.run.Bytes, v.remote.String, v.resolvedBy.String
+	v.CreatedAt, v.UpdatedAt, v.FirstSentAt = v.created.Time, v.updated.Time, v.sent.Time
+	return v.Operation, err
 }
 
 // -- name: ReadTraceParent
