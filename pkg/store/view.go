@@ -233,7 +233,14 @@ const otherRuns = `(SELECT ` + runRow + ` FROM leasehold.agent_runs x UNION ALL 
      WHERE $6 AND x.task_id = r.task_id AND x.run_id <> r.run_id`
 
 // -- name: ListRuns
-const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
+const listRunsSQL = selectRuns + ` AND $7::uuid IS NULL ORDER BY r.created_at DESC, r.run_id DESC LIMIT $2`
+
+// With the id under an OR, a cached generic plan would read every run.
+//
+// -- name: GetRun
+const getRunSQL = selectRuns + ` AND r.run_id = $7 LIMIT $2`
+
+const selectRuns = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
     r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,
     ` + runActivity + `,
     CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
@@ -257,8 +264,7 @@ const listRunsSQL = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queu
       UNION ALL SELECT y.epoch FROM leasehold.archived_lease_journal y WHERE $8 AND y.run_id = r.run_id) x) j ON true
   WHERE r.created_at <= $1 AND (r.created_at, r.run_id) < ($1, $9::uuid)
     AND ($3 = '' OR r.status = $3) AND ($4 = '' OR r.task_id = $4) AND ($5 = '' OR r.workflow = $5)
-    AND ($7::uuid IS NULL OR r.run_id = $7) AND ($10::jsonb IS NULL OR t.labels @> $10)
-  ORDER BY r.created_at DESC, r.run_id DESC LIMIT $2`
+    AND ($10::jsonb IS NULL OR t.labels @> $10)`
 
 // ListRuns lists runs without their bodies. Archived ones are listed only with their
 // task's others.
@@ -283,7 +289,11 @@ func (s *Store) runs(
 	if err != nil {
 		return nil, err
 	}
-	return selectRows(ctx, s, verb, listRunsSQL, args, func(row pgx.CollectableRow) (RunView, error) {
+	sql := listRunsSQL
+	if id != nil {
+		sql = getRunSQL
+	}
+	return selectRows(ctx, s, verb, sql, args, func(row pgx.CollectableRow) (RunView, error) {
 		var (
 			r                        RunView
 			owner                    *string
