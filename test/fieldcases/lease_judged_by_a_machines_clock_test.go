@@ -186,7 +186,9 @@ func TestASetWallClockNeitherEndsNorLengthensALease(t *testing.T) {
 func TestTheStoreHandsTheDatabaseNoTimeOfThisMachine(t *testing.T) {
 	t.Parallel()
 	allowed := map[string]bool{
-		"claim.go: since":      true, // how long ago this process made its last unbounded claim
+		"committer.go: commit": true, // how long ago the last batch was sent
+		"committer.go: flush":  true, // how long a batch took
+		"lanes.go: appendTo":   true, // how long ago this process made its last unbounded claim
 		"lease.go: waitWithin": true, // how long the caller goes on waiting for an answer
 	}
 	files, err := filepath.Glob("../../pkg/store/*.go")

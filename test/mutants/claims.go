@@ -86,7 +86,7 @@ func claims() []mutant {
 `,
 				new: `    FROM (SELECT v_at, v_lanes[1], v_at) AS f(prepared_at, lane, head) WHERE o.operation_id IN (
         SELECT x.operation_id FROM tool_operations x WHERE x.status = 'prepared' AND x.hold IS NULL
-          AND x.tool_name = p_tools[1] ORDER BY x.updated_at LIMIT p_slots[1] FOR NO KEY UPDATE SKIP LOCKED)
+          AND x.tool_name = p_tools[1] AND x.lane = v_lanes[1] ORDER BY x.updated_at LIMIT p_slots[1] FOR NO KEY UPDATE SKIP LOCKED)
 `,
 			}},
 			store("TestAClaimTakesExactlyTheRowsItLockedUnderAnyPlan"),
