@@ -52,7 +52,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 // third slower for some seconds: the more turns, the less that decides.
 func (o options) turns() int {
 	switch {
-	case true:
+	case o.short:
 		return 1
 	case o.loops:
 		return 7
