@@ -24,7 +24,7 @@ func (m *machine) claim(rt *rapid.T) {
 		rt.Fatal(err)
 	}
 	claimed := m.operationsOf(got)
-	m.oldest(rt, "claimed", m.w.claimable(t), claimed, n, func(o *operation) int { return o.since })
+	m.oldest(rt, "claimed", m.w.claimable(t), claimed, n, func(o *operation) int { return o.run.priority<<24 + o.since }) // priority, then age
 	for i, o := range claimed {
 		m.w.claim(o, owner, live)
 		m.same(rt, "claim", []any{o.id, owner, o.revision, o.attempts, o.digest},
