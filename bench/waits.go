@@ -95,9 +95,9 @@ func runChildren(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-func signalFlow(name string, parked *atomic.Int64) workflow.Workflow {
+func signalFlow(name string, started *atomic.Int64) workflow.Workflow {
 	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
-		defer parked.Add(1)
+		started.Add(1)
 		ctx, cancel := context.WithTimeout(ctx, 24*time.Hour)
 		defer cancel()
 		return workflow.Signal[int]("go").Receive(ctx, run, "wait")
@@ -109,14 +109,14 @@ func parkRuns(ctx context.Context, d *database, n int) (err error) {
 	if err := createRuns(ctx, d, benchFlow, n, nil); err != nil {
 		return err
 	}
-	var parked atomic.Int64
+	var started atomic.Int64
 	loops, life := newRoles(ctx)
 	defer func() { err = firstOf(err, loops.stop()) }()
-	if _, err := startWorker(life, loops, d, 1000, worker.Metrics{}, nil, signalFlow(benchFlow, &parked)); err != nil {
+	if _, err := startWorker(life, loops, d, 1000, worker.Metrics{}, nil, signalFlow(benchFlow, &started)); err != nil {
 		return err
 	}
 	return until(ctx, 10*time.Minute, "all runs to park", func() (bool, error) {
-		if parked.Load() < int64(n) {
+		if started.Load() < int64(n) {
 			return false, nil
 		}
 		return query[bool](ctx, d, `SELECT count(*) = $1 FROM leasehold.run_waits`, n)
