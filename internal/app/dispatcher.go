@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
@@ -54,8 +55,27 @@ func guarded(cfg *config.Config, factories []tools.Factory, deps tools.Deps, kms
 	return reg.Guarded(guards), nil
 }
 
+// limitsOf returns the limits that can delay a call of the tool.
+func limitsOf(tool tools.Tool) []store.ToolLimit {
+	limits := []store.ToolLimit{store.LimitSlots, store.LimitDispatcherSlots}
+	if tool.Rate.Limited() {
+		limits = append(limits, store.LimitRate)
+	}
+	if tool.Fleet.Limited() {
+		limits = append(limits, store.LimitFleetSlots, store.LimitFleetRate)
+	}
+	return limits
+}
+
 func startDispatcher(env Env, dc dispatcher.Config, reg *tools.Registry) (func(context.Context) error, error) {
 	m := telemetry.NewDispatcher(env.Registry, reg.Names()...)
+	// The series start at zero, so that rate() sees the first wait.
+	for _, name := range reg.Names() {
+		tool, _ := reg.Get(name)
+		for _, limit := range limitsOf(tool) {
+			m.Limited(name, string(limit), 0)
+		}
+	}
 	dc.Tracer = env.Tracer
 	d, err := dispatcher.New(dc, env.Store, reg, env.Log, dispatcher.Hooks{
 		Beat:    env.Health.Beat,

@@ -84,6 +84,10 @@ func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
 			before[role(name)+" "+series] = true
 		}
 	}
+	// A tool may reach its limit at any time, so the series must exist before it does.
+	if name := `leasehold_tool_limit_wait_seconds_total{limit="slots",tool="decline"}`; !before["dispatcher "+name] {
+		t.Errorf("%s is missing", name)
+	}
 	push(100)
 	// New processes, with new owners for everything.
 	pods["worker 1"].Kill()
