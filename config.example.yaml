@@ -83,8 +83,9 @@ contract:
   durability: asynchronous # "synchronous": claims need a confirming standby
   witness_file: "" # shared file that detects restored copies and old primaries
   interval: 500ms
-  reopen: manual # "lossless": automatic if no commit was lost and fenced_command exits 0
-  fenced_command: []
+  reopen: manual # "lossless": automatic if no commit was lost and the old primary is fenced
+  platform_fences: false # true: the database platform fences it before a promotion
+  fenced_command: [] # exits 0 once it is fenced
 
 # Archives finished tasks. See docs/operations/retention.md.
 retention:

@@ -34,7 +34,12 @@ func ContractConfig(c config.Contract) contract.Config {
 		cc.Witness = contract.NewFile(c.WitnessFile)
 	}
 	if cc.ReopenLossless {
-		cc.Fenced = func(ctx context.Context) error { return fenced(ctx, c.FencedCommand) }
+		cc.Fenced = func(ctx context.Context) error {
+			if c.PlatformFences && len(c.FencedCommand) == 0 {
+				return nil
+			}
+			return fenced(ctx, c.FencedCommand)
+		}
 	}
 	return cc
 }

@@ -42,6 +42,18 @@ func TestOnlyASuccessfulCommandProvesThatTheOldPrimaryIsFenced(t *testing.T) {
 	}
 }
 
+func TestPlatformFencesDoesNotOverrideACommand(t *testing.T) {
+	t.Parallel()
+	c := config.Contract{Reopen: "lossless", PlatformFences: true}
+	if err := ContractConfig(c).Fenced(t.Context()); err != nil {
+		t.Errorf("without a command: %v", err)
+	}
+	c.FencedCommand = []string{"false"}
+	if err := ContractConfig(c).Fenced(t.Context()); err == nil {
+		t.Error("the failing command was ignored")
+	}
+}
+
 // It is asked about twice a second until it succeeds: what it leaves behind adds up.
 func TestACommandThatDoesNotAnswerIsEndedWithAllThatItStarted(t *testing.T) {
 	t.Parallel()

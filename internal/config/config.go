@@ -177,8 +177,11 @@ type Contract struct {
 	// Interval of database checks and witness updates.
 	Interval time.Duration `yaml:"interval"`
 	// `manual` waits for `leasehold failover acknowledge`. `lossless` reopens the gate if no
-	// commit was lost and fenced_command succeeds.
+	// commit was lost and the old primary is fenced.
 	Reopen string `yaml:"reopen"`
+	// Declares that the database platform stops the old primary's writes before a promotion,
+	// and promotes only a standby with every acknowledged commit. Makes fenced_command optional.
+	PlatformFences bool `yaml:"platform_fences"`
 	// Command and arguments. Must exit 0, within 10s, only if the old primary cannot accept
 	// writes.
 	FencedCommand []string `yaml:"fenced_command"`

@@ -145,10 +145,12 @@ func allRelations() []relation {
 			holds: func(c *Config) bool { return c.Contract.Reopen != "lossless" || c.Contract.WitnessFile != "" },
 		},
 		{
-			keys:  []string{"contract.reopen", "contract.fenced_command"},
-			text:  "contract.reopen lossless needs contract.fenced_command",
-			why:   "the old primary must not accept writes",
-			holds: func(c *Config) bool { return c.Contract.Reopen != "lossless" || len(c.Contract.FencedCommand) > 0 },
+			keys: []string{"contract.reopen", "contract.fenced_command", "contract.platform_fences"},
+			text: "contract.reopen lossless needs contract.fenced_command or contract.platform_fences",
+			why:  "the old primary must not accept writes",
+			holds: func(c *Config) bool {
+				return c.Contract.Reopen != "lossless" || len(c.Contract.FencedCommand) > 0 || c.Contract.PlatformFences
+			},
 		},
 	}
 }

@@ -76,6 +76,7 @@ func (k *Keeper) pass(ctx context.Context) {
 
 // beat commits one beat and tells the witness of it.
 func (k *Keeper) beat(ctx context.Context) {
+	k.told = ""
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
 	k.beats++
@@ -136,19 +137,21 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 		k.log.WarnContext(ctx, "failed to reopen the gate", "error", err)
 		return
 	case answer == store.Reopened:
-		k.told = ""
 		k.log.InfoContext(ctx, "reopened the gate after a database restart", "incarnation", r.Contract.Incarnation)
 		return
 	case answer == store.ReopenNeedless:
 		return
 	}
 	loss := Missing(r.Contract, k.water)
-	if answer != store.Reopening(k.told) {
-		k.told = string(answer)
-		k.log.ErrorContext(ctx, "database identity changed: writes are blocked until an operator acknowledges it (leasehold failover status)",
-			"answer", answer, "difference", r.Contract.Difference, "loss", loss.Verdict, "why", loss.Why)
-	}
-	if answer != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone {
+	// Acknowledging opens the gate, which must not undo an operator's restriction. A drained
+	// gate was closed for this switchover.
+	restricted := r.Contract.State != "open" && !r.Contract.Drained
+	if answer != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
+		if answer != store.Reopening(k.told) {
+			k.told = string(answer)
+			k.log.ErrorContext(ctx, "database identity changed: writes are blocked until an operator acknowledges it (leasehold failover status)",
+				"answer", answer, "difference", r.Contract.Difference, "gate", r.Contract.State, "loss", loss.Verdict, "why", loss.Why)
+		}
 		return
 	}
 	if r.Contract.Stuck { // the look has said so
