@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/telemetry"
@@ -293,22 +292,4 @@ func silences(t *testing.T, metrics string) map[string]float64 {
 		out[name] = f
 	}
 	return out
-}
-
-func TestARotatedSecretIsUsedByTheNextConnection(t *testing.T) {
-	t.Parallel()
-	file := t.TempDir() + "/dsn"
-	d := newDatabase(config.Database{DSNFile: file}, config.RoleWorker, nil, told{})
-	for _, password := range []string{"old", "new"} {
-		if err := os.WriteFile(file, []byte("postgres://app:"+password+"@db/x\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		c, err := pgx.ParseConfig("postgres://app:first@db/x")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := d.refresh(t.Context(), c); err != nil || c.Password != password {
-			t.Errorf("got %q %v, want %q", c.Password, err, password)
-		}
-	}
 }

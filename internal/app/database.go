@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -101,29 +99,23 @@ func (d *database) try(ctx context.Context) (*store.Store, error) {
 		return nil, fmt.Errorf("version %s: %w", Build(d.role).Version, err)
 	}
 	return store.Open(ctx, store.Config{
-		DSN:           dsn.Reveal(),
-		MaxConns:      int32(d.cfg.MaxConns),
-		AppName:       SessionName(string(d.role)),
-		Logger:        d.log,
-		BeforeConnect: d.refresh,
-		Flushed:       d.told.flushed,
-		HintsHeard:    d.told.hints,
+		DSN:        dsn.Reveal(),
+		MaxConns:   int32(d.cfg.MaxConns),
+		AppName:    SessionName(string(d.role)),
+		Logger:     d.log,
+		ReloadDSN:  ReloadDSN(d.cfg, d.role),
+		Flushed:    d.told.flushed,
+		HintsHeard: d.told.hints,
 	})
 }
 
-// refresh puts the credentials that are in force now into a new connection's
-// settings, so that a rotated secret needs no restart.
-func (d *database) refresh(_ context.Context, c *pgx.ConnConfig) error {
-	dsn, err := d.cfg.ResolveDSN(d.role)
-	if err != nil {
-		return err
+// ReloadDSN returns a function that reads the role's current DSN, so that a rotated secret
+// needs no restart.
+func ReloadDSN(cfg config.Database, role config.Role) func() (string, error) {
+	return func() (string, error) {
+		dsn, err := cfg.ResolveDSN(role)
+		return dsn.Reveal(), err
 	}
-	now, err := pgx.ParseConfig(dsn.Reveal())
-	if err != nil {
-		return fmt.Errorf("parse database DSN: %w", err)
-	}
-	c.User, c.Password = now.User, now.Password
-	return nil
 }
 
 // ready reports why the database cannot be used, or nil.

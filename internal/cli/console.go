@@ -93,7 +93,9 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		ReadOnly: f.reads, Version: app.Version, Logger: log,
 	}
 	wrap, note := func(h http.Handler) http.Handler { return h }, fmt.Sprintf("loopback, no login, as %s", e.actor)
+	sc := store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log}
 	if f.alone {
+		sc.ReloadDSN = func() (string, error) { return dsn.Reveal(), nil } // only this DSN was checked
 		o.Who = console.Alone(access.Person{Name: e.actor, Role: access.Admin})
 	} else {
 		a, err := e.access(ctx, cfg, log)
@@ -102,7 +104,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		}
 		o.Who, o.SignOut, wrap, note = signedIn, "/logout", func(h http.Handler) http.Handler { return guarded(a, h) }, "login required"
 	}
-	st, err := e.openWith(ctx, store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log})
+	st, err := e.openWith(ctx, sc)
 	if err != nil {
 		return err
 	}

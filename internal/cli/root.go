@@ -142,6 +142,9 @@ func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, erro
 	ctx, stop := context.WithTimeout(ctx, cfg.Database.ConnectTimeout)
 	defer stop()
 	sc.DSN = dsn.Reveal()
+	if sc.ReloadDSN == nil {
+		sc.ReloadDSN = app.ReloadDSN(cfg.Database, config.RoleOperator)
+	}
 	st, err := store.Open(ctx, sc)
 	if err != nil {
 		return nil, notConnectedError{fmt.Errorf("connect to %s: %w", config.MaskDSN(dsn.Reveal()), err)}

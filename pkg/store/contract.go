@@ -193,7 +193,7 @@ const supersedeSQL = `SELECT leasehold.supersede_gate($1)`
 // it was not closed before.
 func (s *Store) SupersedeGate(ctx context.Context, seen protocol.Incarnation) (bool, error) {
 	// A connection of its own: the pools refuse that database.
-	conn, err := pgx.ConnectConfig(ctx, s.pool.Config().ConnConfig)
+	conn, err := s.connectUnchecked(ctx)
 	if err != nil {
 		return false, fmt.Errorf("close a superseded gate: %w", err)
 	}

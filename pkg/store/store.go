@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -17,6 +16,9 @@ type Config struct {
 	// DSN names one login role, a member of exactly one of Leasehold's group
 	// roles.
 	DSN string
+	// ReloadDSN, if not nil, returns the DSN for each new connection. The files that a DSN
+	// names, such as sslrootcert, are read for each connection in any case.
+	ReloadDSN func() (string, error)
 	// MaxConns bounds the pool; 0 means 8. Renewals have two connections of
 	// their own beside it, so that they never queue behind other work.
 	MaxConns int32
@@ -125,35 +127,6 @@ func (s *Store) warmBeats() {
 			})
 		}
 	})
-}
-
-func (s *Store) openPool(
-	ctx context.Context, cfg Config, size int32, name string, afterConnect func(context.Context, *pgx.Conn) error,
-) (*pgxpool.Pool, error) {
-	pc, err := pgxpool.ParseConfig(cfg.DSN)
-	if err != nil {
-		return nil, fmt.Errorf("parse database DSN: %w", err)
-	}
-	pc.MaxConns = size
-	pc.MinConns = 0
-	pc.ConnConfig.RuntimeParams["application_name"] = name
-	pc.ConnConfig.Tracer = cfg.Tracer
-	pc.BeforeConnect = cfg.BeforeConnect
-	s.guard(pc, afterConnect)
-	pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
-		// The wait for the standby was broken off: the commit is visible here
-		// and may be nowhere else. Nothing this connection says about
-		// durability can be believed any more.
-		if n.Routine == "SyncRepWaitForLSN" {
-			c.CustomData()[taintKey] = true
-			cfg.Logger.WarnContext(ctx, "synchronous replication wait was cancelled", "notice", n.Message)
-		}
-	}
-	pool, err := pgxpool.NewWithConfig(ctx, pc)
-	if err != nil {
-		return nil, fmt.Errorf("open database pool: %w", err)
-	}
-	return pool, nil
 }
 
 // taintKey marks a connection whose last commit may not be replicated; it is not

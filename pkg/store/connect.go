@@ -1,0 +1,80 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+func (s *Store) openPool(
+	ctx context.Context, cfg Config, size int32, name string, afterConnect func(context.Context, *pgx.Conn) error,
+) (*pgxpool.Pool, error) {
+	parse := func(dsn string) (*pgxpool.Config, error) {
+		pc, err := pgxpool.ParseConfig(dsn)
+		if err != nil {
+			return nil, fmt.Errorf("parse database DSN: %w", err)
+		}
+		pc.ConnConfig.RuntimeParams["application_name"] = name
+		pc.ConnConfig.Tracer = cfg.Tracer
+		s.guard(pc, afterConnect)
+		pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
+			// The wait for the standby was broken off: the commit is visible here
+			// and may be nowhere else. Nothing this connection says about
+			// durability can be believed any more.
+			if n.Routine == "SyncRepWaitForLSN" {
+				c.CustomData()[taintKey] = true
+				cfg.Logger.WarnContext(ctx, "synchronous replication wait was cancelled", "notice", n.Message)
+			}
+		}
+		return pc, nil
+	}
+	pc, err := parse(cfg.DSN)
+	if err != nil {
+		return nil, err
+	}
+	pc.MaxConns = size
+	pc.MinConns = 0
+	// pgx reads the CA and the password file while parsing, so each connection parses again.
+	pc.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		dsn, err := cfg.currentDSN()
+		if err != nil {
+			return err
+		}
+		current, err := parse(dsn)
+		if err != nil {
+			return err
+		}
+		if current.ConnConfig.ConnectTimeout <= 0 {
+			current.ConnConfig.ConnectTimeout = c.ConnectTimeout // the pool's default
+		}
+		*c = *current.ConnConfig
+		if cfg.BeforeConnect == nil {
+			return nil
+		}
+		return cfg.BeforeConnect(ctx, c)
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, pc)
+	if err != nil {
+		return nil, fmt.Errorf("open database pool: %w", err)
+	}
+	return pool, nil
+}
+
+func (c Config) currentDSN() (string, error) {
+	if c.ReloadDSN == nil {
+		return c.DSN, nil
+	}
+	return c.ReloadDSN()
+}
+
+// connectUnchecked opens a connection outside the pools, without checking the incarnation.
+func (s *Store) connectUnchecked(ctx context.Context) (*pgx.Conn, error) {
+	pc := s.pool.Config() // a copy
+	if err := pc.BeforeConnect(ctx, pc.ConnConfig); err != nil {
+		return nil, err
+	}
+	return pgx.ConnectConfig(ctx, pc.ConnConfig)
+}
