@@ -82,6 +82,7 @@ reconciler:
 contract:
   durability: asynchronous # "synchronous": claims need a confirming standby
   witness_file: "" # shared file that detects restored copies and old primaries
+  witness_configmap: "" # a Kubernetes ConfigMap instead of the file
   interval: 500ms
   reopen: manual # "lossless": automatic if no commit was lost and the old primary is fenced
   platform_fences: false # true: the database platform fences it before a promotion

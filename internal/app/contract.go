@@ -30,8 +30,11 @@ func ContractConfig(c config.Contract) contract.Config {
 		Durability: store.Durability(c.Durability), Interval: c.Interval, Timeout: lookTimeout,
 		ReopenLossless: c.Reopen == "lossless",
 	}
-	if c.WitnessFile != "" {
+	switch {
+	case c.WitnessFile != "":
 		cc.Witness = contract.NewFile(c.WitnessFile)
+	case c.WitnessConfigMap != "":
+		cc.Witness = contract.NewConfigMap(c.WitnessConfigMap, "")
 	}
 	if cc.ReopenLossless {
 		cc.Fenced = func(ctx context.Context) error {

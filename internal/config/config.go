@@ -174,7 +174,10 @@ type Contract struct {
 	// Shared file that records database progress, to detect restored copies and old primaries.
 	// Needs cross-machine file locks.
 	WitnessFile string `yaml:"witness_file"`
-	// Interval of database checks and witness updates.
+	// Kubernetes ConfigMap to use instead of witness_file: NAME or NAMESPACE/NAME. Credentials
+	// and the default namespace come from the kubeconfig, or else the Pod's service account.
+	WitnessConfigMap string `yaml:"witness_configmap"`
+	// Interval of database checks and heartbeats.
 	Interval time.Duration `yaml:"interval"`
 	// `manual` waits for `leasehold failover acknowledge`. `lossless` reopens the gate if no
 	// commit was lost and the old primary is fenced.

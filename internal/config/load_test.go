@@ -62,6 +62,8 @@ func sample(t *testing.T, l leaf, n int) (string, any) {
 			s = []string{"wait", "acquire", "wait"}[n-1]
 		case "contract.durability":
 			s = []string{"synchronous", "asynchronous", "synchronous"}[n-1]
+		case "contract.witness_configmap":
+			s = fmt.Sprintf("leasehold/witness-%d", n)
 		case "contract.reopen":
 			s = "manual" // the other one needs other keys
 		}

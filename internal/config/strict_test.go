@@ -216,6 +216,7 @@ func TestEachRelationIsRefusedByNameWithItsValues(t *testing.T) {
 		"must be less than reconciler.claim_ttl":   {"reconciler.claim_ttl=5s", "reconciler.drain_timeout=1s"},
 		"reconciler.drain_timeout must be at most": {"reconciler.drain_timeout=1m1s"},
 		"reconciler.backoff_base must be at most":  {"reconciler.backoff_base=11m"},
+		"witness_configmap excludes":               {"contract.witness_configmap=w", "contract.witness_file=/w"},
 		"lossless needs contract.witness_file":     {"contract.reopen=lossless", "contract.fenced_command=true"},
 		"lossless needs contract.fenced_command":   {"contract.reopen=lossless", "contract.witness_file=/w"},
 	}

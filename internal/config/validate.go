@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 
 // maxTTL is the ceiling that the database enforces for leases and claims.
 const maxTTL = time.Hour
+
+// objectName matches a Kubernetes object's name, with an optional namespace.
+var objectName = regexp.MustCompile(`^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?/)?[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$`)
 
 // limits bounds one number or duration, ends included.
 type limits struct {
@@ -139,10 +143,18 @@ func allRelations() []relation {
 			holds: func(c *Config) bool { return c.Reconciler.BackoffBase <= c.Reconciler.BackoffCap },
 		},
 		{
-			keys:  []string{"contract.reopen", "contract.witness_file"},
-			text:  "contract.reopen lossless needs contract.witness_file",
-			why:   "the witness detects lost commits and old primaries",
-			holds: func(c *Config) bool { return c.Contract.Reopen != "lossless" || c.Contract.WitnessFile != "" },
+			keys:  []string{"contract.witness_configmap", "contract.witness_file"},
+			text:  "contract.witness_configmap excludes contract.witness_file",
+			why:   "all processes must use one witness",
+			holds: func(c *Config) bool { return c.Contract.WitnessConfigMap == "" || c.Contract.WitnessFile == "" },
+		},
+		{
+			keys: []string{"contract.reopen", "contract.witness_file", "contract.witness_configmap"},
+			text: "contract.reopen lossless needs contract.witness_file or contract.witness_configmap",
+			why:  "the witness detects lost commits and old primaries",
+			holds: func(c *Config) bool {
+				return c.Contract.Reopen != "lossless" || c.Contract.WitnessFile != "" || c.Contract.WitnessConfigMap != ""
+			},
 		},
 		{
 			keys: []string{"contract.reopen", "contract.fenced_command", "contract.platform_fences"},
@@ -212,6 +224,9 @@ func (c *Config) validateTexts(p *problems) {
 		if err != nil || !slices.Contains([]string{"redis", "rediss", "unix"}, u.Scheme) || u.Host == "" && u.Scheme != "unix" {
 			p.add("worker.prefilter.url", c.places["worker.prefilter.url"], "must be a redis, rediss or unix URL, such as rediss://user:password@host:6379/0")
 		}
+	}
+	if key, name := "contract.witness_configmap", c.Contract.WitnessConfigMap; name != "" && !p.about(key) && !objectName.MatchString(name) {
+		p.add(key, c.places[key], fmt.Sprintf("must be NAME or NAMESPACE/NAME in lower case, such as leasehold-witness, not %q", name))
 	}
 	if e := c.Tracing.Endpoint; e != "" && !p.about("tracing.endpoint") {
 		// Its credentials would be in the log with the first error.

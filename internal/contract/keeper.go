@@ -29,7 +29,9 @@ type Keeper struct {
 
 // NewKeeper returns a keeper that has done nothing yet.
 func NewKeeper(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Keeper {
-	return &Keeper{Watcher: NewWatcher(cfg, st, log, hooks)}
+	w := NewWatcher(cfg, st, log, hooks)
+	w.link = newLink(cfg.Witness, 2*cfg.Interval, log) // it also writes, so it polls more often
+	return &Keeper{Watcher: w}
 }
 
 // measureEvery is how many beats pass between two looks at all live leases.
@@ -38,29 +40,33 @@ const measureEvery = 10
 // Run looks and beats until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	if k.cfg.Witness == nil {
-		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file)")
+		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file or witness_configmap)")
 	}
+	defer k.link.start(ctx)()
 	for ctx.Err() == nil {
 		if k.hooks.Beat != nil {
 			k.hooks.Beat(LoopWatch)
 		}
-		k.pass(ctx)
+		if !k.pass(ctx) {
+			k.link.finish()
+		}
 		sleep(ctx, backoff.Spread(k.cfg.Interval))
 	}
 	return nil
 }
 
-func (k *Keeper) pass(ctx context.Context) {
+// pass reports whether it committed a heartbeat.
+func (k *Keeper) pass(ctx context.Context) bool {
 	r := k.look(ctx)
 	if ctx.Err() != nil || r.Broken[BrokenUnreachable] != "" || r.Broken[BrokenReadOnly] != "" {
-		return
+		return false
 	}
 	if k.cfg.Witness != nil {
 		// What cannot be read is not nothing: no reopening without it.
 		if r.Broken[BrokenWitness] != "" {
-			return
+			return false
 		}
-		if water, err := k.cfg.Witness.Read(); err == nil && newer(water, k.water) {
+		if water, err := k.link.Read(); err == nil && newer(water, k.water) {
 			k.water = water
 		}
 	}
@@ -70,12 +76,13 @@ func (k *Keeper) pass(ctx context.Context) {
 	case r.Contract.Difference != "":
 		k.reopen(ctx, r)
 	default:
-		k.beat(ctx)
+		return k.beat(ctx)
 	}
+	return false
 }
 
 // beat commits one beat and tells the witness of it.
-func (k *Keeper) beat(ctx context.Context) {
+func (k *Keeper) beat(ctx context.Context) bool {
 	k.told = ""
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
@@ -87,7 +94,7 @@ func (k *Keeper) beat(ctx context.Context) {
 		if ctx.Err() == nil {
 			k.log.WarnContext(ctx, "database heartbeat was not acknowledged", "error", err)
 		}
-		return
+		return false
 	}
 	k.proven = b.At
 	if newer(b, k.water) {
@@ -97,14 +104,15 @@ func (k *Keeper) beat(ctx context.Context) {
 		k.hooks.Beaten(b)
 	}
 	if k.cfg.Witness == nil {
-		return
+		return true
 	}
-	switch kept, err := k.cfg.Witness.Advance(b); {
+	switch kept, err := k.link.Advance(b); {
 	case err != nil:
 		k.log.ErrorContext(ctx, "failed to record heartbeat in the witness", "error", err)
 	case kept.Incarnation > b.Incarnation:
 		k.store.RefuseBelow(kept.Incarnation)
 	}
+	return true
 }
 
 // supersede closes the gate of an old primary, for those who do not know of the new
@@ -129,6 +137,15 @@ func (k *Keeper) supersede(ctx context.Context, r Report) {
 // reopen lets a server go on that was only restarted, and, by policy, one that
 // took another's place and lost nothing.
 func (k *Keeper) reopen(ctx context.Context, r Report) {
+	if k.cfg.Witness != nil {
+		water, err := k.link.confirm(ctx)
+		if err != nil { // the mirror or the next look logs it
+			return
+		}
+		if !newer(k.water, water) {
+			k.water = water
+		}
+	}
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
 	answer, err := k.store.ReopenAfterRestart(call, k.water)
@@ -169,7 +186,7 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 const acknowledgeLimit = 2 * time.Minute
 
 func (k *Keeper) acknowledge(ctx context.Context, r Report, loss Loss) {
-	next, water, err := succeed(k.cfg.Witness, r.Contract.Incarnation)
+	next, water, err := succeed(k.cfg.Witness, r.Contract.Incarnation, k.water)
 	if err == nil {
 		call, stop := context.WithTimeout(ctx, acknowledgeLimit)
 		defer stop()

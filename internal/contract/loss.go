@@ -51,6 +51,9 @@ func Missing(c store.Contract, water store.Beat) Loss {
 			water.Number, water.LSN, c.Beat.Number, here)
 	case c.Beat.Number == water.Number && c.Beat.Nonce != water.Nonce:
 		l.Verdict, l.Why = LossCertain, fmt.Sprintf("heartbeat %d differs from the acknowledged one: the database has diverged", water.Number)
+	case water.Lagging:
+		l.Verdict = LossPossible
+		l.Why = fmt.Sprintf("heartbeat %d is present, but no reconciler has confirmed that it was the last: later ones may be missing", water.Number)
 	case c.Drained:
 		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and drained, and the last acknowledged heartbeat (%d) is present", water.Number)
 	case c.Durability == store.DurabilitySynchronous:

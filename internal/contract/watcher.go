@@ -69,6 +69,7 @@ type Hooks struct {
 type Watcher struct {
 	cfg   Config
 	store Store
+	link  link // to cfg.Witness
 	log   *slog.Logger
 	hooks Hooks
 
@@ -88,7 +89,7 @@ type Store interface {
 
 // NewWatcher returns a watcher that has not looked yet.
 func NewWatcher(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Watcher {
-	return &Watcher{cfg: cfg, store: st, log: log, hooks: hooks}
+	return &Watcher{cfg: cfg, store: st, link: newLink(cfg.Witness, 4*cfg.Interval, log), log: log, hooks: hooks}
 }
 
 // LoopWatch is the name that a watcher beats with.
@@ -96,6 +97,7 @@ const LoopWatch = "watch contract"
 
 // Run looks again and again until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
+	defer w.link.start(ctx)()
 	for ctx.Err() == nil {
 		if w.hooks.Beat != nil {
 			w.hooks.Beat(LoopWatch)
@@ -113,7 +115,7 @@ func (w *Watcher) look(ctx context.Context) Report {
 	var water store.Beat
 	var err error
 	if w.cfg.Witness != nil {
-		if water, err = w.cfg.Witness.Read(); err != nil {
+		if water, err = w.link.Read(); err != nil {
 			r.Broken[BrokenWitness] = err.Error()
 		}
 		// Before the database is asked: a connection to an old primary is not used

@@ -120,8 +120,8 @@ func Reserve(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.
 // succeed is Reserve for reconcilers, of which several see the same failover: none
 // takes the ledger from another. Those that ask at once get the same incarnation, and
 // the database takes one of them. A later one would make what the first has just
-// reopened an old primary to everybody.
-func succeed(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.Beat, error) {
+// reopened an old primary to everybody. judged is the heartbeat that ruled out loss.
+func succeed(w Witness, seen protocol.Incarnation, judged store.Beat) (protocol.Incarnation, store.Beat, error) {
 	if w == nil {
 		return Reserve(nil, seen)
 	}
@@ -131,6 +131,9 @@ func succeed(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.
 	}
 	if water.Incarnation > seen {
 		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness is already at %d", seen, protocol.ErrConflict, water.Incarnation)
+	}
+	if newer(water, judged) {
+		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness has a later heartbeat", seen, protocol.ErrConflict)
 	}
 	return reserve(w, water, seen+1)
 }

@@ -77,6 +77,9 @@ type Beat struct {
 	LSN         string               `json:"lsn"`
 	TopEpoch    protocol.Epoch       `json:"top_epoch"` // of any live lease, as of a moment ago
 	At          time.Time            `json:"at"`        // by the database's clock
+
+	// Lagging is set by a witness that skips heartbeats: later ones may have been acknowledged.
+	Lagging bool `json:"lagging,omitempty"`
 }
 
 // -- name: ContractState

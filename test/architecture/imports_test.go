@@ -18,7 +18,7 @@ const module = "github.com/leasehold/leasehold/"
 // list.
 var testsAlso = []string{
 	"internal/testutil/pgtest", "internal/testutil/listenertest", "internal/localpg", "migrations", "pkg/protocol", "pkg/store", "pkg/tools/toolstest",
-	"test/lab", "internal/testutil/wiretest", "internal/testutil/doctest",
+	"test/lab", "internal/testutil/wiretest", "internal/testutil/doctest", "internal/testutil/kubetest",
 }
 
 // confined modules and packages may be imported by the listed folders only.
@@ -53,6 +53,11 @@ var confined = []struct {
 		"github.com/redis/go-redis",
 		[]string{"internal/prefilter"},
 		"a lock in Redis must not be at hand where somebody could take it for a lease",
+	},
+	{
+		"k8s.io",
+		[]string{"internal/configmap"},
+		"only credential loading is needed; the typed clients would be linked into every program",
 	},
 	{
 		"github.com/pressly/goose",

@@ -117,8 +117,17 @@ var house = []place{
 		why: "configuration is read before anything runs, so it depends on nothing that runs",
 	},
 	{
+		dir: "internal/configmap",
+		why: "it updates one Kubernetes object and does not interpret its content",
+	},
+	{
+		dir: "internal/testutil/kubetest",
+		may: []string{"internal/testutil/wiretest"},
+		why: "it simulates an API server and is independent of the client under test",
+	},
+	{
 		dir: "internal/contract",
-		may: []string{"pkg/store", "pkg/protocol", "pkg/backoff"},
+		may: []string{"pkg/store", "pkg/protocol", "pkg/backoff", "internal/configmap"},
 		why: "whether the database is still the same is nobody's role: all processes look, and the operator's tool",
 	},
 	{

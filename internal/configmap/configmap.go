@@ -1,0 +1,201 @@
+// Package configmap reads one Kubernetes ConfigMap and updates it by compare-and-swap.
+//
+// It needs the verbs get and update on that object. It never creates, lists or watches.
+package configmap
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	// reloadAfter is well below the two minutes by which the kubelet renews a token early.
+	reloadAfter = time.Minute
+	// maxResponse leaves room for the JSON encoding of a full ConfigMap, which holds 1 MiB.
+	maxResponse = 4 << 20
+)
+
+// ErrConflict means that the object has changed since it was read.
+var ErrConflict = errors.New("the ConfigMap has changed")
+
+// Client accesses one ConfigMap. It is safe for concurrent use.
+type Client struct {
+	name, kubeconfig string
+
+	mu      sync.Mutex // guards session
+	session *session   // nil before the first request and after a failed one
+}
+
+// session holds the address and credentials as they were at one time.
+type session struct {
+	client *http.Client
+	url    string
+	loaded time.Time
+}
+
+// New returns a client for "NAME" or "NAMESPACE/NAME". If kubeconfig is empty, it finds
+// credentials and the default namespace as kubectl does: in KUBECONFIG, ~/.kube/config or the
+// Pod's service account. It reloads them every minute and after each failure.
+func New(name, kubeconfig string) *Client { return &Client{name: name, kubeconfig: kubeconfig} }
+
+// Object is one version of the ConfigMap.
+type Object struct {
+	Data map[string]string
+	// fields has metadata.resourceVersion, and everything else that an update must preserve.
+	fields map[string]json.RawMessage
+}
+
+// Get returns the current version. A request without a resourceVersion is never served stale.
+func (c *Client) Get(ctx context.Context) (Object, error) {
+	var o Object
+	body, err := c.do(ctx, http.MethodGet, nil)
+	if err == nil {
+		o, err = decode(body)
+	}
+	if err != nil {
+		return Object{}, fmt.Errorf("get ConfigMap %s: %w", c.name, err)
+	}
+	return o, nil
+}
+
+func decode(body []byte) (Object, error) {
+	var known struct {
+		Metadata struct{ ResourceVersion string }
+		Data     map[string]string
+	}
+	var o Object
+	if err := errors.Join(json.Unmarshal(body, &known), json.Unmarshal(body, &o.fields)); err != nil {
+		return Object{}, err
+	}
+	if known.Metadata.ResourceVersion == "" { // an update would be unconditional
+		return Object{}, errors.New("the response has no resourceVersion")
+	}
+	o.Data = known.Data
+	return o, nil
+}
+
+// Set sets one key if o is still the current version, and otherwise returns ErrConflict. After
+// any other error the update may have been applied.
+func (c *Client) Set(ctx context.Context, o Object, key, value string) error {
+	data, fields := map[string]string{}, maps.Clone(o.fields)
+	maps.Copy(data, o.Data)
+	data[key] = value
+	var body []byte
+	var err error
+	if fields["data"], err = json.Marshal(data); err == nil {
+		body, err = json.Marshal(fields)
+	}
+	if err == nil {
+		_, err = c.do(ctx, http.MethodPut, body)
+	}
+	if err != nil {
+		return fmt.Errorf("update ConfigMap %s: %w", c.name, err)
+	}
+	return nil
+}
+
+func (c *Client) do(ctx context.Context, method string, body []byte) ([]byte, error) {
+	s, err := c.current()
+	if err != nil {
+		return nil, fmt.Errorf("load Kubernetes credentials: %w", err)
+	}
+	response, err := s.do(ctx, method, body)
+	if err != nil && !errors.Is(err, ErrConflict) {
+		c.mu.Lock()
+		c.session = nil // the token or the CA may have been rotated
+		c.mu.Unlock()
+	}
+	return response, err
+}
+
+func (c *Client) current() (_ *session, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.session == nil || time.Since(c.session.loaded) > reloadAfter {
+		c.session, err = c.load()
+	}
+	return c.session, err
+}
+
+func (c *Client) load() (*session, error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.MigrationRules = c.kubeconfig, nil // migration would write files
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{})
+	cfg, err := loader.ClientConfig()
+	if clientcmd.IsEmptyConfig(err) {
+		return nil, errors.New("none found: mount a service account token or set KUBECONFIG")
+	}
+	if err != nil {
+		return nil, err
+	}
+	namespace, name, qualified := strings.Cut(c.name, "/")
+	if !qualified {
+		name = c.name
+		if namespace, _, err = loader.Namespace(); err != nil {
+			return nil, err
+		}
+	}
+	// Given file names, client-go would keep using a replaced CA for minutes.
+	if err := rest.LoadTLSFiles(cfg); err != nil {
+		return nil, err
+	}
+	// With HTTP/2, the request after a timeout would use the same dead connection.
+	cfg.NextProtos = []string{"http/1.1"}
+	cfg.UserAgent = "leasehold"
+	transport, err := rest.TransportFor(cfg)
+	if err != nil {
+		return nil, err
+	}
+	server, _, err := rest.DefaultServerUrlFor(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &session{
+		client: &http.Client{
+			Transport: transport, Timeout: requestTimeout,
+			// The transport would send the token to the new address.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+		url:    server.JoinPath("api/v1/namespaces", namespace, "configmaps", name).String(),
+		loaded: time.Now(),
+	}, nil
+}
+
+func (s *session) do(ctx context.Context, method string, body []byte) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, s.url, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept", "application/json")
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := s.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.StatusCode == http.StatusOK:
+		return body, nil
+	case resp.StatusCode == http.StatusConflict:
+		return nil, ErrConflict
+	}
+	var status struct{ Message string }
+	_ = json.Unmarshal(body, &status) // a proxy's error page has no message
+	return nil, fmt.Errorf("%s returned %s: %.300s", req.URL.Redacted(), resp.Status, status.Message)
+}
