@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
