@@ -103,6 +103,7 @@ console:
   tls_cert_file: "" # "" means plain HTTP
   tls_key_file: ""
   public_url: "" # such as https://leasehold.example
+  trusted_proxies: [] # such as [10.0.0.0/8]; their X-Forwarded-For header is used
   users: "" # lines of NAME ROLE HASH; see `leasehold console hash-password`
   users_file: ""
   tokens: "" # lines of NAME ROLE SHA256; see `leasehold console new-token`

@@ -25,8 +25,9 @@ type Access struct {
 	loopback Person
 	origin   *http.CrossOriginProtection
 	tries    throttle
-	hashing  chan struct{} // bounds the memory that hashing takes
-	decoy    string        // hash of nobody's password
+	proxies  proxies
+	verifier verifier
+	decoy    string // hash of nobody's password
 	logger   *slog.Logger
 }
 
@@ -42,12 +43,16 @@ func New(_ context.Context, cfg Config) (*Access, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	trusted, err := parseProxies(cfg.TrustedProxies)
+	if err != nil {
+		return nil, err
+	}
 	if len(cfg.Users)+len(cfg.Tokens) == 0 && cfg.OIDC == nil && cfg.Loopback.Name == "" {
 		return nil, errors.New("no authentication is configured: set console.users, console.tokens or console.oidc")
 	}
 	a := &Access{
 		users: map[string]User{}, tokens: map[string]Token{}, lifetime: cfg.SessionLifetime, loopback: cfg.Loopback,
-		secure: true, origin: http.NewCrossOriginProtection(), hashing: make(chan struct{}, 2), logger: cfg.Logger,
+		secure: true, origin: http.NewCrossOriginProtection(), verifier: newVerifier(), proxies: trusted, logger: cfg.Logger,
 	}
 	if u, err := url.Parse(cfg.PublicURL); err == nil && u.Host != "" {
 		a.secure = u.Scheme == "https" || !isLoopback(u.Hostname())
@@ -65,7 +70,6 @@ func New(_ context.Context, cfg Config) (*Access, error) {
 	if len(keys) == 0 {
 		keys = [][]byte{NewCookieKey()}
 	}
-	var err error
 	if a.codecs, err = codecs(keys, cfg.SessionLifetime); err != nil {
 		return nil, err
 	}

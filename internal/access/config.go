@@ -28,6 +28,8 @@ type Config struct {
 	// PublicURL is where browsers reach the server, such as https://leasehold.example.
 	// Cookies are Secure unless it is a plain one of loopback.
 	PublicURL string
+	// TrustedProxies are the addresses and networks whose X-Forwarded-For header is used.
+	TrustedProxies []string
 	// Loopback, if its name is not empty, is the person that whoever uses this
 	// machine is taken for, without a login. It is for a listener on loopback.
 	Loopback Person

@@ -65,9 +65,10 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 		a.page(w, http.StatusForbidden, next, "The form did not come from this page. Try again.")
 		return
 	}
-	if !a.tries.allow(r.RemoteAddr, name) {
+	client := a.proxies.client(r)
+	if !a.tries.allow(client, name) {
 		w.Header().Set("Retry-After", "10")
-		a.logger.WarnContext(r.Context(), "sign-in rate limit exceeded", "user", name, "remote", r.RemoteAddr)
+		a.logger.WarnContext(r.Context(), "sign-in rate limit exceeded", "user", name, "remote", client)
 		a.page(w, http.StatusTooManyRequests, next, "Too many attempts. Wait ten seconds.")
 		return
 	}
@@ -75,18 +76,19 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		u.Hash = a.decoy // so that a wrong name takes as long as a wrong password
 	}
-	select {
-	case a.hashing <- struct{}{}:
-		defer func() { <-a.hashing }()
-	case <-r.Context().Done():
+	right, err := a.verifier.verify(r.Context(), u.Hash, r.PostFormValue("password"))
+	if err != nil {
+		w.Header().Set("Retry-After", "10")
+		a.logger.WarnContext(r.Context(), "sign-in failed", "user", name, "remote", client, "error", err)
+		a.page(w, http.StatusServiceUnavailable, next, "The server is busy. Wait ten seconds.")
 		return
 	}
-	if right := verify(u.Hash, r.PostFormValue("password")); !ok || !right {
-		a.logger.WarnContext(r.Context(), "sign-in failed", "user", name, "remote", r.RemoteAddr)
+	if !ok || !right {
+		a.logger.WarnContext(r.Context(), "sign-in failed", "user", name, "remote", client)
 		a.page(w, http.StatusUnauthorized, next, "Incorrect name or password.")
 		return
 	}
-	a.tries.succeeded(r.RemoteAddr, name)
+	a.tries.succeeded(client, name)
 	a.welcome(w, r, Person{u.Name, u.Role}, markOf(u), next)
 }
 
@@ -96,7 +98,7 @@ func (a *Access) welcome(w http.ResponseWriter, r *http.Request, p Person, mark,
 		a.page(w, http.StatusInternalServerError, next, "Sign-in failed. See the server log for details.")
 		return
 	}
-	a.logger.InfoContext(r.Context(), "signed in", "user", p.Name, "role", p.Role.String(), "remote", r.RemoteAddr)
+	a.logger.InfoContext(r.Context(), "signed in", "user", p.Name, "role", p.Role.String(), "remote", a.proxies.client(r))
 	http.Redirect(w, r, local(next), http.StatusSeeOther)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -102,20 +101,28 @@ func (a *Access) fromProvider(w http.ResponseWriter, r *http.Request) {
 		a.page(w, http.StatusBadRequest, "", "This sign-in request is invalid or has expired. Try again.")
 		return
 	}
+	// RFC 6749, section 4.1.2.1. The state was checked, so another site cannot choose this text.
+	if code := r.URL.Query().Get("error"); code != "" {
+		reason := fmt.Sprintf("%.100s", code)
+		if description := r.URL.Query().Get("error_description"); description != "" {
+			reason += fmt.Sprintf(" (%.500s)", description)
+		}
+		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", a.proxies.client(r), "error", reason)
+		a.page(w, http.StatusUnauthorized, j.Next, "The identity provider refused the sign-in: "+reason)
+		return
+	}
 	p, err := a.oidc.person(r.Context(), r.URL.Query().Get("code"), j)
 	switch {
 	case errors.Is(err, errNoRole):
-		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", r.RemoteAddr, "error", err)
+		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", a.proxies.client(r), "error", err)
 		a.page(w, http.StatusForbidden, j.Next, "Your account has no role in this console.")
 	case err != nil:
-		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", r.RemoteAddr, "error", err)
+		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", a.proxies.client(r), "error", err)
 		a.page(w, http.StatusUnauthorized, j.Next, "Your identity could not be verified. See the server log for details.")
 	default:
 		a.welcome(w, r, p, "", j.Next)
 	}
 }
-
-var errNoRole = errors.New("no role")
 
 // person verifies what the provider says (OpenID Connect Core 1.0, section 3.1.3.7).
 func (p *provider) person(ctx context.Context, code string, j journey) (Person, error) {
@@ -137,40 +144,5 @@ func (p *provider) person(ctx context.Context, code string, j journey) (Person, 
 	if id.Nonce != j.Nonce {
 		return Person{}, errors.New("the id token's nonce does not match")
 	}
-	claims := map[string]any{}
-	if err := id.Claims(&claims); err != nil {
-		return Person{}, fmt.Errorf("read claims: %w", err)
-	}
-	name, _ := claims[p.cfg.NameClaim].(string)
-	if name = strings.TrimSpace(name); name == "" {
-		return Person{}, fmt.Errorf("the id token lacks the name claim %q", p.cfg.NameClaim)
-	}
-	if v, said := claims["email_verified"].(bool); p.cfg.NameClaim == "email" && said && !v {
-		return Person{}, errors.New("the provider has not verified the e-mail address")
-	}
-	var best Role
-	for _, value := range texts(claims[p.cfg.RoleClaim]) {
-		best = max(best, p.cfg.Roles[value])
-	}
-	if best < Viewer {
-		return Person{}, fmt.Errorf("%w: user %s, claim %q", errNoRole, name, p.cfg.RoleClaim)
-	}
-	return Person{name, best}, nil
-}
-
-// texts is a claim that is a text or a list of them.
-func texts(v any) []string {
-	switch v := v.(type) {
-	case string:
-		return []string{v}
-	case []any:
-		var list []string
-		for _, x := range v {
-			if s, ok := x.(string); ok {
-				list = append(list, s)
-			}
-		}
-		return list
-	}
-	return nil
+	return p.identify(ctx, found, id, token)
 }

@@ -22,6 +22,12 @@ import (
 // what claims says, and checks what the client proves.
 func idp(t *testing.T, claims map[string]any) string {
 	t.Helper()
+	return idpWithUserInfo(t, claims, "")
+}
+
+// idpWithUserInfo also has a userinfo endpoint with that response, unless it is empty.
+func idpWithUserInfo(t *testing.T, claims map[string]any, userInfo string) string {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -37,10 +43,21 @@ func idp(t *testing.T, claims map[string]any) string {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(v)
 	}
+	endpoint := ""
+	if userInfo != "" {
+		endpoint = server.URL + "/userinfo"
+	}
+	mux.HandleFunc("GET /userinfo", func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer a" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		_, _ = w.Write([]byte(userInfo))
+	})
 	mux.HandleFunc("GET /.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		send(w, map[string]any{
 			"issuer": server.URL, "authorization_endpoint": server.URL + "/authorize", "token_endpoint": server.URL + "/token",
 			"jwks_uri": server.URL + "/keys", "id_token_signing_alg_values_supported": []string{"ES256"},
+			"userinfo_endpoint": endpoint,
 		})
 	})
 	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, _ *http.Request) {
@@ -78,6 +95,13 @@ func idp(t *testing.T, claims map[string]any) string {
 // through signs in by the provider; change may spoil the address that leads back.
 func (s setup) through(t *testing.T, change func(url.Values)) answer {
 	t.Helper()
+	resp, _ := s.do(t, http.MethodGet, s.callback(t, change), "")
+	return resp
+}
+
+// callback starts a sign-in and returns the URL to which the provider redirects.
+func (s setup) callback(t *testing.T, change func(url.Values)) string {
+	t.Helper()
 	resp, _ := s.do(t, http.MethodGet, "/login/oidc?next=/viewer", "")
 	resp, _ = s.do(t, http.MethodGet, resp.Header.Get("Location"), "")
 	back, err := url.Parse(resp.Header.Get("Location"))
@@ -89,8 +113,7 @@ func (s setup) through(t *testing.T, change func(url.Values)) answer {
 		change(q)
 	}
 	back.RawQuery = q.Encode()
-	resp, _ = s.do(t, http.MethodGet, back.String(), "")
-	return resp
+	return back.String()
 }
 
 func TestAPersonOfTheProviderComesInWithTheRoleOfTheirGroups(t *testing.T) {
@@ -130,5 +153,57 @@ func TestAPersonOfTheProviderComesInWithTheRoleOfTheirGroups(t *testing.T) {
 				t.Errorf("let in as %q, want %q", body, tt.as)
 			}
 		})
+	}
+}
+
+func TestUserInfoSuppliesMissingClaims(t *testing.T) {
+	t.Parallel()
+	named := map[string]any{"email": "ann@x"}
+	for name, c := range map[string]struct {
+		token    map[string]any
+		userInfo string
+		status   int
+		as       string
+	}{
+		"groups":            {named, `{"sub": "1", "email": "bob@x", "groups": [7, "oncall"]}`, http.StatusSeeOther, "ann@x operator"},
+		"name and groups":   {nil, `{"sub": "1", "email": "bob@x", "groups": "staff"}`, http.StatusSeeOther, "bob@x viewer"},
+		"id token wins":     {map[string]any{"groups": "staff"}, `{"sub": "1", "email": "bob@x", "groups": "oncall"}`, http.StatusSeeOther, "bob@x viewer"},
+		"not needed":        {map[string]any{"email": "ann@x", "groups": "staff"}, `broken`, http.StatusSeeOther, "ann@x viewer"},
+		"no groups":         {named, `{"sub": "1"}`, http.StatusForbidden, ""},
+		"another subject":   {named, `{"sub": "2", "groups": "staff"}`, http.StatusUnauthorized, ""},
+		"unverified e-mail": {nil, `{"sub": "1", "email": "bob@x", "email_verified": "false", "groups": "staff"}`, http.StatusUnauthorized, ""},
+		"invalid response":  {named, `broken`, http.StatusUnauthorized, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := start(t, Config{OIDC: &OIDC{
+				Issuer: idpWithUserInfo(t, c.token, c.userInfo), ClientID: "leasehold", Roles: map[string]Role{"staff": Viewer, "oncall": Operator},
+			}})
+			if resp := s.through(t, nil); resp.StatusCode != c.status {
+				t.Fatalf("status %d, want %d", resp.StatusCode, c.status)
+			}
+			if c.as == "" {
+				s.want(t, http.StatusSeeOther, http.MethodGet, "/viewer")
+			} else if body := s.want(t, http.StatusOK, http.MethodGet, "/viewer"); body != c.as {
+				t.Errorf("signed in as %q, want %q", body, c.as)
+			}
+		})
+	}
+}
+
+func TestProviderErrorIsShownOnlyWithTheRightState(t *testing.T) {
+	t.Parallel()
+	s := start(t, Config{OIDC: &OIDC{Issuer: idp(t, nil), ClientID: "leasehold", Roles: map[string]Role{"staff": Viewer}}})
+	refuse := func(q url.Values) {
+		q.Del("code")
+		q.Set("error", "invalid_scope")
+		q.Set("error_description", "<groups> is unknown")
+	}
+	if body := s.want(t, http.StatusUnauthorized, http.MethodGet, s.callback(t, refuse)); !strings.Contains(body, "invalid_scope (&lt;groups&gt; is unknown)") {
+		t.Errorf("the page lacks the error: %s", body)
+	}
+	foreign := s.callback(t, func(q url.Values) { refuse(q); q.Set("state", "other") })
+	if body := s.want(t, http.StatusBadRequest, http.MethodGet, foreign); strings.Contains(body, "invalid_scope") {
+		t.Errorf("the page shows another site's text: %s", body)
 	}
 }

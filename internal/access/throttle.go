@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/sha256"
 	"net"
 	"net/netip"
 	"sync"
@@ -14,7 +15,17 @@ import (
 // keep a user out.
 type throttle struct {
 	mu    sync.Mutex // guards tries
-	tries map[string]*rate.Limiter
+	tries map[throttleKey]*rate.Limiter
+}
+
+// throttleKey has a fixed size, however long a submitted name is.
+type throttleKey struct {
+	network netip.Addr
+	user    [sha256.Size]byte // zero for the limit of the whole network
+}
+
+func userKey(remote netip.Addr, user string) throttleKey {
+	return throttleKey{network(remote), sha256.Sum256([]byte(user))}
 }
 
 const (
@@ -26,21 +37,20 @@ const (
 )
 
 // allow takes one try; false refuses it.
-func (t *throttle) allow(remote, user string) bool {
+func (t *throttle) allow(remote netip.Addr, user string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.tries) > maxTriesRemember {
 		t.forget()
 	}
-	at := network(remote)
-	byAddress := t.limiter(at, everyByAddress, triesByAddress)
-	byUser := t.limiter(at+" "+user, everyByUser, triesByUser)
-	return byAddress.Allow() && byUser.Allow()
+	// In this order, a throttled address adds no entries.
+	return t.limiter(throttleKey{network: network(remote)}, everyByAddress, triesByAddress).Allow() &&
+		t.limiter(userKey(remote, user), everyByUser, triesByUser).Allow()
 }
 
-func (t *throttle) limiter(key string, every time.Duration, burst int) *rate.Limiter {
+func (t *throttle) limiter(key throttleKey, every time.Duration, burst int) *rate.Limiter {
 	if t.tries == nil {
-		t.tries = map[string]*rate.Limiter{}
+		t.tries = map[throttleKey]*rate.Limiter{}
 	}
 	l := t.tries[key]
 	if l == nil {
@@ -63,28 +73,18 @@ func (t *throttle) forget() {
 }
 
 // succeeded forgets a user's wrong tries.
-func (t *throttle) succeeded(remote, user string) {
+func (t *throttle) succeeded(remote netip.Addr, user string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.tries, network(remote)+" "+user)
+	delete(t.tries, userKey(remote, user))
 }
 
 // network is an IPv4 address, or the /64 that one IPv6 customer has.
-func network(remote string) string {
-	host, _, err := net.SplitHostPort(remote)
-	if err != nil {
-		host = remote
+func network(ip netip.Addr) netip.Addr {
+	if ip.Is6() {
+		return netip.PrefixFrom(ip, 64).Masked().Addr()
 	}
-	ip, err := netip.ParseAddr(host)
-	if err != nil {
-		return host
-	}
-	if ip = ip.Unmap(); ip.Is6() {
-		if p, err := ip.WithZone("").Prefix(64); err == nil {
-			return p.String()
-		}
-	}
-	return ip.String()
+	return ip
 }
 
 func isLoopback(host string) bool {

@@ -23,7 +23,7 @@ import (
 // the keys.
 func accessConfig(cfg *config.Config) (access.Config, error) {
 	c := cfg.Console
-	out := access.Config{SessionLifetime: c.SessionLifetime, PublicURL: c.PublicURL}
+	out := access.Config{SessionLifetime: c.SessionLifetime, PublicURL: c.PublicURL, TrustedProxies: c.TrustedProxies}
 	var errs []error
 	read := func(key string, text config.Secret, file string, parse func(string) error) {
 		value := text.Reveal()

@@ -10,8 +10,12 @@ type Console struct {
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// PEM private key.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// External URL, used for OIDC redirects. Cookies are Secure unless it is loopback HTTP.
+	// External URL. The OIDC redirect URI is this plus /login/oidc/callback. Cookies are Secure
+	// unless it is loopback HTTP.
 	PublicURL string `yaml:"public_url"`
+	// Addresses or networks of reverse proxies, such as 10.0.0.0/8. Their X-Forwarded-For header
+	// identifies the client for sign-in limits and logs.
+	TrustedProxies []string `yaml:"trusted_proxies"`
 	// Lines of "NAME ROLE HASH"; see `leasehold console hash-password`. Roles: viewer (reads),
 	// operator (decides), admin (also controls the gate).
 	Users Secret `yaml:"users"`
@@ -46,7 +50,8 @@ type ConsoleOIDC struct {
 	Scopes []string `yaml:"scopes"`
 	// Claim that names the user in the audit log.
 	NameClaim string `yaml:"name_claim"`
-	// Text or list claim mapped to roles. The highest wins; no match denies access.
+	// Text or list claim of the id token, or else of userinfo, mapped to roles.
+	// The highest wins; no match denies access.
 	RoleClaim string `yaml:"role_claim"`
 	// Claim values for viewers.
 	Viewers []string `yaml:"viewers"`
@@ -59,6 +64,7 @@ type ConsoleOIDC struct {
 func defaultConsole() Console {
 	return Console{
 		Listen:          "127.0.0.1:8088",
+		TrustedProxies:  []string{},
 		SessionLifetime: 8 * time.Hour,
 		OIDC: ConsoleOIDC{
 			Scopes: []string{"email", "profile"}, NameClaim: "email", RoleClaim: "groups",
