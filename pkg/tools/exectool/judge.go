@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
@@ -55,7 +56,7 @@ func delay(kind tools.Kind, raw []byte) time.Duration {
 	if json.Unmarshal(raw, &said) != nil || !(said.RetryAfter > 0) {
 		return 0
 	}
-	return time.Duration(min(said.RetryAfter, verdict.MaxDelay.Seconds()) * float64(time.Second))
+	return time.Duration(min(said.RetryAfter, retryafter.MaxDelay.Seconds()) * float64(time.Second))
 }
 
 // evidence is what a person would want to see.

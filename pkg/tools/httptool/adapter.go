@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
-	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -163,7 +163,7 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 		return byHTTP(status, a.caps.Class, attempt)
 	}))
 	o.Replayed = replayed
-	o.RetryAfter = verdict.RetryAfter(x.Header, x.Began.Add(x.Took))
+	o.RetryAfter = retryafter.Read(x.Header, x.Began.Add(x.Took))
 	return o
 }
 
@@ -171,7 +171,7 @@ func (e endpoint) judgeAsked(x response, v values, http func(int) (tools.Kind, s
 	o, over := unanswered(x)
 	if !over {
 		o = e.judge(x, v, doubting(x, http))
-		o.RetryAfter = verdict.RetryAfter(x.Header, x.Began.Add(x.Took))
+		o.RetryAfter = retryafter.Read(x.Header, x.Began.Add(x.Took))
 	}
 	// A question that was not sent, or not executed, leaves the operation where
 	// it was.

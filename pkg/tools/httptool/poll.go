@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
-	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -218,7 +218,7 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 	o, over := unanswered(x)
 	if !over {
 		o = a.poll.judge(x, v, doubting(x, a.poll.byHTTP))
-		o.RetryAfter = verdict.RetryAfter(x.Header, x.Began.Add(x.Took))
+		o.RetryAfter = retryafter.Read(x.Header, x.Began.Add(x.Took))
 	}
 	o.Answer = a.answer(hreq, x)
 	said := x.Status != http.StatusNotFound && x.Status != http.StatusGone

@@ -14,8 +14,8 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
-	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // remote is the transport to a server behind a URL.
@@ -148,7 +148,7 @@ func (g *gate) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if f != nil {
-		f.answered(resp.StatusCode, verdict.RetryAfter(resp.Header, time.Now()))
+		f.answered(resp.StatusCode, retryafter.Read(resp.Header, time.Now()))
 	}
 	resp.Body = &bounded{ReadCloser: resp.Body, left: g.server.MaxAnswer, flight: f}
 	return resp, nil

@@ -1,4 +1,5 @@
-package verdict
+// Package retryafter reads the delay that an HTTP server asks for.
+package retryafter
 
 import (
 	"net/http"
@@ -10,9 +11,9 @@ import (
 // an operation for good.
 const MaxDelay = 24 * time.Hour
 
-// RetryAfter reads Retry-After, in seconds or as a date, which is relative to the
+// Read reads Retry-After, in seconds or as a date, which is relative to the
 // server's own clock where it sent the time.
-func RetryAfter(h http.Header, now time.Time) time.Duration {
+func Read(h http.Header, now time.Time) time.Duration {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return time.Duration(min(max(seconds, 0), int64(MaxDelay/time.Second))) * time.Second
