@@ -21,6 +21,10 @@ var (
 	// ErrMayTakeEffect accompanies the timeout of a call that was already sent, or of a child.
 	ErrMayTakeEffect = errors.New("it may still take effect")
 
+	// ErrOversized means that a typed call succeeded, but its response exceeded the tool's
+	// max_answer and was not kept.
+	ErrOversized = errors.New("the response was too large to keep")
+
 	// ErrUnknownTool means that no worker that took the run during a grace period had
 	// the tool. The operation was not registered.
 	ErrUnknownTool = errors.New("tool is not configured")

@@ -129,6 +129,12 @@ func All[T any](ctx context.Context, run *Run, futures ...Future[T]) ([]T, error
 	return values, errors.Join(errs...)
 }
 
+// Join waits for futures of any types, even if some fail. Their Get methods then return at once.
+// An error ends the execution.
+func Join(ctx context.Context, run *Run, futures ...Waitable) error {
+	return run.resolveAll(ctx, bases(futures)...)
+}
+
 func bases[W Waitable](futures []W) []*future {
 	out := make([]*future, len(futures))
 	for i, f := range futures {
@@ -188,7 +194,7 @@ func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMe
 	}
 	err = fmt.Errorf("decode result of step %q: %w", id, err)
 	if _, oversized := errors.AsType[*json.SyntaxError](err); oversized {
-		return zero, err
+		return zero, fmt.Errorf("%w: %w", err, ErrOversized)
 	}
 	step := fmt.Sprintf("%s %q", kind, id)
 	return zero, cmp.Or(r.block(protocol.Mismatch{

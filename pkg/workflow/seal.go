@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -8,6 +9,17 @@ import (
 )
 
 var errNoSeal = errors.New("its request is encrypted in the ledger, and this worker has no keys (data.seal_keyset, data.digest_keyset)")
+
+// Encrypt applies a tool's data policy to the request of a later call with this step id. A local step
+// that produces a request uses it to keep the plain values out of its result. Encryption is
+// randomized, so call Encrypt only inside the function of a step.
+func (r *Run) Encrypt(id protocol.StepID, tool string, request json.RawMessage) (json.RawMessage, error) {
+	in, err := r.intent(Call{Step: id, Tool: tool, Request: request})
+	if err == nil {
+		in, err = r.seal(in, "")
+	}
+	return in.Body, err
+}
 
 // seal encrypts what the tools' data policies hide in an intent. One that is
 // registered already is sealed the way it was then: it keeps its digest when the
