@@ -81,6 +81,14 @@ type Lister interface {
 	List(ctx context.Context, tool string, since time.Time, found func(Effect) error) error
 }
 
+// Describer is implemented by adapters whose remote service describes its own tools. Agents show the
+// description to their model. The adapter's factory must set [Factory.Describer].
+type Describer interface {
+	// Describe causes no effect. An error that wraps [protocol.ErrNotFound] means that the service
+	// has no such tool. Other errors are retried, and must not contain secrets.
+	Describe(ctx context.Context) (protocol.ToolDescription, error)
+}
+
 // Effect is an effect reported by a [Lister].
 type Effect struct {
 	// OperationID identifies the operation. Adapters skip entries without a Leasehold

@@ -35,6 +35,8 @@ type Factory struct {
 	// Tool, if set, names the only tool that this factory creates. That tool exists
 	// without a configuration entry. See package functool.
 	Tool string
+	// Describer declares that the adapters implement [Describer].
+	Describer bool
 }
 
 // Tool is one configured tool.

@@ -64,25 +64,26 @@ func Discover(ctx context.Context, s Server) ([]Offer, error) {
 		_ = session.Close()
 		it.ending.Wait()
 	}()
-	offers, err := list(ctx, session)
+	found, err := list(ctx, session)
 	if err != nil {
 		return nil, errors.New(it.known.Text(fmt.Sprintf("mcp server %s: list its tools: %s", s, err)))
+	}
+	var offers []Offer
+	for _, t := range found {
+		offers = append(offers, offer(t))
 	}
 	return offers, nil
 }
 
-func list(ctx context.Context, session *session) (offers []Offer, err error) {
+func list(ctx context.Context, session *session) (found []*mcp.Tool, err error) {
 	params := &mcp.ListToolsParams{}
 	for range maxPages {
 		page, err := session.ListTools(ctx, params)
 		if err != nil {
 			return nil, err
 		}
-		for _, t := range page.Tools {
-			offers = append(offers, offer(t))
-		}
-		if page.NextCursor == "" {
-			return offers, nil
+		if found = append(found, page.Tools...); page.NextCursor == "" {
+			return found, nil
 		}
 		params.Cursor = page.NextCursor
 	}

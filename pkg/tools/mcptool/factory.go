@@ -16,9 +16,10 @@ const Kind = "mcp"
 func Factory() tools.Factory {
 	servers := &pool{servers: make(map[string]*shared)}
 	return tools.Factory{
-		Kind:     Kind,
-		Config:   func() any { return defaults() },
-		Describe: func(cfg any) (tools.Capabilities, error) { return check(cfg.(*Config)) },
+		Kind:      Kind,
+		Describer: true,
+		Config:    func() any { return defaults() },
+		Describe:  func(cfg any) (tools.Capabilities, error) { return check(cfg.(*Config)) },
 		New: func(name string, cfg any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 			return newAdapter(servers, name, *cfg.(*Config), deps)
 		},

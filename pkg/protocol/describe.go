@@ -1,0 +1,19 @@
+package protocol
+
+import "encoding/json"
+
+// DescribeTool is the built-in read-only tool that returns another tool's own [ToolDescription].
+// Workers have no tool credentials, so they ask through a dispatcher.
+const DescribeTool = "leasehold.describe"
+
+// DescribeRequest is the request of [DescribeTool].
+type DescribeRequest struct {
+	Tool string `json:"tool"`
+}
+
+// ToolDescription tells a language model how to use a tool.
+type ToolDescription struct {
+	Description string `json:"description,omitempty"`
+	// InputSchema is the JSON Schema of the request.
+	InputSchema json.RawMessage `json:"input_schema,omitempty"`
+}
