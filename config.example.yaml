@@ -151,6 +151,11 @@ data:
   digest_keyset_file: ""
   kms_uri: "" # KMS key that encrypts open_keyset; its client must be linked in
 
+# Chat models for the agent workflow, read only from the file. See docs/guides/agents.md.
+models: []
+#  - {name: main, base_url: "http://127.0.0.1:11434/v1", model: qwen3, context_tokens: 32768}
+#  - {name: hosted, base_url: "https://models.example.com/v1", model: large, api_key_file: /run/secrets/model-key}
+
 # All processes read this list, and only from the file. Secrets go in *_file or *_env
 # fields. See docs/guides/tools.md.
 tools: []

@@ -52,7 +52,7 @@ func guarded(cfg *config.Config, factories []tools.Factory, deps tools.Deps, kms
 	if err != nil {
 		return nil, err
 	}
-	return reg.Guarded(guards), nil
+	return reg.Guarded(guards).WithDescribeTool(), nil
 }
 
 // limitsOf returns the limits that can delay a call of the tool.

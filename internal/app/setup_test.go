@@ -49,7 +49,7 @@ func stock(name config.Role) Role {
 		return Reconciler(factories())
 	case config.RoleWorker, config.RoleCallback, config.RoleOperator, config.RoleMigrator:
 	}
-	return Worker([]workflow.Workflow{plan.New()}, factories())
+	return Worker([]workflow.Workflow{plan.New()}, factories(), nil)
 }
 
 // configFile writes a configuration that listens on a free port.

@@ -12,15 +12,17 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/prefilter"
 	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/worker"
 	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 // Worker is the role that executes runs of these workflows. It knows what the
 // tools promise and cannot call any.
-func Worker(workflows []workflow.Workflow, factories []tools.Factory) Role {
+func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map[string]agent.Model) Role {
 	return Role{
 		Name:      config.RoleWorker,
 		Factories: factories,
@@ -30,7 +32,12 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory) Role {
 			if err != nil {
 				return Prepared{}, err
 			}
-			chosen, err := choose(workflows, cfg.Worker.Workflows)
+			linked, err := withAgent(workflows, cfg, factories, models)
+			if err != nil {
+				return Prepared{}, err
+			}
+			promises[protocol.DescribeTool] = tools.DescribeCapabilities()
+			chosen, err := choose(linked, cfg.Worker.Workflows)
 			if err != nil {
 				return Prepared{}, err
 			}

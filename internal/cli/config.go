@@ -30,8 +30,12 @@ func (e *env) configPrint() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			modelsYAML, err := cfg.EffectiveModels()
+			if err != nil {
+				return err
+			}
 			if e.output == "json" {
-				return e.printJSON(map[string]any{"settings": settings, "tools": toolsYAML})
+				return e.printJSON(map[string]any{"settings": settings, "tools": toolsYAML, "models": modelsYAML})
 			}
 			rows := make([][]string, 0, len(settings))
 			for _, s := range settings {
@@ -40,7 +44,7 @@ func (e *env) configPrint() *cobra.Command {
 			if err := e.print(settings, []string{"key", "value", "source", "place"}, rows); err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(e.Out, toolsYAML)
+			_, err = fmt.Fprint(e.Out, modelsYAML+toolsYAML)
 			return err
 		},
 	}

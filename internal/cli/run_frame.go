@@ -82,6 +82,9 @@ func (w *runWatch) stepLines(c tint) (lines []string) {
 	if len(steps) == 0 {
 		return nil
 	}
+	if slices.ContainsFunc(steps, func(st store.StepView) bool { return st.Turn != nil }) {
+		return transcriptLines(steps, c)
+	}
 	if w.run.Workflow == plan.Name { // other workflows do not know their steps in advance
 		const width = 30
 		done, all := w.steps.Counts[store.StepSucceeded], max(1, w.steps.Total()-w.steps.Counts[store.StepBuffered])

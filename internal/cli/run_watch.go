@@ -30,6 +30,7 @@ func (e *env) runWatch() *cobra.Command {
 		Short: "Follow a run or a task until it ends",
 		Long: `Follow a run's leases, steps and operations until it ends. A terminal shows a
 live view. A pipe gets one line per event, or one JSON object with -o json.
+For an agent, it shows each turn when it is committed.
 A task id selects its latest run. After continue-as-new, it follows the new run.
 
 Interrupting the command does not affect the run. The exit code is 0 if the run
@@ -138,10 +139,11 @@ func (e *env) printHappenings(list []happening) error {
 
 // happening is one thing that happened to a run.
 type happening struct {
-	At      time.Time `json:"at"`
-	Kind    string    `json:"kind"` // owner, operation, or the kind of a write
-	Subject string    `json:"subject,omitempty"`
-	Detail  string    `json:"detail,omitempty"`
+	At      time.Time       `json:"at"`
+	Kind    string          `json:"kind"` // owner, operation, turn, or the kind of a write
+	Subject string          `json:"subject,omitempty"`
+	Detail  string          `json:"detail,omitempty"`
+	Turn    *store.TurnView `json:"turn,omitempty"`
 }
 
 // runWatch is what is known of a run, and what is new of it since the last look.
@@ -154,6 +156,7 @@ type runWatch struct {
 	revision  protocol.Revision            // of the last journal entry read
 	events    map[protocol.OperationID]int // how many are known
 	truncated bool                         // the event limit has been reported
+	lastTurn  int                          // the step number of the last turn reported
 	fresh     []happening
 
 	// The rest is for a terminal.
@@ -206,6 +209,10 @@ func (w *runWatch) look(ctx context.Context) error {
 			break
 		}
 	}
+	turns, err := w.newTurns(ctx, run, entries)
+	if err != nil {
+		return err
+	}
 	// From here on nothing fails, so that no event is lost or told twice.
 	w.fresh = nil
 	for _, t := range terms[min(len(w.terms), len(terms)):] {
@@ -216,6 +223,9 @@ func (w *runWatch) look(ctx context.Context) error {
 	}
 	for _, j := range entries {
 		w.fresh = append(w.fresh, ofEntry(j))
+	}
+	for _, st := range turns {
+		w.fresh, w.lastTurn = append(w.fresh, ofTurn(st)), st.Number
 	}
 	seen := map[protocol.OperationID]int{}
 	for _, ev := range events {

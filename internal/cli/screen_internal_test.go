@@ -99,3 +99,25 @@ func TestAFrameIsCutToItsWindowAndDrawnOverTheLast(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestWatchedAgentShowsItsTurns(t *testing.T) {
+	t.Parallel()
+	w := watched()
+	w.steps.Steps = []store.StepView{
+		{StepID: "turn-1.request", FinishedAt: noon},
+		{StepID: "turn-1.reply", FinishedAt: noon, Turn: &store.TurnView{
+			Number: 1, Text: "Let me\x1b[2J\x00\nask.", InputTokens: 120, OutputTokens: 15,
+			Calls: []store.TurnCallView{{Name: "ask_user", Arguments: []byte(`{"question": "Why?"}`), Status: store.StepWaiting}},
+		}},
+		{StepID: "turn-1.call-1", Question: &protocol.Question{Text: "Why?", Example: []byte(`{"answer":""}`)}},
+	}
+	want := `turn 1  120 tokens in, 15 out
+  Let me\u001b[2J\u0000
+  ask.
+  → ask_user  waiting  {"question":"Why?"}
+  turn-1.call-1: question: Why?; example: {"answer":""}
+`
+	if got := strings.Join(w.frame(false, noon), "\n"); !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}

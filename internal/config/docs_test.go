@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -94,7 +95,8 @@ func TestTheReferenceSaysWhatTheStructsSay(t *testing.T) {
 	for name, content := range map[string]string{
 		"keys":      keyTables(t, comments),
 		"relations": relationList(),
-		"tools":     toolTable(t, comments),
+		"tools":     entryTable[Tool](t, comments),
+		"models":    entryTable[Model](t, comments),
 	} {
 		text = replaceSection(t, text, name, content)
 	}
@@ -124,7 +126,7 @@ func replaceSection(t *testing.T, text, name, content string) string {
 func readComments(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	for _, name := range []string{"config.go", "console.go", "tools.go"} {
+	for _, name := range []string{"config.go", "console.go", "tools.go", "models.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
@@ -161,7 +163,7 @@ func keyTables(t *testing.T, comments map[string]string) string {
 	v := reflect.ValueOf(defaults)
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
-		if !f.IsExported() || f.Tag.Get(tagName) == toolsKey {
+		if !f.IsExported() || isList(f.Tag.Get(tagName)) {
 			continue
 		}
 		name := f.Tag.Get(tagName)
@@ -202,19 +204,21 @@ func keyRows(t *testing.T, b *strings.Builder, v reflect.Value, path string, com
 	}
 }
 
-func toolTable(t *testing.T, comments map[string]string) string {
+func entryTable[T Tool | Model](t *testing.T, comments map[string]string) string {
 	t.Helper()
 	var b strings.Builder
 	b.WriteString("\n| key | meaning |\n|---|---|\n")
-	for f := range reflect.TypeFor[Tool]().Fields() {
+	entry := reflect.TypeFor[T]()
+	for f := range entry.Fields() {
 		if !f.IsExported() {
 			continue
 		}
-		comment := comments["Tool."+f.Name]
+		comment := comments[entry.Name()+"."+f.Name]
 		if comment == "" {
-			t.Errorf("Tool.%s has no comment", f.Name)
+			t.Errorf("%s.%s has no comment", entry.Name(), f.Name)
 		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", strings.ToLower(f.Name), comment)
+		key, _, _ := strings.Cut(f.Tag.Get(tagName), ",")
+		fmt.Fprintf(&b, "| `%s` | %s |\n", cmp.Or(key, strings.ToLower(f.Name)), comment)
 	}
 	return b.String() + "\n"
 }

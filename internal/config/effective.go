@@ -47,17 +47,19 @@ func (c *Config) EffectiveTools() (string, error) {
 	for _, t := range c.Tools {
 		var n yaml.Node
 		if err := n.Encode(struct {
-			Name   string
-			Kind   string
-			Slots  int
-			Rate   tools.Rate  `yaml:",omitempty"`
-			Fleet  tools.Fleet `yaml:",omitempty"`
-			Config *yaml.Node  `yaml:",omitempty"`
+			Name        string
+			Kind        string
+			Description string   `yaml:",omitempty"`
+			InputSchema Document `yaml:"input_schema,omitempty"`
+			Slots       int
+			Rate        tools.Rate  `yaml:",omitempty"`
+			Fleet       tools.Fleet `yaml:",omitempty"`
+			Config      *yaml.Node  `yaml:",omitempty"`
 			// Where its secrets are; never one itself.
 			Callback *Callback          `yaml:",omitempty"`
 			Data     *datapolicy.Policy `yaml:",omitempty"`
 			Card     card.Card          `yaml:",omitempty"`
-		}{t.Name, t.Kind, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card}); err != nil {
+		}{t.Name, t.Kind, t.Description, t.InputSchema, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card}); err != nil {
 			return "", fmt.Errorf("print tool %s: %w", t.Name, err)
 		}
 		list.Content = append(list.Content, &n)
@@ -65,6 +67,18 @@ func (c *Config) EffectiveTools() (string, error) {
 	b, err := yaml.Marshal(map[string]*yaml.Node{toolsKey: list})
 	if err != nil {
 		return "", fmt.Errorf("print tools: %w", err)
+	}
+	return string(b), nil
+}
+
+// EffectiveModels returns the models section as YAML.
+func (c *Config) EffectiveModels() (string, error) {
+	if len(c.Models) == 0 {
+		return "", nil
+	}
+	b, err := yaml.Marshal(map[string][]Model{modelsKey: c.Models})
+	if err != nil {
+		return "", fmt.Errorf("print models: %w", err)
 	}
 	return string(b), nil
 }

@@ -17,6 +17,7 @@ type file struct {
 	values map[string]any
 	places map[string]string
 	tools  []Tool
+	models []Model
 }
 
 // readFile reads the file strictly. Only what makes the rest unreadable is
@@ -69,6 +70,10 @@ func (f *file) entry(key string, value *yaml.Node, known map[string]leaf, p *pro
 		f.tools = readTools(value, f.name, p)
 		return
 	}
+	if key == modelsKey {
+		f.models = readModels(value, f.name, p)
+		return
+	}
 	if l, ok := known[key]; ok {
 		v, err := l.parseNode(value)
 		if err != nil {
@@ -97,7 +102,7 @@ func isSection(key string, known map[string]leaf) bool {
 // keyNames lists every key and section, sorted, so that of two equally near
 // names the same one is always suggested.
 func keyNames(known map[string]leaf) []string {
-	names := map[string]bool{toolsKey: true}
+	names := map[string]bool{toolsKey: true, modelsKey: true}
 	for key := range known {
 		for path := key; path != ""; path = parent(path) {
 			names[path] = true

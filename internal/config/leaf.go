@@ -18,8 +18,9 @@ import (
 const EnvPrefix = "LEASEHOLD_"
 
 const (
-	tagName  = "yaml"
-	toolsKey = "tools"
+	tagName   = "yaml"
+	toolsKey  = "tools"
+	modelsKey = "models"
 )
 
 // leaf is one key with one value: one line of the file, one environment
@@ -45,7 +46,7 @@ func leavesOf(c *Config) []leaf {
 func walkLeaves(v reflect.Value, path string, out *[]leaf) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
-		if !f.IsExported() || f.Tag.Get(tagName) == toolsKey {
+		if !f.IsExported() || isList(f.Tag.Get(tagName)) {
 			continue
 		}
 		key := join(path, f.Tag.Get(tagName))
@@ -56,6 +57,9 @@ func walkLeaves(v reflect.Value, path string, out *[]leaf) {
 		*out = append(*out, leaf{key: key, value: v.Field(i).Interface()})
 	}
 }
+
+// isList reports whether a key holds a list of sections, which only the file can set.
+func isList(key string) bool { return key == toolsKey || key == modelsKey }
 
 func join(path, name string) string {
 	if path == "" {

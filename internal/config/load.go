@@ -72,6 +72,7 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	cfg.Tools = withLinkedTools(f.tools, o.Factories, &p)
+	cfg.Models = f.models
 	cfg.trace(known, f, env, flags, setPlace)
 	validate(cfg, o.Role, &p)
 	if err := p.err(); err != nil {
@@ -135,11 +136,12 @@ func readSet(pairs []string, place string, known map[string]leaf, p *problems) m
 	for _, pair := range pairs {
 		key, text, ok := strings.Cut(pair, "=")
 		l, isLeaf := known[key]
+		section, _, _ := strings.Cut(key, ".")
 		switch {
 		case !ok:
 			p.add("", place, fmt.Sprintf("%q is not key=value", key))
-		case key == toolsKey || strings.HasPrefix(key, toolsKey+"."):
-			p.add(key, place, "tools are read from the file only")
+		case isList(section):
+			p.add(key, place, section+" are read from the file only")
 		case !isLeaf:
 			p.add(key, place, "unknown key"+didYouMean(key, keyNames(known)))
 		default:

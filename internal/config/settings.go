@@ -74,6 +74,8 @@ func (d *settingsDecoder) convert(s setting, to reflect.Type) (any, error) {
 		return u, u.UnmarshalText([]byte(s.Value))
 	}
 	switch kind := to.Kind(); {
+	case to == reflect.TypeFor[Document]():
+		return readDocument(s.Node)
 	case to == reflect.TypeFor[time.Duration]():
 		return leaf{value: time.Duration(0)}.parseNode(s.Node)
 	case to == reflect.TypeFor[time.Time]() && s.ShortTag() == "!!timestamp":

@@ -7,9 +7,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 // Tool is one entry of the tools list.
@@ -18,6 +20,10 @@ type Tool struct {
 	Name string
 	// Adapter, such as `http`.
 	Kind string
+	// What the tool does, for an agent's model. MCP tools default to their own.
+	Description string
+	// JSON Schema of the request, for an agent's model. MCP tools default to their own.
+	InputSchema Document `yaml:"input_schema"`
 	// Concurrent calls per process (default 20).
 	Slots int
 	// Optional limit per dispatcher: `per_second` (may be fractional) and `burst` (default:
@@ -104,6 +110,13 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 		case "kind":
 			v, err = leaf{value: ""}.parseNode(value)
 			t.Kind, _ = v.(string)
+		case "description":
+			v, err = leaf{value: ""}.parseNode(value)
+			t.Description, _ = v.(string)
+		case "input_schema":
+			if t.InputSchema, err = readDocument(value); err == nil {
+				err = agent.CheckSchema(t.InputSchema.JSON())
+			}
 		case "slots":
 			v, err = leaf{value: 0}.parseNode(value)
 			t.Slots, _ = v.(int)
@@ -120,7 +133,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 		case "card":
 			t.Card, err = readCard(value)
 		default:
-			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{"name", "kind", "slots", "rate", "fleet", "config", "callback", "data", "card"}))
+			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{"name", "kind", "description", "input_schema", "slots", "rate", "fleet", "config", "callback", "data", "card"}))
 		}
 		if err != nil {
 			for _, e := range unjoin(err) {
@@ -137,6 +150,9 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	if !toolName.MatchString(t.Name) {
 		p.add(path+".name", t.place, fmt.Sprintf(
 			"must be 1 to 100 letters, digits, dots, dashes and underscores, not %q", t.Name))
+	}
+	if t.Name == protocol.DescribeTool {
+		p.add(path+".name", t.place, "is reserved")
 	}
 	if t.Kind == "" {
 		p.add(path+".kind", t.place, "is missing: name an adapter, such as http")

@@ -73,6 +73,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 		"search": "/search?q=task-", "empty": "/runs?workflow=none", "run-blocked": "/runs/" + s.Blocked().String(),
 	}
 	pages["run-steps"] = "/runs/" + runtest.Checkout(t, s.Scene).String()
+	pages["run-agent"] = "/runs/" + runtest.Agent(t, s.Scene).String()
 	pages["run-question"] = "/runs/" + runtest.Review(t, s.Scene).String()
 	pages["run-history"], pages["bulk"] = pages["run-doubt"]+"/history", "/bulk/cancel?workflow=test"
 	type page struct{ name, path string }

@@ -73,7 +73,7 @@ const maxSentences = 200
 func (c *Console) effects(q *request, list []inboxRow) error {
 	var ids []protocol.OperationID
 	for _, i := range list[:min(len(list), maxSentences)] {
-		if t := c.toolOf(i.Tool); t.Card.Summary+t.Capabilities.ResourceKey != "" {
+		if t := c.toolOf(i.Tool); t.Card.Summary+t.Capabilities.ResourceKey != "" || i.Waiting == store.WaitingApproval {
 			ids = append(ids, i.OperationID)
 		}
 	}
@@ -89,6 +89,9 @@ func (c *Console) effects(q *request, list []inboxRow) error {
 			i.Request = request
 			t := c.toolOf(i.Tool)
 			list[n].Effect = t.effect(i.OperationView, t.Capabilities)
+			if i.Waiting == store.WaitingApproval && t.Card.Summary == "" {
+				list[n].Arguments = request
+			}
 		}
 	}
 	return nil

@@ -26,7 +26,9 @@ type inboxRow struct {
 	store.InboxItem
 
 	Effect string
-	Due    due
+	// Arguments is the masked request of an approval, unless the tool's card has a summary.
+	Arguments []byte
+	Due       due
 	// Seen is the row as the person sees it, for what is done with many at once.
 	Seen string
 }

@@ -11,6 +11,8 @@ type runPage struct {
 
 	Run   store.RunView
 	Steps stepTable
+	// Transcript is nil unless the run is an agent's.
+	Transcript *transcript
 	// Failure is the error message of a failed run.
 	Failure string
 	// Trace is the URL of the run's trace, or empty.
@@ -39,6 +41,7 @@ func (c *Console) run(q *request) error {
 	if p.Steps, err = c.stepTable(q, run); err != nil {
 		return err
 	}
+	p.Transcript = newTranscript(run, p.Steps)
 	if c.Trace != nil {
 		p.Trace = c.Trace(run.RunID)
 	}

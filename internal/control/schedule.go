@@ -14,6 +14,7 @@ func Preparer(ctx context.Context, cfg *config.Config) (p taskspec.Preparer, err
 	for _, t := range cfg.Tools {
 		p.Tools = append(p.Tools, t.Name)
 	}
+	p.CheckAgents = len(cfg.Models) > 0
 	p.Sealer, err = cfg.Sealer(ctx)
 	return p, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 // DefaultStepPage is the default number of steps per page.
@@ -34,7 +35,8 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 		return page, err
 	}
 	var sources []store.StepSource
-	for _, st := range buildSteps(run, records) {
+	steps := buildSteps(run, records)
+	for _, st := range steps {
 		page.Counts[st.Status]++
 		switch {
 		case st.Number <= q.After, q.Status != "" && st.Status != q.Status, q.StepID != "" && st.StepID != q.StepID:
@@ -59,6 +61,11 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 		return store.StepPage{}, err
 	}
 	whole := private(run)
+	if run.Workflow == agent.Name {
+		if whole, err = s.addTurns(ctx, page.Steps, steps, whole); err != nil {
+			return store.StepPage{}, err
+		}
+	}
 	for i, output := range outputs {
 		addOutput(&page.Steps[i], output, whole)
 		if question := page.Steps[i].Question; question != nil {

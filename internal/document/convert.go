@@ -1,6 +1,7 @@
 package document
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strconv"
@@ -93,4 +94,13 @@ func (c *converter) scalar(n *yaml.Node) *Error {
 
 func (c *converter) quote(text string) {
 	c.out, _ = jsontext.AppendQuote(c.out, text) // the parser yields only valid UTF-8
+}
+
+// JSON converts a node of a file from [Load] without rounding its numbers. Its error is an *Error.
+func JSON(n *yaml.Node) (json.RawMessage, error) {
+	var c converter
+	if err := c.write(n); err != nil {
+		return nil, err
+	}
+	return c.out, nil
 }

@@ -2,26 +2,33 @@ package taskspec
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
 // Preparer checks plans and encrypts their sensitive fields. The zero value
 // accepts any tool name and encrypts nothing.
 type Preparer struct {
-	Tools  []string
-	Sealer *datapolicy.Requests
+	Tools []string
+	// CheckAgents is set if the configuration has models. Otherwise a workflow named agent may be the user's own.
+	CheckAgents bool
+	Sealer      *datapolicy.Requests
 	// Labels are added by Read to each task, and replace its labels of the same keys.
 	Labels protocol.Labels
 }
 
-// Prepare makes t ready to be stored. It leaves tasks of other workflows than plan unchanged.
+// Prepare makes t ready to be stored. It changes only plans.
 func (p Preparer) Prepare(t *store.NewTask) error {
+	if t.Workflow == agent.Name && p.CheckAgents {
+		return p.checkAgent(t.Input)
+	}
 	if t.Workflow != plan.Name {
 		return nil
 	}
@@ -40,6 +47,22 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 		errs = append(errs, &protocol.FieldError{Field: strings.TrimSuffix("input."+problem.Field, "."), Err: errors.New(problem.Cause)})
 	}
 	return errors.Join(errs...)
+}
+
+// checkAgent accepts any model name, because a worker's program can add models.
+func (p Preparer) checkAgent(input json.RawMessage) error {
+	var in agent.Input
+	if len(input) == 0 {
+		return &protocol.FieldError{Field: "input", Err: errRequired}
+	}
+	err := json.Unmarshal(input, &in)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return &protocol.FieldError{Field: strings.TrimSuffix("input."+wrong.Field, "."), Err: errors.New("cannot be a JSON " + wrong.Value)}
+	}
+	if err != nil {
+		return &protocol.FieldError{Field: "input", Err: errors.New(strings.TrimPrefix(err.Error(), "json: "))}
+	}
+	return in.Validate(nil, p.Tools)
 }
 
 // Problem is one mistake in a task. Field is empty if it concerns the whole task.

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 // Program lists the workflows and extensions available to a process.
@@ -31,10 +32,13 @@ type Program struct {
 	Tools []tools.Factory
 	// KMS are the key management services that `data.kms_uri` may name.
 	KMS []datapolicy.KMS
+	// Models are chat models in addition to those of the configuration. A worker that has any model
+	// runs the built-in agent workflow, unless Workflows has one of that name.
+	Models map[string]agent.Model
 }
 
 // Worker runs a worker until it is signalled to stop, and returns the exit code.
-func Worker(p Program) int { return app.Main(app.Worker(p.Workflows, p.Tools)) }
+func Worker(p Program) int { return app.Main(app.Worker(p.Workflows, p.Tools, p.Models)) }
 
 // Dispatcher is like [Worker] but runs a dispatcher.
 func Dispatcher(p Program) int { return app.Main(app.Dispatcher(p.Tools, p.KMS...)) }

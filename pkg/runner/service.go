@@ -79,7 +79,7 @@ func (s *Service) roles() ([]app.Role, error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch name {
 		case RoleWorker:
-			roles = append(roles, app.Worker(p.Workflows, p.Tools))
+			roles = append(roles, app.Worker(p.Workflows, p.Tools, p.Models))
 		case RoleDispatcher:
 			roles = append(roles, app.Dispatcher(p.Tools, p.KMS...))
 		case RoleReconciler:

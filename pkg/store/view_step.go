@@ -65,6 +65,34 @@ type StepView struct {
 	Question *protocol.Question `json:"question,omitempty"`
 	// FromRun is the earlier run that executed the step, if this run resumes it.
 	FromRun *protocol.RunID `json:"from_run,omitempty"`
+	// Turn is set if the step is a model call of the built-in agent.
+	Turn *TurnView `json:"turn,omitempty"`
+}
+
+// TurnView is one model call in an agent's transcript. Its texts come from the model and are not escaped.
+type TurnView struct {
+	// Number is the turn, from 1. Failed calls and compactions have the number of the next reply.
+	Number int    `json:"number"`
+	Text   string `json:"text,omitempty"`
+	// Note says why the call has no ordinary reply. Its wording may change.
+	Note         string `json:"note,omitempty"`
+	InputTokens  int    `json:"input_tokens"`
+	OutputTokens int    `json:"output_tokens"`
+	// Estimated reports that the server did not count the tokens.
+	Estimated bool           `json:"estimated,omitempty"`
+	Calls     []TurnCallView `json:"calls,omitempty"`
+}
+
+// TurnCallView is a call that a model requested.
+type TurnCallView struct {
+	// StepID names the step that has the result. A refused call has no step.
+	StepID protocol.StepID `json:"step_id,omitempty"`
+	// Name is the tool or sub-agent.
+	Name      string          `json:"name"`
+	Arguments json.RawMessage `json:"arguments,omitempty"`
+	Status    StepStatus      `json:"status"`
+	// Error says why the call was refused.
+	Error string `json:"error,omitempty"`
 }
 
 // StepQuery selects steps of a run. Zero fields match everything.

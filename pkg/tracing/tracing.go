@@ -125,6 +125,7 @@ func (t *Tracer) Call(ctx context.Context, verb string, c Call) (context.Context
 	}
 	ctx, span := t.tracer.Start(within(ctx, c.RunID), verb+" "+c.Tool,
 		c.attributes(), trace.WithSpanKind(trace.SpanKindClient))
+	markToolCall(span, verb, c)
 	return ctx, &Span{span: span}
 }
 

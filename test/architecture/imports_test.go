@@ -60,6 +60,11 @@ var confined = []struct {
 		"only credential loading is needed; the typed clients would be linked into every program",
 	},
 	{
+		"github.com/openai/openai-go",
+		[]string{modelClient},
+		"by default it retries, and takes its key and server from the environment",
+	},
+	{
 		"github.com/pressly/goose",
 		[]string{"migrations"},
 		"the schema has one way in",
@@ -108,6 +113,9 @@ var denied = []struct {
 	{"pkg/worker", "net/http", "a worker has no path to an effect but the ledger"},
 	{"pkg/store", "net/http", "no network wait beside a transaction"},
 }
+
+// modelClient is the one package below pkg/workflow that uses HTTP. A model call has no effect.
+const modelClient = "pkg/workflow/agent/openai"
 
 // hidden are packages that must not be reached even through others.
 var hidden = []struct {
@@ -177,7 +185,7 @@ func importFaults(p listed) []string {
 			}
 		}
 		for _, d := range denied {
-			if matches(p.dir(), d.dir) && path == d.path {
+			if matches(p.dir(), d.dir) && path == d.path && p.dir() != modelClient {
 				fault("%s imports %s: %s", p.dir(), path, d.why)
 			}
 		}

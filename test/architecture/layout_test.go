@@ -48,7 +48,7 @@ var house = []place{
 	},
 	{
 		dir: "pkg/tools/...",
-		may: []string{"pkg/tools", "pkg/tools/...", "pkg/protocol", "pkg/backoff"},
+		may: []string{"pkg/tools", "pkg/tools/...", "pkg/protocol", "pkg/backoff", "pkg/internal/retryafter"},
 		why: "an adapter has no way to the database: whoever holds a tool's credentials cannot write state",
 	},
 	{
@@ -61,6 +61,22 @@ var house = []place{
 		may:   []string{"pkg/workflow", "pkg/protocol"},
 		tests: []string{"pkg/workflow/workflowtest"},
 		why:   "a built-in workflow has no privilege that a user's workflow lacks",
+	},
+	{
+		dir:   "pkg/workflow/agent",
+		may:   []string{"pkg/workflow", "pkg/protocol", "pkg/backoff", "pkg/tracing"},
+		tests: []string{"pkg/workflow/workflowtest"},
+		why:   "the agent uses only what a user's workflow can use",
+	},
+	{
+		dir:   "pkg/workflow/agent/openai",
+		may:   []string{"pkg/workflow/agent", "pkg/internal/retryafter"},
+		tests: []string{"internal/testutil/modeltest"},
+		why:   "it is the worker's only HTTP client, and knows nothing but the model",
+	},
+	{
+		dir: "pkg/internal/retryafter",
+		why: "it reads one header, for tools and models",
 	},
 	{
 		dir: "pkg/worker",
@@ -108,12 +124,12 @@ var house = []place{
 	},
 	{
 		dir: "internal/taskspec",
-		may: []string{"internal/document", "pkg/protocol", "pkg/store", "pkg/tools/datapolicy", "pkg/workflow/plan"},
+		may: []string{"internal/document", "pkg/protocol", "pkg/store", "pkg/tools/datapolicy", "pkg/workflow/plan", "pkg/workflow/agent"},
 		why: "the CLI and the API share one definition of a valid task",
 	},
 	{
 		dir: "internal/config",
-		may: []string{"internal/document", "pkg/protocol", "pkg/tools", "pkg/tools/..."},
+		may: []string{"internal/document", "pkg/protocol", "pkg/tools", "pkg/tools/...", "pkg/workflow/agent"},
 		why: "configuration is read before anything runs, so it depends on nothing that runs",
 	},
 	{
@@ -139,7 +155,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/control",
-		may: []string{"internal/taskspec", "internal/config", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol"},
+		may: []string{"internal/taskspec", "internal/config", "pkg/store", "pkg/tools", "pkg/tools/card", "pkg/tools/datapolicy", "pkg/protocol", "pkg/workflow/agent"},
 		why: "queries and actions are implemented once, below the CLI, the API and the console",
 	},
 	{
@@ -219,6 +235,10 @@ var house = []place{
 		why: "it only reads Markdown, so any package's tests can use it",
 	},
 	{
+		dir: "internal/testutil/modeltest",
+		why: "it plays a model server, so it shares no code with the client",
+	},
+	{
 		dir: "internal/testutil/wiretest",
 		why: "it simulates network faults and is independent of the adapters under test",
 	},
@@ -276,7 +296,7 @@ var house = []place{
 	},
 	{
 		dir: "internal/testutil/runtest",
-		may: []string{"internal/testutil/ledgertest", "pkg/worker", "pkg/workflow", "pkg/store", "pkg/tools", "pkg/protocol"},
+		may: []string{"internal/testutil/ledgertest", "pkg/worker", "pkg/workflow", "pkg/workflow/agent", "pkg/store", "pkg/tools", "pkg/protocol"},
 		why: "it produces journals for the operator interfaces, and knows none of them",
 	},
 	{

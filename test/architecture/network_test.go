@@ -21,6 +21,7 @@ var listeners = map[string]string{
 	"internal/localpg/cluster.go":         "finds a free port for a local PostgreSQL, and closes it",
 	"internal/cli/dev.go":                 "finds free ports for the processes of leasehold dev, and closes them",
 	"examples/payments/main.go":           "plays somebody else's service",
+	"examples/agent/model.go":             "plays a model server",
 	"examples/demo/stage.go":              "finds free ports for the demo's processes, and closes them",
 	"examples/customadapter/desk/main.go": "plays somebody else's service",
 }

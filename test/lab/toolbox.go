@@ -91,3 +91,8 @@ func (w *World) Slots(tool string, n int) {
 		}
 	}
 }
+
+// AddModel makes a chat model known to processes that are started afterwards.
+func (w *World) AddModel(name, baseURL string) {
+	w.models = append(w.models, map[string]string{"name": name, "base_url": baseURL, "model": "scripted"})
+}

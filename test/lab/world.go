@@ -74,6 +74,7 @@ type World struct {
 
 	programs *Programs
 	tools    []toolEntry
+	models   []map[string]string
 	common   []Option // of every process that is started
 	tasks    atomic.Int64
 	dir      string
@@ -153,7 +154,10 @@ func (w *World) ConfigFile(only ...string) string {
 	if only != nil {
 		list = slices.DeleteFunc(slices.Clone(list), func(e toolEntry) bool { return !slices.Contains(only, e.Name) })
 	}
-	section, err := yaml.Marshal(map[string]any{"tools": list})
+	section, err := yaml.Marshal(struct {
+		Tools  []toolEntry
+		Models []map[string]string `yaml:",omitempty"` // released programs reject the key
+	}{list, w.models})
 	if err != nil {
 		w.T.Fatal(err)
 	}

@@ -25,7 +25,7 @@ const (
 
 // table lists all mutants, in the order of a run's life.
 func table() []mutant {
-	return slices.Concat(leases(), slots(), writes(), endings(), claims(), results(), callbacks(), resends(), cancellations(), intents(), amendments(), desk(), assignments(), decisions(), compensations(), archives(), conclusions(), sending(), workers(), servers(), walls())
+	return slices.Concat(leases(), slots(), writes(), endings(), claims(), results(), callbacks(), resends(), cancellations(), intents(), amendments(), desk(), assignments(), decisions(), compensations(), archives(), conclusions(), sending(), workers(), agents(), servers(), walls())
 }
 
 func store(name string) test { return test{"./pkg/store", name} }

@@ -22,6 +22,11 @@ import (
 // worker knows the tool "pay", and does not retry a failed attempt during the test.
 func Start(t testing.TB, s *ledgertest.Scene, workflows ...workflow.Workflow) protocol.RunID {
 	t.Helper()
+	return start(t, s, nil, workflows...)
+}
+
+func start(t testing.TB, s *ledgertest.Scene, input []byte, workflows ...workflow.Workflow) protocol.RunID {
+	t.Helper()
 	cfg := worker.DefaultConfig()
 	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, time.Millisecond, time.Hour, time.Hour
 	cfg.CacheBytes = 0 // tests rewrite journals, which a cached execution would not read
@@ -31,7 +36,7 @@ func Start(t testing.TB, s *ledgertest.Scene, workflows ...workflow.Workflow) pr
 		t.Fatal(err)
 	}
 	name := workflows[0].Name()
-	created, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, []store.NewTask{{TaskID: protocol.TaskID(name), Workflow: name}})
+	created, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, []store.NewTask{{TaskID: protocol.TaskID(name), Workflow: name, Input: input}})
 	if err != nil || created[0].Err != nil {
 		t.Fatal(err, created)
 	}

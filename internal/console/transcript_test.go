@@ -1,0 +1,37 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
+)
+
+func TestTranscriptShowsEachTurnEscaped(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	page := s.send("ada", "/runs/"+runtest.Agent(t, s.Scene).String(), "", nil).body
+	_, rest, _ := strings.Cut(page, `id="transcript"`)
+	rest, _, _ = strings.Cut(rest, "</section>")
+	for _, want := range []string{
+		"Refund order 4711", "Turn 1", "120 tokens in, 15 out", "I will refund it. &lt;script&gt;", ">pay</a>", "succeeded", "there is no tool named",
+		"Turn 2", "ask_user", "waiting",
+	} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("no %q in order:\n%s", want, page)
+		}
+	}
+	if strings.Contains(page, "<script>alert") {
+		t.Errorf("the model's markup is not escaped:\n%s", page)
+	}
+}
+
+func TestInboxShowsTheArgumentsToApprove(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	s.Plan("unconfigured", wire, `{"iban":"DE02","order":"<b>4711"}`)
+	if page := s.send("ada", "/inbox", "", nil).body; !strings.Contains(page, "&lt;b&gt;4711") {
+		t.Errorf("no arguments in:\n%s", page)
+	}
+}

@@ -1,0 +1,89 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
+)
+
+// maxListedReply is the size in bytes of the largest reply in a transcript.
+const maxListedReply = 512 << 10
+
+// addTurns sets Turn on the model calls in a page of an agent's steps. It reports whether the run is
+// private. A reply can show that before the run has an operation with hidden fields.
+func (s *Service) addTurns(ctx context.Context, page []store.StepView, all []*step, private bool) (bool, error) {
+	var (
+		views   []*store.StepView
+		sources []store.StepSource
+	)
+	for i, st := range page {
+		if st.Kind == "do" && st.Status == store.StepSucceeded && agent.ReplyTurn(st.StepID) > 0 {
+			views, sources = append(views, &page[i]), append(sources, all[st.Number-1].source)
+		}
+	}
+	outputs, err := s.store.StepOutputs(ctx, sources, maxListedReply)
+	if err != nil {
+		return private, err
+	}
+	replies := make([]agent.Reply, len(outputs))
+	for i, out := range outputs {
+		_ = json.Unmarshal(out.Value, &replies[i]) // an omitted reply stays empty
+		private = private || replies[i].Hidden
+	}
+	statuses := make(map[protocol.StepID]store.StepStatus, len(all))
+	for _, st := range all {
+		// A question has a step id only once it is answered. Its signal has the same name.
+		statuses[cmp.Or(st.StepID, protocol.StepID(st.Target))] = st.Status
+	}
+	for i, view := range views {
+		if view.Turn = newTurn(agent.ReplyTurn(view.StepID), replies[i], statuses, private); outputs[i].Omitted {
+			view.Turn.Note = "The reply is too large for the transcript. The step's output has it."
+		}
+	}
+	return private, nil
+}
+
+// newTurn withholds all that the model wrote in a private run, because it may repeat a hidden field.
+func newTurn(number int, reply agent.Reply, statuses map[protocol.StepID]store.StepStatus, private bool) *store.TurnView {
+	turn := &store.TurnView{
+		Number: number, Text: maskText(reply.Text, private),
+		InputTokens: reply.Usage.InputTokens, OutputTokens: reply.Usage.OutputTokens, Estimated: reply.Estimated,
+	}
+	switch {
+	case reply.Failure != "":
+		turn.Note = fmt.Sprintf("No reply (%s): %s", reply.Failure, maskText(reply.Error, private))
+	case reply.Compacts > 0:
+		turn.Note = fmt.Sprintf("Compaction: this summary replaces %d earlier turn(s) for the model.", reply.Compacts)
+	case reply.Problem != "":
+		turn.Note = "Not accepted: " + maskText(reply.Problem, private)
+	}
+	for i, c := range reply.Calls {
+		call := store.TurnCallView{Name: cmp.Or(c.Target, maskText(c.Function, private)), Arguments: c.Arguments}
+		if c.Problem == "" {
+			call.StepID = agent.CallStep(number, i)
+			call.Status = cmp.Or(statuses[call.StepID], store.StepNotStarted)
+		} else if call.Status, call.Error = store.StepFailed, maskText(c.Problem, private); c.Refused != "" {
+			call.Arguments, _ = json.Marshal(c.Refused) // a string
+		}
+		call.Arguments = maskDocument(call.Arguments, private)
+		turn.Calls = append(turn.Calls, call)
+	}
+	return turn
+}
+
+// TurnTokens describes the tokens of a model call, or returns "" if it used none.
+func TurnTokens(t *store.TurnView) string {
+	if t.InputTokens+t.OutputTokens == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%d tokens in, %d out", t.InputTokens, t.OutputTokens)
+	if t.Estimated {
+		text += " (estimated)"
+	}
+	return text
+}

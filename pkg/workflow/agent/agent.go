@@ -1,0 +1,115 @@
+// Package agent is the built-in workflow that lets a language model call tools.
+//
+// The worker can be killed at any instant. A reply is committed before any of its tool calls is
+// registered, and is never requested again. Each call is an operation whose id comes from its turn
+// and position. While an operation's outcome is unknown, the run waits and the model is not asked.
+//
+// The package does not judge what the model decides. A model that requests the same call in a later
+// turn gets a second operation. Use [Input.Approve] for tools where that matters.
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// Name is the workflow's name.
+const Name = "agent"
+
+// Child runs an agent from another workflow, as a child run with its own transcript and limits.
+const Child workflow.Child[Input, Output] = Name
+
+// Config holds what a task can name. A stock worker fills it from its configuration file.
+type Config struct {
+	Models map[string]Model
+	Tools  map[string]Tool
+}
+
+// Tool describes a configured tool.
+type Tool struct {
+	// Description and InputSchema are shown to the model. Both are optional.
+	Description string
+	InputSchema json.RawMessage
+	// SelfDescribing tools are asked, through a dispatcher, for whichever of the two is missing.
+	SelfDescribing bool
+	// Encrypts and Hides report whether the tool's data policy has fields with the actions encrypt
+	// and omit-from-logs.
+	Encrypts, Hides bool
+}
+
+// Output is the result of a run.
+type Output struct {
+	// Answer is the final reply as a JSON string, or the JSON value that fits [Input.AnswerSchema].
+	Answer json.RawMessage `json:"answer"`
+	// Turns is the number of model calls that count toward [Input.MaxTurns].
+	Turns int `json:"turns"`
+	// Usage includes sub-agents, and estimates for lost replies.
+	Usage Usage `json:"usage"`
+}
+
+// New returns the agent workflow.
+func New(cfg Config) workflow.Definition[Input, Output] {
+	return workflow.Define(Name, func(ctx context.Context, run *workflow.Run, in Input) (Output, error) {
+		if err := in.Validate(nil, nil); err != nil {
+			return Output{}, workflow.Fail(err)
+		}
+		a := &agent{cfg: cfg, run: run, in: in, limits: Limits{cmp.Or(in.MaxTurns, DefaultMaxTurns), in.MaxTokens}}
+		if err := a.loadTools(ctx); err != nil {
+			return Output{}, err
+		}
+		if in.AnswerSchema != nil {
+			a.answerSchema, _ = compileSchema(in.AnswerSchema) // Validate has compiled it
+		}
+		a.history = newHistory(in, a.functions)
+		return a.loop(ctx)
+	})
+}
+
+// agent is one execution. Whatever depends on the configuration, the clock or a heuristic is decided
+// inside a step, so that the journal alone determines a replay.
+type agent struct {
+	cfg Config
+	run *workflow.Run
+	in  Input
+
+	tools        []*offer
+	functions    []Function
+	answerSchema *jsonschema.Schema
+	history      *history
+
+	limits Limits
+	turns  int
+	usage  Usage
+	// longestReply is the most output tokens of one reply so far.
+	longestReply int
+}
+
+func (a *agent) loop(ctx context.Context) (Output, error) {
+	for turn := 1; ; turn++ {
+		reply, err := a.nextReply(ctx, turn)
+		if err != nil {
+			return Output{}, err
+		}
+		switch {
+		case len(reply.Calls) > 0:
+			results, err := a.execute(ctx, turn, reply.Calls)
+			if err != nil {
+				return Output{}, err
+			}
+			a.history.add(reply, results...)
+		case reply.Problem != "":
+			a.history.add(reply, Message{Role: RoleUser, Content: reply.Problem})
+		default:
+			answer := json.RawMessage(stripFence(reply.Text))
+			if a.in.AnswerSchema == nil {
+				answer, err = json.Marshal(reply.Text)
+			}
+			return Output{Answer: answer, Turns: a.turns, Usage: a.usage}, err
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// Answer is the data of the signal that answers a question of [AskUser].
+type Answer struct {
+	Answer string `json:"answer"`
+}
+
+// execute starts all calls of a committed reply, waits for them, and returns their results in order.
+func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message, error) {
+	var started []workflow.Waitable
+	results := make([]func() (string, error), len(calls))
+	for i, c := range calls {
+		step := CallStep(turn, i)
+		switch {
+		case c.Problem != "":
+			results[i] = func() (string, error) { return "Error: the call was not executed: " + c.Problem, nil }
+		case c.Kind == CallQuestion:
+			f := workflow.Signal[Answer](step).Ask(ctx, a.run, step, argument(c.Arguments, "question"))
+			started, results[i] = append(started, f), func() (string, error) {
+				got, err := f.Get(ctx)
+				return got.Answer, err
+			}
+		case c.Kind == CallAgent:
+			in := a.in.subAgent(c.Target, argument(c.Arguments, "prompt"), c.MaxTokens)
+			f := Child.Start(ctx, a.run, step, in)
+			started, results[i] = append(started, f), func() (string, error) { return a.subAgentResult(ctx, f, in) }
+		default:
+			tool := workflow.Tool[json.RawMessage, json.RawMessage]{Name: c.Target}
+			if slices.Contains(a.in.Approve, c.Target) {
+				tool.Hold = workflow.HoldApproval
+			}
+			f := tool.Start(ctx, a.run, step, c.Arguments)
+			started, results[i] = append(started, f), func() (string, error) { return a.toolResult(ctx, f) }
+		}
+	}
+	if err := workflow.Join(ctx, a.run, started...); err != nil {
+		return nil, err
+	}
+	messages := make([]Message, len(calls))
+	for i, result := range results {
+		text, err := result()
+		if err != nil {
+			return nil, err
+		}
+		text = shorten(cmp.Or(text, "(empty)"), cmp.Or(a.in.MaxResultBytes, DefaultMaxResultBytes))
+		messages[i] = Message{Role: RoleTool, CallID: calls[i].ID, Content: text}
+	}
+	return messages, nil
+}
+
+// toolResult reports an error to the model only if the call is known to have had no effect.
+func (a *agent) toolResult(ctx context.Context, f workflow.Future[json.RawMessage]) (string, error) {
+	result, err := f.Get(ctx)
+	failed, ok := errors.AsType[*workflow.CallError](err)
+	switch {
+	case err == nil:
+		return a.resultText(result), nil
+	case errors.Is(err, workflow.ErrOversized):
+		return "The call succeeded, but its result was too large to keep. Do not repeat the call.", nil
+	case errors.Is(err, protocol.ErrInvalid): // such as a request without the tool's resource key
+		return "Error: the call was not executed: a required argument is missing or invalid", nil
+	case errors.Is(err, workflow.ErrUnknownTool):
+		return "Error: the call was not executed: the tool is no longer available", nil
+	case !ok:
+		return "", err
+	case failed.Status == protocol.OperationCancelled:
+		return "Error: an operator denied the call, and it was not executed: " + failed.Reason, nil
+	}
+	text := a.resultText(failed.Result)
+	if text == "null" {
+		text = failed.Reason
+	}
+	return "Error: the call failed and had no effect: " + text, nil
+}
+
+func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], in Input) (string, error) {
+	out, err := f.Get(ctx)
+	if failed, ok := errors.AsType[*workflow.ChildError](err); ok {
+		// A failed run has no result that says what it used.
+		a.usage.InputTokens += in.MaxTokens
+		return "Error: the agent did not finish, and its calls may have taken effect: " + failed.Error(), nil
+	}
+	a.usage = a.usage.Add(out.Usage)
+	return a.resultText(out.Answer), err
+}
+
+// resultText returns a JSON string as plain text, and other values as compact JSON.
+func (a *agent) resultText(result json.RawMessage) string {
+	result = a.history.encrypted.hide(result)
+	var text string
+	if bytes.HasPrefix(result, []byte(`"`)) && json.Unmarshal(result, &text) == nil {
+		return text
+	}
+	return compactJSON(result)
+}
+
+func compactJSON(doc json.RawMessage) string {
+	var compact bytes.Buffer
+	if json.Compact(&compact, doc) != nil {
+		return string(doc)
+	}
+	return compact.String()
+}

@@ -1,0 +1,131 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+)
+
+// Model is a chat model. It must be safe for concurrent use. It may also have the method
+// Info() [ModelInfo].
+type Model interface {
+	// Complete makes one request, without retries. It returns a [*ModelError] if the request
+	// produced no reply. After any other error the reply counts as lost, and uses up the budget.
+	Complete(ctx context.Context, req Request) (Response, error)
+}
+
+// ModelInfo holds optional facts about a [Model].
+type ModelInfo struct {
+	// Provider and Name appear in traces.
+	Provider, Name string
+	// ContextTokens is the size of the context window. If it is 0, the history is compacted only
+	// after a [ContextFull] error.
+	ContextTokens int
+}
+
+func infoOf(m Model) ModelInfo {
+	if described, ok := m.(interface{ Info() ModelInfo }); ok {
+		return described.Info()
+	}
+	return ModelInfo{}
+}
+
+// Request is a conversation so far. A model must not modify it.
+type Request struct {
+	Messages []Message
+	Tools    []Function
+}
+
+// Function is a tool as the model sees it.
+type Function struct {
+	// Name has at most 64 letters, digits, dashes and underscores.
+	Name        string
+	Description string
+	// Parameters is the JSON Schema of the arguments.
+	Parameters json.RawMessage
+}
+
+// Role is the author of a [Message].
+type Role string
+
+// The roles.
+const (
+	RoleSystem    Role = "system"
+	RoleUser      Role = "user"
+	RoleAssistant Role = "assistant"
+	RoleTool      Role = "tool"
+)
+
+// Message is one message of a conversation.
+type Message struct {
+	Role    Role
+	Content string
+	// Calls and Extra belong to an assistant's message.
+	Calls []ToolCall
+	Extra Fields
+	// CallID is the call that a tool's message answers.
+	CallID string
+}
+
+// Fields are a provider's own members, such as reasoning content and signatures. They are stored with
+// the reply and sent back with it.
+type Fields map[string]json.RawMessage
+
+// ToolCall is a call that the model requested. In a [Response] any field may be empty or invalid.
+// In a [Request], ids are unique and Arguments is a JSON object.
+type ToolCall struct {
+	ID, Name, Arguments string
+	Extra               Fields
+}
+
+// Response is the model's reply.
+type Response struct {
+	Message Message
+	// FinishReason uses OpenAI's values. "length" marks a truncated reply, and "content_filter" a
+	// refusal, which fails the run.
+	FinishReason string
+	// Usage is estimated if it is zero.
+	Usage Usage
+	// ID and Model are optional, and appear in traces.
+	ID, Model string
+}
+
+// Usage counts tokens.
+type Usage struct {
+	InputTokens  int `json:"input_tokens"`
+	OutputTokens int `json:"output_tokens"`
+}
+
+// Total returns input plus output tokens.
+func (u Usage) Total() int { return u.InputTokens + u.OutputTokens }
+
+// Add returns the sum of u and other.
+func (u Usage) Add(other Usage) Usage {
+	return Usage{u.InputTokens + other.InputTokens, u.OutputTokens + other.OutputTokens}
+}
+
+// ErrorKind says why a model call has no usable reply.
+type ErrorKind string
+
+// The kinds of error.
+const (
+	// Unavailable is a rate limit, a server error or a refused connection. The call is retried.
+	Unavailable ErrorKind = "unavailable"
+	// ContextFull means that the request exceeds the context window. The history is compacted.
+	ContextFull ErrorKind = "context_full"
+	// Rejected fails the run. A task retry makes the call again.
+	Rejected ErrorKind = "rejected"
+	// Lost means that the model may have replied, but the reply was not stored. The call is retried.
+	Lost ErrorKind = "lost"
+)
+
+// ModelError is a failed model call.
+type ModelError struct {
+	Kind ErrorKind
+	// RetryAfter is the delay that the server asked for, or 0.
+	RetryAfter time.Duration
+	// Message is stored in the journal, and must not contain credentials.
+	Message string
+}
+
+func (e *ModelError) Error() string { return e.Message }

@@ -1,0 +1,104 @@
+package agent
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// attempt is one try to get the reply of a turn. Both numbers count from 1.
+type attempt struct{ turn, number int }
+
+// step returns an id such as "turn-3.reply", or "turn-3.2.reply" for the second attempt.
+func (a attempt) step(name string) protocol.StepID {
+	if a.number == 1 {
+		return protocol.StepID(fmt.Sprintf("turn-%d.%s", a.turn, name))
+	}
+	return protocol.StepID(fmt.Sprintf("turn-%d.%d.%s", a.turn, a.number, name))
+}
+
+// CallStep returns the step id of the call at an index of a turn's [Reply.Calls]. It determines the
+// call's operation id, and is the signal name of a question.
+func CallStep(turn, index int) protocol.StepID {
+	return protocol.StepID(fmt.Sprintf("turn-%d.call-%d", turn, index+1))
+}
+
+var replyStep = regexp.MustCompile(`^turn-(\d{1,9})(\.\d+)?\.reply$`)
+
+// ReplyTurn returns the turn of a step whose result is a [Reply], or 0 for other steps.
+func ReplyTurn(id protocol.StepID) int {
+	match := replyStep.FindStringSubmatch(string(id))
+	if match == nil {
+		return 0
+	}
+	turn, _ := strconv.Atoi(match[1])
+	return turn
+}
+
+// request is committed before a model call, so that a call whose reply is lost still counts.
+type request struct {
+	// InputTokens is an estimate.
+	InputTokens int `json:"input_tokens"`
+	// Limit says which limit prevents the call, or is empty.
+	Limit string `json:"limit,omitempty"`
+	// Compacts is the number of exchanges to summarize, or 0 for an ordinary call. Their text is
+	// shortened to MaxBytes.
+	Compacts int `json:"compacts,omitempty"`
+	MaxBytes int `json:"max_bytes,omitempty"`
+}
+
+// Reply is the journaled outcome of one model call.
+type Reply struct {
+	Text  string `json:"text,omitempty"`
+	Calls []Call `json:"calls,omitempty"`
+	Extra Fields `json:"extra,omitempty"`
+	// Problem tells the model why Text is not accepted as the final answer.
+	Problem string `json:"problem,omitempty"`
+	// Compacts is the number of earlier exchanges that Text summarizes and replaces.
+	Compacts int `json:"compacts,omitempty"`
+
+	// Usage is zero if the call does not count toward the limits.
+	Usage     Usage `json:"usage,omitzero"`
+	Estimated bool  `json:"estimated,omitempty"`
+
+	// Failure and Error are set if the call has no usable reply.
+	Failure ErrorKind `json:"failure,omitempty"`
+	Error   string    `json:"error,omitempty"`
+	// RetryMS is the delay before the next attempt.
+	RetryMS int64 `json:"retry_ms,omitempty"`
+
+	// Hidden is set if a tool of the task has fields that must not be displayed.
+	Hidden bool `json:"hidden,omitempty"`
+}
+
+// CallKind says what a [Call] starts.
+type CallKind string
+
+// The kinds of call.
+const (
+	CallTool     CallKind = "tool"
+	CallQuestion CallKind = "question"
+	CallAgent    CallKind = "agent"
+)
+
+// Call is a checked tool call in a [Reply].
+type Call struct {
+	// ID and Function are what the model sees. The id is unique in the conversation.
+	ID       string `json:"id"`
+	Function string `json:"function"`
+	// Kind and Target, the name of the tool or sub-agent, are empty if the model invented the function.
+	Kind   CallKind `json:"kind,omitempty"`
+	Target string   `json:"target,omitempty"`
+	// Arguments is a JSON object to which the tool's data policy has been applied.
+	Arguments json.RawMessage `json:"arguments,omitempty"`
+	// Problem is set if the call is refused. Refused then replaces Arguments, unless a tool of the
+	// task has a data policy.
+	Problem string `json:"problem,omitempty"`
+	Refused string `json:"refused,omitempty"`
+	// MaxTokens is a sub-agent's share of the token limit.
+	MaxTokens int    `json:"max_tokens,omitempty"`
+	Extra     Fields `json:"extra,omitempty"`
+}

@@ -1,0 +1,166 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const (
+	// maxCalls is the number of calls of one reply that are executed.
+	maxCalls = 100
+	// maxProblemBytes bounds stored error texts and refused arguments.
+	maxProblemBytes = 2000
+)
+
+// checkReply turns a response into the reply that is journaled.
+func (a *agent) checkReply(turn int, req request, resp Response) (Reply, error) {
+	reply := Reply{Text: resp.Message.Content, Extra: resp.Message.Extra, Usage: resp.Usage, Hidden: a.anyTool(func(t Tool) bool { return t.Hides })}
+	if reply.Usage.InputTokens <= 0 || reply.Usage.OutputTokens < 0 {
+		reply.Usage, reply.Estimated = Usage{req.InputTokens, estimateTokens(resp.Message.size())}, true
+	}
+	truncated := resp.FinishReason == "length"
+	switch {
+	case resp.FinishReason == "content_filter":
+		reply.Failure, reply.Error = Rejected, strings.TrimSuffix("the model refused the request: "+shorten(reply.Text, maxProblemBytes), ": ")
+	case req.Compacts > 0 && strings.TrimSpace(reply.Text) == "":
+		// Without a summary, the model would forget which effects it has caused.
+		reply.Failure, reply.Error = Lost, "the summary is empty"
+	case req.Compacts > 0:
+		reply.Compacts, reply.Extra = req.Compacts, nil
+	case len(resp.Message.Calls) == 0:
+		reply.Problem = a.checkAnswer(reply.Text, truncated)
+	default:
+		if err := a.checkCalls(turn, &reply, resp.Message.Calls, truncated); err != nil {
+			return Reply{}, err
+		}
+		a.shareTokens(reply)
+	}
+	return reply, nil
+}
+
+// checkAnswer returns what the model must correct, or "".
+func (a *agent) checkAnswer(text string, truncated bool) string {
+	switch {
+	case truncated:
+		return "Your reply was cut off at the output limit. Reply again, more briefly."
+	case strings.TrimSpace(text) == "":
+		return "Your reply was empty. Call a tool or give your final answer."
+	case a.answerSchema != nil:
+		answer := []byte(stripFence(text))
+		_, err := protocol.Canonical(answer)
+		if err == nil {
+			err = checkValue(a.answerSchema, answer)
+		}
+		if err != nil {
+			return "Your final answer must be only JSON that fits the schema: " + plainError(err)
+		}
+	}
+	return ""
+}
+
+// checkCalls fills reply.Calls.
+func (a *agent) checkCalls(turn int, reply *Reply, calls []ToolCall, truncated bool) error {
+	var (
+		seen    = map[[3]string]bool{}
+		secrets []string
+	)
+	for i, tc := range calls {
+		// Some servers list a call twice. Calls that differ in id or arguments are separate.
+		key := [3]string{tc.ID, tc.Name, tc.Arguments}
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+		c := Call{ID: tc.ID, Function: functionName(tc.Name), Extra: tc.Extra}
+		if c.ID == "" || a.history.callIDs[c.ID] || slices.ContainsFunc(reply.Calls, func(o Call) bool { return o.ID == c.ID }) {
+			c.ID = fmt.Sprintf("t%05d%03d", turn, len(reply.Calls)+1)
+		}
+		o := a.findTool(tc.Name)
+		if o != nil {
+			c.Kind, c.Target, c.Function = o.Kind, o.Target, o.Function
+		}
+		switch {
+		case o == nil:
+			c.Problem = fmt.Sprintf("there is no tool named %q; use one of the listed tools", shorten(tc.Name, minResultBytes))
+		case truncated && i == len(calls)-1:
+			// Even if they parse: a server may have closed the brackets of half a value.
+			c.Problem = "the arguments were cut off at the output limit"
+		case len(reply.Calls) >= maxCalls:
+			c.Problem = fmt.Sprintf("a reply may have at most %d calls", maxCalls)
+		default:
+			encrypted, err := a.checkArguments(CallStep(turn, len(reply.Calls)), o, tc.Arguments, &c)
+			if err != nil {
+				return err
+			}
+			secrets = append(secrets, encrypted...)
+		}
+		// A policy cannot find its fields in arguments that are malformed or sent to the wrong tool.
+		if c.Problem != "" && !a.anyTool(Tool.hasPolicy) {
+			c.Refused = shorten(tc.Arguments, maxProblemBytes)
+		}
+		reply.Calls = append(reply.Calls, c)
+	}
+	redact(reply, secrets)
+	return nil
+}
+
+// checkArguments sets c.Arguments or c.Problem. It returns the values that it has encrypted.
+func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *Call) (secrets []string, err error) {
+	// Some servers send no arguments for a function without parameters.
+	args, err := protocol.Canonical([]byte(cmp.Or(strings.TrimSpace(text), "{}")))
+	switch {
+	case err != nil:
+	case !bytes.HasPrefix(args, []byte("{")):
+		err = errors.New("they must be a JSON object")
+	case protocol.HoldsSealed(args):
+		err = errors.New(`"$sealed" is reserved`)
+	case o.schema != nil:
+		err = checkValue(o.schema, args)
+	}
+	if err == nil && o.Kind == CallTool {
+		args, err = a.history.encrypted.resolve(args)
+	}
+	if err != nil {
+		if c.Problem = "the arguments are not valid: " + plainError(err); a.cfg.Tools[o.Target].hasPolicy() {
+			c.Problem = "the arguments are not a JSON object that fits the tool's schema" // err may quote a value
+		}
+		return nil, nil
+	}
+	if c.Arguments = args; o.Kind != CallTool {
+		return nil, nil
+	}
+	if c.Arguments, err = a.run.Encrypt(step, o.Target, args); err != nil {
+		return nil, err
+	}
+	return encryptedValues(args, c.Arguments), nil
+}
+
+func (t Tool) hasPolicy() bool { return t.Encrypts || t.Hides }
+
+// anyTool reports whether match holds for a tool of the agent or a sub-agent.
+func (a *agent) anyTool(match func(Tool) bool) bool {
+	for name, tool := range a.cfg.Tools {
+		if match(tool) && a.in.uses(name) {
+			return true
+		}
+	}
+	return false
+}
+
+func plainError(err error) string {
+	return shorten(strings.ReplaceAll(err.Error(), protocol.ErrInvalid.Error()+": ", ""), maxProblemBytes)
+}
+
+// argument returns a string member of arguments that fit their schema.
+func argument(args json.RawMessage, name string) (value string) {
+	raw, _ := protocol.Lookup(args, "/"+name)
+	_ = json.Unmarshal(raw, &value)
+	return value
+}

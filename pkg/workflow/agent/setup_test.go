@@ -1,0 +1,105 @@
+package agent_test
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
+	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// outcome is what a scripted model does for one request.
+type outcome struct {
+	resp agent.Response
+	err  error
+}
+
+func says(text string) outcome {
+	return outcome{resp: agent.Response{Message: agent.Message{Content: text}, Usage: agent.Usage{InputTokens: 100, OutputTokens: 10}}}
+}
+
+func calls(list ...agent.ToolCall) outcome {
+	o := says("")
+	o.resp.Message.Calls = list
+	return o
+}
+
+func call(name, arguments string) agent.ToolCall {
+	return agent.ToolCall{Name: name, Arguments: arguments}
+}
+
+func fails(kind agent.ErrorKind) outcome {
+	return outcome{err: &agent.ModelError{Kind: kind, Message: "scripted " + string(kind)}}
+}
+
+// scene is an agent with a scripted model and the tool "pay.refund", which returns its request.
+type scene struct {
+	*workflowtest.Env
+
+	t     *testing.T
+	tools map[string]agent.Tool
+	// script answers the requests in order, unless respond is set.
+	script   []outcome
+	respond  func(agent.Request) outcome
+	window   int
+	requests []agent.Request
+}
+
+func setup(t *testing.T, script ...outcome) *scene {
+	t.Helper()
+	s := &scene{Env: workflowtest.New(t), t: t, script: script, tools: map[string]agent.Tool{"pay.refund": {}}}
+	workflowtest.Stub(s.Env, "pay.refund", func(request json.RawMessage) (json.RawMessage, error) { return request, nil })
+	return s
+}
+
+func (s *scene) Info() agent.ModelInfo { return agent.ModelInfo{ContextTokens: s.window} }
+
+func (s *scene) Complete(_ context.Context, req agent.Request) (agent.Response, error) {
+	s.requests = append(s.requests, req)
+	o := fails(agent.Rejected)
+	if s.respond != nil {
+		o = s.respond(req)
+	} else if len(s.requests) <= len(s.script) {
+		o = s.script[len(s.requests)-1]
+	}
+	return o.resp, o.err
+}
+
+// try runs the agent. The input defaults to the tool "pay.refund".
+func (s *scene) try(in agent.Input) (agent.Output, error) {
+	s.t.Helper()
+	if in.Model, in.Prompt = "main", "Refund order 4711"; in.Tools == nil {
+		in.Tools = []string{"pay.refund"}
+	}
+	return workflowtest.Run(s.Env, agent.New(agent.Config{Models: map[string]agent.Model{"main": s}, Tools: s.tools}), in)
+}
+
+func (s *scene) run(in agent.Input) agent.Output {
+	s.t.Helper()
+	out, err := s.try(in)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return out
+}
+
+// messages returns those of the last request that have this role.
+func (s *scene) messages(role agent.Role) []agent.Message {
+	return slices.DeleteFunc(slices.Clone(s.requests[len(s.requests)-1].Messages), func(m agent.Message) bool { return m.Role != role })
+}
+
+// expectResults checks that each tool message of the last request contains its text.
+func (s *scene) expectResults(want ...string) {
+	s.t.Helper()
+	got := s.messages(agent.RoleTool)
+	if !slices.EqualFunc(got, want, func(m agent.Message, text string) bool { return strings.Contains(m.Content, text) }) {
+		s.t.Errorf("results:\n%+v\nwant %q", got, want)
+	}
+}

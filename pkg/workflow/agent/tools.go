@@ -1,0 +1,145 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// The input schemas of built-in functions, and of tools that have none.
+const (
+	anyObject      = `{"type":"object","properties":{},"additionalProperties":true}`
+	questionSchema = `{"type":"object","properties":{"question":{"type":"string","minLength":1,"maxLength":10000}},"required":["question"]}`
+	promptSchema   = `{"type":"object","properties":{"prompt":{"type":"string","pattern":"^[\\s\\S]*\\S[\\s\\S]*$",` +
+		`"description":"The complete task. The agent sees nothing else of this conversation."}},"required":["prompt"]}`
+)
+
+// offer is a function that the model may call. The list is journaled, so a run keeps its
+// descriptions and names when the configuration changes.
+type offer struct {
+	Kind     CallKind `json:"kind"`
+	Target   string   `json:"target"`
+	Function string   `json:"function"`
+	protocol.ToolDescription
+	// Describe says that the tool is asked for the missing parts of its description.
+	Describe bool `json:"describe,omitempty"`
+
+	schema *jsonschema.Schema
+}
+
+// loadTools journals the task's tools and completes their descriptions.
+func (a *agent) loadTools(ctx context.Context) (err error) {
+	if a.tools, err = workflow.Do(ctx, a.run, "tools", a.listTools); err != nil {
+		return err
+	}
+	describe := workflow.Tool[protocol.DescribeRequest, protocol.ToolDescription]{Name: protocol.DescribeTool}
+	var (
+		asked   []*offer
+		futures []workflow.Future[protocol.ToolDescription]
+	)
+	for _, o := range a.tools {
+		if o.Describe {
+			asked = append(asked, o)
+			futures = append(futures, describe.Start(ctx, a.run, protocol.StepID("describe."+o.Target), protocol.DescribeRequest{Tool: o.Target}))
+		}
+	}
+	found, err := workflow.All(ctx, a.run, futures...)
+	if err != nil {
+		return err
+	}
+	for i, o := range asked {
+		if o.Description = cmp.Or(o.Description, found[i].Description); o.InputSchema == nil {
+			o.InputSchema = found[i].InputSchema
+		}
+	}
+	for _, o := range a.tools {
+		if o.InputSchema == nil {
+			o.InputSchema = json.RawMessage(anyObject)
+		}
+		// A server's schema may not compile, for example because of its regular expressions. The
+		// server then checks the arguments alone.
+		o.schema, _ = compileSchema(o.InputSchema)
+		a.functions = append(a.functions, Function{Name: o.Function, Description: o.Description, Parameters: o.InputSchema})
+	}
+	return nil
+}
+
+// listTools fails the attempt, not the run, for an unknown name: during a rollout, another worker may have it.
+func (a *agent) listTools(context.Context) ([]*offer, error) {
+	models := slices.AppendSeq([]string{}, maps.Keys(a.cfg.Models))
+	slices.Sort(models)
+	if err := a.in.Validate(models, slices.AppendSeq([]string{}, maps.Keys(a.cfg.Tools))); err != nil {
+		return nil, err
+	}
+	offers := []*offer{}
+	for _, name := range a.in.Tools {
+		o := &offer{Kind: CallTool, Target: name}
+		if tool, ok := a.cfg.Tools[name]; ok {
+			o.Description, o.InputSchema = tool.Description, tool.InputSchema
+			o.Describe = tool.SelfDescribing && (tool.Description == "" || tool.InputSchema == nil)
+		} else {
+			o.Kind, o.InputSchema = CallQuestion, json.RawMessage(questionSchema)
+			o.Description = "Ask the user a question and wait for the answer."
+		}
+		offers = append(offers, o)
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.in.Agents)) {
+		o := &offer{Kind: CallAgent, Target: name}
+		o.Description = cmp.Or(a.in.Agents[name].Description, fmt.Sprintf("Give a task to the agent %q and get its answer.", name))
+		o.InputSchema = json.RawMessage(promptSchema)
+		offers = append(offers, o)
+	}
+	nameFunctions(offers)
+	return offers, nil
+}
+
+// nameFunctions gives each offer a unique name. A target that providers accept keeps its own.
+func nameFunctions(offers []*offer) {
+	taken := map[string]bool{}
+	for _, o := range offers {
+		if functionName(o.Target) == o.Target {
+			o.Function, taken[o.Target] = o.Target, true
+		}
+	}
+	for _, o := range offers {
+		if o.Function != "" {
+			continue
+		}
+		base := functionName(o.Target)
+		o.Function = base
+		for n := 2; taken[o.Function]; n++ {
+			suffix := "_" + strconv.Itoa(n)
+			o.Function = base[:min(len(base), maxFunctionName-len(suffix))] + suffix
+		}
+		taken[o.Function] = true
+	}
+}
+
+const maxFunctionName = 64
+
+var notInFunctionName = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+
+// functionName maps a name to one that providers accept.
+func functionName(name string) string {
+	name = cmp.Or(notInFunctionName.ReplaceAllString(name, "_"), "_")
+	return name[:min(len(name), maxFunctionName)]
+}
+
+// findTool returns the offer with this function name, or nil. The configured name is accepted too,
+// because prompts mention it.
+func (a *agent) findTool(name string) *offer {
+	if i := slices.IndexFunc(a.tools, func(o *offer) bool { return o.Function == name || o.Target == name }); i >= 0 {
+		return a.tools[i]
+	}
+	return nil
+}
