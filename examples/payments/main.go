@@ -4,7 +4,7 @@
 //
 // It promises that every request that arrives and every effect that it causes
 // is a line of its ledger, on disk before anything else happens; that
-// POST /charges is idempotent by its Idempotency-Key and can be queried; that
+// POST /charges and /refunds are idempotent by their Idempotency-Key and can be queried; that
 // POST /shipments is idempotent by the id in its body and can be queried; and
 // that after a kill -9 and a restart it still knows all of this.
 //

@@ -38,6 +38,12 @@ func resources() []*resource {
 			check: checkCharge,
 		},
 		{
+			name: "refunds", prefix: "re",
+			key:   func(r *http.Request, _ map[string]any) string { return r.Header.Get("Idempotency-Key") },
+			keyIs: "the Idempotency-Key header",
+			check: checkCharge,
+		},
+		{
 			name: "shipments", prefix: "sh",
 			key: func(_ *http.Request, body map[string]any) string {
 				id, _ := body["id"].(string)
