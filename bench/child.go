@@ -90,7 +90,7 @@ func (j job) run(ctx context.Context) error {
 		cfg.Name = "bench-child"
 		cfg.Tools = map[string]tools.Capabilities{echoTool: echoPromises}
 		timing(&cfg, j.TTL)
-		w, err := worker.New(cfg, st, []workflow.Workflow{waitingFlow(), parkingFlow()}, quiet(), worker.Metrics{})
+		w, err := worker.New(cfg, st, []workflow.Workflow{waitingFlow(), parkingFlow(), agentFlow()}, quiet(), worker.Metrics{})
 		if err != nil {
 			return err
 		}

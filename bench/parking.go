@@ -64,6 +64,10 @@ func (a afterPark) Call(ctx context.Context, req tools.Request) tools.Outcome {
 
 // parkingScene is a worker process that reaches the database through a counting proxy.
 type parkingScene struct {
+	flow string
+	// input returns the input of a run with this many calls.
+	input func(steps int) string
+
 	db       *database
 	operator *store.Store
 	proxy    *proxy
@@ -71,8 +75,16 @@ type parkingScene struct {
 	tasks    int
 }
 
-func runParking(ctx context.Context, b *bench, r *recorder) (err error) {
-	var s parkingScene
+func runParking(ctx context.Context, b *bench, r *recorder) error {
+	s := parkingScene{flow: parkingFlowName, input: strconv.Itoa}
+	return s.measure(ctx, b, func(long sample, short medians) {
+		r.ratio("parking_1000_vs_100_bytes", long.Extra["mb"], short.extra("mb"), "steps", long.Items, "parks", long.Extra["parks"])
+		r.ratio("parking_1000_vs_100_cpu", long.Extra["cpu_ms"], short.extra("cpu_ms"), "seconds", long.Elapsed.Seconds())
+	})
+}
+
+// measure reports runs of 100 steps and one of 1,000.
+func (s *parkingScene) measure(ctx context.Context, b *bench, report func(long sample, short medians)) (err error) {
 	if s.db, err = b.server.migrated(ctx); err != nil {
 		return err
 	}
@@ -115,10 +127,17 @@ func runParking(ctx context.Context, b *bench, r *recorder) (err error) {
 	if err != nil {
 		return err
 	}
-	r.ratio("parking_1000_vs_100_bytes", long.Extra["mb"], short[0].extra("mb"), "steps", long.Items, "parks", long.Extra["parks"])
-	r.ratio("parking_1000_vs_100_cpu", long.Extra["cpu_ms"], short[0].extra("cpu_ms"), "seconds", long.Elapsed.Seconds())
+	report(long, short[0])
 	return nil
 }
+
+// storedBytesSQL sums the uncompressed text of a task's rows.
+const storedBytesSQL = `SELECT (length(r::text)
+  + (SELECT sum(length(j::text)) FROM leasehold.run_journal j WHERE j.run_id = r.run_id)
+  + (SELECT sum(length(l::text)) FROM leasehold.lease_journal l WHERE l.run_id = r.run_id)
+  + (SELECT sum(length(o::text) + (SELECT sum(length(e::text)) FROM leasehold.operation_journal e WHERE e.operation_id = o.operation_id))
+     FROM leasehold.tool_operations o WHERE o.run_id = r.run_id))::float8
+  FROM leasehold.agent_runs r WHERE r.task_id = $1`
 
 // run executes one run and reports what it cost the worker.
 func (s *parkingScene) run(ctx context.Context, steps int) (sample, error) {
@@ -129,12 +148,12 @@ func (s *parkingScene) run(ctx context.Context, steps int) (sample, error) {
 		return sample{}, err
 	}
 	began, bytesBefore := time.Now(), s.proxy.received.Load()
-	err = createTask(ctx, s.operator, store.NewTask{TaskID: protocol.TaskID(task), Workflow: parkingFlowName, Input: []byte(strconv.Itoa(steps))})
+	err = createTask(ctx, s.operator, store.NewTask{TaskID: protocol.TaskID(task), Workflow: s.flow, Input: []byte(s.input(steps))})
 	if err != nil {
 		return sample{}, err
 	}
 	err = until(ctx, 3*time.Minute, fmt.Sprintf("a run of %d parking steps", steps), func() (bool, error) {
-		open, err := query[bool](ctx, s.db, openRunsSQL, parkingFlowName)
+		open, err := query[bool](ctx, s.db, openRunsSQL, s.flow)
 		return !open, err
 	})
 	if err != nil {
@@ -153,7 +172,11 @@ func (s *parkingScene) run(ctx context.Context, steps int) (sample, error) {
 	if parks < steps {
 		return sample{}, fmt.Errorf("a run of %d steps failed or parked only %d times", steps, parks)
 	}
+	stored, err := query[float64](ctx, s.db, storedBytesSQL, task)
+	if err != nil {
+		return sample{}, err
+	}
 	return sample{Items: steps, Elapsed: took, Extra: map[string]float64{
-		"mb": float64(bytes) / (1 << 20), "cpu_ms": ms(cpuAfter - cpuBefore), "parks": float64(parks),
+		"mb": float64(bytes) / (1 << 20), "cpu_ms": ms(cpuAfter - cpuBefore), "parks": float64(parks), "stored_mb": stored / (1 << 20),
 	}}, nil
 }

@@ -11,6 +11,7 @@ func experiments() []experiment {
 		latencyExperiments(),
 		replicaExperiments(),
 		parkingExperiments(),
+		agentExperiments(),
 		httpExperiments(),
 		backlogExperiments(),
 		dispatchExperiments(),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/testutil/modeltest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -117,6 +118,9 @@ func perform(s *stage, o options, folder string) figures {
 	programs := &lab.Programs{Root: ".", Extra: []string{"./test/chaos/internal/errands"}}
 	w := lab.NewWorld(s, db, programs)
 	paths := addTools(w, svc)
+	model := modeltest.Start(followPlan)
+	s.Cleanup(model.Close)
+	w.AddModel("main", model.BaseURL)
 	c := newCast(w, db, f.Processes)
 	s.Logf("%d processes work on PostgreSQL %s", len(c.replicas), f.PostgreSQL)
 
@@ -227,6 +231,11 @@ func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
 		s.Fatal(err)
 	}
 	f.Children, breaches = children, append(breaches, families...)
+	agents, repeated, err := judgeAgents(s.ctx, people.probe)
+	if err != nil {
+		s.Fatal(err)
+	}
+	f.Agents, breaches = agents, append(breaches, repeated...)
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
 	breaches = append(breaches, people.tickBreaches(a)...)
 	f.add(a, records, steps, breaches)

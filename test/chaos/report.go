@@ -32,6 +32,7 @@ type figures struct {
 	Retried   int `json:"tasks_retried"`
 	Blocked   int `json:"runs_blocked"`
 	Children  int `json:"children"`
+	Agents    int `json:"agents"`
 
 	Operations   int `json:"operations"`
 	Claims       int `json:"claims"`
@@ -132,6 +133,7 @@ func (f *figures) floors() {
 		{"tasks retried", f.Retried, per(5)},
 		{"runs blocked by a deploy", f.Blocked, per(1)},
 		{"children", f.Children, per(10)},
+		{"agents succeeded", f.Agents, per(3)},
 		{"takeovers", f.Takeovers, per(10)},
 		{"doubts found to be done", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},

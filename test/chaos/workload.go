@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/test/chaos/remote"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -107,7 +108,7 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 }
 
 // plan is one to four calls: side by side, one after another, with some
-// computing before each, with branches, or in children.
+// computing before each, with branches, in children, or by an agent.
 func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	type step struct {
 		lab.Step
@@ -116,7 +117,7 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 	}
 	endpoints := remote.Endpoints()
 	steps := make([]step, 1+rng.IntN(4))
-	shape := rng.IntN(9) / 2 // a family is several runs, so it is half as likely
+	shape := []int{0, 0, 1, 1, 2, 2, 3, 3, 4, 5}[rng.IntN(10)] // families and agents take longer, so they are half as likely
 	for i := range steps {
 		steps[i].Step = lab.Step{
 			ID: fmt.Sprintf("s%d", i+1), Tool: string(endpoints[rng.IntN(len(endpoints))]),
@@ -131,10 +132,13 @@ func plan(rng *rand.Rand) (workflow string, input json.RawMessage) {
 			steps[i].ThinksMS = rng.IntN(1000)
 		}
 	}
-	workflow = []string{"plan", "plan", "errands", "checkout", "family"}[shape]
+	workflow = []string{"plan", "plan", "errands", "checkout", "family", agent.Name}[shape]
 	input, err := json.Marshal(map[string]any{"steps": steps})
 	if err != nil {
 		panic(err)
+	}
+	if workflow == agent.Name {
+		input = agentInput(input)
 	}
 	return workflow, input
 }
