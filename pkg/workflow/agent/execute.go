@@ -12,6 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
+const maxQuestionBytes = 10_000
+
 // Answer is the data of the signal that answers a question of [AskUser].
 type Answer struct {
 	Answer string `json:"answer"`
@@ -27,7 +29,7 @@ func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message,
 		case c.Problem != "":
 			results[i] = func() (string, error) { return "Error: the call was not executed: " + c.Problem, nil }
 		case c.Kind == CallQuestion:
-			f := workflow.Signal[Answer](step).Ask(ctx, a.run, step, argument(c.Arguments, "question"))
+			f := workflow.Signal[Answer](step).Ask(ctx, a.run, step, shorten(argument(c.Arguments, "question"), maxQuestionBytes))
 			started, results[i] = append(started, f), func() (string, error) {
 				got, err := f.Get(ctx)
 				return got.Answer, err

@@ -16,11 +16,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// The input schemas of built-in functions, and of tools that have none.
+// The input schemas of built-in functions, and of tools that have none. They are plain, because some
+// servers compile them to a grammar.
 const (
 	anyObject      = `{"type":"object","properties":{},"additionalProperties":true}`
-	questionSchema = `{"type":"object","properties":{"question":{"type":"string","minLength":1,"maxLength":10000}},"required":["question"]}`
-	promptSchema   = `{"type":"object","properties":{"prompt":{"type":"string","pattern":"^[\\s\\S]*\\S[\\s\\S]*$",` +
+	questionSchema = `{"type":"object","properties":{"question":{"type":"string","minLength":1}},"required":["question"]}`
+	promptSchema   = `{"type":"object","properties":{"prompt":{"type":"string","minLength":1,` +
 		`"description":"The complete task. The agent sees nothing else of this conversation."}},"required":["prompt"]}`
 )
 
