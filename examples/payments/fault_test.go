@@ -102,7 +102,7 @@ func TestSenselessFaultsAreRefused(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	tests := []struct{ name, fault string }{
-		{"unknown endpoint", `{"endpoint": "refunds", "fault": "drop_answer"}`},
+		{"unknown endpoint", `{"endpoint": "payouts", "fault": "drop_answer"}`},
 		{"unknown fault", `{"endpoint": "charges", "fault": "explode"}`},
 		{"unknown field", `{"endpoint": "charges", "fault": "drop_answer", "run": "x"}`},
 		{"delay without a length", `{"endpoint": "charges", "fault": "delay"}`},

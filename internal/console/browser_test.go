@@ -85,9 +85,8 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 	var all sync.WaitGroup
 	for range 2 {
 		all.Go(func() {
-			p := s.open(t, b, "ada", "/inbox")
 			for at := range todo {
-				p.visit(at.path)
+				p := s.open(t, b, "ada", at.path) // its own window, so its own time limit
 				switch at.name {
 				case "decision", "approval":
 					p.eval(`document.querySelector('details.verdict').open = true; true`)
@@ -99,8 +98,9 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 					p.eval(`document.querySelector('details.cli').open = true; true`)
 				}
 				p.look(src, at.name)
+				p.quiet()
+				_ = p.Close() // it would keep refreshing
 			}
-			p.quiet()
 		})
 	}
 	all.Wait()
