@@ -57,6 +57,15 @@ func (d Document) JSON() json.RawMessage {
 	return json.RawMessage(d)
 }
 
+// MarshalYAML prints the document as a section, so that it can be read again.
+func (d Document) MarshalYAML() (any, error) {
+	var n yaml.Node
+	if err := yaml.Unmarshal([]byte(d), &n); err != nil {
+		return nil, err
+	}
+	return n.Content[0], nil
+}
+
 // Fields returns the members of the document.
 func (d Document) Fields() (fields agent.Fields) {
 	_ = json.Unmarshal(d.JSON(), &fields) // an empty document has none

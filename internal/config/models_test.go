@@ -25,6 +25,11 @@ tools:
 	if m := c.Models[0]; m.Model != "small" || m.Timeout != 90*time.Second || string(m.Params.Fields()["topK"]) != "9007199254740993" {
 		t.Errorf("%+v", m)
 	}
+	printed, err := c.EffectiveModels()
+	again, loadErr := Load(Options{File: write(t, printed)})
+	if err != nil || loadErr != nil || again.Models[0] != c.Models[0] {
+		t.Errorf("printed as %s: %v, %v", printed, err, loadErr)
+	}
 	described, err := c.AgentTools([]tools.Factory{httptool.Factory(), mcptool.Factory()})
 	pay := described["pay"]
 	if err != nil || pay.Description != "Pays." || string(pay.InputSchema) != `{"required":["cardNumber"]}` || !pay.Encrypts || pay.Hides ||
