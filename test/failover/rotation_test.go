@@ -3,10 +3,8 @@ package failover_test
 import (
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,26 +14,6 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// serveTLS gives the server a certificate from ca.
-func (s *site) serveTLS(ca *wiretest.CA) {
-	s.t.Helper()
-	dir := s.sql(s.db.Cluster, `SHOW data_directory`)
-	info, err := os.Stat(dir)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	pair := ca.Issue(s.t, "db", time.Now().Add(time.Hour))
-	for name, content := range map[string][]byte{"server.crt": pair.Cert, "server.key": pair.Key} {
-		wiretest.Replace(s.t, filepath.Join(dir, name), content)
-		if err := os.Chown(filepath.Join(dir, name), int(info.Sys().(*syscall.Stat_t).Uid), -1); err != nil {
-			s.t.Fatal(err)
-		}
-	}
-	loaded := s.sql(s.db.Cluster, `SELECT pg_conf_load_time()::text`)
-	s.sql(s.db.Cluster, `ALTER SYSTEM SET ssl = on`, `SELECT pg_reload_conf()`)
-	s.until("the server has reloaded", func() bool { return s.sql(s.db.Cluster, `SELECT pg_conf_load_time()::text`) != loaded })
-}
-
 func TestEveryRoleReconnectsAfterPasswordAndCARotation(t *testing.T) {
 	t.Parallel()
 	s := newSiteOn(t, pgtest.NewPrivate(t, nil))
@@ -43,7 +21,8 @@ func TestEveryRoleReconnectsAfterPasswordAndCARotation(t *testing.T) {
 	roles := []string{"worker", "dispatcher", "reconciler", "operator"}
 	rotate := func(password string) {
 		ca := wiretest.NewCA(t)
-		s.serveTLS(ca)
+		pair := ca.Issue(t, "db", time.Now().Add(time.Hour))
+		s.db.ServeTLS(t, pair.Cert, pair.Key)
 		wiretest.Replace(t, filepath.Join(dir, "ca.crt"), ca.PEM)
 		for _, role := range roles {
 			u, err := url.Parse(s.db.DSN(role))

@@ -51,6 +51,11 @@ func servers() []mutant {
 			failover("TestARestoredBackupIsRecognisedByTheWitnessAlone"),
 		},
 		{
+			"witness: lag", "a heartbeat that was not the last rules out loss",
+			[]edit{{file: "internal/contract/loss.go", old: "case water.Lagging:", new: "case false:"}},
+			failover("TestLaggingWitnessDoesNotRuleOutLoss"),
+		},
+		{
 			"clamp: length", "a lease that a clock set back made long stays so",
 			[]edit{{file: "migrations/functions/clamp.sql", old: "SET expires_at = v_at + old.ttl, updated_at = v_at", new: "SET updated_at = v_at"}},
 			store("TestOnlyLeasesThatAreDatedInTheFutureAreClamped"),

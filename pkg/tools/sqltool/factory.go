@@ -42,23 +42,21 @@ func newAdapter(name string, cfg *Config) (tools.Adapter, tools.Capabilities, er
 		return nil, tools.Capabilities{}, fmt.Errorf("dsn: %w", err)
 	}
 	config.MaxConns = cfg.Connections
-	if params := config.ConnConfig.RuntimeParams; params["application_name"] == "" {
-		params["application_name"] = "leasehold " + name
-	}
-	// One statement is one statement: the simple protocol, which a connection
-	// string may ask for, takes several, and a COMMIT among them. A prepared
-	// statement with a name would be missing in the next session of a pooler.
-	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
-	config.ConnConfig.ValidateConnect = primary
-	config.ConnConfig.OnNotice = heed
 	config.AfterConnect = a.inspect
-	// A rotated password takes effect without a restart.
+	// A rotated password or certificate takes effect without a restart. The address does not
+	// change, because another database would lack the recorded effects.
 	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
 		fresh, err := a.parse(dsn)
 		if err != nil {
 			return err
 		}
-		c.Password = fresh.ConnConfig.Password
+		original, err := a.parse(func() (string, error) { return config.ConnString(), nil }) // reads the TLS files
+		if err != nil {
+			return err
+		}
+		original.ConnConfig.Password, original.ConnConfig.ConnectTimeout = fresh.ConnConfig.Password, c.ConnectTimeout
+		*c = *original.ConnConfig
+		configure(c, name)
 		return nil
 	}
 	if a.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
@@ -69,6 +67,18 @@ func newAdapter(name string, cfg *Config) (tools.Adapter, tools.Capabilities, er
 		return nil, tools.Capabilities{}, err
 	}
 	return a, caps, nil
+}
+
+func configure(c *pgx.ConnConfig, name string) {
+	if c.RuntimeParams["application_name"] == "" {
+		c.RuntimeParams["application_name"] = "leasehold " + name
+	}
+	// One statement is one statement: the simple protocol, which a connection
+	// string may ask for, takes several, and a COMMIT among them. A prepared
+	// statement with a name would be missing in the next session of a pooler.
+	c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	c.ValidateConnect = primary
+	c.OnNotice = heed
 }
 
 func (a *adapter) parse(dsn secret.Source) (*pgxpool.Config, error) {
