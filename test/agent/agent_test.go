@@ -243,7 +243,9 @@ func TestEncryptedArgumentsAreNeverStoredInPlainText(t *testing.T) {
 				modeltest.Call("refund", `{"card":"`+card+`"}`), modeltest.Call("pay_refund", `{"order":"`+card+`"}`),
 			}}
 		case 2:
-			return modeltest.Calls(modeltest.Call("pay_refund", r.Messages[1].Calls[0].Function.Arguments))
+			again := r.Messages[1].Calls[0].Function.Arguments
+			return modeltest.Calls(modeltest.Call("pay_refund", again),
+				modeltest.Call("pay_refund", strings.Replace(again, "card", "note", 1)), modeltest.Call("pay_refund", `{"card":"[encrypted 0123456789ab]"}`))
 		}
 		return modeltest.Reply{Text: "Done"}
 	})
@@ -252,7 +254,10 @@ func TestEncryptedArgumentsAreNeverStoredInPlainText(t *testing.T) {
 	if expectContains(t, stored, "I have [redacted]", "$sealed"); strings.Contains(stored, card) {
 		t.Errorf("the database has the card number:\n%s", stored)
 	}
-	expectContains(t, s.model.Requests()[1].Messages[1].Calls[0].Function.Arguments, "[encrypted 1]")
+	expectContains(t, s.model.Requests()[1].Messages[1].Calls[0].Function.Arguments, "[encrypted ")
+	last := s.model.Requests()[2].Messages
+	expectContains(t, last[len(last)-2].Content, "/note: a placeholder must")
+	expectContains(t, last[len(last)-1].Content, "/card: a placeholder must")
 	expectContains(t, s.cli("run", "watch", "refund").Must(t), `{"card":{"$masked":"encrypt"}}`)
 	arrivals := s.tool.All()
 	if len(arrivals) != 2 {

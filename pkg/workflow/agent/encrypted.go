@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -19,14 +19,16 @@ const placeholderPrefix = "[encrypted "
 // minSecretLength is the length from which copies of an encrypted value are redacted.
 const minSecretLength = 4
 
-// placeholders holds the encrypted values of a conversation. The first is "[encrypted 1]".
-type placeholders []json.RawMessage
+// placeholders maps the placeholders of a conversation, as JSON strings, to their encrypted values.
+type placeholders map[string]json.RawMessage
 
-// hide replaces the encrypted values of a JSON document with placeholders.
-func (p *placeholders) hide(doc json.RawMessage) json.RawMessage {
+// hide replaces the encrypted values of a JSON document with placeholders. They are derived from the
+// value's MAC, so one from another conversation matches nothing in this one.
+func (p placeholders) hide(doc json.RawMessage) json.RawMessage {
 	hidden, err := protocol.ReplaceSealed(doc, func(s protocol.Sealed) (json.RawMessage, error) {
-		*p = append(*p, s.Encode())
-		return fmt.Appendf(nil, `"%s%d]"`, placeholderPrefix, len(*p)), nil
+		placeholder := fmt.Sprintf(`"%s%s]"`, placeholderPrefix, s.MAC[len(s.MAC)-12:])
+		p[placeholder] = s.Encode()
+		return json.RawMessage(placeholder), nil
 	})
 	if err != nil {
 		return doc
@@ -34,22 +36,23 @@ func (p *placeholders) hide(doc json.RawMessage) json.RawMessage {
 	return hidden
 }
 
-// resolve replaces the placeholders in canonical arguments with their encrypted values.
-func (p *placeholders) resolve(args json.RawMessage) (json.RawMessage, error) {
-	if len(*p) == 0 || !bytes.Contains(args, []byte(placeholderPrefix)) {
-		return args, nil
-	}
-	return protocol.ReplaceEach(args, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
-		number, ok := strings.CutPrefix(string(value), `"`+placeholderPrefix)
-		if !ok {
+var placeholderPattern = regexp.MustCompile(regexp.QuoteMeta(placeholderPrefix) + `[0-9a-f]{12}\]`)
+
+// resolve puts the values of the placeholders in plain into sealed, its encrypted form. A dispatcher
+// decrypts only whole fields that the policy encrypts, so a placeholder anywhere else is an error.
+func (p placeholders) resolve(plain, sealed json.RawMessage) (json.RawMessage, error) {
+	_, err := protocol.ReplaceEach(plain, func(pointer string, value json.RawMessage) (_ json.RawMessage, err error) {
+		if value[0] != '"' || !placeholderPattern.Match(value) {
 			return nil, nil
 		}
-		n, err := strconv.Atoi(strings.TrimSuffix(number, `]"`))
-		if err != nil || n < 1 || n > len(*p) {
-			return nil, fmt.Errorf("%s is not a placeholder of this conversation", pointer)
+		field, _ := protocol.Lookup(sealed, pointer)
+		if _, encrypted := protocol.ParseSealed(field); !encrypted || p[string(value)] == nil {
+			return nil, fmt.Errorf("%s: a placeholder must be from this conversation, and be the whole value of an encrypted field", pointer)
 		}
-		return (*p)[n-1], nil
+		sealed, err = protocol.Replace(sealed, pointer, func(json.RawMessage) (json.RawMessage, error) { return p[string(value)], nil })
+		return nil, err
 	})
+	return sealed, err
 }
 
 // encryptedValues returns the strings and numbers of plain that are encrypted in sealed.
@@ -59,15 +62,12 @@ func encryptedValues(plain, sealed json.RawMessage) (values []string) {
 	}
 	// Both documents are valid JSON.
 	_, _ = protocol.ReplaceEach(plain, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
-		if _, already := protocol.ParseSealed(value); already {
-			return value, nil
-		}
 		if stored, _ := protocol.Lookup(sealed, pointer); bytes.Equal(stored, value) || value[0] == '{' || value[0] == '[' {
 			return nil, nil
 		}
 		text := string(value)
 		_ = json.Unmarshal(value, &text) // a number keeps its digits
-		if len(text) >= minSecretLength && string(value) != "true" && string(value) != "false" && string(value) != "null" {
+		if len(text) >= minSecretLength && !placeholderPattern.MatchString(text) && string(value) != "true" && string(value) != "false" && string(value) != "null" {
 			values = append(values, text)
 		}
 		return nil, nil

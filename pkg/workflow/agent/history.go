@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 )
 
@@ -17,7 +18,7 @@ const (
 
 const summaryInstruction = `You summarize the earlier part of an agent's work, so that the agent can continue without it.
 List every action that was completed, failed or denied, with its identifiers and amounts, so that none is repeated.
-Keep the facts, decisions and answers from the user that are still needed. Reply with the summary only.`
+Keep the facts, decisions and answers from the user that are still needed. Reply with the summary only, and keep it short.`
 
 // history is the conversation as the model sees it. A replay rebuilds it from the journal, which
 // stores each message once.
@@ -39,7 +40,7 @@ type exchange struct {
 }
 
 func newHistory(in Input, functions []Function) *history {
-	h := &history{system: in.System, prompt: in.Prompt, callIDs: map[string]bool{}}
+	h := &history{system: in.System, prompt: in.Prompt, callIDs: map[string]bool{}, encrypted: placeholders{}}
 	if in.AnswerSchema != nil {
 		// Not response_format: servers that constrain decoding to it can then make no tool call.
 		h.system = strings.TrimSpace(h.system + "\n\nYour final answer must be only JSON that fits this JSON Schema:\n" + compactJSON(in.AnswerSchema))
@@ -125,7 +126,7 @@ func (h *history) plan(window, overflows int) request {
 		covered += h.exchanges[req.Compacts].size
 		req.Compacts++
 	}
-	if req.MaxBytes = len(h.render(req.Compacts)); window > 0 {
+	if req.MaxBytes = len(h.render(req.Compacts, math.MaxInt)); window > 0 {
 		req.MaxBytes = min(req.MaxBytes, window*bytesPerToken*compactAt/100-len(summaryInstruction))
 	}
 	req.MaxBytes = max(req.MaxBytes>>max(overflows-1, 0), minSummaryBytes)
@@ -139,26 +140,29 @@ func (h *history) canShrink(req request) bool {
 }
 
 func (h *history) summaryRequest(req request) Request {
-	return Request{Messages: []Message{
-		{Role: RoleSystem, Content: summaryInstruction},
-		{Role: RoleUser, Content: shorten(h.render(req.Compacts), req.MaxBytes)},
-	}}
+	// Long texts are shortened first, so that every call stays in view as long as possible.
+	text := h.render(req.Compacts, math.MaxInt)
+	for limit := req.MaxBytes; len(text) > req.MaxBytes && limit >= minResultBytes; limit /= 2 {
+		text = h.render(req.Compacts, limit)
+	}
+	return Request{Messages: []Message{{Role: RoleSystem, Content: summaryInstruction}, {Role: RoleUser, Content: shorten(text, req.MaxBytes)}}}
 }
 
-// render writes the task, the summary and the first n exchanges as text.
-func (h *history) render(n int) string {
+// render writes the task, the summary and the first n exchanges as text. limit bounds each
+// part except the summary.
+func (h *history) render(n, limit int) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Task: %s\n", h.prompt)
+	fmt.Fprintf(&b, "Task: %s\n", shorten(h.prompt, limit))
 	if h.summary != "" {
 		fmt.Fprintf(&b, "Earlier summary: %s\n", h.summary)
 	}
 	for _, e := range h.exchanges[:n] {
 		for _, m := range e.messages {
 			if m.Content != "" {
-				fmt.Fprintf(&b, "%s: %s\n", strings.TrimSpace(string(m.Role)+" "+m.CallID), m.Content)
+				fmt.Fprintf(&b, "%s: %s\n", strings.TrimSpace(string(m.Role)+" "+m.CallID), shorten(m.Content, limit))
 			}
 			for _, c := range m.Calls {
-				fmt.Fprintf(&b, "call %s: %s %s\n", c.ID, c.Name, c.Arguments)
+				fmt.Fprintf(&b, "call %s: %s %s\n", c.ID, c.Name, shorten(c.Arguments, limit))
 			}
 		}
 	}

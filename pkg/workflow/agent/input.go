@@ -91,7 +91,9 @@ func (v *validator) check(path string, in Input) {
 		v.require(slices.Index(in.Tools, name) == i, field, fmt.Sprintf("%q is listed twice", name))
 	}
 	for i, name := range in.Approve {
-		v.require(in.uses(name), fmt.Sprintf("%s.approve[%d]", path, i), fmt.Sprintf("%q is not in the tools of this agent or a sub-agent", name))
+		field := fmt.Sprintf("%s.approve[%d]", path, i)
+		v.require(name != AskUser || v.tools == nil || slices.Contains(v.tools, name), field, "a question cannot need approval")
+		v.require(in.uses(name), field, fmt.Sprintf("%q is not in the tools of this agent or a sub-agent", name))
 	}
 	if in.AnswerSchema != nil {
 		_, err := compileSchema(in.AnswerSchema)

@@ -20,7 +20,7 @@ const (
 )
 
 // checkReply turns a response into the reply that is journaled.
-func (a *agent) checkReply(turn int, req request, resp Response) (Reply, error) {
+func (a *agent) checkReply(turn int, req request, resp Response, failures int) (Reply, error) {
 	reply := Reply{Text: resp.Message.Content, Extra: resp.Message.Extra, Usage: resp.Usage, Hidden: a.anyTool(func(t Tool) bool { return t.Hides })}
 	if reply.Usage.InputTokens <= 0 || reply.Usage.OutputTokens < 0 {
 		reply.Usage, reply.Estimated = Usage{req.InputTokens, estimateTokens(resp.Message.size())}, true
@@ -29,9 +29,11 @@ func (a *agent) checkReply(turn int, req request, resp Response) (Reply, error) 
 	switch {
 	case resp.FinishReason == "content_filter":
 		reply.Failure, reply.Error = Rejected, strings.TrimSuffix("the model refused the request: "+shorten(reply.Text, maxProblemBytes), ": ")
-	case req.Compacts > 0 && strings.TrimSpace(reply.Text) == "":
-		// Without a summary, the model would forget which effects it has caused.
-		reply.Failure, reply.Error = Lost, "the summary is empty"
+	case req.Compacts > 0 && (truncated || strings.TrimSpace(reply.Text) == ""):
+		// Without a whole summary, the model would forget which effects it has caused.
+		failed := a.failedReply(req, &ModelError{Kind: Lost, Message: "the summary is empty or was cut off at the output limit"}, failures)
+		failed.Usage, failed.Estimated = reply.Usage, reply.Estimated
+		return failed, nil
 	case req.Compacts > 0:
 		reply.Compacts, reply.Extra = req.Compacts, nil
 	case len(resp.Message.Calls) == 0:
@@ -121,11 +123,10 @@ func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *C
 		err = errors.New("they must be a JSON object")
 	case protocol.HoldsSealed(args):
 		err = errors.New(`"$sealed" is reserved`)
+	case o.Kind == CallTool && placeholderPattern.Match(args):
+		// The placeholder's value is unknown here, so only the tool can check the arguments.
 	case o.schema != nil:
 		err = checkValue(o.schema, args)
-	}
-	if err == nil && o.Kind == CallTool {
-		args, err = a.history.encrypted.resolve(args)
 	}
 	if err != nil {
 		if c.Problem = "the arguments are not valid: " + plainError(err); a.cfg.Tools[o.Target].hasPolicy() {
@@ -133,13 +134,18 @@ func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *C
 		}
 		return nil, nil
 	}
-	if c.Arguments = args; o.Kind != CallTool {
+	if o.Kind != CallTool {
+		c.Arguments = args
 		return nil, nil
 	}
-	if c.Arguments, err = a.run.Encrypt(step, o.Target, args); err != nil {
+	sealed, err := a.run.Encrypt(step, o.Target, args)
+	if err != nil {
 		return nil, err
 	}
-	return encryptedValues(args, c.Arguments), nil
+	if c.Arguments, err = a.history.encrypted.resolve(args, sealed); err != nil {
+		c.Arguments, c.Problem = nil, plainError(err)
+	}
+	return encryptedValues(args, sealed), nil
 }
 
 func (t Tool) hasPolicy() bool { return t.Encrypts || t.Hides }

@@ -119,7 +119,7 @@ func (a *agent) callModel(ctx context.Context, turn int, req request, failures i
 		ID: resp.ID, Model: resp.Model, FinishReason: resp.FinishReason,
 		InputTokens: resp.Usage.InputTokens, OutputTokens: resp.Usage.OutputTokens,
 	})
-	return a.checkReply(turn, req, resp)
+	return a.checkReply(turn, req, resp, failures)
 }
 
 func (a *agent) lostReply(req request, cause string) Reply {

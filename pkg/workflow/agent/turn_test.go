@@ -147,19 +147,36 @@ func TestFullContextIsCompacted(t *testing.T) {
 	}
 }
 
+func TestIncompleteSummaryIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	cut := says("I have refun")
+	cut.resp.FinishReason = "length"
+	long := `{"note":"` + strings.Repeat("x", 4000) + `"}`
+	s := setup(t, calls(call("pay_refund", long), call("second", ""), call("pay_refund", " "+long)),
+		fails(agent.ContextFull), fails(agent.ContextFull), fails(agent.ContextFull), cut, says(""), says("I have refunded twice."), says("done"))
+	out := s.run(agent.Input{})
+	if prompt := s.messages(agent.RoleUser)[0].Content; !strings.HasSuffix(prompt, "I have refunded twice.") || out.Turns != 5 || s.Elapsed() == 0 {
+		t.Errorf("%d turns in %s, prompt %q", out.Turns, s.Elapsed(), prompt)
+	}
+	if text := s.requests[6].Messages[1].Content; len(text) > 4500 || strings.Count(text, "\ncall ") != 3 {
+		t.Errorf("the shortened history has lost a call:\n%s", text)
+	}
+}
+
 func TestInputErrorsNameTheField(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[string]string{
-		`"prompt":" "`:                     "input.prompt: is required",
-		`"model":"other"`:                  `input.model: "other" is not configured`,
-		`"tools":["pay","ship"]`:           `input.tools[1]: "ship" is not a configured tool`,
-		`"tools":["pay","pay"]`:            "input.tools[1]",
-		`"approve":["pay"]`:                "input.approve[0]",
-		`"aprove":["pay"]`:                 `unknown field "aprove"`,
-		`"agents":{"a":{"tool":[]}}`:       `unknown field "tool"`,
-		`"agents":{"a":{"max_turns":-1}}`:  "input.agents.a.max_turns",
-		`"max_result_bytes":5`:             "input.max_result_bytes",
-		`"answer_schema":{"type":"thing"}`: "input.answer_schema",
+		`"prompt":" "`:                                "input.prompt: is required",
+		`"model":"other"`:                             `input.model: "other" is not configured`,
+		`"tools":["pay","ship"]`:                      `input.tools[1]: "ship" is not a configured tool`,
+		`"tools":["pay","pay"]`:                       "input.tools[1]",
+		`"approve":["pay"]`:                           "input.approve[0]",
+		`"tools":["ask_user"],"approve":["ask_user"]`: "input.approve[0]",
+		`"aprove":["pay"]`:                            `unknown field "aprove"`,
+		`"agents":{"a":{"tool":[]}}`:                  `unknown field "tool"`,
+		`"agents":{"a":{"max_turns":-1}}`:             "input.agents.a.max_turns",
+		`"max_result_bytes":5`:                        "input.max_result_bytes",
+		`"answer_schema":{"type":"thing"}`:            "input.answer_schema",
 		// The file is a valid schema, so only the loader can refuse it.
 		`"answer_schema":{"$ref":"` + schemaFile(t) + `"}`: "input.answer_schema",
 	} {
