@@ -29,6 +29,7 @@ func loginSettings(group string) [][2]string {
 	}
 	settings := [][2]string{
 		{"search_path", "''"}, // every statement names its schema
+		{"default_transaction_isolation", "'read committed'"}, // a client cannot set it through a pooler
 		{"lock_timeout", "'10s'"},
 		{"idle_in_transaction_session_timeout", "'10s'"},
 	}

@@ -80,6 +80,7 @@ SELECT set_config('lock_timeout', '10s', false),
        set_config('statement_timeout', '0', false),
        set_config('idle_session_timeout', '0', false),
        set_config('idle_in_transaction_session_timeout', '60s', false),
+       set_config('default_transaction_isolation', 'read committed', false),
        set_config('TimeZone', 'UTC', false)`
 
 // prepareSession sets what makes a migration safe to leave.

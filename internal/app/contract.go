@@ -65,6 +65,15 @@ func fenced(ctx context.Context, argv []string) error {
 	return nil
 }
 
+// sessionUsable reports a login or session setting that makes every call of the role fail.
+func (p *process) sessionUsable(ctx context.Context) error {
+	st, err := p.database.current()
+	if err != nil {
+		return err
+	}
+	return st.CheckSession(ctx, string(p.role.Name))
+}
+
 // watched returns run with somebody beside it who looks at the database contract
 // until run has ended: a reconciler's also keeps it.
 func (p *process) watched(st *store.Store, run func(context.Context) error) func(context.Context) error {

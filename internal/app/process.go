@@ -57,6 +57,7 @@ func newProcess(cfg *config.Config, role Role, made Prepared, log *slog.Logger, 
 	p.database = newDatabase(cfg.Database, role.Name, log, told)
 	p.health.Require("database", p.database.ready)
 	p.health.Require("gate", p.database.gateOpen)
+	p.health.Require("session", p.sessionUsable)
 	return p
 }
 

@@ -148,7 +148,11 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	}
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
-	answer, err := k.store.ReopenAfterRestart(call, k.water)
+	water := k.water
+	if water.System != r.Contract.Live.System {
+		water.LSN = "0/0" // the witness keeps the previous system's position until the first heartbeat
+	}
+	answer, err := k.store.ReopenAfterRestart(call, water)
 	switch {
 	case err != nil:
 		k.log.WarnContext(ctx, "failed to reopen the gate", "error", err)

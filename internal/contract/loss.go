@@ -43,8 +43,15 @@ func Missing(c store.Contract, water store.Beat) Loss {
 	if c.Live.Timeline != water.Timeline && c.Replayed != "" {
 		here = c.Replayed // what follows is of this server's own making
 	}
-	l.Bytes = max(Position(water.LSN)-Position(here), 0)
+	// A dump or pg_upgrade starts another system, whose WAL positions are unrelated.
+	sameSystem := c.Live.System == water.System
+	if sameSystem {
+		l.Bytes = max(Position(water.LSN)-Position(here), 0)
+	}
 	switch {
+	case l.Beats > 0 && (!sameSystem || Position(water.LSN) == 0):
+		l.Verdict = LossCertain
+		l.Why = fmt.Sprintf("heartbeat %d was acknowledged, but this database ends with heartbeat %d", water.Number, c.Beat.Number)
 	case l.Beats > 0 || l.Bytes > 0:
 		l.Verdict = LossCertain
 		l.Why = fmt.Sprintf("heartbeat %d was acknowledged at %s, but this database ends with heartbeat %d at %s",
@@ -56,6 +63,9 @@ func Missing(c store.Contract, water store.Beat) Loss {
 		l.Why = fmt.Sprintf("heartbeat %d is present, but no reconciler has confirmed that it was the last: later ones may be missing", water.Number)
 	case c.Drained:
 		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and drained, and the last acknowledged heartbeat (%d) is present", water.Number)
+	case !sameSystem:
+		l.Verdict = LossPossible
+		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but the gate was not drained before this copy was made: later commits may be missing", water.Number)
 	case c.Durability == store.DurabilitySynchronous:
 		l.Verdict, l.Why = LossNone, fmt.Sprintf("commits waited for a standby, and the last acknowledged heartbeat (%d) is present", water.Number)
 	default:

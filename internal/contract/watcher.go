@@ -198,7 +198,10 @@ func (w *Watcher) Ready(context.Context) error {
 		return errNotLooked
 	}
 	for _, reason := range Reasons() {
-		if detail := w.last.Broken[reason]; detail != "" && w.last.Contract.State != "no_dispatch" {
+		if reason == BrokenGate && w.last.Contract.State == "no_dispatch" {
+			continue
+		}
+		if detail := w.last.Broken[reason]; detail != "" {
 			return fmt.Errorf("%s: %s", reason, detail)
 		}
 	}

@@ -102,6 +102,13 @@ func TestNothingIsMissingOnlyIfNothingCanHaveBeenAcknowledgedAfterTheNewestBeat(
 		"less of the log, made longer since": {at(func(c *store.Contract) {
 			c.Durability, c.Replayed, c.LSN = store.DurabilitySynchronous, "0/6F", "1/0"
 		}), water, contract.LossCertain},
+		"a drained dump": {at(func(c *store.Contract) {
+			c.Live.System, c.Drained, c.LSN, c.Replayed = "other", true, "0/1", ""
+		}), water, contract.LossNone},
+		"a dump of a synchronous database": {at(func(c *store.Contract) {
+			c.Live.System, c.Durability = "other", store.DurabilitySynchronous
+		}), water, contract.LossPossible},
+		"an old dump": {at(func(c *store.Contract) { c.Live.System, c.Beat.Number = "other", 6 }), water, contract.LossCertain},
 		"a copy on the same timeline": {at(func(c *store.Contract) { c.Live.Timeline, c.LSN = "1", "0/6F" }), water, contract.LossCertain},
 	} {
 		t.Run(name, func(t *testing.T) {

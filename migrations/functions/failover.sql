@@ -18,7 +18,7 @@ CREATE OR REPLACE FUNCTION leasehold.writers_before(p_xid xid8) RETURNS bigint
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT count(*) + (SELECT count(*) FROM open_submissions()) FROM pg_stat_activity a
   WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
-    AND (a.backend_xid IS NOT NULL AND age(a.backend_xid) > age(p_xid::text::xid))
+    AND (a.backend_xid IS NOT NULL AND age(a.backend_xid) > age(p_xid::xid))
     AND NOT EXISTS (SELECT FROM open_submissions() s WHERE s.pid = a.pid)
     -- A login with only the submitter's role has no other way to write.
     AND ARRAY(SELECT g.rolname::text FROM pg_roles g WHERE starts_with(g.rolname, 'leasehold_')

@@ -160,3 +160,20 @@ func TestAnAcknowledgementHasTheTimeThatManyRunsTake(t *testing.T) {
 		t.Errorf("it is given up after %s", p.left)
 	}
 }
+
+// PostgreSQL 16 and later refuse to parse such an id as an xid.
+func TestDrainCountsWritersAfterTransactionIDWraparound(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	tx, err := b.db.Pool(t, "worker").Begin(b.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = tx.Rollback(b.ctx) }()
+	if _, err := tx.Exec(b.ctx, `SELECT pg_current_xact_id()`); err != nil {
+		t.Fatal(err)
+	}
+	if n := b.text(`SELECT leasehold.writers_before((pg_current_xact_id()::text::bigint + (1::bigint << 32))::text::xid8)::text`); n != "1" {
+		t.Errorf("%s writers, want 1", n)
+	}
+}

@@ -119,6 +119,9 @@ func (s *Store) guard(pc *pgxpool.Config, then func(context.Context, *pgx.Conn) 
 		if err := fitExecMode(ctx, conn); err != nil {
 			return err
 		}
+		if err := setIsolation(ctx, conn); err != nil {
+			return err
+		}
 		if err := s.life.admit(ctx, conn); err != nil || then == nil {
 			return err
 		}

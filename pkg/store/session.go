@@ -1,0 +1,49 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// A pooler reports a process id of its own at login. Behind one, the setting would reach only
+// some of the server's sessions, so it is left to the login's defaults.
+//
+// -- name: SetIsolation
+const setIsolationSQL = `SELECT set_config('default_transaction_isolation', 'read committed', false)
+  WHERE pg_backend_pid() = $1::bigint`
+
+// setIsolation overrides the server's default isolation level, which the gate may refuse.
+func setIsolation(ctx context.Context, conn *pgx.Conn) error {
+	if _, err := conn.Exec(ctx, setIsolationSQL, pgx.QueryExecModeExec, int64(conn.PgConn().PID())); err != nil {
+		return fmt.Errorf("set isolation level: %w", err)
+	}
+	return nil
+}
+
+// -- name: CheckSession
+const checkSessionSQL = `SELECT current_user::text, current_setting('transaction_isolation'), pg_has_role($1::text, 'USAGE')`
+
+// CheckSession reports a login or session setting under which all calls of a role, such as
+// "worker", are refused. That error wraps ErrInvalid and names the fix.
+func (s *Store) CheckSession(ctx context.Context, role string) error {
+	var (
+		login, isolation string
+		member           bool
+	)
+	group := "leasehold_" + role
+	if err := s.pool.QueryRow(ctx, checkSessionSQL, group).Scan(&login, &isolation, &member); err != nil {
+		return fmt.Errorf("check database session: %w", err)
+	}
+	switch {
+	case !member:
+		return fmt.Errorf("%w: login %s lacks the privileges of %s: use the %s's DSN", protocol.ErrInvalid, login, group, role)
+	case isolation != "read committed":
+		return fmt.Errorf("%w: the isolation level is %s: run ALTER ROLE %s SET default_transaction_isolation = 'read committed' "+
+			"and reconnect the pooler", protocol.ErrInvalid, isolation, pgx.Identifier{login}.Sanitize())
+	}
+	return nil
+}
