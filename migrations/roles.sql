@@ -9,6 +9,7 @@ DO $roles$
 DECLARE
   v_role    text;
   v_missing text[] := '{}';  -- statements for an administrator to run
+  v_hint    text := '';
 BEGIN
   FOREACH v_role IN ARRAY ARRAY[
     'leasehold_owner', 'leasehold_worker', 'leasehold_dispatcher', 'leasehold_reconciler',
@@ -37,7 +38,7 @@ BEGIN
   -- The watchdog ends backends whose frozen clients hold row locks. It must see and
   -- signal sessions of other roles. From PostgreSQL 16 on, granting a role needs ADMIN on it.
   FOREACH v_role IN ARRAY ARRAY['pg_signal_backend', 'pg_read_all_stats'] LOOP
-    CONTINUE WHEN pg_has_role('leasehold_owner', v_role, 'USAGE');
+    CONTINUE WHEN current_setting('leasehold.without_watchdog', true) = 'on' OR pg_has_role('leasehold_owner', v_role, 'USAGE');
     -- pg_monitor includes pg_read_all_stats.
     IF v_role = 'pg_read_all_stats' AND NOT pg_has_role(v_role, 'MEMBER WITH ADMIN OPTION')
        AND pg_has_role('pg_monitor', 'MEMBER WITH ADMIN OPTION') THEN
@@ -47,6 +48,7 @@ BEGIN
       EXECUTE format('GRANT %I TO leasehold_owner', v_role);
     EXCEPTION WHEN insufficient_privilege THEN
       v_missing := v_missing || format('GRANT %I TO %I WITH ADMIN OPTION;', v_role, current_user);
+      v_hint := ' (if the service does not allow granting predefined roles, use --without-watchdog)';
     END;
   END LOOP;
 
@@ -55,7 +57,7 @@ BEGIN
   END IF;
   IF cardinality(v_missing) > 0 THEN
     RAISE insufficient_privilege USING MESSAGE =
-      format('role %I lacks privileges; as an administrator, run: %s', current_user, array_to_string(v_missing, ' '));
+      format('role %I lacks privileges; as an administrator, run: %s', current_user, array_to_string(v_missing, ' ')) || v_hint;
   END IF;
 END
 $roles$;

@@ -22,8 +22,11 @@ type step struct{ does, sql string }
 // RolesScript is SQL that makes the group roles, the schema, the grants and the
 // logins, to be read and then run by a database administrator. It may be run any
 // number of times, before the first migration too. A login's password is not in it.
-func RolesScript(logins []Login) (string, error) {
-	steps, err := roleSteps(logins)
+func RolesScript(logins []Login) (string, error) { return Without{}.RolesScript(logins) }
+
+// RolesScript is like the function [RolesScript], for a server without these features.
+func (w Without) RolesScript(logins []Login) (string, error) {
+	steps, err := w.roleSteps(logins)
 	if err != nil {
 		return "", err
 	}
@@ -38,7 +41,7 @@ func RolesScript(logins []Login) (string, error) {
 	return script.String(), nil
 }
 
-func roleSteps(logins []Login) ([]step, error) {
+func (w Without) roleSteps(logins []Login) ([]step, error) {
 	if err := validateLogins(logins); err != nil {
 		return nil, err
 	}
@@ -50,7 +53,7 @@ func roleSteps(logins []Login) ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := []step{{"group roles and schema", src.roles.text}, {"function and table grants", grants}}
+	steps := []step{{"group roles and schema", w.apply(src).roles.text}, {"function and table grants", grants}}
 	for _, l := range logins {
 		steps = append(steps, step{"login " + l.Name + " of role " + l.Group, l.script()})
 	}
@@ -104,7 +107,12 @@ type RoleChange struct {
 // privilege it lacks, and then nothing was changed. A password counts as a change
 // whenever it is given, since only a superuser could see that it is the old one.
 func ApplyRoles(ctx context.Context, dsn string, logins []Login) ([]RoleChange, error) {
-	steps, err := roleSteps(logins)
+	return Without{}.ApplyRoles(ctx, dsn, logins)
+}
+
+// ApplyRoles is like the function [ApplyRoles], for a server without these features.
+func (w Without) ApplyRoles(ctx context.Context, dsn string, logins []Login) ([]RoleChange, error) {
+	steps, err := w.roleSteps(logins)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,8 @@ type Options struct {
 	// Repair reinstalls roles, functions and triggers even if their recorded version is current.
 	// It does nothing on a database that a newer release has migrated.
 	Repair bool
+	// Without disables features. Changing it on an installed database needs Repair.
+	Without Without
 }
 
 // Report says what [Up] did.
@@ -76,6 +78,12 @@ func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report
 	if err != nil {
 		return Report{}, err
 	}
+	// A call that changes nothing need not repeat the installation's options.
+	if !opts.Repair && !before.Newer() && (!before.Current() || opts.Without != Without{}) {
+		if err := opts.Without.refuseChange(ctx, conn); err != nil {
+			return Report{}, err
+		}
+	}
 	if (before.Current() && !opts.Repair) || before.Newer() {
 		return Report{From: before.Version, To: before.Version, Newer: before.Newer()}, before.Serves()
 	}
@@ -84,7 +92,7 @@ func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report
 	}
 	var report Report
 	err = withLock(ctx, conn, opts.Wait, func() error {
-		r := run{want: want, dsn: dsn, conn: conn, opts: opts}
+		r := run{want: opts.Without.apply(want), dsn: dsn, conn: conn, opts: opts}
 		report, err = r.all(ctx)
 		return err
 	})
@@ -117,6 +125,9 @@ func (r run) all(ctx context.Context) (Report, error) {
 	report := Report{From: before.Version, To: before.Version, Newer: before.Newer()}
 	if (before.Current() && !r.opts.Repair) || before.Newer() {
 		return report, before.Serves()
+	}
+	if err := r.preflight(ctx); err != nil {
+		return report, err
 	}
 	if err := r.roles(ctx); err != nil {
 		return report, err

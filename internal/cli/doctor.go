@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -33,7 +34,8 @@ func (e *env) doctorCommand() *cobra.Command {
 		Use:   "doctor [--ledger] [--privileges]",
 		Short: "Check data consistency and database privileges",
 		Long: `Check data consistency (--ledger) and database privileges (--privileges). The
-default is both.
+default is both. Unless only --ledger is given, it first checks the server's
+functions and settings.
 
 The checks are read-only and share one snapshot, so they can run on a live
 database or a standby. The login needs the leasehold_auditor or
@@ -46,10 +48,12 @@ Warnings do not affect the exit code.`,
   LEASEHOLD_DATABASE_DSN=postgres://auditor@standby/app leasehold doctor --timeout 10m`,
 		Args: noArgs,
 	}
-	examine := e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
-		found, unfinished := st.Doctor(ctx, o)
-		return e.printFindings(o, found, unfinished)
-	})
+	examine := func(cmd *cobra.Command, _ []string) error {
+		if err := e.notThere(cmd); err != nil {
+			return err
+		}
+		return e.runDoctor(cmd.Context(), o, privileges || !ledger)
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for _, d := range []struct {
 			flag string
@@ -82,6 +86,26 @@ Warnings do not affect the exit code.`,
 	flags.DurationVar(&o.DoubtAge, "doubt-age", 0, "warn about operations that are unknown for this long (default 15m)")
 	flags.DurationVar(&o.StatementTimeout, "timeout", 0, "time limit of each check (default 30s)")
 	return cmd
+}
+
+func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, checkServer bool) error {
+	var (
+		server    []store.Finding
+		unchecked error
+	)
+	if checkServer {
+		server, unchecked = e.preflight(ctx)
+	}
+	st, err := e.open(ctx)
+	if err != nil {
+		if len(server) == 0 {
+			return err
+		}
+		return e.printFindings(o, server, err)
+	}
+	defer st.Close()
+	found, unfinished := st.Doctor(ctx, o)
+	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))
 }
 
 // printFindings writes violations to the output, and to a person what they mean

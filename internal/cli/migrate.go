@@ -31,8 +31,17 @@ func (e *env) migratorDSN() (string, error) {
 	return dsn.Reveal(), nil
 }
 
+// What an installation gives up with each --without flag.
+const (
+	withoutWALEffect      = "a restart cannot be told from a promotion or a restore, so each must be acknowledged"
+	withoutWatchdogEffect = "a frozen client keeps its row locks until its connection ends"
+)
+
 func (e *env) migrateUp() *cobra.Command {
-	var repair bool
+	var (
+		repair  bool
+		without migrations.Without
+	)
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Apply migrations, roles and functions",
@@ -43,7 +52,10 @@ retried for five minutes.
 A database migrated by a newer release is left unchanged, even with --repair.
 The exit code is 4 if it no longer supports this release.
 
-If the login lacks a privilege, the error shows the SQL that grants it.`,
+It first checks the server's functions, privileges and settings, and names each
+missing one with its fix. For a managed server that cannot provide them, see the
+--without flags and docs/operations/managed.md. Repeat those flags at every
+upgrade; changing them needs --repair.`,
 		Example: `  leasehold migrate up`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,7 +64,7 @@ If the login lacks a privilege, the error shows the SQL that grants it.`,
 				return err
 			}
 			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{Log: log, Repair: repair})
+			report, err := migrations.Up(cmd.Context(), dsn, migrations.Options{Log: log, Repair: repair, Without: without})
 			if err != nil {
 				return err
 			}
@@ -63,6 +75,12 @@ If the login lacks a privilege, the error shows the SQL that grants it.`,
 			if report.Newer {
 				e.say("a later release has migrated this database and supports this one; nothing was changed")
 			}
+			if without.WAL {
+				e.say("without WAL functions, %s", withoutWALEffect)
+			}
+			if without.Watchdog {
+				e.say("without the watchdog, %s", withoutWatchdogEffect)
+			}
 			e.say("schema version %d (was %d), functions installed: %v", report.To, report.From, report.Functions)
 			return e.print(map[string]any{
 				"from": report.From, "to": report.To, "applied": len(report.Applied), "functions": report.Functions,
@@ -70,6 +88,8 @@ If the login lacks a privilege, the error shows the SQL that grants it.`,
 		},
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "reinstall functions, triggers and grants even if the schema is up to date")
+	cmd.Flags().BoolVar(&without.WAL, "without-wal", false, "call no WAL function; every server restart must be acknowledged")
+	cmd.Flags().BoolVar(&without.Watchdog, "without-watchdog", false, "do not terminate frozen connections; needs no predefined role")
 	return cmd
 }
 

@@ -16,6 +16,7 @@ import (
 type rolesFlags struct {
 	print, apply             bool
 	logins, files, variables []string
+	without                  migrations.Without
 }
 
 func (e *env) migrateRoles() *cobra.Command {
@@ -43,7 +44,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 				return usageError{err}
 			}
 			if f.print {
-				script, err := migrations.RolesScript(logins)
+				script, err := f.without.RolesScript(logins)
 				if err != nil {
 					return usageError{err}
 				}
@@ -58,7 +59,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 			if err != nil {
 				return err
 			}
-			changes, err := migrations.ApplyRoles(cmd.Context(), dsn, logins)
+			changes, err := f.without.ApplyRoles(cmd.Context(), dsn, logins)
 			if err != nil {
 				return err
 			}
@@ -73,6 +74,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 	flags := cmd.Flags()
 	flags.BoolVar(&f.print, "print", false, "write the SQL to standard output")
 	flags.BoolVar(&f.apply, "apply", false, "create the roles in the database")
+	flags.BoolVar(&f.without.Watchdog, "without-watchdog", false, "grant no predefined role, as for migrate up")
 	flags.StringArrayVar(&f.logins, "login", nil, "login to create, as ROLE=NAME (repeatable)")
 	flags.StringArrayVar(&f.files, "password-file", nil, "read a login's password from a file, as NAME=PATH (repeatable)")
 	flags.StringArrayVar(&f.variables, "password-env", nil, "read a login's password from the environment, as NAME=VARIABLE (repeatable)")

@@ -108,7 +108,7 @@ func TestNothingIsMissingOnlyIfNothingCanHaveBeenAcknowledgedAfterTheNewestBeat(
 		"a dump of a synchronous database": {at(func(c *store.Contract) {
 			c.Live.System, c.Durability = "other", store.DurabilitySynchronous
 		}), water, contract.LossPossible},
-		"an old dump": {at(func(c *store.Contract) { c.Live.System, c.Beat.Number = "other", 6 }), water, contract.LossCertain},
+		"an old dump":                 {at(func(c *store.Contract) { c.Live.System, c.Beat.Number = "other", 6 }), water, contract.LossCertain},
 		"a copy on the same timeline": {at(func(c *store.Contract) { c.Live.Timeline, c.LSN = "1", "0/6F" }), water, contract.LossCertain},
 	} {
 		t.Run(name, func(t *testing.T) {

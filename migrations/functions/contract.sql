@@ -18,11 +18,11 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_trouble() END, stuck(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           (SELECT c.system_identifier::text FROM pg_control_system() c),
-           CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
+           live_system(),
+           CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
-           CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END,
-           pg_last_wal_replay_lsn()::text,
+           CASE WHEN NOT pg_is_in_recovery() THEN flushed_lsn()::text END,
+           CASE WHEN 'wal' <> ALL (disabled_features()) THEN pg_last_wal_replay_lsn()::text END,
            b.beat, b.nonce, b.lsn::text, milliseconds(clock_timestamp() - b.at), b.top_epoch, clock_timestamp()
     FROM database_gate g, contract_beat b;
 END $$;
@@ -78,7 +78,7 @@ BEGIN
   v_at := clock_timestamp();
   RETURN QUERY
     UPDATE contract_beat b
-    SET beat = b.beat + 1, nonce = p_nonce, lsn = pg_current_wal_flush_lsn(), at = v_at,
+    SET beat = b.beat + 1, nonce = p_nonce, lsn = flushed_lsn(), at = v_at,
         proven_at = CASE WHEN b.proven_at > v_at THEN coalesce(p_proven_at, 'epoch')
                          ELSE greatest(b.proven_at, p_proven_at) END,
         top_epoch = greatest(b.top_epoch, v_top)
@@ -107,10 +107,10 @@ BEGIN
   PERFORM FROM database_gate FOR UPDATE;
   SELECT * INTO g FROM database_gate;
   SELECT * INTO b FROM contract_beat;
-  IF g.system_identifier <> (SELECT c.system_identifier::text FROM pg_control_system() c) THEN
+  IF g.system_identifier <> live_system() THEN
     RETURN 'other_system';
   END IF;
-  IF g.timeline <> left(pg_walfile_name(pg_current_wal_lsn()), 8) THEN
+  IF g.timeline <> live_timeline() THEN
     RETURN 'promoted';
   END IF;
   IF p_incarnation > g.incarnation THEN
@@ -119,12 +119,16 @@ BEGIN
   IF g.postmaster_start = pg_postmaster_start_time() THEN
     RETURN 'same';
   END IF;
-  IF p_lsn::pg_lsn > pg_current_wal_flush_lsn() OR p_beat > b.beat OR (p_beat = b.beat AND p_nonce <> b.nonce) THEN
+  IF p_lsn::pg_lsn > flushed_lsn() OR p_beat > b.beat OR (p_beat = b.beat AND p_nonce <> b.nonce) THEN
     RETURN 'behind';
+  END IF;
+  -- Without a timeline, another start time may also be a promotion that lost the newest commits.
+  IF 'wal' = ANY (disabled_features()) THEN
+    RETURN 'promoted';
   END IF;
   UPDATE database_gate SET postmaster_start = pg_postmaster_start_time(), updated_at = clock_timestamp();
   PERFORM write_audit('contract', 'reopen', NULL, NULL, NULL, 'the same server was started again',
-                      jsonb_build_object('lsn', pg_current_wal_flush_lsn()::text, 'witness_lsn', p_lsn, 'beat', b.beat,
+                      jsonb_build_object('lsn', flushed_lsn()::text, 'witness_lsn', p_lsn, 'beat', b.beat,
                                          'witness_beat', p_beat));
   RETURN 'ok';
 END $$;

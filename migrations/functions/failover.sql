@@ -161,12 +161,12 @@ BEGIN
   END IF;
 
   UPDATE contract_beat b
-  SET beat = greatest(b.beat, p_beat) + 1, nonce = gen_random_uuid(), lsn = pg_current_wal_flush_lsn(), at = v_at,
+  SET beat = greatest(b.beat, p_beat) + 1, nonce = gen_random_uuid(), lsn = flushed_lsn(), at = v_at,
       proven_at = 'epoch', top_epoch = v_top + 1;
   UPDATE database_gate
   SET state = 'open', reason = '', drained = false, incarnation = p_next, updated_at = v_at, postmaster_start = pg_postmaster_start_time(),
-      system_identifier = (SELECT c.system_identifier::text FROM pg_control_system() c),
-      timeline = left(pg_walfile_name(pg_current_wal_lsn()), 8);
+      system_identifier = live_system(),
+      timeline = live_timeline();
   PERFORM write_audit(p_actor, 'failover', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_doubts, 'raised', v_raised, 'held', v_held));
   RETURN QUERY SELECT 'ok', p_next, v_doubts, v_raised, v_held;

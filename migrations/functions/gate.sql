@@ -28,10 +28,8 @@ BEGIN
   IF current_setting('synchronous_commit') IN ('off', 'local') THEN
     PERFORM pg_catalog.set_config('synchronous_commit', 'on', true);
   END IF;
-  -- A promotion changes the timeline at once. pg_control_checkpoint() would show
-  -- the old one for seconds.
   SELECT g.state, g.reason, g.durability,
-         g.timeline = left(pg_walfile_name(pg_current_wal_lsn()), 8)
+         g.timeline = leasehold.live_timeline()
          AND g.postmaster_start = pg_postmaster_start_time()
   INTO v_state, v_reason, v_durability, v_same FROM leasehold.database_gate g;
   IF NOT v_same THEN
@@ -64,12 +62,12 @@ BEGIN
     RETURN 'this server is a standby';
   END IF;
   SELECT * INTO g FROM database_gate;
-  v_live := (SELECT c.system_identifier::text FROM pg_control_system() c);
+  v_live := live_system();
   IF g.system_identifier <> v_live THEN
     RETURN format('this ledger was restored into another server (system identifier %s, previously %s)',
                   v_live, g.system_identifier);
   END IF;
-  v_live := left(pg_walfile_name(pg_current_wal_lsn()), 8);
+  v_live := live_timeline();
   IF g.timeline <> v_live THEN
     RETURN format('this server was promoted or restored (timeline %s, previously %s)', v_live, g.timeline);
   END IF;
@@ -88,8 +86,9 @@ CREATE OR REPLACE FUNCTION leasehold.standby_trouble() RETURNS text
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT CASE
     WHEN current_setting('synchronous_standby_names') = '' THEN 'synchronous_standby_names is empty'
-    WHEN NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() w
-                     WHERE w.sync_state IN ('sync','quorum') AND w.state = 'streaming')
+    WHEN disabled_features() = '{}'  -- as in stuck()
+         AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() w
+                         WHERE w.sync_state IN ('sync','quorum') AND w.state = 'streaming')
       THEN 'no synchronous standby is streaming'
     WHEN clock_timestamp() - b.proven_at NOT BETWEEN interval '-100 ms' AND interval '2 s'
       THEN 'no standby has confirmed a commit within 2 s'
@@ -97,10 +96,11 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
 $$;
 
 -- stuck: commits wait for a standby, and none is there. Whoever breaks such a wait
--- off makes visible what this server alone has.
+-- off makes visible what this server alone has. Seeing a standby needs both a WAL function
+-- and the watchdog's pg_read_all_stats.
 CREATE OR REPLACE FUNCTION leasehold.stuck() RETURNS boolean
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> ''
+  SELECT disabled_features() = '{}' AND NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> ''
      AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() w
                      WHERE w.sync_state IN ('sync','quorum') AND w.state = 'streaming')
 $$;

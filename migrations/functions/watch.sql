@@ -40,7 +40,7 @@ DECLARE
 BEGIN
   SELECT array_agg(s.pid), array_agg(s.since) INTO v_pids, v_since
   FROM silent_sessions() s WHERE s.since < clock_timestamp() - p_after_ms * interval '1 millisecond';
-  IF v_pids IS NULL THEN
+  IF v_pids IS NULL OR 'watchdog' = ANY (disabled_features()) THEN
     RETURN 0;
   END IF;
   PERFORM pg_stat_clear_snapshot();

@@ -145,7 +145,7 @@ func doubting(ctx context.Context, doubted *bool) context.Context {
 }
 
 // -- name: Barrier
-const barrierSQL = `SELECT pg_logical_emit_message(true, 'leasehold', '')::text`
+const barrierSQL = `SELECT leasehold.commit_barrier()::text`
 
 // barrier commits something. What is found after a lost reply may be on this
 // server alone: a look does not wait for the standby, and whoever breaks a wait off

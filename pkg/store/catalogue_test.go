@@ -125,6 +125,7 @@ var withoutLease = map[string]string{
 	"set_durability":            "operator; audited",
 	"acknowledge_failover":      "operator, or a reconciler by policy; only a gate that is closed, at the incarnation that was seen, audited",
 	"release_failover_holds":    "operator; only what a failover held, audited",
+	"commit_barrier":            "changes no row",
 	"contract_state":            "reads which server this is",
 	"database_incarnation":      "reads one number",
 	"beat_contract":             "counts up on the server that the gate knows; may ask for more durability, audited, and never for less",

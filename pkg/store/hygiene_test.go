@@ -24,6 +24,9 @@ var unpinned = map[string]string{
 	"mark":                 "inlined; reads no table",
 	"first_journal_format": "inlined; reads no table",
 	"milliseconds":         "inlined; reads no table",
+	"live_timeline":        "inlined into the gate; reads no table",
+	"live_system":          "inlined; reads no table",
+	"flushed_lsn":          "inlined; reads no table",
 	"new_run_id":           "inlined; reads no table",
 
 	"enter_gate": "called once in every transition, by functions that have one",

@@ -38,6 +38,12 @@ type room struct {
 	witness string
 	environ []string
 	f       *lab.Tool
+
+	processes []*lab.Process
+}
+
+func (r *room) start() {
+	r.processes = []*lab.Process{r.w.Start("reconciler").Ready(), r.w.Start("worker"), r.w.Start("dispatcher")}
 }
 
 // DSN implements lab.Database: of the two servers, the one that can be written.
@@ -73,9 +79,7 @@ func newRoom(t *testing.T, db *pgtest.DB, second string) *room {
 	})
 	r.w.AddTool("mail", lab.NewTool(t), tools.ClassNone, nil)
 	r.w.Override(map[string]string{"contract.witness_file": r.witness, "database.connect_timeout": "10s"})
-	r.w.Start("reconciler").Ready()
-	r.w.Start("worker")
-	r.w.Start("dispatcher")
+	r.start()
 
 	config := filepath.Join(dir, "leasehold.yaml")
 	known, err := os.ReadFile(r.w.ConfigFile())

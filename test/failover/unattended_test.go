@@ -81,23 +81,31 @@ func (f *fleet) submit(ctx context.Context) {
 
 func TestLosslessPromotionResumesWorkWithoutAnOperator(t *testing.T) {
 	t.Parallel()
-	for name, stop := range map[string]func(*localpg.Cluster, context.Context) error{
-		"switchover": (*localpg.Cluster).Stop,
-		"crash":      (*localpg.Cluster).Crash,
+	for name, c := range map[string]struct {
+		stop       func(*localpg.Cluster, context.Context) error
+		restricted bool
+	}{
+		"switchover":                  {stop: (*localpg.Cluster).Stop},
+		"crash":                       {stop: (*localpg.Cluster).Crash},
+		"crash without WAL functions": {stop: (*localpg.Cluster).Crash, restricted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			settings := pgtest.Replicated()
 			settings["full_page_writes"] = "on" // for a base backup of the standby
 			s := newSiteOn(t, pgtest.NewPrivate(t, settings))
+			if c.restricted {
+				s.restrict()
+			}
 			primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 			// This server follows the standby, and confirms its commits after the promotion.
 			(&pgtest.DB{Cluster: standby.cluster}).Standby(t)
 			s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
 			s.synchronous()
 			f := s.startFleet(among{primary, standby}, store.DurabilitySynchronous)
+			next := water(t, s).Incarnation + 1
 
-			if err := stop(primary.cluster, t.Context()); err != nil {
+			if err := c.stop(primary.cluster, t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			s.promote(standby.cluster)
@@ -124,7 +132,7 @@ func TestLosslessPromotionResumesWorkWithoutAnOperator(t *testing.T) {
 			if d := f.tool.Duplicates(); len(d) > 0 {
 				t.Errorf("duplicate effects: %v", d)
 			}
-			if st, _ := s.status(f.World, standby); st.Database.Incarnation != 2 || st.Counts.Held+st.Counts.Tasks != 0 {
+			if st, _ := s.status(f.World, standby); st.Database.Incarnation != next || st.Counts.Held+st.Counts.Tasks != 0 {
 				t.Errorf("status after one lossless promotion: %+v", st)
 			}
 			s.command(f.World, standby, "doctor", "--ledger").Must(t)

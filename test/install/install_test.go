@@ -70,14 +70,19 @@ func (s server) leasehold(t *testing.T, role string, args ...string) lab.Answer 
 // install runs the commands of the migration Job.
 func (s server) install(t *testing.T) *lab.World {
 	t.Helper()
-	args := []string{"migrate", "roles", "--apply"}
+	s.applyRoles(t)
+	s.leasehold(t, "migrator", "migrate", "up").Must(t)
+	s.applyRoles(t) // the Job runs again at each upgrade
+	return labtest.On(t, s, &programs)
+}
+
+func (s server) applyRoles(t *testing.T, flags ...string) {
+	t.Helper()
+	args := append([]string{"migrate", "roles", "--apply"}, flags...)
 	for _, role := range pgtest.Roles() {
 		args = append(args, "--login", role+"="+role, "--password-env", role+"=PASSWORD")
 	}
 	s.leasehold(t, "migrator", args...).Must(t)
-	s.leasehold(t, "migrator", "migrate", "up").Must(t)
-	s.leasehold(t, "migrator", args...).Must(t) // the Job runs again at each upgrade
-	return labtest.On(t, s, &programs)
 }
 
 func read(t *testing.T, name string) []byte {

@@ -20,7 +20,7 @@ func servers() []mutant {
 		},
 		{
 			"gate: timeline", "a promotion passes for the same server",
-			[]edit{{file: gateSQL, in: "FUNCTION leasehold.enter_gate(", old: "g.timeline = left(pg_walfile_name(pg_current_wal_lsn()), 8)", new: "true"}},
+			[]edit{{file: gateSQL, in: "FUNCTION leasehold.enter_gate(", old: "g.timeline = leasehold.live_timeline()", new: "true"}},
 			store("TestAServerThatTheGateDoesNotKnowIsWrittenByNobody"),
 		},
 		{
@@ -46,7 +46,7 @@ func servers() []mutant {
 		{
 			"reopen: behind", "an old copy of the database passes for the one that was",
 			[]edit{{
-				file: contractSQL, old: "  IF p_lsn::pg_lsn > pg_current_wal_flush_lsn()", through: "'behind';\n  END IF;\n",
+				file: contractSQL, old: "  IF p_lsn::pg_lsn > flushed_lsn()", through: "'behind';\n  END IF;\n",
 			}},
 			failover("TestARestoredBackupIsRecognisedByTheWitnessAlone"),
 		},
@@ -54,6 +54,11 @@ func servers() []mutant {
 			"witness: lag", "a heartbeat that was not the last rules out loss",
 			[]edit{{file: "internal/contract/loss.go", old: "case water.Lagging:", new: "case false:"}},
 			failover("TestLaggingWitnessDoesNotRuleOutLoss"),
+		},
+		{
+			"reopen: without WAL", "without a timeline, a promotion that lost commits passes for a restart",
+			[]edit{{file: contractSQL, old: "  IF 'wal' = ANY (disabled_features()) THEN", new: "  IF false THEN"}},
+			failover("TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory"),
 		},
 		{
 			"clamp: length", "a lease that a clock set back made long stays so",

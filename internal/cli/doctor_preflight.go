@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/migrations"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// preflight checks the server on a connection of its own, because a store does not open on a
+// server that refuses the gate's functions.
+func (e *env) preflight(ctx context.Context) ([]store.Finding, error) {
+	cfg, err := e.load(config.RoleOperator)
+	if err != nil {
+		return nil, err
+	}
+	dsn, err := cfg.Database.ResolveDSN(config.RoleOperator)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	ctx, stop := context.WithTimeout(ctx, cfg.Database.ConnectTimeout)
+	defer stop()
+	problems, without, err := migrations.Preflight(ctx, dsn.Reveal())
+	if err != nil {
+		return nil, err
+	}
+	var missing, settings, disabled []store.FindingRow
+	for _, p := range problems {
+		row := store.FindingRow{Subject: p.Subject, Detail: p.Detail + ". Fix: " + p.Fix}
+		if p.Warning {
+			settings = append(settings, row)
+		} else {
+			missing = append(missing, row)
+		}
+	}
+	if without.WAL {
+		disabled = append(disabled, store.FindingRow{Subject: "wal", Detail: withoutWALEffect})
+	}
+	if without.Watchdog {
+		disabled = append(disabled, store.FindingRow{Subject: "watchdog", Detail: withoutWatchdogEffect})
+	}
+	finding := func(code string, severity store.Severity, title, meaning, action string, rows []store.FindingRow) store.Finding {
+		return store.Finding{Total: int64(len(rows)), Rows: rows, DoctorCheck: store.DoctorCheck{
+			Code: code, Group: store.DoctorPrivileges, Severity: severity, Title: title, Meaning: meaning, Action: action,
+		}}
+	}
+	return slices.DeleteFunc([]store.Finding{
+		finding("server-requirement", store.SeverityError, "the server lacks a function or privilege",
+			"Calls that need it fail.", "Apply the fix shown.", missing),
+		finding("server-setting", store.SeverityWarning, "a server setting needs attention",
+			"Some work may fail.", "Apply the fix shown.", settings),
+		finding("feature-disabled", store.SeverityInfo, "the database was installed without a feature",
+			"Some failures are not detected.", "See docs/operations/managed.md.", disabled),
+	}, func(f store.Finding) bool { return f.Total == 0 }), nil
+}

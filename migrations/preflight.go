@@ -1,0 +1,188 @@
+package migrations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Problem is a function, privilege or setting that the server does not provide.
+type Problem struct {
+	Subject, Detail, Fix string
+	// Warning is true if work goes on despite the problem.
+	Warning bool
+}
+
+func (p Problem) String() string { return p.Subject + ": " + p.Detail + ". Fix: " + p.Fix }
+
+// Preflight checks the server against what the installed functions need, and returns the features
+// that they do without. It changes nothing, and any login may call it, also on a standby.
+func Preflight(ctx context.Context, dsn string) (problems []Problem, without Without, err error) {
+	db, err := openReading(dsn)
+	if err != nil {
+		return nil, without, err
+	}
+	defer func() { err = errors.Join(withContextError(ctx, err), db.Close()) }()
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, without, fmt.Errorf("connect: %w", err)
+	}
+	defer conn.Close()
+	if without, _, err = installedWithout(ctx, conn); err != nil {
+		return nil, without, err
+	}
+	err = onSession(ctx, conn, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		problems, err = findProblems(ctx, conn, without, false)
+		return err
+	})
+	return problems, without, err
+}
+
+// preflight fails with every problem that would stop work, before anything is changed.
+func (r run) preflight(ctx context.Context) error {
+	return onSession(ctx, r.conn, func(ctx context.Context, conn *pgx.Conn) error {
+		problems, err := findProblems(ctx, conn, r.opts.Without, true)
+		if err != nil {
+			return err
+		}
+		var failures []error
+		for _, p := range problems {
+			if p.Warning {
+				r.opts.Log.WarnContext(ctx, "server setting needs attention", "problem", p.String())
+			} else {
+				failures = append(failures, errors.New(p.String()))
+			}
+		}
+		if len(failures) == 0 {
+			return nil
+		}
+		return fmt.Errorf("the server lacks what Leasehold needs; nothing was changed:\n%w", errors.Join(append(failures, r.tryRoles(ctx, conn))...))
+	})
+}
+
+// tryRoles reports the privileges that roles.sql finds missing, and rolls it back.
+func (r run) tryRoles(ctx context.Context, conn *pgx.Conn) error {
+	tx, err := conn.Begin(ctx)
+	if err != nil {
+		return fmt.Errorf("check privileges: %w", err)
+	}
+	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
+	if refused, ok := errors.AsType[*pgconn.PgError](runScript(ctx, conn, r.want.roles)); ok && refused.Code == "42501" {
+		return errors.New(refused.Message)
+	}
+	return nil
+}
+
+// $1 is true if the watchdog is enabled, $2 if a migration follows. A migration grants the roles itself.
+const settingProblemsSQL = `-- name: SettingProblems
+SELECT subject, detail, fix, warning FROM (VALUES
+  (current_setting('server_version_num')::integer < 150000, 'server_version', 'is ' || current_setting('server_version'),
+   'use PostgreSQL 15 or newer', false),
+  ($2::boolean AND pg_is_in_recovery(), 'server', 'is a standby', 'connect to the primary', false),
+  (NOT pg_is_in_recovery() AND current_setting('default_transaction_read_only')::boolean, 'default_transaction_read_only', 'is on',
+   'turn it off for the logins that write', NOT $2),
+  (current_setting('server_encoding') <> 'UTF8', 'server_encoding', 'is ' || current_setting('server_encoding') || ', so some text may be refused',
+   'create the database with ENCODING ''UTF8''', true),
+  (current_setting('default_transaction_isolation') <> 'read committed', 'default_transaction_isolation',
+   'is ' || current_setting('default_transaction_isolation') || ', which stops processes that connect through a pooler',
+   'run leasehold migrate roles --apply with every --login', true),
+  ($1::boolean AND NOT current_setting('track_activities')::boolean, 'track_activities', 'is off, so the watchdog sees no frozen client',
+   'turn it on', true)
+) AS s(broken, subject, detail, fix, warning) WHERE broken
+UNION ALL
+SELECT g.name, 'is not granted to leasehold_owner',
+  format('GRANT %I TO leasehold_owner; or run leasehold migrate up --repair --without-watchdog', g.name), false
+FROM unnest(ARRAY['pg_signal_backend', 'pg_read_all_stats']) AS g(name) JOIN pg_roles o ON o.rolname = 'leasehold_owner'
+WHERE $1 AND NOT $2 AND NOT pg_has_role(o.oid, g.name, 'USAGE')`
+
+func findProblems(ctx context.Context, conn *pgx.Conn, w Without, migrating bool) ([]Problem, error) {
+	rows, err := conn.Query(ctx, settingProblemsSQL, !w.Watchdog, migrating)
+	if err != nil {
+		return nil, fmt.Errorf("check server settings: %w", err)
+	}
+	problems, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Problem])
+	if err != nil {
+		return nil, fmt.Errorf("check server settings: %w", err)
+	}
+	for _, f := range serverFunctions() {
+		if slices.Contains(w.names(), f.feature) {
+			continue
+		}
+		p, err := f.check(ctx, conn)
+		if err != nil {
+			return nil, fmt.Errorf("check function %s: %w", f.name, err)
+		}
+		if p == nil {
+			continue
+		}
+		if f.feature != "" {
+			p.Fix += ", or run leasehold migrate up --without-" + f.feature
+		}
+		problems = append(problems, *p)
+	}
+	return problems, nil
+}
+
+// serverFunction is a function that managed services are known or likely to restrict.
+type serverFunction struct {
+	name string
+	// call has no lasting effect. It is empty if there is no such call.
+	call string
+	// feature is what must be disabled to do without the function; "" if it is always needed.
+	feature string
+}
+
+func serverFunctions() []serverFunction {
+	return []serverFunction{
+		{"pg_postmaster_start_time", "pg_postmaster_start_time()", ""},
+		{"pg_current_xact_id", "", ""},
+		{"pg_control_system", "pg_control_system()", "wal"},
+		{"pg_current_wal_lsn", "pg_current_wal_lsn()", "wal"},
+		{"pg_current_wal_flush_lsn", "pg_current_wal_flush_lsn()", "wal"},
+		{"pg_walfile_name", "pg_walfile_name('0/1000028')", "wal"},
+		{"pg_last_wal_replay_lsn", "pg_last_wal_replay_lsn()", "wal"},
+		{"pg_stat_get_wal_senders", "pg_stat_get_wal_senders()", "wal"},
+		{"pg_logical_emit_message", "pg_logical_emit_message(true, 'leasehold', '')", "wal"},
+		{"pg_terminate_backend", "", "watchdog"},
+	}
+}
+
+// Before the owner exists, it will have what PUBLIC has.
+const functionPrivilegeSQL = `-- name: FunctionPrivilege
+SELECT pg_is_in_recovery(), g.name, count(p.oid) > 0,
+  coalesce(string_agg(p.oid::regprocedure::text, ', ') FILTER (WHERE NOT has_function_privilege(g.name, p.oid, 'EXECUTE')), '')
+FROM (SELECT coalesce(to_regrole('leasehold_owner')::text, 'public')) AS g(name)
+LEFT JOIN pg_proc p ON p.proname = $1::text AND p.pronamespace = 'pg_catalog'::regnamespace GROUP BY g.name`
+
+// check calls the function too: a service may list it and refuse every call.
+func (f serverFunction) check(ctx context.Context, conn *pgx.Conn) (*Problem, error) {
+	var (
+		standby, exists bool
+		grantee, denied string
+	)
+	if err := conn.QueryRow(ctx, functionPrivilegeSQL, f.name).Scan(&standby, &grantee, &exists, &denied); err != nil {
+		return nil, err
+	}
+	switch {
+	case !exists:
+		return &Problem{Subject: f.name, Detail: "does not exist", Fix: "use a server that has it"}, nil
+	case denied != "":
+		return &Problem{Subject: f.name, Detail: "permission denied", Fix: "GRANT EXECUTE ON FUNCTION " + denied + " TO " + grantee}, nil
+	case f.call == "" || standby:
+		return nil, nil
+	}
+	// A commit could wait for a missing standby.
+	_, err := conn.PgConn().Exec(ctx, "BEGIN; SELECT pg_catalog."+f.call+"; ROLLBACK").ReadAll()
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return nil, err
+	}
+	if _, err := conn.PgConn().Exec(ctx, "ROLLBACK").ReadAll(); err != nil || refused.Code == "42501" {
+		return nil, err // only the owner needs the privilege, and has it
+	}
+	return &Problem{Subject: f.name, Detail: refused.Message, Fix: "enable it in the service's settings"}, nil
+}

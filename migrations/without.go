@@ -1,0 +1,124 @@
+package migrations
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Without disables features that a managed server may not offer. Leases, revisions and the ledger
+// do not depend on them. docs/operations/managed.md describes the consequences.
+type Without struct {
+	// WAL: no WAL or control function is called. A restart cannot be told from a promotion, so
+	// both must be acknowledged.
+	WAL bool
+	// Watchdog: pg_signal_backend and pg_read_all_stats are not needed. The connection of a frozen
+	// client is not terminated.
+	Watchdog bool
+}
+
+// names are the features as leasehold.disabled_features() lists them.
+func (w Without) names() (names []string) {
+	if w.WAL {
+		names = append(names, "wal")
+	}
+	if w.Watchdog {
+		names = append(names, "watchdog")
+	}
+	return names
+}
+
+// flags describes w in terms of the command line.
+func (w Without) flags() string {
+	if w == (Without{}) {
+		return "no --without flag"
+	}
+	return "--without-" + strings.Join(w.names(), " --without-")
+}
+
+// apply adapts the scripts. The digest stays, because every program can use every variant.
+func (w Without) apply(s source) source {
+	if w.WAL {
+		s.schema = schemaWithoutWAL{s.schema}
+	}
+	if w.Watchdog {
+		s.roles.text = "SET leasehold.without_watchdog = on; " + s.roles.text
+	}
+	if w != (Without{}) {
+		s.functions = append(s.functions, script{name: "disabled features", text: fmt.Sprintf(disabledFeaturesSQL, strings.Join(w.names(), ","))})
+	}
+	return s
+}
+
+const disabledFeaturesSQL = `-- name: DisabledFeatures
+CREATE OR REPLACE FUNCTION leasehold.disabled_features() RETURNS text[]
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT '{%s}'::text[] $$`
+
+// The catalogue needs no privilege. There is no row before the first installation.
+const installedWithoutSQL = `-- name: InstalledWithout
+SELECT bool_or(p.proname = 'disabled_features' AND p.prosrc ~ '\mwal\M'),
+       bool_or(p.proname = 'disabled_features' AND p.prosrc ~ '\mwatchdog\M')
+FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
+WHERE n.nspname = 'leasehold' AND p.proname IN ('disabled_features', 'enter_gate') HAVING count(*) > 0`
+
+func installedWithout(ctx context.Context, conn *sql.Conn) (w Without, installed bool, err error) {
+	err = onSession(ctx, conn, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, installedWithoutSQL).Scan(&w.WAL, &w.Watchdog)
+	})
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return w, false, nil
+	case err != nil:
+		return w, false, fmt.Errorf("read disabled features: %w", err)
+	}
+	return w, true, nil
+}
+
+// refuseChange keeps a forgotten or mistyped flag from changing a database in use.
+func (w Without) refuseChange(ctx context.Context, conn *sql.Conn) error {
+	has, installed, err := installedWithout(ctx, conn)
+	if err != nil || !installed || has == w {
+		return err
+	}
+	return fmt.Errorf("%w: the database was installed with %s, but this call has %s: use the same flags, or add --repair to change them",
+		protocol.ErrInvalid, has.flags(), w.flags())
+}
+
+// The first migration records the server's identity. It is released, so its file cannot change.
+const (
+	firstMigration = "0001_create_ledger.sql"
+	identitySQL    = "c.system_identifier::text, left(pg_walfile_name(pg_current_wal_lsn()), 8), pg_postmaster_start_time()\n" +
+		"FROM pg_control_system() c;"
+	unknownIdentitySQL = "'unknown', 'unknown', pg_postmaster_start_time();"
+)
+
+// schemaWithoutWAL serves the first migration without its calls of WAL functions.
+type schemaWithoutWAL struct{ fs.FS }
+
+func (s schemaWithoutWAL) Open(name string) (fs.File, error) {
+	file, err := s.FS.Open(name)
+	if err != nil || name != firstMigration {
+		return file, err
+	}
+	text, err := io.ReadAll(file)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return replacedFile{file, strings.NewReader(strings.Replace(string(text), identitySQL, unknownIdentitySQL, 1))}, nil
+}
+
+type replacedFile struct {
+	fs.File
+
+	content io.Reader
+}
+
+func (f replacedFile) Read(p []byte) (int, error) { return f.content.Read(p) }
