@@ -73,6 +73,10 @@ func (s setting) another() (text, printed string) {
 		return "synchronous", "synchronous"
 	case s.Key == "contract.reopen":
 		return "lossless", "lossless"
+	case s.Key == "contract.witness_configmap":
+		return "witness", "witness"
+	case s.Key == "console.trusted_proxies":
+		return "10.0.0.0/8", "[10.0.0.0/8]"
 	case s.Key == "worker.prefilter.url":
 		return "redis://:secret@host", "***"
 	case s.Key == "worker.prefilter.key_prefix":
@@ -117,6 +121,9 @@ func TestEveryVariableIsInForceWithoutAFileAndWithAFileThatLacksItsKey(t *testin
 			inline, isFile := strings.CutSuffix(key, "_file")
 			_, hasText := defaults[inline]
 			_, hasFile := defaults[inline+"_file"]
+			if strings.HasPrefix(key, "contract.witness_") { // the two witnesses exclude each other too
+				hasText, hasFile = true, true
+			}
 			if !hasText || !hasFile || isFile == (leftOut == "") {
 				text, printed := s.another()
 				environ, want[key] = append(environ, s.Env+"="+text), printed
