@@ -36,7 +36,9 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 			if err != nil {
 				return Prepared{}, err
 			}
-			promises[protocol.DescribeTool] = tools.DescribeCapabilities()
+			if _, taken := promises[protocol.DescribeTool]; !taken {
+				promises[protocol.DescribeTool] = tools.DescribeCapabilities()
+			}
 			chosen, err := choose(linked, cfg.Worker.Workflows)
 			if err != nil {
 				return Prepared{}, err

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
@@ -129,6 +130,9 @@ func (c *Config) AgentTools(factories []tools.Factory) (map[string]agent.Tool, e
 	}
 	out := make(map[string]agent.Tool, len(c.Tools))
 	for _, t := range c.Tools {
+		if t.Name == protocol.DescribeTool {
+			return nil, fmt.Errorf("tools.%s: agents need this name for a built-in tool; rename yours", t.Name)
+		}
 		tool := agent.Tool{Description: t.Description, InputSchema: t.InputSchema.JSON(), SelfDescribing: byKind[t.Kind].Describer}
 		if t.Data != nil {
 			_, tool.Encrypts = t.Data.Encrypts()

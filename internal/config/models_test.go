@@ -36,6 +36,10 @@ tools:
 		pay.SelfDescribing || !described["files"].SelfDescribing {
 		t.Errorf("%+v, %v", described, err)
 	}
+	c.Tools[0].Name = "leasehold.describe"
+	if _, err := c.AgentTools(nil); err == nil || !strings.Contains(err.Error(), "rename") {
+		t.Errorf("a tool with the built-in name: %v", err)
+	}
 }
 
 func TestModelErrorsNameTheKey(t *testing.T) {
@@ -55,7 +59,6 @@ func TestModelErrorsNameTheKey(t *testing.T) {
 		`models: [{` + valid + `, params: {stream: true}}]`:                    "models[0].params.stream",
 		`models: [{` + valid + `, params: fast}]`:                              "models[0].params",
 		`tools: [{name: pay, kind: http, input_schema: {type: thing}}]`:        "tools[0].input_schema",
-		`tools: [{name: leasehold.describe, kind: http}]`:                      "tools[0].name",
 	} {
 		_, err := Load(Options{File: write(t, content)})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cr3t") {

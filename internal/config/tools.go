@@ -7,7 +7,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
@@ -150,9 +149,6 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	if !toolName.MatchString(t.Name) {
 		p.add(path+".name", t.place, fmt.Sprintf(
 			"must be 1 to 100 letters, digits, dots, dashes and underscores, not %q", t.Name))
-	}
-	if t.Name == protocol.DescribeTool {
-		p.add(path+".name", t.place, "is reserved")
 	}
 	if t.Kind == "" {
 		p.add(path+".kind", t.place, "is missing: name an adapter, such as http")

@@ -17,7 +17,7 @@ func DescribeCapabilities() Capabilities {
 }
 
 // WithDescribeTool returns a copy of r that also has [protocol.DescribeTool], or r itself if no
-// adapter implements [Describer].
+// adapter implements [Describer] or the name is taken.
 func (r *Registry) WithDescribeTool() *Registry {
 	describers := describeAdapter{}
 	for name, t := range r.tools {
@@ -25,7 +25,7 @@ func (r *Registry) WithDescribeTool() *Registry {
 			describers[name] = d
 		}
 	}
-	if len(describers) == 0 {
+	if _, taken := r.tools[protocol.DescribeTool]; taken || len(describers) == 0 {
 		return r
 	}
 	all := maps.Clone(r.tools)
