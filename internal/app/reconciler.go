@@ -109,10 +109,14 @@ func measured(s store.LedgerStats, other reconciler.Unrouted) telemetry.Ledger {
 	unknown, prepared := maps.Clone(s.UnknownByTool), maps.Clone(s.PreparedByTool)
 	unknown[telemetry.OtherTool] += other.Unknown
 	prepared[telemetry.OtherTool] += other.Prepared
+	var ready []telemetry.ReadyRuns
+	for _, r := range s.ReadyRuns {
+		ready = append(ready, telemetry.ReadyRuns(r))
+	}
 	return telemetry.Ledger{
 		Unknown: unknown, Prepared: prepared,
 		OldestUnknown: s.OldestUnknown, OldestPrepared: s.OldestPrepared,
-		Queued: s.QueuedRuns, OldestQueued: s.OldestQueued,
+		Queued: s.QueuedRuns, OldestQueued: s.OldestQueued, Ready: ready,
 		NeedsPerson: s.NeedsPerson, ExpiredButLocked: s.ExpiredButLocked,
 		NeedsApproval: s.NeedsApproval, OldestApproval: s.OldestApproval, Contradictions: s.Contradictions,
 		BlockedRuns:  s.BlockedRuns,

@@ -66,6 +66,9 @@ func startWorker(
 	env Env, wc worker.Config, workflows []workflow.Workflow, pre config.Prefilter,
 ) (func(context.Context) error, error) {
 	m := telemetry.NewWorker(env.Registry, wc.Slots)
+	for _, wf := range workflows {
+		m.Serves(wf.Name(), wc.Queues)
+	}
 	wc.Tracer = env.Tracer
 	filter, err := newPrefilter(env, wc, workflows, pre)
 	if err != nil {

@@ -26,6 +26,7 @@ func everything(t *testing.T) (*prometheus.Registry, []string) {
 	m.WriteRejected("lease_lost")
 	w := NewWorker(base, 10)
 	w.InUse(3)
+	w.Serves("plan", []string{"default"})
 	w.Committed("step", time.Millisecond)
 	NewCommitBatches(base)(3)
 	NewTraces(base)(2)
@@ -95,7 +96,7 @@ func reconciler() (*prometheus.Registry, *Reconciler) {
 		Unknown: map[string]int64{"charge": 3, OtherTool: 1}, Prepared: map[string]int64{"charge": 4},
 		OldestUnknown: time.Minute, OldestPrepared: time.Second, NeedsPerson: 1, ExpiredButLocked: 2,
 		PausedQueues: []string{"bulk"}, PausedTools: []string{"charge"},
-		At: time.Unix(1000, 0),
+		At: time.Unix(1000, 0), Ready: []ReadyRuns{{Workflow: "plan", Queue: "default", Runs: 2}},
 	})
 	return r, c
 }
@@ -170,7 +171,7 @@ func TestNoIdentityIsALabel(t *testing.T) {
 	allowed := []string{
 		"outcome", "reason", "tool", "kind", "call", "status", "by", "next", "loop", "direction", "state", // fixed lists and configured names
 		"version", "go_version", "role", "limit",
-		"queue", // only those that people have paused, while they are
+		"queue", "workflow", // configured, paused, or among the 200 that have a backlog
 	}
 	base, _ := everything(t)
 	own, _ := reconciler()

@@ -33,6 +33,7 @@ type Reconciler struct {
 	prepared       *prometheus.GaugeVec
 	queued         prometheus.Gauge
 	oldestQueued   prometheus.Gauge
+	ready          *prometheus.GaugeVec
 	person         prometheus.Gauge
 	approval       prometheus.Gauge
 	oldestApproval prometheus.Gauge
@@ -89,6 +90,8 @@ func NewReconciler(r prometheus.Registerer, toolNames ...string) *Reconciler {
 		oldestQueued: gauge(r, prefix+"runs_queued_oldest_age_seconds",
 			"Wait time of the oldest ready run, or 0 if there is none. If it rises while slots are free, no worker "+
 				"serves that workflow or queue."),
+		ready: gauges(r, prefix+"runs_ready",
+			"Runs ready for a worker, by workflow and queue, for up to 200 pairs. Empty and paused queues have no series.", "workflow", "queue"),
 		person: gauge(r, prefix+"operations_needing_a_person",
 			"Unknown operations that cannot be resolved automatically and need manual review."),
 		approval: gauge(r, prefix+"operations_needing_approval",
@@ -188,6 +191,13 @@ type Ledger struct {
 	// PausedQueues and PausedTools are what people have paused.
 	PausedQueues, PausedTools []string
 	At                        time.Time
+	Ready                     []ReadyRuns
+}
+
+// ReadyRuns is the backlog of one workflow in one queue.
+type ReadyRuns struct {
+	Workflow, Queue string
+	Runs            int64
 }
 
 // Measured sets the gauges of the ledger.
@@ -198,6 +208,10 @@ func (c *Reconciler) Measured(l Ledger) {
 	c.prepared.Reset()
 	c.pausedQueues.Reset()
 	c.pausedTools.Reset()
+	c.ready.Reset()
+	for _, r := range l.Ready {
+		c.ready.WithLabelValues(r.Workflow, r.Queue).Set(float64(r.Runs))
+	}
 	for _, queue := range l.PausedQueues {
 		c.pausedQueues.WithLabelValues(queue).Set(1)
 	}

@@ -11,6 +11,7 @@ type Worker struct {
 	slots  prometheus.Gauge
 	inUse  prometheus.Gauge
 	stuck  prometheus.Gauge
+	serves *prometheus.GaugeVec
 	commit *prometheus.HistogramVec
 }
 
@@ -24,6 +25,8 @@ func NewWorker(r prometheus.Registerer, slots int) *Worker {
 		stuck: gauge(r, prefix+"worker_stuck_executions",
 			"Executions still running after their context was cancelled. Their slots are reused. Liveness fails when "+
 				"they outnumber the slots."),
+		serves: gauges(r, prefix+"worker_serves",
+			"1 for each workflow and queue whose runs this worker takes. Autoscalers use it to ignore other backlogs.", "workflow", "queue"),
 		commit: histograms(r, prefix+"commit_duration_seconds",
 			"Duration of run writes measured at the worker, including the wait for a batch, by kind of write.", callBuckets(), "kind"),
 	}
@@ -52,6 +55,13 @@ func NewHintsHeard(r prometheus.Registerer) func(channel string, heard bool) {
 			v = 1
 		}
 		g.WithLabelValues(channel).Set(v)
+	}
+}
+
+// Serves records that the worker takes a workflow's runs from these queues.
+func (w *Worker) Serves(workflow string, queues []string) {
+	for _, queue := range queues {
+		w.serves.WithLabelValues(workflow, queue).Set(1)
 	}
 }
 

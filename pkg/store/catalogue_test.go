@@ -161,6 +161,7 @@ var withoutLease = map[string]string{
 	"end_stuck_backends":        "ends only sessions of our roles that wait for their client inside a transaction",
 	"look_for_work":             "reads whether there is work",
 	"ledger_stats":              "reads counts",
+	"ready_runs":                "reads counts",
 	"expired_but_locked":        "reads a count",
 	"clamp_leases":              "shortens leases that are dated in the future, to the length that they were given; audited",
 	"archive_tasks":             "moves what has ended in a fact and is older than the rules that it is given say; a row is gone only with its copy, audited",

@@ -30,12 +30,21 @@ type LedgerStats struct {
 	PausedTools  map[string]time.Duration
 	// BlockedRuns counts runs whose code does not fit their journal.
 	BlockedRuns int64
+	// ReadyRuns counts the runs that a worker may take now, for up to 200 pairs of workflow and queue.
+	ReadyRuns []ReadyRuns
+}
+
+// ReadyRuns is the backlog of one workflow in one queue.
+type ReadyRuns struct {
+	Workflow, Queue string
+	Runs            int64
 }
 
 // -- name: LedgerStats
-const ledgerStatsSQL = `SELECT status, tool_name, operations, oldest_ms, attention FROM leasehold.ledger_stats()
-  UNION ALL SELECT 'locked', '', leasehold.expired_but_locked(), 0, 0
-  UNION ALL SELECT 'blocked', '', count(*), 0, 0 FROM leasehold.blocked_runs()`
+const ledgerStatsSQL = `SELECT status, tool_name, operations, oldest_ms, attention, '' FROM leasehold.ledger_stats()
+  UNION ALL SELECT 'locked', '', leasehold.expired_but_locked(), 0, 0, ''
+  UNION ALL SELECT 'blocked', '', count(*), 0, 0, '' FROM leasehold.blocked_runs()
+  UNION ALL SELECT 'ready', workflow, runs, 0, 0, queue FROM leasehold.ready_runs()`
 
 // LedgerStats counts what waits in the ledger; counts of one tool stop at
 // 10,000.
@@ -43,6 +52,7 @@ func (s *Store) LedgerStats(ctx context.Context) (LedgerStats, error) {
 	type row struct {
 		Status, Tool                    string
 		Operations, OldestMS, Attention int64
+		Queue                           string
 	}
 	rows, err := query(ctx, s.pool, true, "read ledger statistics", func(int) (string, []any) {
 		return ledgerStatsSQL, nil
@@ -65,6 +75,8 @@ func (s *Store) LedgerStats(ctx context.Context) (LedgerStats, error) {
 			st.OldestPrepared = max(st.OldestPrepared, millis(r.OldestMS))
 		case "queued":
 			st.QueuedRuns, st.OldestQueued = r.Operations, millis(r.OldestMS)
+		case "ready":
+			st.ReadyRuns = append(st.ReadyRuns, ReadyRuns{Workflow: r.Tool, Queue: r.Queue, Runs: r.Operations})
 		case "approval":
 			st.NeedsApproval, st.OldestApproval = r.Operations, millis(r.OldestMS)
 		case "contradiction":

@@ -153,6 +153,9 @@ func checkLabels(t *testing.T, process, series string) {
 // occasional reports series of outcomes that come when the machine is busy, all
 // out of fixed lists.
 func occasional(series string) bool {
+	if series == `leasehold_runs_ready{queue="default",workflow="plan"}` { // only while runs wait
+		return true
+	}
 	for _, m := range label.FindAllStringSubmatch(series, -1) {
 		if slices.Contains([]string{"busy", "error", "unknown", "lost", "retry", "not_sent", "other", "attempt", "person", "late_response", "absent", "in_progress", "resend", "query"}, m[1]) {
 			return true

@@ -51,6 +51,7 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 	if _, err := w.Operator.HoldTool(w.Ctx, store.ToolHold{Tool: "ship", For: time.Hour, Actor: ann}); err != nil {
 		t.Fatal(err)
 	}
+	w.Submit(store.NewTask{Queue: "unserved"})
 	done := make(chan struct{})
 	f.Change(func(f *lab.Tool) {
 		f.Committed = func(a *lab.Arrival) {
@@ -86,6 +87,10 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 	w.Until("the pauses are told", func() bool {
 		_, body := all[0].Get("/metrics")
 		return strings.Contains(body, `leasehold_queue_paused{queue="bulk"} 1`) && strings.Contains(body, `leasehold_tool_paused{tool="ship"} 1`)
+	})
+	w.Until("the unserved queue is measured", func() bool {
+		_, body := all[0].Get("/metrics")
+		return strings.Contains(body, `leasehold_runs_ready{queue="unserved",workflow="plan"} 1`)
 	})
 	told := map[string]bool{}
 	for _, p := range []*lab.Process{all[0], all[3], all[4]} {
