@@ -59,14 +59,16 @@ const linkFlags = "-s -w -X github.com/leasehold/leasehold/internal/app.Version=
 // build compiles a platform's programs into dir, with the flags of the Makefile and
 // the Dockerfile.
 func (r release) build(ctx context.Context, t target, dir string) error {
-	args := []string{
-		"build", "-trimpath", "-buildvcs=false", "-mod=readonly",
-		"-ldflags=" + linkFlags + r.version,
-		"-o", dir + string(filepath.Separator),
-	}
+	var packages []string
 	for _, program := range t.programs {
-		args = append(args, "./cmd/"+program)
+		packages = append(packages, "./cmd/"+program)
 	}
+	return r.compile(ctx, t, dir+string(filepath.Separator), packages...)
+}
+
+// compile runs go build with the output and the further arguments.
+func (r release) compile(ctx context.Context, t target, out string, more ...string) error {
+	args := append([]string{"build", "-trimpath", "-buildvcs=false", "-mod=readonly", "-ldflags=" + linkFlags + r.version, "-o", out}, more...)
 	// GOFLAGS and the processor's level are the builder's taste, and would show in
 	// the programs.
 	_, err := goCommand(ctx, r.root, []string{

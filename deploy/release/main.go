@@ -11,8 +11,8 @@
 // It refuses a tree with changes, and a toolchain older than the one go.mod asks
 // for, since that one repairs known vulnerabilities.
 //
-// It signs nothing and uploads nothing: that needs a key and a place, which are
-// not the repository's.
+// With the argument "images" (make images), it builds container images instead,
+// without a daemon. It signs nothing, and uploads only images, on request.
 package main
 
 import (
@@ -38,6 +38,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, out io.Writer) error {
+	if len(args) > 0 && args[0] == "images" {
+		return runImages(ctx, args[1:], out)
+	}
 	flags := flag.NewFlagSet("release", flag.ContinueOnError)
 	root := flags.String("root", ".", "folder of the sources")
 	to := flags.String("out", "dist", "folder to write to; what is in it is replaced")
