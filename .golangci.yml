@@ -7,7 +7,7 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [full, compat]
+  build-tags: [full, compat, k8s]
   modules-download-mode: readonly
   # make test and an editor may be linting at the same time.
   allow-parallel-runners: true

@@ -8,10 +8,15 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 GO_BUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false \
 	-ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$(VERSION)"
 PROGRAMS = ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
+# Set these on the command line. A variable of the same name in the environment must not push an image.
+REGISTRY =
+PROGRAM =
+ARCH =
+IMAGES = $(CURDIR)/dist/images
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
@@ -29,6 +34,11 @@ test-all: ## Run all tests: race detector, browser, MCP, PgBouncer, Redis, failo
 	@.ci/setup.sh test
 	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
 	@.ci/test.sh full
+
+.PHONY: test-k8s
+test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
+	@.ci/setup.sh k8s
+	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
 
 .PHONY: compat
 compat: ## Check API, stored data and a rolling upgrade against the released commit
@@ -77,6 +87,11 @@ build: ## Build the programs into bin/
 .PHONY: release
 release: ## Build archives, SBOMs and checksums for VERSION in dist/ (ANYWAY=1: trial build)
 	@go run -C deploy/release . -root '$(CURDIR)' -out '$(CURDIR)/dist' -version '$(VERSION)' $(if $(ANYWAY),-anyway)
+
+.PHONY: images
+images: ## Build OCI images for VERSION in dist/images (REGISTRY=prefix: push; PROGRAM=dir: your own main; ARCH=amd64,arm64)
+	@go run -C deploy/release . images -root '$(CURDIR)' -out '$(IMAGES)' -version '$(VERSION)' -registry '$(REGISTRY)' \
+		-program '$(if $(filter /%,$(firstword $(PROGRAM))),,$(if $(PROGRAM),$(CURDIR)/))$(PROGRAM)' $(if $(ARCH),-arch '$(ARCH)')
 
 .PHONY: fmt
 fmt: ## Format the code

@@ -9,7 +9,7 @@ linter=$(go tool -n -modfile=tools/go.mod golangci-lint)
 failed=0
 for module in $(.ci/modules.sh); do
 	echo "== $module"
-	go vet -C "$module" -tags full,compat ./... || failed=1
+	go vet -C "$module" -tags full,compat,k8s ./... || failed=1
 	(cd "$module" && "$linter" run --config "$root/.golangci.yml" ./...) || failed=1
 done
 exit "$failed"

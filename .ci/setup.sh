@@ -2,7 +2,8 @@
 # Installs what tests and demo need and a bare Debian machine lacks:
 #
 #   .ci/setup.sh demo    a PostgreSQL server
-#   .ci/setup.sh bench   the same, and redis-server
+#   .ci/setup.sh k8s     the same, and openssl
+#   .ci/setup.sh bench   PostgreSQL and redis-server
 #   .ci/setup.sh test    the same, a C compiler (for the race detector), npm
 #                        (fetches MCP servers and the checker of the console's pages),
 #                        curl and openssl (the documented commands are executed),
@@ -29,7 +30,8 @@ have_server() {
 
 missing=()
 have_server || missing+=(postgresql)
-[[ $goal == demo ]] || have redis-server || missing+=(redis-server)
+[[ $goal == demo || $goal == k8s ]] || have redis-server || missing+=(redis-server)
+[[ $goal != k8s ]] || have openssl || missing+=(openssl)
 if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
 	have git || missing+=(git)

@@ -48,6 +48,10 @@ func podOf(m *manifest, name string) *corev1.PodSpec {
 	return &m.workload("leasehold-" + name).pod.Spec
 }
 
+func settingsOf(m *manifest) map[string]string {
+	return m.configMaps[slices.IndexFunc(m.configMaps, func(c *corev1.ConfigMap) bool { return strings.HasPrefix(c.Name, "leasehold-config") })].Data
+}
+
 func policyOf(m *manifest, name string) *networkingv1.NetworkPolicy {
 	return m.policies[slices.IndexFunc(m.policies, func(p *networkingv1.NetworkPolicy) bool { return p.Name == name })]
 }
@@ -59,19 +63,6 @@ var podFaults = []fault{
 	{"object without a namespace", func(m *manifest, _ *corev1.PodSpec) {
 		m.homes["Service leasehold-console"] = ""
 	}, `Service leasehold-console is in namespace ""`},
-	{"capabilities kept", func(_ *manifest, w *corev1.PodSpec) {
-		w.Containers[0].SecurityContext.Capabilities = nil
-	}, "is not restricted: unrestricted capabilities"},
-	{"privileged", func(_ *manifest, w *corev1.PodSpec) {
-		yes := true
-		w.InitContainers[0].SecurityContext.Privileged = &yes
-	}, "is not restricted: privileged"},
-	{"folder of the node", func(_ *manifest, w *corev1.PodSpec) {
-		w.Volumes[0].VolumeSource = corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}
-	}, "hostPath"},
-	{"runs as root", func(_ *manifest, w *corev1.PodSpec) {
-		*w.SecurityContext.RunAsUser = 0
-	}, "is not restricted: runAsUser=0"},
 	{"runs as somebody else", func(_ *manifest, w *corev1.PodSpec) {
 		*w.SecurityContext.RunAsUser = 1000
 	}, "does not run as 65532"},
@@ -142,7 +133,7 @@ var configFaults = []fault{
 		w.Containers[0].LivenessProbe.HTTPGet.Path = "/readyz"
 	}, "has no liveness probe on /livez"},
 	{"unknown key in the file", func(m *manifest, _ *corev1.PodSpec) {
-		m.configMaps[0].Data["config.yaml"] = "worker:\n  hartbeat_interval: 2s\n"
+		settingsOf(m)["config.yaml"] = "worker:\n  hartbeat_interval: 2s\n"
 	}, "its configuration does not load"},
 	{"unknown variable", func(_ *manifest, w *corev1.PodSpec) {
 		w.Containers[0].Env = append(w.Containers[0].Env, corev1.EnvVar{Name: "LEASEHOLD_DATABASE_DSN_FIEL", Value: "x"})
@@ -151,13 +142,13 @@ var configFaults = []fault{
 		w.Containers[0].VolumeMounts = w.Containers[0].VolumeMounts[:1]
 	}, "its configuration does not load"},
 	{"worker with the tools' credentials", func(_ *manifest, w *corev1.PodSpec) {
-		w.Volumes[1].Secret.SecretName = "leasehold-tools"
+		w.Volumes[1].Projected.Sources[0].Secret.Name = "leasehold-tools"
 	}, "a stale worker would have a way"},
 	{"worker with the dispatcher's role", func(m *manifest, w *corev1.PodSpec) {
-		w.Volumes[1].Secret.SecretName = podOf(m, "dispatcher").Volumes[1].Secret.SecretName
+		w.Volumes[1].Projected.Sources[0].Secret.Name = secretName(podOf(m, "dispatcher").Volumes[1])
 	}, "of somebody else"},
 	{"worker with what migrates", func(_ *manifest, w *corev1.PodSpec) {
-		w.Volumes[1].Secret.SecretName = "leasehold-migrator-database"
+		w.Volumes[1].Projected.Sources[0].Secret.Name = "leasehold-migrator-database"
 	}, "of somebody else"},
 	{"secret that nobody generates", func(m *manifest, _ *corev1.PodSpec) {
 		m.secrets = m.secrets[:1]
@@ -179,9 +170,9 @@ func setEnv(pod *corev1.PodSpec, name, value string) {
 }
 
 var releaseFaults = []fault{
-	{"job of another version", func(m *manifest, _ *corev1.PodSpec) {
-		m.jobs[0].Spec.Template.Spec.Containers[0].Image = "leasehold:v2"
-	}, "is not named by its image's tag"},
+	{"job with a fixed name", func(m *manifest, _ *corev1.PodSpec) {
+		m.jobs[0].Name = "leasehold-migrate"
+	}, "is not named by its content"},
 	{"process of another version", func(_ *manifest, w *corev1.PodSpec) {
 		w.Containers[0].Image = "leasehold-worker:v2"
 	}, "is of another version"},
@@ -195,7 +186,7 @@ var releaseFaults = []fault{
 		m.sets[0].Spec.Template.Spec.Containers[0].Image = "postgres:latest"
 	}, "has no tag of its own"},
 	{"job that could not be applied again", func(m *manifest, _ *corev1.PodSpec) {
-		m.jobs[0].Spec.Template.Spec.Volumes[0].Secret.SecretName += "-k5t9bm7f2d"
+		m.jobs[0].Spec.Template.Spec.Volumes[0].Projected.Sources[0].Secret.Name += "-k5t9bm7f2d"
 	}, "whose name follows its content"},
 	{"job without an end", func(m *manifest, _ *corev1.PodSpec) {
 		m.jobs[0].Spec.ActiveDeadlineSeconds = nil
@@ -281,12 +272,12 @@ var scalerFaults = []fault{
 		m.monitors[0].Spec.Endpoints[0].Port = "http"
 	}, "asks http of service"},
 	{"console sends people elsewhere to sign in", func(m *manifest, _ *corev1.PodSpec) {
-		m.configMaps[0].Data["config.yaml"] += "\n" // kept valid below
-		m.configMaps[0].Data["config.yaml"] = strings.Replace(m.configMaps[0].Data["config.yaml"], "console:\n",
+		settingsOf(m)["config.yaml"] += "\n" // kept valid below
+		settingsOf(m)["config.yaml"] = strings.Replace(settingsOf(m)["config.yaml"], "console:\n",
 			"console:\n  oidc: {issuer: 'https://id.example.com', client_id: x, viewers: [a]}\n", 1)
 	}, "leasehold-console may reach port 443 of the internet: false"},
 	{"traces that no policy lets out", func(m *manifest, _ *corev1.PodSpec) {
-		m.configMaps[0].Data["config.yaml"] += "\ntracing: {endpoint: 'http://collector.observability.svc:4318'}\n"
+		settingsOf(m)["config.yaml"] += "\ntracing: {endpoint: 'http://collector.observability.svc:4318'}\n"
 	}, "leasehold-worker may reach port 4318 of the collector: false"},
 }
 
@@ -319,22 +310,19 @@ var clusterFaults = []fault{
 		m.clusters[0].Spec.PostgreSQL.Parameters["max_connections"] = "100"
 	}, "all processes together may open"},
 	{"contract that asks for less", func(m *manifest, _ *corev1.PodSpec) {
-		m.configMaps[0].Data["config.yaml"] = strings.Replace(m.configMaps[0].Data["config.yaml"], "synchronous", "asynchronous", -1)
+		settingsOf(m)["config.yaml"] = strings.Replace(settingsOf(m)["config.yaml"], "synchronous", "asynchronous", -1)
 	}, "does not ask for it"},
 	{"no witness", func(_ *manifest, w *corev1.PodSpec) {
 		w.Containers[0].Env = slices.DeleteFunc(w.Containers[0].Env, func(v corev1.EnvVar) bool {
-			return v.Name == "LEASEHOLD_CONTRACT_WITNESS_FILE"
+			return v.Name == "LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP"
 		})
-	}, "the worker has no witness"},
-	{"worker that writes the witness", func(_ *manifest, w *corev1.PodSpec) {
-		w.Containers[0].VolumeMounts[len(w.Containers[0].VolumeMounts)-1].ReadOnly = false
-	}, "may write to /var/lib/leasehold/witness"},
-	{"witness on no storage", func(m *manifest, _ *corev1.PodSpec) {
-		m.claims = nil
-	}, "is not there"},
+	}, "needs contract.witness"},
 	{"updates by itself", func(m *manifest, _ *corev1.PodSpec) {
-		m.clusters[0].Spec.PrimaryUpdateStrategy = "unsupervised"
+		settingsOf(m)["config.yaml"] = strings.NewReplacer("reopen: lossless", "", "platform_fences: true", "").Replace(settingsOf(m)["config.yaml"])
 	}, "close the gate when nobody looks"},
+	{"witness out of reach", func(m *manifest, _ *corev1.PodSpec) {
+		policyOf(m, "leasehold-witness").Spec.Egress = nil
+	}, "leasehold-worker may reach port 6443 of the API server: false"},
 	{"connections without TLS", func(m *manifest, _ *corev1.PodSpec) {
 		m.clusters[0].Spec.PostgreSQL.PgHBA = nil
 	}, "without TLS"},

@@ -92,16 +92,16 @@ func files(m *manifest, w workload, mount corev1.VolumeMount) map[string]string 
 				return c.Data
 			}
 		}
-	case v.Secret != nil:
+	case secretName(*v) != "":
 		for _, s := range m.secrets {
-			if s.Name == v.Secret.SecretName {
+			if s.Name == secretName(*v) {
 				for key, data := range s.Data {
 					list[key] = string(data)
 				}
 				return list
 			}
 		}
-		for _, key := range requiredSecrets()[v.Secret.SecretName] {
+		for _, key := range requiredSecrets()[secretName(*v)] {
 			if key != "*" {
 				list[key] = contentOf(key)
 			}

@@ -64,7 +64,7 @@ func databaseFaults(m *manifest, configs map[config.Role]*config.Config) (list [
 			if cfg.Contract.Durability != "synchronous" && role != config.RoleMigrator {
 				fault("its commits wait for a standby, and the %s does not ask for it", role)
 			}
-			if cfg.Contract.WitnessFile == "" && role != config.RoleMigrator {
+			if cfg.Contract.WitnessFile+cfg.Contract.WitnessConfigMap == "" && role != config.RoleMigrator {
 				fault("the %s has no witness: a restored copy may pass", role)
 			}
 		}
@@ -81,7 +81,7 @@ func databaseFaults(m *manifest, configs map[config.Role]*config.Config) (list [
 		if have, err := strconv.Atoi(parameters["max_connections"]); err != nil || have < connections(m, configs) {
 			fault("max_connections is %s; all processes together may open %d", parameters["max_connections"], connections(m, configs))
 		}
-		if c.Spec.PrimaryUpdateStrategy != "supervised" {
+		if cfg := configs[config.RoleReconciler]; cfg != nil && !cfg.Contract.PlatformFences && c.Spec.PrimaryUpdateStrategy != "supervised" {
 			fault("an update would close the gate when nobody looks")
 		}
 		if c.Spec.EnableSuperuserAccess {

@@ -1,15 +1,12 @@
 package deploy_test
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -183,44 +180,6 @@ func TestTheBuilderIsTheModulesGo(t *testing.T) {
 	if from := stage(t, "build").from; from != "golang:"+string(version[1]) {
 		t.Errorf("built from %s, but go.mod asks for %s", from, version[1])
 	}
-}
-
-// built is the folder of the programs, made once for all tests by the Dockerfile's
-// own command. TestMain removes it.
-var built struct {
-	sync.Once
-
-	dir string
-	err error
-}
-
-func build(t *testing.T) string {
-	t.Helper()
-	command := buildCommand(t)
-	built.Do(func() {
-		if built.dir, built.err = os.MkdirTemp("", "leasehold-deploy"); built.err != nil {
-			return
-		}
-		command = strings.Replace(command, " -o /out/ ", " -o "+built.dir+"/ ", 1)
-		cmd := exec.CommandContext(t.Context(), "sh", "-ec", command)
-		cmd.Dir = rootDir
-		cmd.Env = append(os.Environ(), "TARGETOS=", "TARGETARCH=", "VERSION=v9.8.7-test")
-		if text, err := cmd.CombinedOutput(); err != nil {
-			built.err = fmt.Errorf("%s: %w\n%s", command, err, text)
-		}
-	})
-	if built.err != nil {
-		t.Fatal(built.err)
-	}
-	return built.dir
-}
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
-	}
-	os.Exit(code)
 }
 
 func TestTheMakefileBuildsWithTheDockerfilesFlags(t *testing.T) {

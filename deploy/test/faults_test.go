@@ -41,7 +41,7 @@ func faults(t *testing.T, m *manifest) []string {
 	list := namespaceFaults(m)
 	configs := map[config.Role]*config.Config{}
 	for _, w := range m.workloads() {
-		list = append(list, securityFaults(t, w)...)
+		list = append(list, securityFaults(w)...)
 		list = append(list, mountFaults(m, w)...)
 		list = append(list, selectorFaults(w)...)
 		list = append(list, imageFaults(m, w)...)
@@ -249,11 +249,11 @@ func jobFaults(m *manifest) (list []string) {
 		if j.Spec.ActiveDeadlineSeconds == nil || j.Spec.TTLSecondsAfterFinished == nil {
 			list = append(list, j.Name+" may hang, or stay, for ever")
 		}
-		if tag := tagOf(c.Image); !m.isBase() && (tag == "" || !strings.HasSuffix(j.Name, "-"+tag)) {
-			list = append(list, fmt.Sprintf("%s is not named by its image's tag %q: the next version could not be applied", j.Name, tag))
+		if !hashed.MatchString(j.Name) {
+			list = append(list, j.Name+" is not named by its content: the next version could not be applied")
 		}
 		for _, v := range j.Spec.Template.Spec.Volumes {
-			if v.ConfigMap != nil || v.Secret != nil && hashed.MatchString(v.Secret.SecretName) {
+			if v.ConfigMap != nil || hashed.MatchString(secretName(v)) {
 				list = append(list, fmt.Sprintf("%s mounts %s, whose name follows its content: it could not be applied again", j.Name, v.Name))
 			}
 		}
@@ -310,4 +310,21 @@ func budgetFaults(m *manifest) (list []string) {
 		}
 	}
 	return list
+}
+
+func TestFileWitnessReplacesTheConfigMapInProduction(t *testing.T) {
+	t.Parallel()
+	text, err := renderWith(k8sDir+"/overlays/production", k8sDir+"/components/witness")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := decode("production with a witness file", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"worker", "dispatcher", "reconciler", "console"} {
+		if cfg, err := configOf(t, m, *m.workload("leasehold-" + name)); err != nil || cfg.Contract.WitnessFile == "" {
+			t.Errorf("the %s has no witness file: %v", name, err)
+		}
+	}
 }

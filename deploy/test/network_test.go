@@ -30,6 +30,8 @@ type party struct {
 var (
 	internet   = party{name: "the internet", address: netip.MustParseAddr("203.0.113.7")}
 	metadata   = party{name: "the cloud's metadata", address: netip.MustParseAddr("169.254.169.254")}
+	private    = party{name: "a private address", address: netip.MustParseAddr("172.20.1.1")}
+	apiServer  = party{name: "the API server", address: netip.MustParseAddr("192.0.2.1")}
 	neighbour  = elsewhere("somebody else's pod", "somewhere", nil)
 	names      = elsewhere("DNS", "kube-system", map[string]string{"k8s-app": "kube-dns"})
 	prometheus = elsewhere("Prometheus", "monitoring", nil)
@@ -170,6 +172,9 @@ func networkFaults(m *manifest, configs map[config.Role]*config.Config) (list []
 		check(true, self, names, 53, tcp)
 		check(false, self, metadata, 80, tcp)
 		check(false, self, neighbour, 443, tcp)
+		check(false, self, private, 443, tcp)
+		check(cfg.Contract.WitnessConfigMap != "", self, apiServer, 6443, tcp)
+		check(w.volume("models") != nil, self, let("leasehold-models"), 8000, tcp)
 		for _, database := range m.databases(roleOf(w), cfg) {
 			check(true, self, database.party, database.port, tcp)
 		}

@@ -30,11 +30,18 @@ evaluation_interval: 30s
 tests:
   - interval: 30s
     input_series:
-      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="a"}', values: '30x20'}
-      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="b"}', values: '30x20'}
-      - {series: 'leasehold_runs_queued{namespace="other",pod="a"}', values: '900x20'}
-      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",pod="c"}', values: '10x20'}
-      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",pod="d"}', values: '20x20'}
+      - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="plan",queue="default"}', values: '30x20'}
+      - {series: 'leasehold_runs_ready{namespace="leasehold",pod="b",workflow="plan",queue="default"}', values: '30x20'}
+      - {series: 'leasehold_runs_ready{namespace="other",pod="a",workflow="plan",queue="default"}', values: '900x20'}
+      # Backlogs that nobody, or another Deployment, serves.
+      - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="typo",queue="default"}', values: '800x20'}
+      - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="plan",queue="gpu"}', values: '700x20'}
+      - {series: 'leasehold_worker_serves{namespace="leasehold",job="gpu",workflow="plan",queue="gpu"}', values: '1x20'}
+      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",job="gpu"}', values: '5x20'}
+      - {series: 'leasehold_worker_serves{namespace="leasehold",job="leasehold-worker",pod="c",workflow="plan",queue="default"}', values: '1x20'}
+      - {series: 'leasehold_worker_serves{namespace="leasehold",job="leasehold-worker",pod="d",workflow="plan",queue="default"}', values: '1x20'}
+      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",job="leasehold-worker",pod="c"}', values: '10x20'}
+      - {series: 'leasehold_worker_slots_in_use{namespace="leasehold",job="leasehold-worker",pod="d"}', values: '20x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="charge"}', values: '7x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="b",tool="charge"}', values: '7x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="other"}', values: '500x20'}
@@ -42,13 +49,13 @@ tests:
     promql_expr_test:
       - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 60}]}
       - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 10}]}
-  # Nothing runs yet: what waits is all the demand, and still a number.
+  # No worker or dispatcher is up: the demand is still a number.
   - interval: 30s
     input_series:
-      - {series: 'leasehold_runs_queued{namespace="leasehold",pod="a"}', values: '30x20'}
+      - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="plan",queue="default"}', values: '30x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="charge"}', values: '7x20'}
     promql_expr_test:
-      - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 30}]}
+      - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 0}]}
       - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 7}]}
 `
 	rules := "groups:\n  - name: demand\n    rules:\n" +

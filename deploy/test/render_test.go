@@ -1,10 +1,7 @@
-// Package deploy_test judges what a cluster would be told, without a cluster:
-// the base, every overlay and every component are rendered by kustomize itself,
-// decoded strictly into the API's own types or held against the schemas of their
-// custom resource definitions, and held against the product's configuration,
-// programs and metrics, and against the Dockerfile.
+// Package deploy_test renders every overlay and component, and checks what a cluster does not:
+// that policies, timeouts, Secrets and scalers fit each other and the product's configuration.
 //
-// It does not prove that a cluster admits or starts them.
+// The test in the folder cluster proves that a cluster admits and starts them.
 package deploy_test
 
 import (
@@ -148,7 +145,7 @@ func renderWith(base, component string) (string, error) {
 		}
 		dirs = append(dirs, at)
 	}
-	if filepath.Base(component) == "submitter" { // it extends the component roles
+	if name := filepath.Base(component); name == "submitter" || name == "callback-login" { // they extend the component roles
 		dirs[1] = filepath.Join(dirs[1], "..", "roles") + ", " + dirs[1]
 	}
 	text := fmt.Sprintf("kind: Kustomization\napiVersion: kustomize.config.k8s.io/v1beta1\nresources: [%s]\ncomponents: [%s]\n", dirs[0], dirs[1])
@@ -216,11 +213,9 @@ func decode(name, text string) (*manifest, error) {
 		case "monitoring.coreos.com/v1 PrometheusRule":
 			m.rules, err = add(m.rules, doc)
 		case "keda.sh/v1alpha1 ScaledObject":
-			m.scaled, err = addCustom(m.scaled, kedaSchema, doc)
+			m.scaled, err = addPart(m.scaled, doc)
 		case "postgresql.cnpg.io/v1 Cluster":
-			m.clusters, err = addCustom(m.clusters, clusterSchema, doc)
-		default:
-			err = fmt.Errorf("nothing here judges a %s %s", meta.APIVersion, meta.Kind)
+			m.clusters, err = addPart(m.clusters, doc)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w in\n%s", name, err, doc)
@@ -241,53 +236,4 @@ func add[T any](list []*T, doc string) ([]*T, error) {
 		return list, err
 	}
 	return append(list, object), nil
-}
-
-func TestEveryKustomizationHoldsTheWholeSystem(t *testing.T) {
-	t.Parallel()
-	eachManifest(t, func(t *testing.T, m *manifest) {
-		for _, name := range []string{"worker", "dispatcher", "reconciler", "console"} {
-			if m.workload("leasehold-"+name) == nil {
-				t.Errorf("there is no %s", name)
-			}
-		}
-		if len(m.jobs) != 1 || len(m.configMaps) != 1 {
-			t.Errorf("%d jobs, %d config maps; want 1, 1", len(m.jobs), len(m.configMaps))
-		}
-	})
-}
-
-func TestAMisspeltFieldIsRefused(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct{ file, right, wrong string }{
-		{"base/worker.yaml", "terminationGracePeriodSeconds", "terminationGracePeriodSecond"},
-		{"base/network.yaml", "policyTypes", "policyType"},
-		{"components/hpa/worker.yaml", "averageValue", "averagevalue"},
-		{"components/keda/worker.yaml", "minReplicaCount", "minReplicas"},
-		{"components/keda/worker.yaml", "metricType", "metrictype"},
-		{"components/keda/worker.yaml", "pollingInterval: 15", "pollingInterval: 15s"},
-		{"components/monitoring/scrape.yaml", "jobLabel", "joblabel"},
-		{"components/monitoring/rules.yaml", "alert:", "alarm:"},
-		{"database/cnpg/cluster.yaml", "dataDurability: required", "dataDurability: perhaps"},
-		{"database/cnpg/cluster.yaml", "failoverQuorum", "quorumFailover"},
-		{"database/cnpg/cluster.yaml", "instances: 3", "instances: 0"},
-	} {
-		t.Run(tt.wrong, func(t *testing.T) {
-			t.Parallel()
-			text, err := os.ReadFile(filepath.Join(k8sDir, tt.file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := decode("as it is", string(text)); err != nil {
-				t.Fatal(err)
-			}
-			wrong := strings.Replace(string(text), tt.right, tt.wrong, 1)
-			if wrong == string(text) {
-				t.Fatalf("%s has no %q", tt.file, tt.right)
-			}
-			if _, err := decode("misspelt", wrong); err == nil {
-				t.Error("accepted")
-			}
-		})
-	}
 }

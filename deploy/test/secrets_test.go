@@ -76,8 +76,8 @@ func TestEverySecretOfTheReadmeIsMountedBySomebody(t *testing.T) {
 			defer mu.Unlock()
 			for _, w := range m.workloads() {
 				for _, v := range w.pod.Spec.Volumes {
-					if v.Secret != nil {
-						mounted[hashed.ReplaceAllString(v.Secret.SecretName, "")] = true
+					if name := secretName(v); name != "" {
+						mounted[hashed.ReplaceAllString(name, "")] = true
 					}
 				}
 			}

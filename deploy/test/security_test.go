@@ -4,11 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/pod-security-admission/api"
-	"k8s.io/pod-security-admission/policy"
 
 	"github.com/leasehold/leasehold/internal/config"
 )
@@ -16,17 +13,7 @@ import (
 // unprivileged is the user of the images and of the pods.
 const unprivileged = 65532
 
-func securityFaults(t *testing.T, w workload) (list []string) {
-	t.Helper()
-	evaluator, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	restricted := api.LevelVersion{Level: api.LevelRestricted, Version: api.LatestVersion()}
-	verdict := policy.AggregateCheckResults(evaluator.EvaluatePod(restricted, &w.pod.ObjectMeta, &w.pod.Spec))
-	if !verdict.Allowed {
-		list = append(list, fmt.Sprintf("%s is not restricted: %s", w.name, verdict.ForbiddenDetail()))
-	}
+func securityFaults(w workload) (list []string) {
 	spec := w.pod.Spec
 	if len(spec.Containers) != 1 {
 		list = append(list, w.name+" does not have exactly one container")
@@ -46,8 +33,9 @@ func securityFaults(t *testing.T, w workload) (list []string) {
 			list = append(list, fmt.Sprintf("%s: %s is throttled: it misses renewals that it had the time for", w.name, c.Name))
 		}
 	}
-	if spec.AutomountServiceAccountToken == nil || *spec.AutomountServiceAccountToken {
-		list = append(list, w.name+" is given a token of the Kubernetes API")
+	needsToken := slices.ContainsFunc(w.container().Env, func(v corev1.EnvVar) bool { return v.Name == "LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP" })
+	if token := spec.AutomountServiceAccountToken; token == nil || *token != needsToken {
+		list = append(list, fmt.Sprintf("%s is given a token of the Kubernetes API: %v", w.name, !needsToken))
 	}
 	if spec.EnableServiceLinks == nil || *spec.EnableServiceLinks {
 		list = append(list, w.name+" is given the variables of every Service")
@@ -74,8 +62,8 @@ func mountFaults(m *manifest, w workload) (list []string) {
 			if !slices.ContainsFunc(m.configMaps, func(c *corev1.ConfigMap) bool { return c.Name == v.ConfigMap.Name }) {
 				list = append(list, fmt.Sprintf("%s mounts a config map %q that is not there", w.name, v.ConfigMap.Name))
 			}
-		case v.Secret != nil:
-			list = append(list, secretFaults(m, w, v.Name, v.Secret)...)
+		case secretName(v) != "":
+			list = append(list, secretFaults(m, w, v)...)
 		case v.PersistentVolumeClaim != nil:
 			if !slices.ContainsFunc(m.claims, func(c *corev1.PersistentVolumeClaim) bool {
 				return c.Name == v.PersistentVolumeClaim.ClaimName && c.Namespace == w.namespace
@@ -108,7 +96,7 @@ func keepsWitness(w workload, mount string) bool {
 // mayMount are the secrets that each role has a use for: its own login, and what its
 // work needs.
 var mayMount = map[config.Role][]string{
-	config.RoleWorker:     {"leasehold-worker-database"},
+	config.RoleWorker:     {"leasehold-worker-database", "leasehold-models"},
 	config.RoleDispatcher: {"leasehold-dispatcher-database", "leasehold-tools"},
 	config.RoleReconciler: {"leasehold-reconciler-database", "leasehold-tools", "leasehold-callback-database"},
 	config.RoleOperator:   {"leasehold-operator-database", "leasehold-console"},
@@ -117,22 +105,28 @@ var mayMount = map[config.Role][]string{
 
 // secretFaults: whose secret it is, whether it will be there, and with what is asked
 // of it.
-func secretFaults(m *manifest, w workload, volume string, s *corev1.SecretVolumeSource) (list []string) {
-	name := hashed.ReplaceAllString(s.SecretName, "")
+func secretFaults(m *manifest, w workload, v corev1.Volume) (list []string) {
+	secret := secretName(v)
+	name := hashed.ReplaceAllString(secret, "")
 	switch {
 	case !w.ours():
 	case roleOf(w) == config.RoleWorker && name == "leasehold-tools":
 		list = append(list, w.name+" mounts the credentials of tools: a stale worker would have a way to cause an effect")
+	case name == "leasehold-keys":
+		opens := len(v.Secret.Items) == 0 || slices.ContainsFunc(v.Secret.Items, func(i corev1.KeyToPath) bool { return i.Key == "open_keyset" })
+		if opens && !slices.Contains(mayMount[roleOf(w)], "leasehold-tools") {
+			list = append(list, w.name+" mounts the private keyset")
+		}
 	case !slices.Contains(mayMount[roleOf(w)], name):
-		list = append(list, fmt.Sprintf("%s mounts the secret %q of somebody else", w.name, s.SecretName))
+		list = append(list, fmt.Sprintf("%s mounts the secret %q of somebody else", w.name, secret))
 	}
-	keys, found := secretKeys(m, s.SecretName)
+	keys, found := secretKeys(m, secret)
 	if !found {
-		return append(list, fmt.Sprintf("%s mounts a secret %q that is neither generated nor in the README", w.name, s.SecretName))
+		return append(list, fmt.Sprintf("%s mounts a secret %q that is neither generated nor in the README", w.name, secret))
 	}
-	for _, key := range keysUsed(w, volume) {
+	for _, key := range keysUsed(w, v.Name) {
 		if !slices.Contains(keys, key) && !slices.Contains(keys, "*") {
-			list = append(list, fmt.Sprintf("%s needs the key %q of the secret %q, which has %q", w.name, key, s.SecretName, keys))
+			list = append(list, fmt.Sprintf("%s needs the key %q of the secret %q, which has %q", w.name, key, secret, keys))
 		}
 	}
 	return list

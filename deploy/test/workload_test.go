@@ -70,6 +70,17 @@ func (w workload) volume(name string) *corev1.Volume {
 	return nil
 }
 
+// secretName is the Secret that a volume mounts, alone or first in a projection.
+func secretName(v corev1.Volume) string {
+	switch {
+	case v.Secret != nil:
+		return v.Secret.SecretName
+	case v.Projected != nil:
+		return v.Projected.Sources[0].Secret.Name
+	}
+	return ""
+}
+
 // roleOf is the role that a workload of the product logs in with.
 func roleOf(w workload) config.Role {
 	switch {

@@ -30,7 +30,7 @@ spec:
         app.kubernetes.io/name: leasehold-console
     spec:
       serviceAccountName: leasehold-console
-      # It calls no Kubernetes API, and a Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
       # The preStop pause, then 5s for requests under way, and 15s to end.
@@ -167,10 +167,12 @@ spec:
           configMap:
             name: leasehold-config
         - name: database
-          secret:
-            # It decides for people, so it logs in as the operator.
-            secretName: leasehold-operator-database
+          projected:
             defaultMode: 0440
+            sources:
+              # It decides for people, so it logs in as the operator.
+              - secret: {name: leasehold-operator-database}
+              - configMap: {name: leasehold-database-ca, optional: true}
         - name: console
           secret:
             # Who may come in, and what seals their sessions.

@@ -29,7 +29,7 @@ spec:
         app.kubernetes.io/name: leasehold-dispatcher
     spec:
       serviceAccountName: leasehold-dispatcher
-      # It calls no Kubernetes API, and a Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
       # dispatcher.drain_timeout, and time to store the answers. Killed earlier,
@@ -150,9 +150,11 @@ spec:
           configMap:
             name: leasehold-config
         - name: database
-          secret:
-            secretName: leasehold-dispatcher-database
+          projected:
             defaultMode: 0440
+            sources:
+              - secret: {name: leasehold-dispatcher-database}
+              - configMap: {name: leasehold-database-ca, optional: true}
         - name: tools
           secret:
             # Credentials of the tools, one file each, which the tools' settings

@@ -1,5 +1,5 @@
 # Everything that runs in a cluster but the database. An overlay adds a version
-# (images, and the migration Job's name), the settings of its site, and the
+# (the images), the settings of its site, and the
 # Secrets that the README of this folder lists.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

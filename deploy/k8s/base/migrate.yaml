@@ -4,10 +4,8 @@ metadata:
   name: leasehold-migrate
 automountServiceAccountToken: false
 ---
-# A Job's pod template cannot be changed, so each version's Job needs a name of
-# its own: the overlay sets it beside the image's tag. For the same reason it
-# mounts nothing whose name follows its content. No ordering rule is needed: the
-# pods of the new version wait for the schema, and the old ones run meanwhile.
+# A Job's pod template is immutable, so the Job is named by a hash of its content. Another
+# image or login gives a new Job. New pods wait for the schema while the old ones keep running.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -15,6 +13,8 @@ metadata:
   labels:
     app.kubernetes.io/name: leasehold-migrate
   annotations:
+    # Kustomize appends the hash after all overlays, as for a generated ConfigMap.
+    internal.config.kubernetes.io/needsHashSuffix: enabled
     # With Argo CD a Job that has succeeded is not drift.
     argocd.argoproj.io/hook: Sync
     argocd.argoproj.io/hook-delete-policy: BeforeHookCreation
@@ -64,7 +64,9 @@ spec:
               readOnly: true
       volumes:
         - name: database
-          secret:
-            # The only role that may change the schema; no process has it.
-            secretName: leasehold-migrator-database
+          projected:
             defaultMode: 0440
+            sources:
+              # The only role that may change the schema; no process has it.
+              - secret: {name: leasehold-migrator-database}
+              - configMap: {name: leasehold-database-ca, optional: true}

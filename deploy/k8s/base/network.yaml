@@ -1,6 +1,5 @@
-# Who may talk to whom. A worker reaches the database and names, and nothing else:
-# one that has lost its lease, or its mind, has no way to cause an effect. Probes
-# come from the node itself, which no policy stops.
+# Workers reach no tool, so a stale one cannot cause an effect. Probes
+# come from the node, which no policy stops.
 #
 # These need a network plugin that knows NetworkPolicy; others pass them over
 # without a word.
@@ -60,15 +59,15 @@ spec:
         values: [leasehold-dispatcher, leasehold-reconciler]
   policyTypes: [Egress]
   egress:
-    # Tools outside the cluster; one inside needs a policy of its own. Nothing is
-    # asked of a cloud's metadata service.
+    # Tools on public addresses. Private ranges, which hold the cluster and the cloud's
+    # metadata service, need a policy of their own.
     - to:
         - ipBlock:
             cidr: 0.0.0.0/0
-            except: [169.254.0.0/16]
+            except: [10.0.0.0/8, 100.64.0.0/10, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16]
         - ipBlock:
             cidr: ::/0
-            except: [fe80::/10, fd00:ec2::/32]
+            except: [fc00::/7, fe80::/10]
       ports:
         - port: 443
           protocol: TCP

@@ -31,7 +31,7 @@ spec:
         app.kubernetes.io/name: leasehold-reconciler
     spec:
       serviceAccountName: leasehold-reconciler
-      # It calls no Kubernetes API, and a Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
       # reconciler.drain_timeout, and time to store what the remotes said.
@@ -151,9 +151,11 @@ spec:
           configMap:
             name: leasehold-config
         - name: database
-          secret:
-            secretName: leasehold-reconciler-database
+          projected:
             defaultMode: 0440
+            sources:
+              - secret: {name: leasehold-reconciler-database}
+              - configMap: {name: leasehold-database-ca, optional: true}
         - name: tools
           secret:
             # Credentials of the tools, one file each, which the tools' settings

@@ -29,7 +29,7 @@ spec:
         app.kubernetes.io/name: leasehold-worker
     spec:
       serviceAccountName: leasehold-worker
-      # It calls no Kubernetes API, and a Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
       # worker.drain_timeout, and time to hand the leases back. Killed earlier,
@@ -148,9 +148,11 @@ spec:
           configMap:
             name: leasehold-config
         - name: database
-          secret:
-            secretName: leasehold-worker-database
+          projected:
             defaultMode: 0440
+            sources:
+              - secret: {name: leasehold-worker-database}
+              - configMap: {name: leasehold-database-ca, optional: true}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,6 +1,6 @@
 # Tools that call back: a port of the reconcilers' own, a login that may do nothing but
 # keep what comes, and a Service. Each tool that may has a `callback` section that
-# names its signing secret, a file of leasehold-tools.
+# names its signing secret, a file of leasehold-tools. components/callback-login creates the login.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
@@ -16,9 +16,11 @@ patches:
         path: /spec/template/spec/volumes/-
         value:
           name: callback-database
-          secret:
-            secretName: leasehold-callback-database
+          projected:
             defaultMode: 0440
+            sources:
+              - secret: {name: leasehold-callback-database}
+              - configMap: {name: leasehold-database-ca, optional: true}
       - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value:

@@ -36,5 +36,6 @@ spec:
         threshold: "80"
         # As in deploy/prometheus/adapter.yaml.
         query: >-
-          max(leasehold_runs_queued{namespace="leasehold"})
-          + (sum(leasehold_worker_slots_in_use{namespace="leasehold"}) or vector(0))
+          (sum(max by (workflow, queue) (leasehold_runs_ready{namespace="leasehold"})
+          and on (workflow, queue) leasehold_worker_serves{namespace="leasehold",job="leasehold-worker"}) or vector(0))
+          + (sum(leasehold_worker_slots_in_use{namespace="leasehold",job="leasehold-worker"}) or vector(0))

@@ -1,5 +1,4 @@
-# Which images, and their tag. The migration Job has the tag in its name, since a Job
-# cannot be changed; a test holds the five together:
+# The registry and tag of the images:
 #
 #   sed -i 's/v0\.1\.0/v0.2.0/' deploy/k8s/components/version/kustomization.yaml
 apiVersion: kustomize.config.k8s.io/v1alpha1
@@ -18,14 +17,3 @@ images:
   - name: leasehold-reconciler
     newName: registry.example.com/leasehold/leasehold-reconciler
     newTag: v0.1.0
-
-patches:
-  - target:
-      kind: Job
-      name: leasehold-migrate
-    options:
-      allowNameChange: true
-    patch: |
-      - op: replace
-        path: /metadata/name
-        value: leasehold-migrate-v0.1.0

@@ -8,6 +8,55 @@ resources:
   - storage.yaml
 
 patches:
+  # The file takes the place of the ConfigMap that the production overlays use.
+  - patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: leasehold-worker, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            automountServiceAccountToken: false
+            containers:
+              - name: worker
+                env:
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, $patch: delete}
+  - patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: leasehold-dispatcher, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            automountServiceAccountToken: false
+            containers:
+              - name: dispatcher
+                env:
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, $patch: delete}
+  - patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: leasehold-reconciler, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            automountServiceAccountToken: false
+            containers:
+              - name: reconciler
+                env:
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, $patch: delete}
+  - patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: leasehold-console, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            automountServiceAccountToken: false
+            containers:
+              - name: console
+                env:
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, $patch: delete}
   - target:
       kind: Deployment
       name: leasehold-(worker|dispatcher|reconciler|console)

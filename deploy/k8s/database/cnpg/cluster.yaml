@@ -2,13 +2,13 @@ apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:
   name: leasehold-db
+  namespace: leasehold-database
 spec:
   instances: 3
   imageName: ghcr.io/cloudnative-pg/postgresql:17.6
 
-  # An update that makes another server the primary closes the gate until a person
-  # has looked (docs/operations/failover.md, planned switchover): so a person starts it.
-  primaryUpdateStrategy: supervised
+  # Leasehold resumes by itself after a switchover (contract.platform_fences).
+  primaryUpdateStrategy: unsupervised
   primaryUpdateMethod: switchover
 
   postgresql:

@@ -2,9 +2,8 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 
-namespace: leasehold-database
-
 resources:
   - namespace.yaml
   - cluster.yaml
   - network.yaml
+  - ca.yaml

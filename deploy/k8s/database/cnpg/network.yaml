@@ -2,6 +2,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: default-deny
+  namespace: leasehold-database
 spec:
   podSelector: {}
   policyTypes: [Ingress, Egress]
@@ -10,6 +11,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: leasehold-db
+  namespace: leasehold-database
 spec:
   # Its Jobs (initdb, join) too.
   podSelector:

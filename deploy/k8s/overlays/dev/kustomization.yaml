@@ -44,7 +44,7 @@ configMapGenerator:
 
 secretGenerator:
   - name: leasehold-passwords
-    options: {disableNameSuffixHash: true} # the Job that mounts it cannot be changed
+    options: {disableNameSuffixHash: true} # the Job's own hash does not cover the suffix
     literals:
       - postgres=leasehold-dev-only
       - worker=leasehold-dev-only
@@ -52,7 +52,7 @@ secretGenerator:
       - reconciler=leasehold-dev-only
       - operator=leasehold-dev-only
   - name: leasehold-migrator-database
-    options: {disableNameSuffixHash: true} # the Job that mounts it cannot be changed
+    options: {disableNameSuffixHash: true} # the Job's own hash does not cover the suffix
     literals:
       - dsn=postgres://postgres:leasehold-dev-only@postgres.leasehold.svc/leasehold?sslmode=disable
   - name: leasehold-worker-database
@@ -73,14 +73,3 @@ secretGenerator:
       - users=admin admin $argon2id$v=19$m=65536,t=3,p=1$eOrquqf7Mafl4aMWVxGT9g$zushhqOT798ziAOqERDeR/YXDPnoPpziyJ3oaJiO1zA
       - tokens=
       - cookie-keys=
-
-patches:
-  - target:
-      kind: Job
-      name: leasehold-migrate
-    options:
-      allowNameChange: true
-    patch: |
-      - op: replace
-        path: /metadata/name
-        value: leasehold-migrate-dev

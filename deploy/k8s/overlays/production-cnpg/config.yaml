@@ -13,6 +13,10 @@ reconciler:
 contract:
   # Nothing is claimed while no standby confirms commits.
   durability: synchronous
+  # CloudNativePG stops the old primary, which cannot commit without a standby anyway.
+  # Work resumes by itself after a promotion that lost nothing.
+  reopen: lossless
+  platform_fences: true
 
 console:
   # Where browsers reach it.

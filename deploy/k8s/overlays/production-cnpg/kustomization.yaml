@@ -1,6 +1,4 @@
-# production, on a highly available PostgreSQL that CloudNativePG keeps, with
-# synchronous commits and a witness. Needs the operator, and storage that several
-# pods can write for the witness.
+# production, on a CloudNativePG cluster with synchronous commits. Needs the operator.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 
@@ -10,7 +8,6 @@ resources:
 
 components:
   - ../../components/roles
-  - ../../components/witness
   - ../../components/version # for what the others have added
 
 configMapGenerator:

@@ -9,6 +9,7 @@ resources:
 components:
   - ../../components/hpa
   - ../../components/monitoring
+  - ../../components/witness-configmap
   - ../../components/version
 
 configMapGenerator:

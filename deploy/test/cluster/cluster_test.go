@@ -1,0 +1,279 @@
+//go:build k8s
+
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/registry"
+
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+const (
+	// patience bounds each wait and each block of the guide.
+	patience = 4 * time.Minute
+	poll     = 400 * time.Millisecond
+
+	overlay = "deploy/k8s/overlays/production-cnpg"
+)
+
+var roles = []string{"worker", "dispatcher", "reconciler", "console"}
+
+// site is one cluster and its user.
+type site struct {
+	*shell
+
+	node *node
+	db   *operator
+	bank *bank
+	load *load
+}
+
+// The steps build on each other, so the first failure ends the test.
+func TestDeploymentGuide(t *testing.T) {
+	s := setup(t)
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"validate every overlay and component", s.validate},
+		{"development cluster", s.development},
+		{"install and first run", s.install},
+		{"scale to three replicas", s.scale},
+		{"rolling upgrade to a custom program", s.upgrade},
+		{"rotate credentials", s.rotateCredentials},
+		{"rotate the CA", s.rotateCA},
+		{"switchover", s.switchOver},
+		{"each order was charged once", s.audit},
+		{"backlog metrics", s.backlog},
+	} {
+		began := time.Now()
+		if step.run(); t.Failed() {
+			t.Fatalf("failed: %s", step.name)
+		}
+		t.Logf("ok: %s (%s)", step.name, time.Since(began).Round(time.Second))
+	}
+	for heading, blocks := range s.blocks {
+		if len(blocks) > 0 {
+			t.Errorf("the commands under %q were not run", heading)
+		}
+	}
+}
+
+func setup(t *testing.T) *site {
+	t.Helper()
+	logs := filepath.Join(repository(t), "artifacts", "k8s")
+	if err := errors.Join(os.RemoveAll(logs), os.MkdirAll(logs, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	api := startControlPlane(t, logs)
+	// One proxy is the database's Service. PGPORT leads to it, so the guide's DSNs stay as they are.
+	service := lab.NewProxy(t, "127.0.0.1:1")
+	_, port, _ := net.SplitHostPort(strings.TrimPrefix(service.Through(""), "//"))
+	images := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo))))
+	t.Cleanup(images.Close)
+	s := &site{bank: startBank(t), db: &operator{t: t, api: api, service: service}, node: startNode(t, api, logs, "PGPORT="+port)}
+	s.shell = newShell(t, s.node, strings.NewReplacer("registry.example.com", images.Listener.Addr().String(), "../shop", "deploy/testdata/shop"))
+	return s
+}
+
+// validate submits all manifests as a dry run. Pod Security reports a template as a warning.
+func (s *site) validate() {
+	for _, crd := range [][2]string{{"ServiceMonitor", "servicemonitors"}, {"PrometheusRule", "prometheusrules"}} {
+		s.write("crds/"+crd[1]+".yaml", fmt.Sprintf(`{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition,
+metadata: {name: %[2]s.monitoring.coreos.com}, spec: {group: monitoring.coreos.com, scope: Namespaced, names: {kind: %[1]s, plural: %[2]s},
+versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`, crd[0], crd[1]))
+	}
+	s.run(`bases() { echo "$(go list -C "$REPOSITORY/deploy/test" -m -f '{{.Dir}}' "$1")/config/crd/bases"; }
+kubectl create -f crds -f "$(bases github.com/cloudnative-pg/cloudnative-pg)/postgresql.cnpg.io_clusters.yaml" \
+  -f "$(bases github.com/kedacore/keda/v2)/keda.sh_scaledobjects.yaml"
+for attempt in {1..100}; do kubectl wait crd --all --for condition=Established && break; done # it fails while a status is null
+kubectl apply -f deploy/k8s/base/namespace.yaml -f deploy/k8s/database/cnpg/namespace.yaml
+mkdir deploy/k8s/overlays/all
+(cd deploy/k8s/overlays/all; { echo 'resources: [../../base]'; echo 'components:'; printf -- '- %s\n' ../../components/roles
+  printf -- '- %s\n' ../../components/* | grep -v /roles; } >kustomization.yaml)
+for dir in deploy/k8s/overlays/*; do kubectl apply -k "$dir" --server-side --dry-run=server --validate=strict --warnings-as-errors; done`)
+}
+
+func (s *site) development() {
+	const heading = "Development cluster"
+	server := startServer(s.t, nil)
+	sql(s.t, server, "postgres", "CREATE DATABASE leasehold", "ALTER ROLE postgres PASSWORD 'leasehold-dev-only'")
+	s.db.service.Redirect(address(server))
+	for len(s.blocks[heading]) > 1 {
+		s.run(s.next(heading))
+	}
+	ledger, err := s.node.find("payments")[0].get("http", "/ledger")
+	if effects := strings.Count(ledger, `"kind":"effect"`); err != nil || effects != 6 {
+		s.t.Errorf("%d effects, %v; want three for each of two orders", effects, err)
+	}
+	s.follow(heading)
+}
+
+func (s *site) install() {
+	s.follow("Images")
+	cli, _, err := s.node.pull(s.run("echo $registry") + "/leasehold:v0.1.0")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.run("PATH='" + cli + "':$PATH; kubectl create namespace ingress-nginx; printf first-payments-token >payments-token; printf key >model-key")
+	s.edit(overlay+"/kustomization.yaml", "components/roles\n", "components/roles\n  - ../../components/callbacks\n"+
+		"  - ../../components/callback-login\n  - ../../components/encryption\n  - ../../components/models\n")
+	// Short limits let a call that the switchover interrupts be resent soon.
+	s.edit(overlay+"/config.yaml", "https://payments.example.com", s.bank.URL,
+		"timeout: 20s", "timeout: 5s", "max_request: 1m", "max_request: 5s", "claim_ttl: 60s", "claim_ttl: 15s", "drain_timeout: 45s", "drain_timeout: 15s",
+		"    slots: 50\n", "    slots: 50\n    data: {request: {/card: encrypt}}\n"+
+			"    callback: {secrets: [{file: /run/secrets/leasehold/tools/payments-token}]}\n")
+	// A scheduled run could overwrite the new CA with the old one until the next run.
+	s.edit("deploy/k8s/database/cnpg/ca.yaml", "  concurrencyPolicy:", "  suspend: true\n  concurrencyPolicy:")
+
+	create, created := s.next("Database"), make(chan error, 1)
+	go func() { _, err := s.try(create); created <- err }()
+	s.db.bootstrap()
+	if err := <-created; err != nil {
+		s.t.Fatal(err)
+	}
+	s.follow("Database", "Console and tool credentials", "Encryption and callbacks", "Models", "Apply")
+	s.load = startLoad(s.t, s.node)
+	s.awaitProgress()
+
+	for _, tt := range []struct{ role, request, want string }{
+		{"reconciler", "update configmap/leasehold-witness", "yes"},
+		{"worker", "update configmap/leasehold-witness", "no"},
+		{"reconciler", "get configmap/leasehold-database-ca", "no"},
+		{"console", "get secrets", "no"},
+	} {
+		if got := s.run("kubectl -n leasehold auth can-i " + tt.request + " --as system:serviceaccount:leasehold:leasehold-" + tt.role + " || true"); got != tt.want {
+			s.t.Errorf("can the %s %s: %s", tt.role, tt.request, got)
+		}
+	}
+}
+
+// awaitProgress waits until an order that is submitted from now on has succeeded.
+func (s *site) awaitProgress() {
+	s.t.Helper()
+	order := fmt.Sprint("order-", s.load.accepted.Load()+8)
+	until(s.t, order+" succeeds", func() error {
+		return equal(s.db.query("SELECT status FROM leasehold.agent_runs WHERE task_id = '"+order+"'"), "succeeded")
+	})
+}
+
+// awaitReady waits until each role has exactly three pods, all ready.
+func (s *site) awaitReady() {
+	s.t.Helper()
+	s.awaitProgress()
+	until(s.t, "three pods of each role are ready", func() (err error) {
+		for _, role := range roles {
+			pods := s.node.find("leasehold-" + role)
+			err = errors.Join(err, equal(len(pods), 3))
+			for _, p := range pods {
+				err = errors.Join(err, s.node.probe(p, p.Spec.Containers[0]))
+			}
+		}
+		return err
+	})
+}
+
+func (s *site) scale() {
+	// The manifests leave the other two counts to the autoscalers, which do not run here.
+	s.edit(overlay+"/kustomization.yaml", "\npatches:",
+		"\nreplicas: [{name: leasehold-reconciler, count: 3}, {name: leasehold-console, count: 3}]\npatches:")
+	s.run("kubectl apply -k " + overlay + "; kubectl -n leasehold scale deployment leasehold-worker leasehold-dispatcher --replicas 3")
+	s.awaitReady()
+}
+
+func (s *site) upgrade() {
+	// A Job is immutable, yet the same tag from another registry must apply.
+	s.run(`mkdir mirror; printf 'resources: [../%s]\nimages: [{name: "%s/leasehold", newName: mirror.example/leasehold}]\n' ` +
+		overlay + ` "$registry" >mirror/kustomization.yaml
+kubectl apply -k mirror --dry-run=server | grep 'job.batch/leasehold-migrate-.* created'`)
+	s.follow("Your own workflows and adapters")
+	s.awaitReady()
+	out := s.run(`echo '{"task_id": "welcome", "workflow": "welcome"}' | lh task create -f -; lh run watch welcome; lh run show welcome -o json`)
+	if !strings.Contains(out, "hello, shop") {
+		s.t.Errorf("the custom workflow did not call the custom tool:\n%s", out)
+	}
+}
+
+// reconnect ends every session. The pods, none of which restarts, must open new ones.
+func (s *site) reconnect() {
+	s.t.Helper()
+	s.db.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'leasehold' AND usename <> 'postgres'")
+	s.awaitReady()
+}
+
+func (s *site) rotateCredentials() {
+	const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'worker'"
+	before := s.db.query(verifier)
+	s.follow("Rotating credentials")
+	if s.db.query(verifier) == before {
+		s.t.Fatal("the worker's password is unchanged")
+	}
+	s.reconnect()
+	s.run("printf second-payments-token >payments-token; secret leasehold-tools --from-file=payments-token")
+	until(s.t, "the bank sees the new token", func() error {
+		_, token := s.bank.charges()
+		return equal(token, "Bearer second-payments-token")
+	})
+}
+
+func (s *site) rotateCA() {
+	s.db.replaceCA()
+	s.run(`kubectl -n leasehold-database create job next-ca --from cronjob/leasehold-publish-ca
+kubectl -n leasehold-database wait job/next-ca --for condition=Complete --timeout 5m`)
+	if keys := s.run(`kubectl -n leasehold get configmap leasehold-database-ca -o go-template='{{range $k, $v := .data}}{{$k}} {{end}}'`); keys != "ca.crt" {
+		s.t.Errorf("published %q, want only the certificate", keys)
+	}
+	s.reconnect()
+}
+
+func (s *site) switchOver() {
+	s.db.switchOver()
+	s.awaitReady()
+	until(s.t, "the witness records the promotion", func() error {
+		beat := s.run("kubectl -n leasehold get configmap leasehold-witness -o jsonpath='{.data.beat\\.json}'")
+		if !strings.Contains(beat, `"incarnation":2`) {
+			return errors.New(beat)
+		}
+		return nil
+	})
+}
+
+func (s *site) audit() {
+	orders := s.load.stop(s.t)
+	until(s.t, "every order has succeeded", func() error {
+		return equal(s.db.query("SELECT count(*) FROM leasehold.agent_runs WHERE status = 'succeeded' AND task_id LIKE 'order-%'"), fmt.Sprint(orders))
+	})
+	charges, _ := s.bank.charges()
+	for i := range orders {
+		if order := fmt.Sprint("order-", i); charges[order] != 1 {
+			s.t.Errorf("%s was charged %d times", order, charges[order])
+		}
+	}
+	s.t.Logf("%d orders", orders)
+	s.run("lh doctor")
+}
+
+// backlog checks the series that the worker autoscalers join.
+func (s *site) backlog() {
+	s.run(`echo '{"task_id": "unserved", "workflow": "welcome", "queue": "gpu"}' | lh task create -f -`)
+	for role, series := range map[string]string{
+		"reconciler": `leasehold_runs_ready{queue="gpu",workflow="welcome"} 1`,
+		"worker":     `leasehold_worker_serves{queue="default",workflow="welcome"} 1`,
+	} {
+		until(s.t, "the "+role+" exports "+series, func() error {
+			metrics, err := s.node.find("leasehold-" + role)[0].get("admin", "/metrics")
+			return errors.Join(err, equal(strings.Contains(metrics, series), true))
+		})
+	}
+}
