@@ -146,10 +146,10 @@ var configFaults = []fault{
 	}, "a stale worker would have a way"},
 	{"worker with the dispatcher's role", func(m *manifest, w *corev1.PodSpec) {
 		w.Volumes[1].Projected.Sources[0].Secret.Name = secretName(podOf(m, "dispatcher").Volumes[1])
-	}, "of somebody else"},
+	}, "of another role"},
 	{"worker with what migrates", func(_ *manifest, w *corev1.PodSpec) {
 		w.Volumes[1].Projected.Sources[0].Secret.Name = "leasehold-migrator-database"
-	}, "of somebody else"},
+	}, "of another role"},
 	{"secret that nobody generates", func(m *manifest, _ *corev1.PodSpec) {
 		m.secrets = m.secrets[:1]
 	}, "neither generated nor in the README"},

@@ -33,7 +33,7 @@ tests:
       - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="plan",queue="default"}', values: '30x20'}
       - {series: 'leasehold_runs_ready{namespace="leasehold",pod="b",workflow="plan",queue="default"}', values: '30x20'}
       - {series: 'leasehold_runs_ready{namespace="other",pod="a",workflow="plan",queue="default"}', values: '900x20'}
-      # Backlogs that nobody, or another Deployment, serves.
+      # Backlogs that no worker of this Deployment serves.
       - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="typo",queue="default"}', values: '800x20'}
       - {series: 'leasehold_runs_ready{namespace="leasehold",pod="a",workflow="plan",queue="gpu"}', values: '700x20'}
       - {series: 'leasehold_worker_serves{namespace="leasehold",job="gpu",workflow="plan",queue="gpu"}', values: '1x20'}

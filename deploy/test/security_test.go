@@ -118,7 +118,7 @@ func secretFaults(m *manifest, w workload, v corev1.Volume) (list []string) {
 			list = append(list, w.name+" mounts the private keyset")
 		}
 	case !slices.Contains(mayMount[roleOf(w)], name):
-		list = append(list, fmt.Sprintf("%s mounts the secret %q of somebody else", w.name, secret))
+		list = append(list, fmt.Sprintf("%s mounts the secret %q of another role", w.name, secret))
 	}
 	keys, found := secretKeys(m, secret)
 	if !found {

@@ -27,7 +27,7 @@ type Access struct {
 	tries    throttle
 	proxies  proxies
 	verifier verifier
-	decoy    string // hash of nobody's password
+	decoy    string // hash that is checked for unknown users
 	logger   *slog.Logger
 }
 

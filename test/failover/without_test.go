@@ -38,7 +38,7 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	s.restrict()
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	w := lab.NewWorld(t, primary, &programs)
-	run := w.Submit(store.NewTask{Workflow: "nobody's"})
+	run := w.Submit(store.NewTask{Workflow: "unserved"})
 	old := w.ByHand(w.Open("worker", nil), run, patience)
 	once := tools.Capabilities{Class: tools.ClassNone}
 	stop := s.keep(primary, nil)
