@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -12,13 +11,9 @@ import (
 // preflight checks the server on a connection of its own, because a store does not open on a
 // server that refuses the gate's functions.
 func (e *env) preflight(ctx context.Context) ([]store.Finding, error) {
-	cfg, err := e.load(config.RoleOperator)
+	cfg, dsn, err := e.operatorDSN()
 	if err != nil {
 		return nil, err
-	}
-	dsn, err := cfg.Database.ResolveDSN(config.RoleOperator)
-	if err != nil {
-		return nil, usageError{err}
 	}
 	ctx, stop := context.WithTimeout(ctx, cfg.Database.ConnectTimeout)
 	defer stop()

@@ -129,15 +129,24 @@ func (e *env) open(ctx context.Context) (*store.Store, error) {
 	return e.openWith(ctx, store.Config{MaxConns: 2, AppName: app.SessionName("cli")})
 }
 
-// openWith connects as the operator, with sc but for its DSN.
-func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, error) {
+// operatorDSN loads the configuration and resolves the operator's connection string.
+func (e *env) operatorDSN() (*config.Config, config.Secret, error) {
 	cfg, err := e.load(config.RoleOperator)
 	if err != nil {
-		return nil, err
+		return nil, config.Secret{}, err
 	}
 	dsn, err := cfg.Database.ResolveDSN(config.RoleOperator)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, dsn, usageError{err}
+	}
+	return cfg, dsn, nil
+}
+
+// openWith connects as the operator, with sc but for its DSN.
+func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, error) {
+	cfg, dsn, err := e.operatorDSN()
+	if err != nil {
+		return nil, err
 	}
 	ctx, stop := context.WithTimeout(ctx, cfg.Database.ConnectTimeout)
 	defer stop()

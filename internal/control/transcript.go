@@ -37,8 +37,7 @@ func (s *Service) addTurns(ctx context.Context, page []store.StepView, all []*st
 	}
 	statuses := make(map[protocol.StepID]store.StepStatus, len(all))
 	for _, st := range all {
-		// A question has a step id only once it is answered. Its signal has the same name.
-		statuses[cmp.Or(st.StepID, protocol.StepID(st.Target))] = st.Status
+		statuses[st.StepID] = st.Status
 	}
 	for i, view := range views {
 		if view.Turn = newTurn(agent.ReplyTurn(view.StepID), replies[i], statuses, private); outputs[i].Omitted {
