@@ -1,12 +1,14 @@
 package app
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
+	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
 
 func TestWorkerRunsTheAgentOnlyIfItHasAModelAndTheNameIsFree(t *testing.T) {
@@ -30,5 +32,28 @@ func TestWorkerRunsTheAgentOnlyIfItHasAModelAndTheNameIsFree(t *testing.T) {
 	models[0].APIKeyFile = t.TempDir() + "/missing"
 	if _, err := withAgent(nil, &config.Config{Models: models}, nil, nil); err == nil || !strings.HasPrefix(err.Error(), "models[0].api_key_file") {
 		t.Errorf("missing key file: %v", err)
+	}
+}
+
+type fixedModel string
+
+func (m fixedModel) Complete(context.Context, agent.Request) (agent.Response, error) {
+	return agent.Response{Message: agent.Message{Content: string(m)}}, nil
+}
+
+func TestAgentUsesAModelDefinedInGo(t *testing.T) {
+	t.Parallel()
+	linked := map[string]agent.Model{"main": fixedModel("from Go")}
+	got, err := withAgent(nil, &config.Config{}, nil, linked)
+	if err != nil || len(got) != 1 {
+		t.Fatalf("%d workflows, %v", len(got), err)
+	}
+	result, err := workflowtest.New(t).RunJSON(got[0], []byte(`{"model":"main","prompt":"Hello"}`))
+	if err != nil || !strings.Contains(string(result), "from Go") {
+		t.Errorf("%s, %v", result, err)
+	}
+	twice := config.Config{Models: []config.Model{{Name: "main", BaseURL: "http://127.0.0.1:1/v1", Model: "small"}}}
+	if _, err := withAgent(nil, &twice, nil, linked); err == nil || !strings.HasPrefix(err.Error(), "models[0].name") {
+		t.Errorf("a name defined twice: %v", err)
 	}
 }

@@ -194,3 +194,15 @@ func TestWorkflowCallsAnAgentAsAChild(t *testing.T) {
 		t.Errorf("%s, %v", got, err)
 	}
 }
+
+func TestPolicyOfASubAgentsToolCoversTheParentsRefusedCalls(t *testing.T) {
+	t.Parallel()
+	s := setup(t, calls(call("pay_refund", `{"card":"4242"}`)), says("done"))
+	s.tools["pay.refund"] = agent.Tool{Encrypts: true}
+	s.run(agent.Input{Tools: []string{}, Agents: map[string]agent.Input{"clerk": {Tools: []string{"pay.refund"}}}})
+	s.expectResults("no tool named")
+	// The history is built from the stored reply.
+	if kept := s.messages(agent.RoleAssistant)[0].Calls[0].Arguments; kept != "{}" {
+		t.Errorf("the reply kept %s", kept)
+	}
+}
