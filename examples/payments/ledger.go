@@ -191,7 +191,10 @@ func (l *Ledger) Entries(after int64) []Entry {
 }
 
 // Close closes the file and lets another process have it.
-func (l *Ledger) Close() error { return l.file.Close() }
+func (l *Ledger) Close() error {
+	// Closing alone keeps the lock while a forked child still has the descriptor.
+	return errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close())
+}
 
 // syncDir makes a newly created file's name survive a power cut.
 func syncDir(dir string) error {

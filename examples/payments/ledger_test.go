@@ -120,6 +120,28 @@ func TestSecondProcessIsRefusedTheLedger(t *testing.T) {
 	}
 }
 
+// A child process has a copy of every descriptor between fork and exec.
+func TestCloseUnlocksDespiteACopiedDescriptor(t *testing.T) {
+	t.Parallel()
+	path := ledgerPath(t)
+	l, err := OpenLedger(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied, err := syscall.Dup(int(l.file.Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(copied)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if l, err = OpenLedger(path); err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+}
+
 func TestConcurrentAppendsAreNumberedWithoutGapsAndAllKept(t *testing.T) {
 	t.Parallel()
 	path := ledgerPath(t)

@@ -98,7 +98,8 @@ func (f *Folder) Last() Place {
 
 // Close gives the folder back.
 func (f *Folder) Close() error {
-	if err := f.list.Close(); err != nil {
+	// Closing alone keeps the lock while a forked child still has the descriptor.
+	if err := errors.Join(syscall.Flock(int(f.list.Fd()), syscall.LOCK_UN), f.list.Close()); err != nil {
 		return fmt.Errorf("close manifest: %w", err)
 	}
 	return nil

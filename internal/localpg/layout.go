@@ -65,7 +65,8 @@ func openLayout(ctx context.Context, acct account, dir string) (_ layout, err er
 
 // close gives the directory up, and removes it when it was temporary.
 func (l layout) close() error {
-	err := l.guard.Close()
+	// Closing alone keeps the lock while a forked child still has the descriptor.
+	err := errors.Join(syscall.Flock(int(l.guard.Fd()), syscall.LOCK_UN), l.guard.Close())
 	if l.temporary {
 		err = errors.Join(err, os.RemoveAll(l.root))
 	}
