@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 )
 
 // pretend makes a directory with programs that print a version and can do nothing else.
@@ -19,9 +20,7 @@ func pretend(t *testing.T, version string) string {
 	}
 	for _, program := range []string{"initdb", "postgres"} {
 		text := "#!/bin/sh\necho '" + program + " (PostgreSQL) " + version + "'\n"
-		if err := os.WriteFile(filepath.Join(dir, program), []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		exectest.WriteProgram(t, filepath.Join(dir, program), text)
 	}
 	return dir
 }
@@ -43,17 +42,13 @@ func TestAConfiguredDirectoryIsTheOnlyOneLookedAt(t *testing.T) {
 		}},
 		{"not a server", "unknown version", func(t *testing.T) localpg.FindOptions {
 			dir := pretend(t, "16.1")
-			if err := os.WriteFile(filepath.Join(dir, "postgres"), []byte("#!/bin/sh\necho hello\n"), 0o755); err != nil {
-				t.Fatal(err)
-			}
+			exectest.WriteProgram(t, filepath.Join(dir, "postgres"), "#!/bin/sh\necho hello\n")
 			return localpg.FindOptions{Dir: dir}
 		}},
 		{"cannot run", "libmissing", func(t *testing.T) localpg.FindOptions {
 			dir := pretend(t, "16.1")
 			text := "#!/bin/sh\necho 'error while loading shared libraries: libmissing.so.1' >&2\nexit 127\n"
-			if err := os.WriteFile(filepath.Join(dir, "postgres"), []byte(text), 0o755); err != nil {
-				t.Fatal(err)
-			}
+			exectest.WriteProgram(t, filepath.Join(dir, "postgres"), text)
 			return localpg.FindOptions{Dir: dir}
 		}},
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 )
 
 // installer writes a program that installs a server as conda would, but breaks off
@@ -24,9 +26,7 @@ echo "$@" >>"$0.calls"
 touch "$2/bin/postgres"
 [ "$(wc -l <"$0.calls")" -gt 1 ] || { echo "no space left"; exit 1; }
 `
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	exectest.WriteProgram(t, path, text)
 	return path
 }
 

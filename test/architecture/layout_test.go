@@ -217,8 +217,9 @@ var house = []place{
 		why: "it sends what it is given; a role that it knew could not do without it",
 	},
 	{
-		dir: "internal/localpg",
-		why: "it starts a PostgreSQL for anybody; what is put into it is the caller's business",
+		dir:   "internal/localpg",
+		tests: []string{"internal/testutil/exectest"},
+		why:   "it starts a PostgreSQL for anybody; what is put into it is the caller's business",
 	},
 	{
 		dir:   "internal/pooling",
@@ -233,6 +234,10 @@ var house = []place{
 	{
 		dir: "internal/testutil/doctest",
 		why: "it only reads Markdown, so any package's tests can use it",
+	},
+	{
+		dir: "internal/testutil/exectest",
+		why: "it only writes files, so any package's tests can use it",
 	},
 	{
 		dir: "internal/testutil/modeltest",

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -122,9 +123,7 @@ func login(t *testing.T, dsn string) string {
 // gives makes a command of the site.
 func (r *room) gives(name, script string) {
 	r.t.Helper()
-	if err := os.WriteFile(filepath.Join(r.bin, name), []byte("#!/bin/sh\nset -e\n"+script+"\n"), 0o755); err != nil {
-		r.t.Fatal(err)
-	}
+	exectest.WriteProgram(r.t, filepath.Join(r.bin, name), "#!/bin/sh\nset -e\n"+script+"\n")
 }
 
 // works submits a task and waits until its effects are there, once.

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/lab"
@@ -67,9 +68,7 @@ if [ -e %[2]s.died ]; then exec %[1]s/mcp-server-memory; fi
   printf '%%s\n' "$line"
 done
 `, commands, memory)
-	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	exectest.WriteProgram(t, path, script)
 	return path
 }
 
