@@ -4,17 +4,19 @@
 
 -- named_in is what a JSON Pointer finds in a request, as text; null if nothing is
 -- there. Long names are replaced by their digest, so that they can be indexed.
+-- It is PL/pgSQL because an SQL function would be planned again for every call.
 CREATE OR REPLACE FUNCTION leasehold.named_in(p_pointer text, p_body jsonb) RETURNS text
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT CASE WHEN octet_length(found.v) > 200 THEN 'sha256:' || encode(sha256(convert_to(found.v, 'UTF8')), 'hex') ELSE found.v END
-  FROM (
-    SELECT p_body #>> ARRAY(
-      -- "~01" is "~1", never "/".
-      SELECT replace(replace(s.part, '~1', '/'), '~0', '~')
-      FROM unnest(string_to_array(substr(p_pointer, 2), '/')) WITH ORDINALITY AS s(part, i)
-      ORDER BY s.i) AS v
-    WHERE p_pointer IS NOT NULL) found
-$$;
+LANGUAGE plpgsql IMMUTABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_path  text[] := string_to_array(substr(p_pointer, 2), '/');
+  v_found text;
+BEGIN
+  FOR i IN 1 .. cardinality(v_path) LOOP
+    v_path[i] := replace(replace(v_path[i], '~1', '/'), '~0', '~');  -- "~01" is "~1", never "/"
+  END LOOP;
+  v_found := p_body #>> v_path;
+  RETURN CASE WHEN octet_length(v_found) > 200 THEN 'sha256:' || encode(sha256(convert_to(v_found, 'UTF8')), 'hex') ELSE v_found END;
+END $$;
 
 -- hold_doubled_intents keeps those of the operations just registered for a person
 -- whose intent another open operation of their task has already, in whatever run.

@@ -17,20 +17,21 @@ $$ SELECT pg_catalog.lpad(pg_catalog.to_hex(p_priority + 2147483648), 8, '0') ||
 
 -- resource_of names the real thing that a request acts on: what the tool's
 -- resource_key, a JSON Pointer, finds in it. Null: the tool names none, or there
--- is nothing there.
+-- is nothing there. It has no settings of its own, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body jsonb) RETURNS text
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ SELECT named_in(p_capabilities ->> 'resource_key', p_body) $$;
+LANGUAGE sql IMMUTABLE AS
+$$ SELECT leasehold.named_in(pg_catalog.jsonb_object_field_text(p_capabilities, 'resource_key'), p_body) $$;
 
 -- resource_is_free: no operation on the same real thing is in flight. A doubt is
 -- in flight, for all that is known. VOLATILE is load-bearing: it sees what was
 -- committed until this call, and not only until its caller's statement began.
 CREATE OR REPLACE FUNCTION leasehold.resource_is_free(p_tool text, p_resource text) RETURNS boolean
-LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-  SELECT NOT EXISTS (
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN NOT EXISTS (
     SELECT FROM tool_operations b
-    WHERE b.tool_name = p_tool AND b.resource_key = p_resource AND b.status IN ('dispatching','unknown'))
-$$;
+    WHERE b.tool_name = p_tool AND b.resource_key = p_resource AND b.status IN ('dispatching','unknown'));
+END $$;
 
 -- next_lane returns the first lane after p_after that has work, the time of its oldest operation,
 -- and whether that has a resource. It takes no lock and so skips no locked row: a lower bound
@@ -64,8 +65,10 @@ END $$;
 --
 -- The advisory lock keeps two claims apart. Whether the resource is free can be seen only once
 -- it is held. If the oldest operation is locked, no newer one takes its place.
+--
+-- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
 CREATE OR REPLACE FUNCTION leasehold.lock_resource(p_tool text, p_resource text) RETURNS text
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_sort = off AS $$
 DECLARE
   v_id text;
 BEGIN

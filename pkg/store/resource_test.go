@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -194,5 +195,34 @@ func TestTheDatabaseRefusesASecondOperationInFlightOnAResource(t *testing.T) {
 		dispatch_owner = 'x', dispatch_until = now(), attempts = 1 WHERE operation_id = $1`, string(ops[1].ID))
 	if err == nil {
 		t.Error("not refused")
+	}
+}
+
+// A plan made on a small table once read and sorted the whole backlog to find its oldest operation.
+func TestClaimReadsABusyResourcesBacklogOnce(t *testing.T) {
+	t.Parallel()
+	const backlog = 400
+	for name, analyze := range map[string]string{"never analyzed": "SELECT", "analyzed while empty": "VACUUM ANALYZE"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			b.asSuperuser(analyze)
+			b.running().onResource("pay", slices.Repeat([]string{`"a"`}, backlog)...)
+			b.running().onResource("pay", `"b"`)
+			tx, err := b.db.Pool(t, "dispatcher").Begin(b.ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = tx.Rollback(b.ctx) }()
+			var claimed, read int
+			err = tx.QueryRow(b.ctx, `SELECT count(*) FROM leasehold.claim_operations('owner', '{pay}', '{10}', '{}', 60000, false)`).Scan(&claimed)
+			if err == nil {
+				err = tx.QueryRow(b.ctx, `SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid))::integer
+				  FROM pg_index WHERE indrelid = 'leasehold.tool_operations'::regclass`).Scan(&read)
+			}
+			if err != nil || claimed != 2 || read > backlog+50 {
+				t.Errorf("claimed %d operations and read %d index entries for a backlog of %d: %v", claimed, read, backlog, err)
+			}
+		})
 	}
 }

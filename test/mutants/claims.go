@@ -11,7 +11,7 @@ func claims() []mutant {
 	return []mutant{
 		{
 			"claim: resource in flight", "two operations on one real thing are in flight",
-			[]edit{{file: claimSQL, in: "FUNCTION leasehold.resource_is_free(", old: "SELECT NOT EXISTS", new: "SELECT true OR NOT EXISTS"}},
+			[]edit{{file: claimSQL, in: "FUNCTION leasehold.resource_is_free(", old: "RETURN NOT EXISTS", new: "RETURN true OR NOT EXISTS"}},
 			store("TestOfOneResourceOneOperationIsInFlight"),
 		},
 		{
