@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -13,20 +14,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// nextSlot is the goal for backlog runs that start first. It is not zero, because an
-// acquisition may be under way, and the runs of one acquisition start in any order.
-const nextSlot = 5
-
 func backlogExperiments() []experiment {
 	return []experiment{
 		{
 			Name: "backlog_urgent", Row: "an urgent run behind 3,500 runs",
 			Figures: []figure{
 				{
-					Name: "backlog_urgent_runs", Unit: "runs", Goal: valueAtMost(nextSlot), Default: true,
-					What: "runs of a backlog of 3,500 that start between the creation and the start of an urgent run; 20 slots, runs of 0.2 s, worst of 5",
+					Name: "backlog_urgent_runs", Unit: "runs", Goal: valueAtMost(0), Default: true,
+					What: "runs of a backlog of 3,500 that get a slot while an urgent run is queued; 20 slots, runs of 0.2 s, worst of 5",
 				},
-				{Name: "backlog_urgent_wait", Unit: "s", Default: true, What: "the longest time from that creation to the start"},
+				{Name: "backlog_urgent_wait", Unit: "s", Default: true, What: "the longest time from an urgent run's creation to its start"},
 			},
 			Run: runBacklogUrgent,
 		},
@@ -34,8 +31,8 @@ func backlogExperiments() []experiment {
 			Name: "backlog_takeover", Row: "takeover after expiry behind 3,500 runs",
 			Figures: []figure{
 				{
-					Name: "backlog_takeover_runs", Unit: "runs", Goal: valueAtMost(nextSlot), Default: true,
-					What: "runs of that backlog that start between the sweep of a killed worker's expired lease and the restart of its run",
+					Name: "backlog_takeover_runs", Unit: "runs", Goal: valueAtMost(0), Default: true,
+					What: "runs of that backlog that get a slot while a killed worker's run is queued again",
 				},
 				{
 					Name: "backlog_takeover_wait", Unit: "s", Goal: valueAtMost(3), Default: true,
@@ -50,6 +47,22 @@ func backlogExperiments() []experiment {
 // urgentFlow sorts after benchFlow, so that alphabetical order would serve it last.
 const urgentFlow = "urgent"
 
+// recordQueuedSQL records when a run enters the queue. The trigger is deferred, so that its time is
+// that of the commit.
+const recordQueuedSQL = `CREATE TABLE public.queued (run_id uuid, at timestamptz);
+  CREATE FUNCTION public.record_queued() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS
+    $$ BEGIN INSERT INTO public.queued VALUES (NEW.run_id, clock_timestamp()); RETURN NULL; END $$;
+  CREATE CONSTRAINT TRIGGER record_queued AFTER INSERT ON leasehold.run_queue
+    INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.record_queued()`
+
+// servedFirstSQL is the largest number of leases that were granted while one recorded run was
+// queued. The runs of one acquisition have the same time.
+const servedFirstSQL = `SELECT max((
+    SELECT count(*) FROM leasehold.lease_journal other
+    WHERE other.created_at > q.at
+      AND other.created_at < (SELECT max(own.created_at) FROM leasehold.lease_journal own WHERE own.run_id = q.run_id)
+  ))::integer FROM public.queued q`
+
 // backlogScene is a worker whose slots are all taken by a backlog.
 type backlogScene struct {
 	size int
@@ -63,6 +76,9 @@ func (s *backlogScene) start(ctx context.Context, b *bench, loops *roles, d *dat
 	s.size = b.opts.size(3500+600, 30)
 	if err := firstOf(createRuns(ctx, d, benchFlow, s.size, nil), d.settle(ctx)); err != nil {
 		return err
+	}
+	if _, err := d.super.Exec(ctx, recordQueuedSQL); err != nil {
+		return fmt.Errorf("create the recording trigger: %w", err)
 	}
 	work := func(ctx context.Context, _ *workflow.Run, input *struct{}) (bool, error) {
 		if input != nil {
@@ -97,25 +113,27 @@ func runBacklogUrgent(ctx context.Context, b *bench, r *recorder) (err error) {
 	if err := s.start(life, b, loops, d); err != nil {
 		return err
 	}
-	queued, ahead, longest := s.size-s.bulk.count(), 0, time.Duration(0)
+	queued, longest := s.size-s.bulk.count(), time.Duration(0)
 	for i := range b.opts.size(5, 1) {
 		began := time.Now()
 		err := createTask(ctx, operator, store.NewTask{
 			TaskID: protocol.TaskID("urgent-" + strconv.Itoa(i)), Workflow: urgentFlow, Priority: -1000, Input: json.RawMessage(`{}`),
 		})
-		created := time.Now()
 		if err != nil {
 			return err
 		}
 		if err := s.special.await(ctx, i+1); err != nil {
 			return err
 		}
-		started := s.special.arrivals()[i]
-		ahead, longest = max(ahead, s.bulk.between(created, started)), max(longest, started.Sub(began))
+		longest = max(longest, s.special.arrivals()[i].Sub(began))
 		// The next one must wait for a backlog run's slot, not take this run's.
 		if err := wait(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
+	}
+	ahead, err := query[int](ctx, d, servedFirstSQL)
+	if err != nil {
+		return err
 	}
 	r.value("backlog_urgent_runs", float64(ahead), "queued", queued)
 	r.value("backlog_urgent_wait", longest.Seconds())
@@ -140,15 +158,10 @@ func runBacklogTakeover(ctx context.Context, b *bench, r *recorder) (err error) 
 		return err
 	}
 	defer func() { _ = victim.kill() }()
-	var (
-		epoch  int64
-		expiry time.Time
-	)
-	const leaseSQL = `SELECT coalesce(max(epoch), 0), coalesce(max(expires_at), 'epoch') FROM leasehold.worker_leases
-	  WHERE run_id = $1::uuid AND owner IS NOT NULL`
+	const expirySQL = `SELECT coalesce(max(expires_at), 'epoch') FROM leasehold.worker_leases WHERE run_id = $1::uuid AND owner IS NOT NULL`
 	err = until(ctx, time.Minute, "the victim to hold its run", func() (bool, error) {
-		err := d.super.QueryRow(ctx, leaseSQL, run).Scan(&epoch, &expiry)
-		return epoch > 0, err
+		expiry, err := query[time.Time](ctx, d, expirySQL, run)
+		return expiry.Unix() > 0, err
 	})
 	if err != nil {
 		return err
@@ -156,30 +169,21 @@ func runBacklogTakeover(ctx context.Context, b *bench, r *recorder) (err error) 
 	loops, life := newRoles(ctx)
 	defer func() { err = firstOf(err, loops.stop()) }()
 	var s backlogScene
-	if err := firstOf(startReconciler(life, loops, d), s.start(life, b, loops, d), victim.kill()); err != nil {
+	if err := firstOf(startReconciler(life, loops, d), s.start(life, b, loops, d), victim.kill(), s.special.await(ctx, 1)); err != nil {
 		return err
 	}
-	err = until(ctx, time.Minute, "the expired lease to be swept", func() (bool, error) {
-		var (
-			current int64
-			expires time.Time
-		)
-		err := d.super.QueryRow(ctx, leaseSQL, run).Scan(&current, &expires)
-		if current == epoch {
-			expiry = expires // the database's clock is this machine's
-		}
-		return current != epoch, err
-	})
-	swept := time.Now()
+	// The database's clock is this machine's.
+	expiry, err := query[time.Time](ctx, d, `SELECT max(previous_expires_at) FROM leasehold.lease_journal WHERE run_id = $1::uuid`, run)
 	if err != nil {
 		return err
 	}
-	if err := s.special.await(ctx, 1); err != nil {
+	ahead, err := query[int](ctx, d, servedFirstSQL)
+	if err != nil {
 		return err
 	}
 	started := s.special.arrivals()[0]
-	r.value("backlog_takeover_runs", float64(s.bulk.between(swept, started)),
-		"queued", s.size-s.bulk.between(time.Time{}, swept), "runs_since_expiry", s.bulk.between(expiry, started))
-	r.value("backlog_takeover_wait", started.Sub(expiry).Seconds(), "expiry_to_sweep_seconds", swept.Sub(expiry).Seconds())
+	r.value("backlog_takeover_runs", float64(ahead),
+		"queued", s.size-s.bulk.between(time.Time{}, started), "runs_since_expiry", s.bulk.between(expiry, started))
+	r.value("backlog_takeover_wait", started.Sub(expiry).Seconds())
 	return nil
 }
