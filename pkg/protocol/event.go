@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"encoding/json"
-	"strings"
+	"regexp"
 	"time"
 )
 
@@ -33,10 +33,13 @@ type Question struct {
 
 const childPrefix = "child/"
 
+// childTaskID requires the parent's run id, because "child/1042" is a valid id for a user's task.
+var childTaskID = regexp.MustCompile(`^` + childPrefix + `[0-9a-f-]{36}/`)
+
 // ChildTaskID returns the id of the task that a step of the parent run starts.
 func ChildTaskID(parent RunID, step StepID) TaskID {
 	return TaskID(childPrefix + parent.String() + "/" + string(step))
 }
 
 // IsChild reports whether the id has the form of a [ChildTaskID].
-func (id TaskID) IsChild() bool { return strings.HasPrefix(string(id), childPrefix) }
+func (id TaskID) IsChild() bool { return childTaskID.MatchString(string(id)) }
