@@ -28,8 +28,8 @@ type Dispatcher struct {
 	writer *ledgerwriter.Writer[result]
 	hint   chan struct{}
 	fleet  map[string]store.FleetLimits
-	// exchange stores results with a claim; see exchanger.
-	exchange func([]result) []store.OperationOutcome
+	// exchange is set by Run.
+	exchange exchange
 	// backlogged is set while claiming waits for results to be stored.
 	backlogged atomic.Bool
 }

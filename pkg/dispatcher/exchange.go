@@ -11,27 +11,32 @@ import (
 // socket buffer, or a frozen dispatcher would keep its locks.
 const maxExchange = 50
 
-// exchanger returns a function that stores results together with a claim, if one is due. That
-// function returns nil if the results have yet to be stored. Claims end with ctx.
-func (d *Dispatcher) exchanger(ctx context.Context, in sending.Intake, flights *sending.Flights) func([]result) []store.OperationOutcome {
+// exchange stores results together with a claim, if one is due. It returns nil outcomes if the
+// results have yet to be stored. got counts the claimed operations of each tool.
+type exchange func([]result) (outcomes []store.OperationOutcome, got map[string]int)
+
+// exchanger returns the dispatcher's exchange. Its claims end with ctx.
+func (d *Dispatcher) exchanger(ctx context.Context, in sending.Intake, flights *sending.Flights) exchange {
 	// A wrapper that embeds the store expects its own CompleteOperations and ClaimOperations to be called.
 	st, ok := d.store.(*store.Store)
 	in.Batch = min(in.Batch, maxExchange)
-	return func(batch []result) (outcomes []store.OperationOutcome) {
+	return func(batch []result) (outcomes []store.OperationOutcome, got map[string]int) {
 		if !ok {
-			return nil
+			return nil, nil
 		}
+		var released []string
 		for _, r := range batch {
 			if r.frees {
-				d.slots.Release(r.tool)
+				released = append(released, r.tool)
 			}
 		}
-		in.TryWith(ctx, func(ctx context.Context, offer map[string]int) (map[string]int, error) {
-			return d.claim(ctx, offer, flights, func(ctx context.Context, r store.ClaimRequest) (claimed []store.ClaimedOperation, err error) {
+		in.TryWith(ctx, released, func(ctx context.Context, offer map[string]int) (_ map[string]int, err error) {
+			got, err = d.claim(ctx, offer, flights, func(ctx context.Context, r store.ClaimRequest) (claimed []store.ClaimedOperation, err error) {
 				outcomes, claimed, err = st.CompleteAndClaim(ctx, plain(batch), r)
 				return claimed, err
 			})
+			return got, err
 		})
-		return outcomes
+		return outcomes, got
 	}
 }

@@ -19,4 +19,8 @@ func TestResultsTravelWithTheNextClaim(t *testing.T) {
 	if shared == "0" {
 		t.Error("no result shared a transaction with a claim")
 	}
+	// A few are expected at the start and the end.
+	if n := b.told.emptyClaims.Load(); n > 10 {
+		t.Errorf("%d claims found nothing during %d calls", n, len(ids))
+	}
 }

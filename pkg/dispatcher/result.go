@@ -56,8 +56,9 @@ func (d *Dispatcher) writerConfig() ledgerwriter.Config[result] {
 
 func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error) {
 	d.hooks.Beat("write")
-	outcomes := d.exchange(batch)
+	outcomes, got := d.exchange(batch)
 	if outcomes == nil {
+		got = nil // a recovered claim may not have seen these results
 		var err error
 		if outcomes, err = d.store.CompleteOperations(ctx, plain(batch)); err != nil {
 			return nil, err
@@ -66,6 +67,11 @@ func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error)
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
 		errs[i] = o.Err
+		// A claim in the same transaction could use what the result freed. If it got nothing,
+		// another dispatcher may have held the resource's lock.
+		if r := batch[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
+			d.slots.Release(r.tool)
+		}
 	}
 	return errs, nil
 }
@@ -78,9 +84,6 @@ func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 		d.wake()
 	}
 	if err == nil {
-		if r.frees {
-			d.slots.Release(r.tool)
-		}
 		if r.Status == protocol.OperationUnknown {
 			d.hooks.Unknown(r.tool)
 		}

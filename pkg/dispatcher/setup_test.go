@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ type bundle struct {
 }
 
 type told struct {
+	emptyClaims atomic.Int64
+
 	mu       sync.Mutex // guards all below
 	outcomes map[string]int
 	late     int
@@ -70,6 +73,11 @@ func (b bundle) dispatcher(t *testing.T, cfg dispatcher.Config, st dispatcher.St
 			b.told.mu.Lock()
 			defer b.told.mu.Unlock()
 			b.told.outcomes[tool+" "+kind]++
+		},
+		Claimed: func(n int, _ time.Duration, _ error) {
+			if n == 0 {
+				b.told.emptyClaims.Add(1)
+			}
 		},
 		Late: func(string) {
 			b.told.mu.Lock()

@@ -119,10 +119,13 @@ func (in Intake) refill(ctx context.Context) error {
 }
 
 // TryWith makes one pass with take in place of Take, unless another pass is in progress.
-// Run reports the errors of its own passes.
-func (in Intake) TryWith(ctx context.Context, take func(context.Context, map[string]int) (map[string]int, error)) {
+// take frees a resource or fleet slot of the released tools. Run reports the errors of its own passes.
+func (in Intake) TryWith(ctx context.Context, released []string, take func(context.Context, map[string]int) (map[string]int, error)) {
 	if in.Turn.TryLock() {
 		defer in.Turn.Unlock()
+		for _, tool := range released {
+			in.Slots.Release(tool) // during our turn, or Run would claim before anything is freed
+		}
 		if in.Take = take; ctx.Err() == nil {
 			_, _, _ = in.once(ctx)
 			in.Slots.signal() // Run sets the timers of rates and deferrals
