@@ -13,7 +13,7 @@ func WriteProgram(t testing.TB, path, content string) {
 	t.Helper()
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	if err := os.WriteFile(path, []byte(content), 0o755); err != nil {
+	if err := os.WriteFile(path, []byte(content), 0o755); err != nil { //nolint:gosec // it must be executable
 		t.Fatal(err)
 	}
 }
