@@ -38,6 +38,17 @@ func TestCallsOnOneResourceRunBackToBack(t *testing.T) {
 	b.allSucceed(ids)
 }
 
+// A wrapped store gets results and claims in separate calls.
+func TestResultStoredWithoutAClaimTriggersTheNextCallOnItsResource(t *testing.T) {
+	t.Parallel()
+	b, c := setup(t), keyed()
+	c.ResourceKey = "/account"
+	ids := b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 10)...)
+	wrapped := struct{ *store.Store }{b.Dispatcher}
+	ledgertest.Run(t, b.dispatcher(t, neverPolls(), wrapped, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	b.allSucceed(ids)
+}
+
 // countedClaims counts the tools that claims ask for.
 type countedClaims struct {
 	*store.Store
