@@ -61,7 +61,7 @@ accept: ## Run the acceptance experiments and print a report
 .PHONY: programs
 programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: the first seed)
 	@.ci/setup.sh demo
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms$$' ./test/replay
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms$$' ./test/property/replay
 
 .PHONY: chaos
 chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule
@@ -71,7 +71,7 @@ chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED rep
 .PHONY: mutants
 mutants: ## Remove each guard in turn and check that its test fails
 	@.ci/setup.sh test
-	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/mutants -only '$(ONLY)'
+	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
 
 .PHONY: bench
 bench: ## Run the benchmarks (ALL=1: every figure; ONLY=regexp; SHORT=1: smoke test; REPORT=1: update the docs)

@@ -35,15 +35,15 @@ product=(./pkg/store ./pkg/worker ./internal/cli ./pkg/... ./internal/... ./cmd/
 
 quick() {
 	flags+=(-p "$(($(getconf _NPROCESSORS_ONLN) + 1))")
-	step packages testcluster -- go test "${flags[@]}" $(packages '' "${product[@]}" ./test/{install,architecture,conformance,mutants})
+	step packages testcluster -- go test "${flags[@]}" $(packages '' "${product[@]}" ./test/{e2e/install,architecture,e2e/conformance,property/mutants})
 }
 
 slow() {
 	flags+=(-tags full)
 	# These start no goroutines, and the quick tier has run them. The tagged tests of migrations run below.
 	local sequential='internal/(archivefile|config|cron|document|sizing|taskspec)|migrations'
-	# test/observability also builds the worker, dispatcher and reconciler with the race detector.
-	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential|internal/cli" "${product[@]}" ./test/observability)
+	# test/e2e/observability also builds the worker, dispatcher and reconciler with the race detector.
+	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential|internal/cli" "${product[@]}" ./test/e2e/observability)
 	# Of the CLI, only the server and the live views are concurrent. Its other tests would take minutes here.
 	step "race detector, CLI" testcluster -- "${race[@]}" "${flags[@]}" -run "$(tests_in internal/cli/{console,screen,server,task_wait}*_test.go)" ./internal/cli
 
@@ -51,9 +51,9 @@ slow() {
 	heavy=$(grep -rlx --include='*_test.go' '//go:build full && !race' ./pkg ./internal)
 	step "product tests without the race detector" testcluster -- go test "${flags[@]}" -run "$(tests_in $heavy)" $(dirname $heavy | sort -u)
 
-	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|architecture|conformance|install|mutants|observability)'
+	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|architecture|e2e/(conformance|install|observability)|property/mutants)'
 	# TestGeneratedPrograms is `make programs`.
-	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGeneratedPrograms$' $(packages "$elsewhere" ./test/{fieldcases,failover,docs} ./...)
+	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGeneratedPrograms$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
 
 	# The store's tests of what differs between versions: plans, catalogues, roles, locks and errors.
 	local versioned=(pkg/store/{plan,empty_plan,catalogue,hygiene,doctor_plants,doctor_findings,locking,guard,contract,plain_writes,execmode,pooler,upgrade,watch_listener}_test.go)
@@ -62,7 +62,7 @@ slow() {
 		step "store on PostgreSQL $version" testcluster -version "$version" -- go test "${flags[@]}" -run "$(tests_in "${versioned[@]}")" ./pkg/store
 	done
 	for version in 15 18; do
-		step "install on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./test/install
+		step "install on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./test/e2e/install
 	done
 
 	for module in $(.ci/modules.sh | tail -n +2); do

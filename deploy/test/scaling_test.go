@@ -159,7 +159,7 @@ func usedMetrics(query string) (list []string) {
 }
 
 // exportedMetrics are those of docs/reference/metrics.md, which a test in
-// test/observability generates from what the programs register.
+// test/e2e/observability generates from what the programs register.
 func exportedMetrics(t *testing.T) (list []string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(rootDir, "docs", "reference", "metrics.md"))

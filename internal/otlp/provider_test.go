@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What a healthy collector gets is in test/observability.
+// What a healthy collector gets is in test/e2e/observability.
 func TestSpansThatACollectorDoesNotTakeAreCountedAndTold(t *testing.T) {
 	t.Parallel()
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

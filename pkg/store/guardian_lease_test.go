@@ -10,7 +10,7 @@ import (
 )
 
 // The guardian tests hold one guard each, which no other test would miss if it
-// were gone. test/mutants checks those of the four invariants.
+// were gone. test/property/mutants checks those of the four invariants.
 
 func TestAnExpiredLeaseIsOfNoUseEvenIfNobodyTookItOver(t *testing.T) {
 	t.Parallel()

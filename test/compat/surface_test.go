@@ -144,7 +144,7 @@ func toolSettings(t *testing.T, p *tree) (names []string) {
 	return names
 }
 
-// documentedMetrics lists metric names and labels from the reference, which test/observability
+// documentedMetrics lists metric names and labels from the reference, which test/e2e/observability
 // generates from the code. A scrape lacks the metrics that have no sample yet.
 func documentedMetrics(t *testing.T, p *tree) (names []string) {
 	t.Helper()

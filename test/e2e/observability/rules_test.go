@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	rulesFile = "../../deploy/prometheus/rules.yaml"
-	runbooks  = "../../docs/operations/runbooks.md"
+	rulesFile = "../../../deploy/prometheus/rules.yaml"
+	runbooks  = "../../../docs/operations/runbooks.md"
 	runbookAt = "https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#"
 )
 

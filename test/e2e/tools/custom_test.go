@@ -22,7 +22,7 @@ import (
 func TestAToolOfAnotherModuleIsAskedWhenItsAnswerWasLost(t *testing.T) {
 	t.Parallel()
 	// What the result depends on, and `go test` does not see: it is built below.
-	files, err := filepath.Glob("../../examples/customadapter/ticket/*.go")
+	files, err := filepath.Glob("../../../examples/customadapter/ticket/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no adapter (%v)", err)
 	}

@@ -10,7 +10,7 @@ import (
 
 // programs is shared by all tests. It is a package variable because TestMain and
 // the tests have no other way to meet.
-var programs = lab.Programs{Extra: []string{"./test/fieldcases/internal/labworker"}}
+var programs = lab.Programs{Extra: []string{"./test/e2e/fieldcases/internal/labworker"}}
 
 func TestMain(m *testing.M) { os.Exit(labtest.Run(m, &programs)) }
 

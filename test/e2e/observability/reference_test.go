@@ -20,7 +20,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/metrics.md")
 
-const referencePage = "../../docs/reference/metrics.md"
+const referencePage = "../../../docs/reference/metrics.md"
 
 // descriptions of the metrics that register registers.
 func descriptions(t *testing.T, register func(prometheus.Registerer)) map[string]metric {
@@ -136,7 +136,7 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 		return
 	}
 	if text != string(raw) {
-		t.Error("docs/reference/metrics.md is out of date: run go test ./test/observability -run Reference -update")
+		t.Error("docs/reference/metrics.md is out of date: run go test ./test/e2e/observability -run Reference -update")
 	}
 }
 

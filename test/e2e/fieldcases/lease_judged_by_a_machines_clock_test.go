@@ -191,11 +191,11 @@ func TestTheStoreHandsTheDatabaseNoTimeOfThisMachine(t *testing.T) {
 		"lanes.go: appendTo":   true, // how long ago this process made its last unbounded claim
 		"lease.go: waitWithin": true, // how long the caller goes on waiting for an answer
 	}
-	files, err := filepath.Glob("../../pkg/store/*.go")
+	files, err := filepath.Glob("../../../pkg/store/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("find the store: %d files, %v", len(files), err)
 	}
-	nested, _ := filepath.Glob("../../pkg/store/internal/*/*.go") // the pattern is valid
+	nested, _ := filepath.Glob("../../../pkg/store/internal/*/*.go") // the pattern is valid
 	for _, name := range append(files, nested...) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue

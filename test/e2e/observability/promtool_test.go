@@ -24,8 +24,8 @@ func promtool(t *testing.T, args ...string) {
 func TestEachAlertFiresWhenItShouldAndNoneOnAHealthyInstallation(t *testing.T) {
 	t.Parallel()
 	promtool(t, "check", "rules", "--lint=all", "--lint-fatal", rulesFile)
-	promtool(t, "test", "rules", "../../deploy/prometheus/rules_test.yaml")
-	tests, err := os.ReadFile("../../deploy/prometheus/rules_test.yaml")
+	promtool(t, "test", "rules", "../../../deploy/prometheus/rules_test.yaml")
+	tests, err := os.ReadFile("../../../deploy/prometheus/rules_test.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func table() []mutant {
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }
-func failover(name string) test { return test{"./test/failover", name} }
+func failover(name string) test { return test{"./test/e2e/failover", name} }
 
 // function returns the text that begins a SQL function, for edit.in.
 func function(name string) string { return "FUNCTION leasehold." + name + "(" }

@@ -15,7 +15,7 @@ import (
 func stepFunctions(t *testing.T) []string {
 	t.Helper()
 	names := []string{"ContinueAsNew"}
-	files, _ := filepath.Glob("../../pkg/workflow/*.go")
+	files, _ := filepath.Glob("../../../pkg/workflow/*.go")
 	for _, name := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
 		if err != nil {

@@ -33,7 +33,7 @@ func identity() []mutant {
 		{
 			"repeat: stop", "a repeat of a succeeded intent is sent",
 			[]edit{{file: repeatSQL, old: "IF v_holder.state IS NULL OR", new: "IF true OR"}},
-			test{"./test/replay", "TestRarePrograms"},
+			test{"./test/property/replay", "TestRarePrograms"},
 		},
 		{
 			"repeat: open holder", "a repeat is sent while the first operation's outcome is unknown",

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write the conformance matrix into docs/
 // which fails when its adapter comes to something else. So the table is what was
 // run, and no adapter has to be run a second time for it.
 func TestTheDocsConformanceMatrixIsWhatTheAdaptersCameTo(t *testing.T) {
-	const docs = "../../docs/reference/tools/conformance.md"
+	const docs = "../../../docs/reference/tools/conformance.md"
 	doctest.Generated(t, docs, "conformance", matrix(t), *update)
 }
 
@@ -57,7 +57,7 @@ func matrix(t *testing.T) string {
 		b.WriteString("\n")
 	}
 	for _, f := range runner.Builtins().Tools {
-		files, err := filepath.Glob("../../pkg/tools/" + f.Kind + "tool/testdata/conformance/*.txt")
+		files, err := filepath.Glob("../../../pkg/tools/" + f.Kind + "tool/testdata/conformance/*.txt")
 		if err != nil {
 			t.Fatal(err)
 		}

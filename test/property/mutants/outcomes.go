@@ -67,7 +67,7 @@ func outcomes() []mutant {
 		{
 			"rejection: every attempt", "a rejected resend fails an operation whose first attempt took effect",
 			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "rejection_covers_all(o, q.resolved_by, p_evidence[q.i], v_at)", new: "true"}},
-			test{"./test/verdict", "TestVerdictsMatchRemoteEffects"},
+			test{"./test/property/verdict", "TestVerdictsMatchRemoteEffects"},
 		},
 		{
 			"resolution: success", "an unknown operation succeeds without evidence",

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const root = "../.."
+const root = "../../.."
 
 // A pattern that matches no longer is found here, and not by who next types
 // make mutants.

@@ -4,7 +4,7 @@ package main
 func replay() []mutant {
 	const dir = "pkg/workflow/"
 	unit := func(name string) test { return test{"./pkg/workflow", name} }
-	system := func(name string) test { return test{"./test/replay", name} }
+	system := func(name string) test { return test{"./test/property/replay", name} }
 	generated := system("TestGeneratedProgramsInMemory")
 	return []mutant{
 		{

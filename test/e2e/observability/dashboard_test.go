@@ -27,7 +27,7 @@ type dashboard struct {
 
 func dashboards(t *testing.T) []dashboard {
 	t.Helper()
-	files, err := filepath.Glob("../../deploy/grafana/*.json")
+	files, err := filepath.Glob("../../../deploy/grafana/*.json")
 	if err != nil || len(files) < 3 {
 		t.Fatalf("dashboards: %v %v", files, err)
 	}
