@@ -1,14 +1,13 @@
-// Package ledgerwriter keeps results that must reach the ledger until they
-// have: in memory, in the order they came, written in batches by one goroutine.
+// Package ledgerwriter stores the results of tool calls for the dispatcher and the reconciler. It
+// keeps each result in memory and retries it, under the same call id, until the database accepts
+// it or refuses it definitively.
 //
-// It promises that a result is written again, under the same call id, until
-// the ledger has answered for it; that one result which the ledger cannot take
-// does not hold up the others; and that a flush starts when the previous one
-// has returned, so that a busy process writes large batches and an idle one
-// writes at once, without a timer.
+// A batch.Batcher forms the batches. An idle Writer writes at once, and a busy one may linger
+// between calls (see Config.Linger). A result that fails is retried later, and alone if it may be
+// the cause, so it does not block the others. Results are therefore not always stored in the order
+// of Add.
 //
-// It does not promise durability: what is still in memory when the process dies
-// is lost, and the ledger then says `dispatching` until the claim runs out and
-// `unknown` after that, which is the truth. It does not bound its memory by
-// itself: its owner stops taking on work while Backlog is large.
+// The queue is not durable. If the process dies, its operations stay dispatching until their
+// claims expire, and then become unknown. The queue is not bounded either: its owner must stop
+// taking work while Backlog is large.
 package ledgerwriter

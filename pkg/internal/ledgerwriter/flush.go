@@ -7,53 +7,43 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// patience is how often an item that the database refuses for a reason which
-// we do not know to be final is offered again before it counts as refused.
-const patience = 8
+// maxTries is how often an item is retried after an error that is not known to be final.
+const maxTries = 8
 
-// next chooses what to write now. With nothing due it says how long to wait
-// (0: until a result comes), or that all is done.
-func (w *Writer[T]) next(now time.Time) (batch []*entry[T], wait time.Duration, done bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed && len(w.pending) == 0 {
-		return nil, 0, true
-	}
-	if hold := w.held.Sub(now); hold > 0 {
-		return nil, hold, false
-	}
-	if left := w.lingering.Sub(now); left > 0 && !w.closed && 2*len(w.pending) < w.limit && 2*w.bytes < w.cfg.MaxBytes {
-		return nil, left, false
-	}
-	bytes := 0
-	for _, e := range w.pending {
-		if delay := e.due.Sub(now); delay > 0 {
-			if wait == 0 || delay < wait {
-				wait = delay
-			}
+// flush writes one batch, in smaller calls if calls fail. It returns when each entry is settled
+// or scheduled for a retry, or when Run ends.
+func (w *Writer[T]) flush(_ context.Context, entries []*entry[T], _ bool) {
+	<-w.started
+	ctx := w.ctx
+	for len(entries) > 0 && ctx.Err() == nil {
+		n := min(w.limit, len(entries))
+		err := w.write(ctx, entries[:n])
+		if err != nil && !w.handleCallError(ctx, entries[:n], err) {
 			continue
 		}
-		switch {
-		case e.alone && len(batch) == 0:
-			return []*entry[T]{e}, 0, false
-		case e.alone:
-			continue
-		case len(batch) > 0 && (len(batch) >= w.limit || bytes+e.size > w.cfg.MaxBytes):
-			return batch, 0, false
+		if entries = entries[n:]; err == nil && len(entries) == 0 && w.cfg.Linger != nil {
+			batch.Linger(ctx, w.cfg.Linger(n), w.added, w.halfFull)
 		}
-		batch = append(batch, e)
-		bytes += e.size
 	}
-	return batch, wait, false
 }
 
-func (w *Writer[T]) flush(ctx context.Context, batch []*entry[T]) {
-	slices.SortStableFunc(batch, func(a, b *entry[T]) int { return strings.Compare(w.cfg.Key(a.item), w.cfg.Key(b.item)) })
-	items := make([]T, len(batch))
-	for i, e := range batch {
+// halfFull reports whether lingering should end.
+func (w *Writer[T]) halfFull() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.draining || 2*w.items >= w.limit || 2*w.bytes >= w.cfg.MaxBytes
+}
+
+// write makes one call and handles each entry's outcome. It returns the error of the whole call.
+func (w *Writer[T]) write(ctx context.Context, entries []*entry[T]) error {
+	entries = slices.Clone(entries)
+	slices.SortStableFunc(entries, func(a, b *entry[T]) int { return strings.Compare(w.cfg.Key(a.item), w.cfg.Key(b.item)) })
+	items := make([]T, len(entries))
+	for i, e := range entries {
 		items[i] = e.item
 	}
 	call, stop := context.WithTimeout(ctx, w.cfg.Timeout)
@@ -67,116 +57,72 @@ func (w *Writer[T]) flush(ctx context.Context, batch []*entry[T]) {
 		w.cfg.Flushed(len(items), time.Since(began), err)
 	}
 	if err != nil {
-		w.failed(ctx, batch, err)
-		return
+		return err
 	}
-	w.failures = 0
-	if w.cfg.Linger != nil {
-		w.lingering = time.Now().Add(w.cfg.Linger(len(batch)))
+	w.failures, w.limit = 0, min(w.cfg.MaxItems, 2*w.limit)
+	for i, e := range entries {
+		w.handleOutcome(ctx, e, errs[i])
 	}
-	w.limit = min(w.cfg.MaxItems, 2*w.limit)
-	for i, e := range batch {
-		w.answered(ctx, e, errs[i])
-	}
+	return nil
 }
 
-// failed deals with an error of the whole call.
-func (w *Writer[T]) failed(ctx context.Context, batch []*entry[T], err error) {
+// handleCallError handles the failure of a whole call. It returns false if the entries must be
+// written again in smaller calls.
+func (w *Writer[T]) handleCallError(ctx context.Context, entries []*entry[T], err error) (handled bool) {
 	w.failures++
 	if w.failures&(w.failures-1) == 0 {
 		w.cfg.Logger.WarnContext(ctx, "failed to store results; retrying",
-			"error", err, "items", len(batch), "failures", w.failures)
+			"error", err, "items", len(entries), "failures", w.failures)
 	}
-	w.limit = max(1, len(batch)/2)
+	w.limit = max(1, len(entries)/2)
 	switch {
-	case !final(err) && !refused(err):
+	case !isFinal(err) && !isDataError(err):
 		// Usually the database is unavailable. But one item can also keep causing a
 		// timeout or a serialization failure, so it must not stay at the front.
-		w.hold(w.cfg.Backoff(w.failures))
-		if len(batch) == 1 {
-			w.again(batch[0], true)
+		if len(entries) == 1 {
+			w.retryLater(entries[0], true)
 		}
-	case len(batch) == 1:
-		w.answered(ctx, batch[0], err)
+		batch.Linger(ctx, w.cfg.Backoff(w.failures), nil, nil)
+	case len(entries) == 1:
+		w.handleOutcome(ctx, entries[0], err)
 	}
-	// Else one of them is at fault: the halves are offered at once.
+	return len(entries) == 1
 }
 
-// hold keeps the writer from calling for a while.
-func (w *Writer[T]) hold(d time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.held = time.Now().Add(d)
-}
-
-// answered deals with the ledger's answer for one item.
-func (w *Writer[T]) answered(ctx context.Context, e *entry[T], err error) {
+// handleOutcome settles or retries one entry.
+func (w *Writer[T]) handleOutcome(ctx context.Context, e *entry[T], err error) {
 	switch {
 	case errors.Is(err, protocol.ErrOutcomeUnknown), errors.Is(err, protocol.ErrGateClosed):
-		// Neither is the item's fault, and both end: the same call id again.
-		w.again(e, false)
-	case errors.Is(err, protocol.ErrBusy), err != nil && !final(err) && e.tries < patience:
-		w.again(e, true)
+		// Both are temporary, and the item is not their cause.
+		w.retryLater(e, false)
+	case errors.Is(err, protocol.ErrBusy), err != nil && !isFinal(err) && e.tries < maxTries:
+		w.retryLater(e, true)
 	default:
-		w.drop(e)
-		w.cfg.Settled(ctx, e.item, err)
+		w.settle(ctx, e, err)
 	}
 }
 
-// again puts e off, to the end of the queue: what failed must not stand in
-// front of what may succeed.
-func (w *Writer[T]) again(e *entry[T], alone bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// retryLater puts e at the end of the queue after a backoff.
+func (w *Writer[T]) retryLater(e *entry[T], alone bool) {
 	e.tries++
 	e.alone = e.alone || alone
-	e.due = time.Now().Add(w.cfg.Backoff(e.tries))
-	w.remove(e)
-	w.pending = append(w.pending, e)
+	time.AfterFunc(w.cfg.Backoff(e.tries), func() { w.batcher.Add(e) })
 }
 
-func (w *Writer[T]) drop(e *entry[T]) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.remove(e)
-	w.bytes -= e.size
-}
-
-// remove takes e out of pending; it is nearly always at or near the front.
-func (w *Writer[T]) remove(e *entry[T]) {
-	for i, p := range w.pending {
-		if p == e {
-			w.pending = slices.Delete(w.pending, i, i+1) // clears the tail, which would keep a result alive
-			return
-		}
-	}
-}
-
-// final reports whether err is a definite answer that asking again cannot
-// change.
-func final(err error) bool {
-	for _, e := range []error{
+// isFinal reports whether err is a refusal that a retry cannot change.
+func isFinal(err error) bool {
+	return slices.ContainsFunc([]error{
 		protocol.ErrClaimLost, protocol.ErrNotFound, protocol.ErrNotAllowed,
 		protocol.ErrTerminal, protocol.ErrConflict, protocol.ErrInvalid, protocol.ErrIntentMismatch,
-	} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	}, func(final error) bool { return errors.Is(err, final) })
 }
 
-// refused reports whether the database itself refused the data of a call
-// (classes 22, 23 and P0 of SQLSTATE). Any other error of a call says only that
-// the database is not there at present, however long it stays so.
-func refused(err error) bool {
+// isDataError reports whether the database refused the data of a call (SQLSTATE classes 22, 23
+// and P0). Any other error of a call counts as an outage, however long it lasts.
+func isDataError(err error) bool {
 	var state interface{ SQLState() string }
 	if !errors.As(err, &state) || len(state.SQLState()) != 5 {
 		return false
 	}
-	switch state.SQLState()[:2] {
-	case "22", "23", "P0":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"22", "23", "P0"}, state.SQLState()[:2])
 }

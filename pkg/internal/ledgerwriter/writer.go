@@ -1,181 +1,177 @@
 package ledgerwriter
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
-// Config says how results of type T are written.
+// Config describes how results of type T are written.
 type Config[T any] struct {
-	// Write offers a batch in one call. It returns an error for each item (nil:
-	// taken), or an error for the call: then nothing is known about any item.
+	// Write stores a batch in one call. It returns an error for each item (nil if it was stored),
+	// or one error for the call, in which case no item's outcome is known.
 	Write func(ctx context.Context, batch []T) ([]error, error)
-	// Settled hears what finally became of an item: nil, or why the ledger will
-	// never take it. It is called from Run's goroutine.
+	// Settled receives an item's final outcome: nil, or the reason why it can never be stored.
+	// Calls of Write and Settled never overlap. Settled may call Add.
 	Settled func(ctx context.Context, item T, err error)
-	// Key is what the ledger knows an item by. A call has its items in the order of their
-	// keys, and those of one key as they came: rows that were made together share pages.
+	// Key returns an item's primary key. A batch is stably sorted by key, because rows that were
+	// created together share pages.
 	Key func(item T) string
-	// Size is an item's weight in bytes.
+	// Size returns an item's size in bytes.
 	Size func(item T) int
-	// Backoff is the delay after the n-th failure in a row, n from 1.
+	// Backoff returns the delay after the n-th consecutive failure, counting from 1.
 	Backoff func(n int) time.Duration
-	// Linger is how long to gather items after a call that wrote n. It ends early when
-	// half a batch is waiting. Nil means no delay.
+	// Linger returns how long to wait for more items after a call that wrote n, for example
+	// batch.Operations.Linger. The wait ends early when half a batch is waiting. It may be nil.
 	Linger func(n int) time.Duration
-	// MaxItems and MaxBytes bound one call.
+	// MaxItems and MaxBytes limit one call.
 	MaxItems int
 	MaxBytes int
-	// Timeout bounds one call.
+	// Timeout limits one call.
 	Timeout time.Duration
-	// Flushed hears of each call: how many items, how long, and its error. Nil
-	// is allowed.
+	// Flushed, if not nil, is called after each call of Write.
 	Flushed func(items int, took time.Duration, err error)
 	Logger  *slog.Logger
 }
 
-// Writer is a queue of results with one goroutine that writes them.
+// Writer is a retrying queue of results.
 type Writer[T any] struct {
-	cfg  Config[T]
-	wake chan struct{}
-	done chan struct{} // closed when Run has returned
+	cfg     Config[T]
+	batcher *batch.Batcher[*entry[T]]
 
-	mu      sync.Mutex // guards all below
-	pending []*entry[T]
-	bytes   int
-	closed  bool
-	held    time.Time          // no call before this
-	stop    context.CancelFunc // ends Run's context; nil before Run
+	ctx     context.Context // Run's; set before started is closed
+	started chan struct{}
+	added   chan struct{} // wakes a lingering flush
+	exit    chan error    // makes Run return
+	done    chan struct{} // closed when Run has returned
 
-	// Only Run's goroutine uses these. failures counts call-level errors in a
-	// row; limit is how many items the next call may hold: it halves when a
-	// call fails as a whole, so that the item that poisons a batch ends up
-	// alone, and doubles when one succeeds.
-	failures int
-	limit    int
-	// lingering is when the delay of Config.Linger ends.
-	lingering time.Time
+	mu           sync.Mutex        // guards the fields below
+	unsettled    map[*entry[T]]int // with their order of arrival
+	arrivals     int
+	items, bytes int // the backlog; an entry leaves it before Settled, and unsettled afterwards
+	draining     bool
+
+	// Only flush uses these.
+	failures int // consecutive calls that failed as a whole
+	// limit is the size of the next call. It halves when a call fails, which isolates an item that
+	// makes every call fail, and doubles when one succeeds.
+	limit int
 }
 
-// entry is one result on its way; guarded by the writer's mu.
+// entry is one unsettled result.
 type entry[T any] struct {
-	item T
-	size int
-	due  time.Time
-	// tries counts the failures of this item by itself.
-	tries int
-	// alone: it is written in a call of its own, since in company it would
-	// wait while holding other rows, or fail them.
+	item  T
+	size  int
+	tries int // failures of this item
+	// alone gives it a call of its own. In a batch it would wait while holding other rows, or
+	// make them fail.
 	alone bool
 }
 
-// New returns a writer. Run must be called for anything to be written.
+// New returns a Writer. Nothing is written until Run is called.
 func New[T any](cfg Config[T]) *Writer[T] {
-	return &Writer[T]{
-		cfg: cfg, limit: cfg.MaxItems,
-		wake: make(chan struct{}, 1), done: make(chan struct{}),
+	w := &Writer[T]{
+		cfg: cfg, limit: cfg.MaxItems, unsettled: make(map[*entry[T]]int),
+		started: make(chan struct{}), added: make(chan struct{}, 1), exit: make(chan error, 1), done: make(chan struct{}),
 	}
+	w.batcher = batch.New(batch.Config[*entry[T]]{
+		Flush: w.flush, MaxItems: cfg.MaxItems, MaxBytes: cfg.MaxBytes,
+		Size: func(e *entry[T]) (items, bytes int) {
+			if e.alone {
+				return cfg.MaxItems, e.size
+			}
+			return 1, e.size
+		},
+	})
+	return w
 }
 
-// Add hands over one result. It never blocks.
+// Add queues one result. It never blocks.
 func (w *Writer[T]) Add(item T) {
 	e := &entry[T]{item: item, size: w.cfg.Size(item)}
 	w.mu.Lock()
-	w.pending = append(w.pending, e)
-	w.bytes += e.size
+	w.unsettled[e] = w.arrivals
+	w.arrivals, w.items, w.bytes = w.arrivals+1, w.items+1, w.bytes+e.size
 	w.mu.Unlock()
-	w.poke()
+	w.batcher.Add(e)
+	trySend(w.added, struct{}{})
 }
 
-// Backlog is how many results are not settled yet, and their bytes.
+// Backlog returns the number and the size of the unsettled results.
 func (w *Writer[T]) Backlog() (items, bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.pending), w.bytes
+	return w.items, w.bytes
 }
 
-// Run writes until Drain is called and all is settled (it returns nil), or
-// until ctx or the drain's patience ends. It is called once.
+// Run writes results until Drain has settled them all, and then returns nil. It returns an error
+// if ctx ends or Drain times out first. It must be called once.
 func (w *Writer[T]) Run(ctx context.Context) error {
 	defer close(w.done)
+	defer w.batcher.Close()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	w.mu.Lock()
-	w.stop = stop
-	w.mu.Unlock()
-	for {
-		batch, wait, done := w.next(time.Now())
-		if done {
-			return nil
-		}
-		if len(batch) > 0 {
-			w.flush(ctx, batch)
-			if ctx.Err() == nil {
-				continue
-			}
-		}
-		if err := w.pause(ctx, wait); err != nil {
-			return err
-		}
+	w.ctx = ctx
+	close(w.started)
+	select {
+	case err := <-w.exit:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
-// Drain says that no result will be added any more, waits until all are
-// settled, for at most limit, and returns what is not. Run must have been
-// called; it has returned when Drain returns.
+// Drain waits up to limit for all results to be settled, and returns those that are not. Run must
+// have been started, and has returned when Drain returns.
 func (w *Writer[T]) Drain(limit time.Duration) []T {
 	w.mu.Lock()
-	w.closed = true
+	w.draining = true
+	w.exitIfDrained()
 	w.mu.Unlock()
-	w.poke()
-	timer := time.NewTimer(limit)
+	trySend(w.added, struct{}{})
+	timer := time.AfterFunc(limit, func() { trySend(w.exit, context.Canceled) })
 	defer timer.Stop()
-	select {
-	case <-w.done:
-	case <-timer.C:
-		w.mu.Lock()
-		stop := w.stop
-		w.mu.Unlock()
-		if stop != nil {
-			stop()
-			<-w.done
-		}
-	}
-	return w.rest()
-}
+	<-w.done
 
-func (w *Writer[T]) rest() []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	rest := make([]T, 0, len(w.pending))
-	for _, e := range w.pending {
+	byArrival := func(a, b *entry[T]) int { return cmp.Compare(w.unsettled[a], w.unsettled[b]) }
+	rest := make([]T, 0, len(w.unsettled))
+	for _, e := range slices.SortedFunc(maps.Keys(w.unsettled), byArrival) {
 		rest = append(rest, e.item)
 	}
 	return rest
 }
 
-// pause waits for a new result, for the next due one, or for ctx.
-func (w *Writer[T]) pause(ctx context.Context, wait time.Duration) error {
-	var due <-chan time.Time
-	if wait > 0 {
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
-		due = timer.C
-	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-w.wake:
-	case <-due:
-	}
-	return nil
+// settle reports an entry's final outcome and forgets the entry.
+func (w *Writer[T]) settle(ctx context.Context, e *entry[T], err error) {
+	w.mu.Lock()
+	w.items, w.bytes = w.items-1, w.bytes-e.size
+	w.mu.Unlock()
+	w.cfg.Settled(ctx, e.item, err)
+	// Only now may a drain end: Settled may have added a replacement.
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.unsettled, e)
+	w.exitIfDrained()
 }
 
-func (w *Writer[T]) poke() {
+// exitIfDrained ends Run if Drain has nothing left to wait for. w.mu must be held.
+func (w *Writer[T]) exitIfDrained() {
+	if w.draining && len(w.unsettled) == 0 {
+		trySend(w.exit, nil)
+	}
+}
+
+func trySend[V any](c chan<- V, v V) {
 	select {
-	case w.wake <- struct{}{}:
+	case c <- v:
 	default:
 	}
 }

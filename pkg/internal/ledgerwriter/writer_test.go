@@ -302,3 +302,24 @@ func TestResultThatKeepsFailingDoesNotBlockOthers(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainWaitsForResultAddedBySettled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t, &ledger{})
+		record := b.w.cfg.Settled
+		b.w.cfg.Settled = func(ctx context.Context, item string, err error) {
+			record(ctx, item, err)
+			if item == "refused" {
+				time.Sleep(time.Second)
+				b.w.Add("replacement")
+			}
+		}
+		b.w.Add("refused")
+		synctest.Wait()
+		b.end(t)
+		if _, ok := b.settled["replacement"]; !ok {
+			t.Errorf("settled only %v", b.settled)
+		}
+	})
+}
