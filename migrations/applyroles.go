@@ -13,7 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
-// What ApplyRoles compares before and after: one line for each fact.
+// roleFactsSQL lists roles, memberships, settings and grants, one per row. ApplyRoles compares the
+// list before and after its changes.
 //
 // -- name: RoleFacts
 const roleFactsSQL = `
@@ -44,10 +45,10 @@ SELECT 'new functions of leasehold_owner for PUBLIC' WHERE NOT EXISTS (
   SELECT FROM pg_default_acl d JOIN pg_roles r ON r.oid = d.defaclrole
   WHERE r.rolname = 'leasehold_owner' AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
-// What the script will need and the connected role does not have. Before PostgreSQL
-// 16, CREATEROLE is the right to grant any role but a superuser's; since, one needs
-// ADMIN on each. Each row says what is missing and gives the SQL that grants it.
-// roles.sql reports the predefined roles itself.
+// missingPrivilegesSQL lists the privileges that the script needs and the connected role lacks,
+// each with the SQL that grants it. Before PostgreSQL 16, CREATEROLE allows granting any role but a
+// superuser. Since then, it takes ADMIN on each role. roles.sql reports missing predefined roles
+// itself.
 //
 // -- name: MissingPrivileges
 const missingPrivilegesSQL = `
@@ -102,8 +103,8 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 		return nil, fmt.Errorf("read roles: %w", err)
 	}
 	for _, s := range steps {
-		if err := runScript(ctx, conn, script{name: "the step " + s.does, text: s.sql}); err != nil {
-			return nil, fmt.Errorf("apply roles: %w", lacking(conn, err))
+		if err := runScript(ctx, conn, script{name: "the step " + s.title, text: s.sql}); err != nil {
+			return nil, fmt.Errorf("apply roles: %w", explainDenied(conn, err))
 		}
 	}
 	var passwords []RoleChange
@@ -112,7 +113,7 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 			continue
 		}
 		if err := setPassword(ctx, tx, l); err != nil {
-			return nil, fmt.Errorf("set password of %s: %w", l.Name, lacking(conn, err))
+			return nil, fmt.Errorf("set password of %s: %w", l.Name, explainDenied(conn, err))
 		}
 		passwords = append(passwords, RoleChange{"added", "password of " + l.Name})
 	}
@@ -126,8 +127,8 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 	return append(difference(before, after), passwords...), nil
 }
 
-// lacking says who was refused: PostgreSQL says only what.
-func lacking(conn *pgx.Conn, err error) error {
+// explainDenied attributes a permission error to the login. PostgreSQL names only the object.
+func explainDenied(conn *pgx.Conn, err error) error {
 	var refused *pgconn.PgError
 	if errors.As(err, &refused) && refused.Code == "42501" {
 		return fmt.Errorf("this login lacks a privilege: %w", err)
@@ -144,7 +145,7 @@ func lines(ctx context.Context, tx pgx.Tx, sql string, args ...any) ([]string, e
 }
 
 func difference(before, after []string) []RoleChange {
-	changes := []RoleChange{} // [] in JSON
+	changes := []RoleChange{} // encodes as [] in JSON, not null
 	for _, list := range []struct {
 		change     string
 		have, lack []string

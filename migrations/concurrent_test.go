@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// migrator is another process that migrates.
+// migrator is a child process that runs the migrations.
 type migrator struct {
 	cmd *exec.Cmd
 	out strings.Builder
@@ -48,15 +48,15 @@ INSERT INTO leasehold.log VALUES ('ended');`
 const sleepersSQL = `SELECT count(*) FROM pg_stat_activity
  WHERE datname = current_database() AND query LIKE '%pg_sleep(60)%' AND pid <> pg_backend_pid()`
 
-func TestSurvivorsFinishWhenAMigratorIsKilledInTheMiddle(t *testing.T) {
+func TestOtherMigratorsFinishWhenOneIsKilled(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	conn := connect(t, dsn)
 	victim := startMigrator(t, files(map[string]string{"schema/0002_slow.sql": slowMigration}), dsn)
 	eventually(t, "the victim's migration sleeps", func() bool { return query[int](t, conn, sleepersSQL) == 1 })
 
-	// The survivors' text does not sleep, or the test would last a minute; to the database it is
-	// the same version.
+	// The survivors' copy does not sleep, or the test would take a minute. The database sees the
+	// same version number.
 	quick := files(map[string]string{"schema/0002_slow.sql": quickMigration})
 	survivors := []*migrator{startMigrator(t, quick, dsn), startMigrator(t, quick, dsn)}
 	eventually(t, "the survivors wait", func() bool {
@@ -86,7 +86,7 @@ func TestSurvivorsFinishWhenAMigratorIsKilledInTheMiddle(t *testing.T) {
 	noLockLeft(t, conn)
 }
 
-func TestAMigrationWhoseLockSessionEndedIsNotOvertaken(t *testing.T) {
+func TestMigrationRunsOnceWhenItsLockSessionIsTerminated(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	conn := connect(t, dsn)
@@ -95,7 +95,7 @@ func TestAMigrationWhoseLockSessionEndedIsNotOvertaken(t *testing.T) {
 	eventually(t, "the migration sleeps", func() bool {
 		return query[int](t, conn, strings.ReplaceAll(sleepersSQL, "pg_sleep(60)", "pg_sleep(2)")) == 1
 	})
-	// The session that holds the outer lock is ended, as an administrator does who looks for idle
+	// Terminate the session that holds the outer lock, as an administrator might when clearing idle
 	// sessions.
 	mustExec(t, conn, `SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted
 		AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
@@ -104,14 +104,14 @@ func TestAMigrationWhoseLockSessionEndedIsNotOvertaken(t *testing.T) {
 	if err := second.cmd.Wait(); err != nil {
 		t.Fatalf("second migrator: %v: %s", err, second.out.String())
 	}
-	first.cmd.Wait() // it may fail, having lost its lock, or not
+	first.cmd.Wait() // may fail, because it lost its lock
 	if got := query[string](t, conn, "SELECT string_agg(what, ',') FROM leasehold.log"); got != "began,ended" {
 		t.Errorf("migration 2 left %q", got)
 	}
 	noLockLeft(t, conn)
 }
 
-func TestMigratorsThatWaitDoNotBlockAConcurrentIndex(t *testing.T) {
+func TestWaitingMigratorsDoNotBlockAConcurrentIndex(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	fsys := files(map[string]string{
@@ -132,9 +132,9 @@ func TestMigratorsThatWaitDoNotBlockAConcurrentIndex(t *testing.T) {
 	}
 }
 
-func TestMigrationsOfTwoDatabasesMayCollideOnTheirRoles(t *testing.T) {
+func TestUpRetriesARoleConflictWithAnotherDatabase(t *testing.T) {
 	t.Parallel()
-	// Roles belong to the server, and the lock to one database.
+	// Roles are shared by the whole server, but the lock covers only one database.
 	tests := []struct{ name, before, other, roles string }{
 		{
 			name:  "both create a role",
@@ -179,7 +179,7 @@ func TestMigrationsOfTwoDatabasesMayCollideOnTheirRoles(t *testing.T) {
 	}
 }
 
-func TestAStatementWaitsForATableOnlyForAWhile(t *testing.T) {
+func TestUpFailsWithLockTimeoutOnALockedTable(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	up(t, files(nil), dsn)

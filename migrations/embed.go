@@ -1,28 +1,31 @@
-// Package migrations carries the database schema and brings a database up to it.
+// Package migrations embeds the database schema and applies it.
 //
-// What it promises:
+// # Guarantees
 //
-//   - [Up] may be called by any number of processes at once, and any of them may be killed at any
-//     moment: each versioned migration is applied once, the survivors finish, and no lock stays.
-//   - A failed statement undoes its own transaction. Fixing the cause and calling Up again is the
-//     whole repair.
-//   - A database that is already current costs a few reads and takes no lock, so every pod may call
-//     Up at start.
-//   - A database that is newer than this program is left alone: the functions of an older release never
-//     replace those of a newer one.
+//   - Any number of processes may call [Up] at once, and any of them may be killed at any time.
+//     Each versioned migration is applied once, the other processes finish, and no lock remains.
+//   - A failed statement rolls back its transaction. To recover, fix the cause and call Up again.
+//   - On a current database, Up makes a few reads and takes no lock, so every pod may call it at
+//     start-up.
+//   - Up does not change a database that is newer than this program, so older functions never
+//     replace newer ones.
 //   - Up may run under load. It waits at most 100 ms for a table lock, then rolls back and retries.
-//   - Nobody waits for ever: who holds the lock is named when the wait ends.
+//   - The wait for another migration is bounded, and its error names the lock holder.
 //
-// What it does not promise: a way down, or a function's removal when its file goes; both are new
-// migrations. Two builds with the same [Protocol] but different functions overwrite each other's, so
-// a release that changes anything here raises it. Up needs a session of its own from beginning to
-// end: connect to PostgreSQL directly, not through a pooler in transaction mode.
+// # Limitations
+//
+//   - There are no down migrations, and deleting a function's file does not drop the function. Both
+//     need a new migration.
+//   - Two builds with the same [Protocol] overwrite each other's functions, so a release that
+//     changes anything here must raise it.
+//   - Up needs a dedicated session. Connect to PostgreSQL directly, not through a pooler in
+//     transaction mode.
 package migrations
 
 import "embed"
 
-// files holds roles.sql, run first and idempotent; schema, applied once each and in order; and
-// functions, created anew whenever anything changed, in file-name order.
+// files holds three kinds of SQL. roles.sql is idempotent and runs first. Each file in schema is
+// applied once, in order. The files in functions are reinstalled in name order after any change.
 //
 //go:embed roles.sql schema/*.sql functions/*.sql
 var files embed.FS

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 )
 
-// For tests that bring their own files.
+// The exports below let tests run their own migration files.
 const (
 	UpLockID    = int64(upLockID)
 	GooseLockID = int64(gooseLockID)
@@ -19,7 +19,7 @@ func StatusFiles(ctx context.Context, fsys fs.FS, dsn string) (State, error) {
 	return readStatus(ctx, release{fsys, Protocol, MinProtocol}, dsn)
 }
 
-// Release is one that speaks a protocol of its own.
+// Release is a set of migration files with its own protocol numbers.
 type Release struct {
 	Files             fs.FS
 	Protocol, Minimum int64

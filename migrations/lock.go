@@ -10,22 +10,23 @@ import (
 	"github.com/pressly/goose/v3/lock"
 )
 
-// ErrLocked means that another migration of the same database did not end in time. Nothing was
+// ErrLocked means that another migration of the same database did not finish in time. Nothing was
 // changed.
 var ErrLocked = errors.New("another migration holds the lock")
 
-// Two advisory locks, "lease" and "ledge" in ASCII: one for the whole of Up, one for the session in
-// which goose works. Were there only the first and its session ended, by a restart of the server's
-// or by an administrator, then the next migrator would start beside a statement of goose's that
-// still runs.
+// Advisory lock IDs ("lease" and "ledge" in ASCII). The first covers all of Up, and the second is
+// held by goose's own session. If a server restart or an administrator ends the first session, the
+// second lock keeps the next migrator from starting while goose still runs a statement.
 const (
 	upLockID    = 0x6c65617365
 	gooseLockID = 0x6c65646765
 )
 
-// pollingLock is goose's lock: it is tried once a second and never waited for inside the database.
-// A backend that waits for an advisory lock has a snapshot, and CREATE INDEX CONCURRENTLY waits for
-// snapshots: a deadlock. This type adds who held it when the wait ends in vain.
+// pollingLock wraps goose's lock and names the holder when the wait times out.
+//
+// It polls once a second instead of blocking in the database. A backend that blocks on an advisory
+// lock holds a snapshot, and would deadlock with CREATE INDEX CONCURRENTLY, which waits for
+// snapshots.
 type pollingLock struct {
 	lock.SessionLocker
 	id   int64
@@ -57,7 +58,7 @@ func (l pollingLock) SessionLock(ctx context.Context, conn *sql.Conn) error {
 	return fmt.Errorf("take the migration lock: %w", err)
 }
 
-// withLock runs do while conn holds the lock of Up.
+// withLock runs do while conn holds upLockID.
 func withLock(ctx context.Context, conn *sql.Conn, wait time.Duration, do func() error) error {
 	locker, err := newPollingLock(upLockID, wait)
 	if err != nil {
@@ -69,8 +70,7 @@ func withLock(ctx context.Context, conn *sql.Conn, wait time.Duration, do func()
 	defer func() {
 		unlockCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
-		// An unlock that fails is no failure of the migration: the lock ends with the session,
-		// which ends next.
+		// Ignore a failed unlock. The session is about to close, which releases the lock.
 		_ = locker.SessionUnlock(unlockCtx, conn)
 	}()
 	return do()
@@ -85,8 +85,8 @@ SELECT l.pid, coalesce(a.application_name, ''), coalesce(a.usename::text, ''),
    AND ((l.classid::bigint << 32) | l.objid::bigint) = $1
    AND l.pid <> pg_backend_pid()`
 
-// lockHolder names the session that holds the lock, for the person who has to decide whether to end
-// it.
+// lockHolder describes the session that holds the lock, so that an operator can decide whether to
+// terminate it.
 func lockHolder(ctx context.Context, conn *sql.Conn, id int64) (string, bool) {
 	var pid int
 	var application, role, address, state string

@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// Login is a role that a process or a person logs in with.
+// Login is a database role that a process or an operator connects as.
 type Login struct {
 	Name  string
-	Group string // one of Logins: what it may do
-	// Password is set if it is not empty, as a SCRAM verifier: neither the server
-	// nor its log ever sees it.
+	Group string // one of Logins; determines the privileges
+	// Password is set if it is not empty. It is sent as a SCRAM verifier, so the server and its log
+	// never see the plain text.
 	Password string
 }
 
-// loginSettings are a login's own, by its group. A client may change them for its
-// session, so they are no wall: they end what was forgotten or is stuck.
+// loginSettings returns the session defaults for a login in group. They end forgotten or stuck
+// transactions. They are not a security boundary, because a client can override them.
 //
-// Only the roles whose every call is short have a statement_timeout: an operator or
-// a reconciler may acknowledge a failover, which changes every live row, and
-// `leasehold doctor` has a limit of its own. None of them cuts a wait for a
-// standby short, since PostgreSQL stops that clock before the commit.
+// Only groups whose calls are all short get a statement_timeout. An operator or reconciler may
+// acknowledge a failover, which updates every live row, and `leasehold doctor` sets its own limit.
+// The timeouts never interrupt a wait for a standby, because PostgreSQL stops the timer before the
+// commit.
 func loginSettings(group string) [][2]string {
 	if group == "submitter" {
 		return nil // the login also runs the application's own queries
@@ -39,7 +39,7 @@ func loginSettings(group string) [][2]string {
 	return settings
 }
 
-// Unquoted and of one case, so that a name is the same in SQL, a DSN and pg_hba.conf.
+// loginName allows only lower-case names, which are spelled the same in SQL, a DSN and pg_hba.conf.
 var loginName = regexp.MustCompile(`^[a-z_][a-z0-9_-]{0,62}$`)
 
 func (l Login) validate() error {
@@ -74,9 +74,9 @@ func validateLogins(logins []Login) error {
 	return nil
 }
 
-// script makes the login, without its password. It refuses one that could do more
-// than its group: %[1]s is the name quoted, %[2]s the name as a literal, %[3]s the
-// group.
+// script returns SQL that creates the login without a password. The SQL fails if an existing role
+// has more privileges than its group. In the template, %[1]s is the quoted name, %[2]s the name as
+// a literal and %[3]s the group.
 func (l Login) script() string {
 	var sql strings.Builder
 	fmt.Fprintf(&sql, `DO $login$

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
-// Logins are the group roles that a process or a person logs in through.
+// Logins lists the group roles that a login can be a member of, without their leasehold_ prefix.
 func Logins() []string {
 	return []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor", "submitter"}
 }
@@ -22,10 +22,9 @@ const loginNeededSQL = `SELECT NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 
 // -- name: QuoteLogin
 const quoteLoginSQL = `SELECT format('%I LOGIN PASSWORD %L IN ROLE %I', $1::text, $2::text, $3::text)`
 
-// CreateLogins makes a login role prefix+name for each of Logins, a member of
-// that one group role, unless it exists. It is for local clusters, where all
-// share one password; elsewhere logins are the database administrator's. dsn
-// is a superuser's, of a migrated database.
+// CreateLogins creates the login prefix+name for each group in [Logins], unless it exists. All of
+// them share one password, so use it only for local clusters; elsewhere the database administrator
+// creates logins. dsn must connect to a migrated database as a superuser.
 func CreateLogins(ctx context.Context, dsn, prefix, password string) error {
 	conn, err := dbconn.Connect(ctx, dsn)
 	if err != nil {
@@ -51,7 +50,8 @@ func createLogin(ctx context.Context, conn *pgx.Conn, login, group, password str
 		return err
 	}
 	_, err := conn.Exec(ctx, "CREATE ROLE "+rest)
-	// Roles belong to the cluster: another database's start may have been faster.
+	// Roles are shared by the cluster, so the start-up of another database may have just created
+	// it.
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) && (pg.Code == "42710" || pg.Code == "23505") {
 		return nil
@@ -59,8 +59,8 @@ func createLogin(ctx context.Context, conn *pgx.Conn, login, group, password str
 	return err
 }
 
-// CreateDatabase makes a database unless it exists. dsn is a superuser's, of
-// another database.
+// CreateDatabase creates a database unless it exists. dsn must connect to another database as a
+// superuser.
 func CreateDatabase(ctx context.Context, dsn, name string) error {
 	conn, err := dbconn.Connect(ctx, dsn)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A migrator's lock, role and settings are its session's: through a pooler in
-// transaction mode they would be strangers' next.
+// The migrator's lock, role and settings belong to its session. A pooler in transaction mode would
+// pass them on to other clients.
 func TestAMigratorBehindATransactionPoolerIsRefused(t *testing.T) {
 	t.Parallel()
 	p := pgtest.NewPooler(t, pgtest.NewPrivate(t, nil), "exec")

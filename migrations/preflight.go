@@ -151,7 +151,8 @@ func serverFunctions() []serverFunction {
 	}
 }
 
-// Before the owner exists, it will have what PUBLIC has.
+// functionPrivilegeSQL checks the owner's EXECUTE privilege. If the owner does not exist yet, it
+// checks PUBLIC, whose privileges the owner will have.
 const functionPrivilegeSQL = `-- name: FunctionPrivilege
 SELECT pg_is_in_recovery(), g.name, count(p.oid) > 0,
   coalesce(string_agg(p.oid::regprocedure::text, ', ') FILTER (WHERE NOT has_function_privilege(g.name, p.oid, 'EXECUTE')), '')

@@ -8,34 +8,33 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The functions of the database and the programs that call them are never renewed at one
-// moment. Both therefore say which protocol they speak; docs/design/release.md says when these
-// two are raised.
+// SQL functions and the programs that call them are upgraded at different times, so both declare a
+// protocol version. docs/design/release.md says when to raise these constants.
 const (
-	// Protocol is what this program speaks, and the functions that it brings.
+	// Protocol is the version that this program and its embedded functions use.
 	Protocol = 3
-	// MinProtocol is the least that a program must speak to call these functions.
+	// MinProtocol is the oldest version of a program that may call these functions.
 	//
-	// Invariant: it is no more than the release before speaks, whose programs work while
-	// they are replaced.
+	// Invariant: it does not exceed the previous release's Protocol, because that release keeps
+	// running during a rolling upgrade.
 	MinProtocol = 1
 )
 
-// ErrSchemaOld means that the database lacks what this program calls.
+// ErrSchemaOld means that the database lacks tables or functions that this program needs.
 var ErrSchemaOld = errors.New("the database is older than this program: run `leasehold migrate up`")
 
-// ErrProgramOld means that the functions of the database no longer serve this program.
-// Only a newer program helps. It is a protocol.ErrConflict.
-var ErrProgramOld error = refusal("this program is too old for the database: start a newer release")
+// ErrProgramOld means that the database no longer supports this program's protocol. Upgrade the
+// program. The error matches protocol.ErrConflict.
+var ErrProgramOld error = conflictError("this program is too old for the database: start a newer release")
 
-// refusal is a protocol.ErrConflict in words of its own: no run is in question.
-type refusal string
+// conflictError matches protocol.ErrConflict but has its own message, because no run is involved.
+type conflictError string
 
-func (r refusal) Error() string { return string(r) }
+func (r conflictError) Error() string { return string(r) }
 
-func (refusal) Is(target error) bool { return target == protocol.ErrConflict }
+func (conflictError) Is(target error) bool { return target == protocol.ErrConflict }
 
-// release is what a program brings to a database.
+// release is a program's migration files and protocol versions.
 type release struct {
 	files             fs.FS
 	protocol, minimum int64
@@ -43,8 +42,8 @@ type release struct {
 
 func thisRelease() release { return release{files: files, protocol: Protocol, minimum: MinProtocol} }
 
-// Serves says whether the program can work on the database: nil, [ErrSchemaOld] or
-// [ErrProgramOld]. A newer database serves every program that speaks its minimum.
+// Serves returns nil if this program can use the database, and otherwise [ErrSchemaOld] or
+// [ErrProgramOld]. A newer database supports every program at or above its minimum protocol.
 func (s State) Serves() error {
 	switch {
 	case s.Speaks < s.Minimum:

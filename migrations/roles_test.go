@@ -41,7 +41,7 @@ func migrated(t *testing.T) string {
 	return dsn
 }
 
-func TestThePrintedRolesMayBeRunAtAnyTimeAndAgain(t *testing.T) {
+func TestRolesScriptIsIdempotentBeforeAndAfterMigration(t *testing.T) {
 	t.Parallel()
 	logins := []migrations.Login{{Name: "print_worker", Group: "worker"}, {Name: "print-auditor", Group: "auditor", Password: secret}}
 	script, err := migrations.RolesScript(logins)
@@ -66,7 +66,7 @@ func TestThePrintedRolesMayBeRunAtAnyTimeAndAgain(t *testing.T) {
 	}
 }
 
-func TestApplyingRolesSaysWhatItChangedAndTheSecondTimeNothing(t *testing.T) {
+func TestApplyRolesReportsChangesAndIsIdempotent(t *testing.T) {
 	t.Parallel()
 	dsn := migrated(t)
 	root := connect(t, dsn)
@@ -83,7 +83,7 @@ func TestApplyingRolesSaysWhatItChangedAndTheSecondTimeNothing(t *testing.T) {
 		"added setting of apply_operator: idle_in_transaction_session_timeout=10s", "added EXECUTE on leasehold.claim_operations(",
 	} {
 		if !strings.Contains(changed(changes), want) {
-			t.Errorf("%q is not said:\n%s", want, changed(changes))
+			t.Errorf("missing %q:\n%s", want, changed(changes))
 		}
 	}
 	if strings.Contains(changed(changes), "apply_operator: statement_timeout") {
@@ -94,7 +94,7 @@ func TestApplyingRolesSaysWhatItChangedAndTheSecondTimeNothing(t *testing.T) {
 		t.Errorf("the second time: %s, %v", changed(changes), err)
 	}
 
-	// The login is let in by its password alone, and does what its group may.
+	// The login needs its password and has only its group's privileges.
 	if _, err := pgx.Connect(t.Context(), as(t, dsn, "apply_dispatcher", "another password")); err == nil {
 		t.Error("another password was let in")
 	}
@@ -113,7 +113,7 @@ func TestApplyingRolesSaysWhatItChangedAndTheSecondTimeNothing(t *testing.T) {
 	}
 }
 
-func TestARoleThatCannotMakeRolesIsToldWhatItLacks(t *testing.T) {
+func TestApplyRolesNamesMissingPrivileges(t *testing.T) {
 	t.Parallel()
 	dsn := migrated(t)
 	root := connect(t, dsn)
@@ -125,13 +125,13 @@ func TestARoleThatCannotMakeRolesIsToldWhatItLacks(t *testing.T) {
 	_, err := apply()
 	for _, want := range []string{"this login lacks", "CREATEROLE", "ADMIN OPTION on leasehold_worker", "membership in leasehold_owner", "ownership of database "} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q is not said: %v", want, err)
+			t.Errorf("missing %q: %v", want, err)
 		}
 	}
 	if query[bool](t, root, `SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = 'lacking_worker')`) {
 		t.Error("something was changed all the same")
 	}
-	// What it says is enough.
+	// The privileges named in the error are sufficient.
 	mustExec(t, root, `ALTER ROLE lacking CREATEROLE`)
 	mustExec(t, root, `GRANT leasehold_worker, leasehold_owner TO lacking WITH ADMIN OPTION`)
 	mustExec(t, root, fmt.Sprintf(`ALTER DATABASE %s OWNER TO lacking`, root.Config().Database))
@@ -140,7 +140,7 @@ func TestARoleThatCannotMakeRolesIsToldWhatItLacks(t *testing.T) {
 	}
 }
 
-func TestALoginThatCouldDoMoreThanItsRoleIsRefused(t *testing.T) {
+func TestApplyRolesRejectsOverprivilegedAndInvalidLogins(t *testing.T) {
 	t.Parallel()
 	dsn := migrated(t)
 	root := connect(t, dsn)

@@ -16,12 +16,12 @@ const rolesHeader = `-- Leasehold's group roles, schema, grants and logins.
 
 var grantStatement = regexp.MustCompile(`(?ms)^GRANT .*?;`)
 
-// step is a part of the script: what it does, and its SQL.
-type step struct{ does, sql string }
+// step is a titled section of the roles script.
+type step struct{ title, sql string }
 
-// RolesScript is SQL that makes the group roles, the schema, the grants and the
-// logins, to be read and then run by a database administrator. It may be run any
-// number of times, before the first migration too. A login's password is not in it.
+// RolesScript returns SQL that creates the group roles, schema, grants and logins, for a database
+// administrator to review and run. It is idempotent and may run before the first migration. It
+// contains no passwords.
 func RolesScript(logins []Login) (string, error) { return Without{}.RolesScript(logins) }
 
 // RolesScript is like the function [RolesScript], for a server without these features.
@@ -33,7 +33,7 @@ func (w Without) RolesScript(logins []Login) (string, error) {
 	var script strings.Builder
 	script.WriteString(rolesHeader)
 	for _, s := range steps {
-		fmt.Fprintf(&script, "\n-- ## %s\n\n%s", s.does, s.sql)
+		fmt.Fprintf(&script, "\n-- ## %s\n\n%s", s.title, s.sql)
 	}
 	for _, l := range logins {
 		fmt.Fprintf(&script, "-- Set the password in psql: \\password %s\n", l.Name)
@@ -60,9 +60,9 @@ func (w Without) roleSteps(logins []Login) ([]step, error) {
 	return steps, nil
 }
 
-// grantsOf are the grants that the migrations make together with what they are on,
-// for a database where one was revoked by hand. Where this release's functions are
-// not, a migration will make them.
+// grantsOf returns SQL that repeats the GRANT statements of the migrations, to restore any that
+// were revoked manually. The SQL does nothing unless this release's functions are installed; a
+// migration then makes the grants.
 func grantsOf(src source) (string, error) {
 	var grants strings.Builder
 	fmt.Fprintf(&grants, `DO $grants$
@@ -95,17 +95,18 @@ BEGIN
 	return grants.String(), nil
 }
 
-// RoleChange is one difference that ApplyRoles made.
+// RoleChange is one change that ApplyRoles made.
 type RoleChange struct {
 	Change string `json:"change"` // added or removed
 	What   string `json:"what"`
 }
 
-// ApplyRoles runs RolesScript in one transaction, sets the passwords that are given,
-// and says what is different afterwards: repeated, nothing is. dsn is a superuser's,
-// or that of a role with CREATEROLE that owns the database; an error says which
-// privilege it lacks, and then nothing was changed. A password counts as a change
-// whenever it is given, since only a superuser could see that it is the old one.
+// ApplyRoles runs [RolesScript] in one transaction, sets the given passwords and returns the
+// changes. A repeated call changes nothing, except that a given password is always reported,
+// because only a superuser could compare it with the old one.
+//
+// dsn must connect as a superuser, or as the database's owner with CREATEROLE. If a privilege is
+// missing, the error names it and nothing is changed.
 func ApplyRoles(ctx context.Context, dsn string, logins []Login) ([]RoleChange, error) {
 	return Without{}.ApplyRoles(ctx, dsn, logins)
 }

@@ -14,17 +14,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Writer is a role that can write tables of the ledger itself, past the functions and
-// so past every lease. There should be none but the owner and the migrator.
+// Writer is a role that can write Leasehold's tables directly, bypassing the functions and their
+// lease checks. Only the owner and the migrator should be able to.
 type Writer struct {
 	Role  string `json:"role"`
 	Login bool   `json:"login"`
-	// Via is the role that was granted it, or PUBLIC; the role itself, if it was that.
+	// Via is the grantee of the privilege: Role itself, a role that it belongs to, or PUBLIC.
 	Via        string   `json:"via"`
 	Privileges []string `json:"privileges"`
 	Tables     []string `json:"tables"`
-	// Migrator: it is who asks, and writes in order to migrate. That is no excuse for
-	// another program with the same login.
+	// Migrator is true for the caller's own login, which needs write access to migrate. Other
+	// programs must not share that login.
 	Migrator bool `json:"migrator"`
 }
 
@@ -32,12 +32,12 @@ type Writer struct {
 type Session struct {
 	PID         int       `json:"pid"`
 	Role        string    `json:"role"`
-	Application string    `json:"application"` // as it calls itself; ours name their version
+	Application string    `json:"application"` // application_name; Leasehold's includes its version
 	Address     string    `json:"address"`
 	State       string    `json:"state"`
 	Since       time.Time `json:"since"`
-	// As is what Leasehold knows it by: one of our application roles, "writer" (its role
-	// can write tables itself), "superuser" (who can, too), or "" for anybody else.
+	// As classifies the session's role. It is one of Leasehold's application roles, "writer" (can
+	// write tables directly), "superuser", or "" for any other role.
 	As string `json:"as"`
 }
 
@@ -45,20 +45,20 @@ func (s Session) String() string {
 	return fmt.Sprintf("pid %d (role %s, %q from %s, since %s)", s.PID, s.Role, s.Application, s.Address, s.Since.UTC().Format(time.RFC3339))
 }
 
-// Inventory is who writes the ledger of a database today, and how.
+// Inventory lists a database's direct writers and connected clients.
 type Inventory struct {
 	Writers  []Writer  `json:"writers"`
 	Sessions []Session `json:"sessions"`
 }
 
-// ErrOldWriters means that somebody still writes tables of the ledger itself. It is a
-// protocol.ErrConflict.
-var ErrOldWriters error = refusal("tables can still be written directly")
+// ErrOldWriters means that a role or session can still write Leasehold's tables directly. It
+// matches protocol.ErrConflict.
+var ErrOldWriters error = conflictError("tables can still be written directly")
 
-// directWriters are the roles that can write tables of the ledger themselves, over
-// memberships of memberships: whoever may become a role may do what it does. The
-// database's owner is one like any other, since old programs often log in as it. Of
-// superusers no right can be taken away; their sessions are looked at.
+// directWriters is a CTE of the roles that can write Leasehold's tables directly. It follows
+// memberships transitively, because a member can SET ROLE. It includes the database's owner, which
+// old programs often log in as. It excludes superusers, whose access cannot be revoked; their
+// sessions are checked instead.
 const directWriters = `
   WITH RECURSIVE kept AS (
     SELECT c.oid, c.relname::text AS name, c.relacl, c.relowner
@@ -91,7 +91,7 @@ const writersSQL = `-- name: DirectWriters
 ` + directWriters + `
 SELECT role, login, via, privileges, tables, role = session_user::text FROM writers ORDER BY role, via`
 
-// Whoever is connected before a grant is taken away is still what it was.
+// Roles in $1 count as writers too, so that sessions from before a revocation are still found.
 const writingSessionsSQL = `-- name: ClientSessions
 ` + directWriters + `
 SELECT a.pid, coalesce(a.usename, '')::text, coalesce(a.application_name, ''), coalesce(host(a.client_addr), 'local'), coalesce(a.state, ''),
@@ -104,11 +104,10 @@ FROM pg_stat_activity a LEFT JOIN pg_roles r ON r.oid = a.usesysid
 WHERE a.datname = current_database() AND a.backend_type = 'client backend' AND a.pid <> pg_backend_pid()
 ORDER BY a.backend_start, a.pid`
 
-// ReadInventory says who can write the tables of the ledger, and who is connected. It
-// changes nothing and takes no lock. Sessions of others are seen whole by a superuser
-// and by members of leasehold_owner.
+// ReadInventory lists the direct writers and the connected clients. It changes nothing and takes no
+// lock. Only superusers and members of leasehold_owner see all details of other roles' sessions.
 func ReadInventory(ctx context.Context, dsn string) (Inventory, error) {
-	conn, err := migrator(ctx, dsn)
+	conn, err := connectMigrator(ctx, dsn)
 	if err != nil {
 		return Inventory{}, err
 	}
@@ -116,7 +115,7 @@ func ReadInventory(ctx context.Context, dsn string) (Inventory, error) {
 	return inventory(ctx, conn)
 }
 
-func migrator(ctx context.Context, dsn string) (*pgx.Conn, error) {
+func connectMigrator(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	conn, err := dbconn.Connect(ctx, dsn)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
@@ -149,7 +148,7 @@ func writers(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
 	return list, nil
 }
 
-// sessions lists the connected clients; those of the roles in also count as writers.
+// sessions lists the connected clients. Sessions of the roles in also count as writers.
 func sessions(ctx context.Context, conn *pgx.Conn, also []string) ([]Session, error) {
 	if also == nil {
 		also = []string{}
@@ -165,40 +164,39 @@ func sessions(ctx context.Context, conn *pgx.Conn, also []string) ([]Session, er
 	return list, nil
 }
 
-// EnforceOptions says how [Enforce] is done.
+// EnforceOptions configures [Enforce].
 type EnforceOptions struct {
-	// Drain is how long it waits for the sessions of old writers to end; 0: it refuses
-	// at once while there is one.
+	// Drain is how long to wait for the sessions of direct writers to end. With zero, Enforce fails
+	// immediately if there is one.
 	Drain time.Duration
-	// DryRun says what would be done, and does nothing.
+	// DryRun returns the statements without running them.
 	DryRun bool
-	// Except are application names of sessions that could write and are known not to:
-	// monitoring and backups often log in as a superuser.
+	// Except lists the application names of sessions to ignore. Monitoring and backup tools often
+	// log in as a superuser but do not write.
 	Except        []string
 	Actor, Reason string
 }
 
-// Enforced is what was taken away, as the statements that do it.
+// Enforced holds the REVOKE statements of [Enforce].
 type Enforced struct {
 	Statements []string `json:"statements"`
 	DryRun     bool     `json:"dry_run"`
 }
 
-// drainLook is how often [Enforce] looks whether the old writers are gone.
-const drainLook = 200 * time.Millisecond
+// drainPollInterval is how often [Enforce] checks for sessions of direct writers.
+const drainPollInterval = 200 * time.Millisecond
 
-// Enforce makes the functions the only way to write the ledger: it waits until no
-// session of an old writer is alive, and takes away every right to write a table,
-// in one transaction with the audit log's entry. Made again it changes nothing. Then
-// it looks once more: a session that came in between may still be in a statement that
-// began before; it may begin no other.
+// Enforce makes the SQL functions the only way to write Leasehold's tables. It waits until no
+// direct writer is connected, then revokes all write privileges and writes an audit entry in one
+// transaction. It then checks the sessions again, because one that connected in between may still
+// be running a statement, though it cannot start another. Enforce is idempotent.
 //
-// Superusers and the migrator, who is whoever dsn logs in as, keep what they can do. No
-// session of theirs may be alive but this one and those of [EnforceOptions.Except].
+// Superusers and the migrator (the login of dsn) keep their access. They must have no other
+// session, apart from those in [EnforceOptions.Except].
 //
-// The error wraps [ErrOldWriters] while an old writer is connected, and if somebody can
-// write that cannot be taken away here (membership in pg_write_all_data); nothing was
-// changed then.
+// The error wraps [ErrOldWriters] if a direct writer is connected, or if a role has write access
+// that cannot be revoked here (membership in pg_write_all_data). Nothing is revoked if either is
+// found before the commit.
 func Enforce(ctx context.Context, dsn string, o EnforceOptions) (Enforced, error) {
 	if o.Actor == "" || o.Reason == "" {
 		return Enforced{}, fmt.Errorf("%w: actor and reason must be given", protocol.ErrInvalid)
@@ -206,12 +204,12 @@ func Enforce(ctx context.Context, dsn string, o EnforceOptions) (Enforced, error
 	if slices.Contains(o.Except, "") {
 		return Enforced{}, fmt.Errorf("%w: an excepted application name must not be empty", protocol.ErrInvalid)
 	}
-	conn, err := migrator(ctx, dsn)
+	conn, err := connectMigrator(ctx, dsn)
 	if err != nil {
 		return Enforced{}, err
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-	list, err := strangers(ctx, conn)
+	list, err := revocableWriters(ctx, conn)
 	if err != nil {
 		return Enforced{}, err
 	}
@@ -224,27 +222,27 @@ func Enforce(ctx context.Context, dsn string, o EnforceOptions) (Enforced, error
 		roles = append(roles, w.Role)
 	}
 	deadline := time.Now().Add(o.Drain)
-	if err := drained(ctx, conn, roles, o.Except, deadline); err != nil {
+	if err := waitForDrain(ctx, conn, roles, o.Except, deadline); err != nil {
 		return Enforced{}, err
 	}
 	if err := revoke(ctx, conn, done.Statements, o); err != nil {
 		return Enforced{}, err
 	}
-	if err := drained(ctx, conn, roles, o.Except, deadline); err != nil {
+	if err := waitForDrain(ctx, conn, roles, o.Except, deadline); err != nil {
 		return done, fmt.Errorf("write access was revoked, but a running statement may still commit: %w", err)
 	}
 	return done, nil
 }
 
-// strangers are the writers whose right can be taken away: all but the migrator.
-func strangers(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
+// revocableWriters returns all direct writers except the migrator.
+func revocableWriters(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
 	list, err := writers(ctx, conn)
 	return slices.DeleteFunc(list, func(w Writer) bool { return w.Migrator }), err
 }
 
-// drained waits until no session of these roles, or of anybody else who can write, is
-// alive, but for those with a name in except.
-func drained(ctx context.Context, conn *pgx.Conn, roles, except []string, deadline time.Time) error {
+// waitForDrain waits until no superuser, direct writer or one of roles is connected. It ignores
+// sessions whose application name is in except.
+func waitForDrain(ctx context.Context, conn *pgx.Conn, roles, except []string, deadline time.Time) error {
 	for {
 		all, err := sessions(ctx, conn, roles)
 		if err != nil {
@@ -265,23 +263,23 @@ func drained(ctx context.Context, conn *pgx.Conn, roles, except []string, deadli
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the old writers: %w", ctx.Err())
-		case <-time.After(drainLook):
+		case <-time.After(drainPollInterval):
 		}
 	}
 }
 
-// revocations are the statements after which nobody in the list can write. A right on
-// some columns goes with that on the table.
+// revocations returns the statements that revoke the write access in list. Revoking a table
+// privilege also revokes it on the table's columns.
 func revocations(list []Writer) []string {
 	statements := []string{}
 	for _, w := range list {
 		var sql string
 		switch w.Via {
 		case "leasehold_owner":
-			// Cascades to what the role has granted itself by it.
+			// CASCADE also revokes the grants that the role made through this membership.
 			sql = "REVOKE leasehold_owner FROM " + quoted(w.Role) + " CASCADE"
 		case "pg_write_all_data":
-			continue // of every database of the server: not ours to take away
+			continue // applies to every database on the server, so leave it to the administrator
 		default:
 			via := "PUBLIC"
 			if w.Via != via {
@@ -300,8 +298,7 @@ func revocations(list []Writer) []string {
 	return statements
 }
 
-// quoted is a role's or a table's name as SQL has it. What regrole wrote is quoted
-// where it must be.
+// quoted quotes a role or table name, unless regrole has already quoted it.
 func quoted(name string) string {
 	if strings.HasPrefix(name, `"`) {
 		return name
@@ -314,7 +311,7 @@ SELECT leasehold.write_audit($1, 'enforce', NULL, NULL, NULL, $2, jsonb_build_ob
 
 func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceOptions) error {
 	if len(statements) == 0 {
-		left, err := strangers(ctx, conn)
+		left, err := revocableWriters(ctx, conn)
 		if err != nil {
 			return err
 		}
@@ -327,10 +324,10 @@ func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceO
 	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
 	for _, sql := range statements {
 		if _, err := tx.Exec(ctx, sql); err != nil {
-			return fmt.Errorf("%s: %w", sql, lacking(conn, err))
+			return fmt.Errorf("%s: %w", sql, explainDenied(conn, err))
 		}
 	}
-	left, err := strangers(ctx, conn)
+	left, err := revocableWriters(ctx, conn)
 	if err != nil {
 		return err
 	}
@@ -338,7 +335,7 @@ func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceO
 		return err
 	}
 	if _, err := tx.Exec(ctx, auditEnforceSQL, o.Actor, o.Reason, statements, o.Except); err != nil {
-		return fmt.Errorf("write audit entry: %w", lacking(conn, err))
+		return fmt.Errorf("write audit entry: %w", explainDenied(conn, err))
 	}
 	if err := tx.Commit(ctx); err != nil {
 		return fmt.Errorf("enforce: %w: %w", protocol.ErrOutcomeUnknown, err)
@@ -364,11 +361,11 @@ SELECT r.rolsuper, ARRAY(
   WHERE starts_with(g.rolname, 'leasehold_') AND g.rolname <> 'leasehold_owner' AND pg_has_role(r.oid, g.oid, 'MEMBER') ORDER BY 1)
 FROM pg_roles r WHERE r.rolname = $1`
 
-// CheckRollback says whether a program that logs in as login could write the ledger
-// past its functions, if it came back: the roles that it acts as, if it could not. The
-// error wraps [ErrOldWriters] if it could, or protocol.ErrNotFound.
+// CheckRollback checks that a program rolled back to an older version could not write Leasehold's
+// tables directly as login. It returns the login's application roles. The error wraps
+// [ErrOldWriters] if the login has write access, and protocol.ErrNotFound if it does not exist.
 func CheckRollback(ctx context.Context, dsn, login string) (roles []string, err error) {
-	conn, err := migrator(ctx, dsn)
+	conn, err := connectMigrator(ctx, dsn)
 	if err != nil {
 		return nil, err
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// ownServer is a migrated database on a server of the test's own, and a superuser's
-// session in it: what is enforced reaches roles, which belong to a server.
+// ownServer starts a private, migrated server and connects as a superuser. Enforce changes roles,
+// which are shared by the whole server.
 func ownServer(t *testing.T) (dsn string, root *pgx.Conn) {
 	t.Helper()
 	dsn = pgtest.NewPrivate(t, nil).DSN("")
@@ -30,12 +30,12 @@ func ownServer(t *testing.T) (dsn string, root *pgx.Conn) {
 	return dsn, root
 }
 
-// envOldWorker makes the test binary a worker from before Leasehold: its value is a
+// envOldWorker makes the test binary act as a worker that predates Leasehold. Its value is a
 // connection string.
 const envOldWorker = "MIGRATIONS_TEST_OLD_WORKER"
 
-// beOldWorker takes the first run of the queue for each line that it reads, by writing
-// the table itself, and answers with the number of rows or the error's code.
+// beOldWorker deletes one queue row directly for each line of input. It prints the row count or the
+// SQLSTATE.
 func beOldWorker(dsn string) int {
 	ctx := context.Background()
 	config, err := pgx.ParseConfig(dsn)
@@ -66,7 +66,7 @@ func beOldWorker(dsn string) int {
 	return 0
 }
 
-// oldWorker is a process of one.
+// oldWorker is a child process that runs beOldWorker.
 type oldWorker struct {
 	t   *testing.T
 	cmd *exec.Cmd
@@ -108,7 +108,7 @@ func (w *oldWorker) line() string {
 	return w.out.Text()
 }
 
-// writes has it write once, past every function.
+// writes makes the worker write once and returns its output.
 func (w *oldWorker) writes() string {
 	w.t.Helper()
 	if _, err := fmt.Fprintln(w.in, "write"); err != nil {
@@ -118,11 +118,11 @@ func (w *oldWorker) writes() string {
 }
 
 func (w *oldWorker) stop() {
-	_ = w.in.Close() // a second time there is nothing to close
+	_ = w.in.Close() // stop may be called twice
 	_ = w.cmd.Wait()
 }
 
-// queued makes runs that wait in the queue.
+// queued creates n queued runs.
 func queued(t *testing.T, conn *pgx.Conn, n int) {
 	t.Helper()
 	mustExec(t, conn, fmt.Sprintf(`SELECT FROM leasehold.create_tasks(
@@ -134,7 +134,7 @@ func queued(t *testing.T, conn *pgx.Conn, n int) {
 
 var enforced = migrations.EnforceOptions{Actor: "ada", Reason: "the old workers are stopped", Except: []string{"the test"}}
 
-func TestAnOldWorkerThatWritesTablesItselfIsFoundRefusedAndCutOff(t *testing.T) {
+func TestEnforceWaitsForADirectWriterAndRevokesItsAccess(t *testing.T) {
 	t.Parallel()
 	dsn, root := ownServer(t)
 	queued(t, root, 3)
@@ -147,7 +147,7 @@ func TestAnOldWorkerThatWritesTablesItselfIsFoundRefusedAndCutOff(t *testing.T) 
 		t.Fatalf("the old worker took %s", got)
 	}
 
-	// It is found, with the way in which it can write.
+	// The inventory lists the worker and the source of its privilege.
 	list, err := migrations.ReadInventory(t.Context(), dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -165,10 +165,10 @@ func TestAnOldWorkerThatWritesTablesItselfIsFoundRefusedAndCutOff(t *testing.T) 
 		t.Errorf("sessions: %+v", list.Sessions)
 	}
 	if _, err := migrations.CheckRollback(t.Context(), dsn, "old_worker"); !errors.Is(err, migrations.ErrOldWriters) || !strings.Contains(err.Error(), "DELETE, UPDATE run_queue (by old_app)") {
-		t.Errorf("may it come back: %v", err)
+		t.Errorf("CheckRollback before Enforce: %v", err)
 	}
 
-	// While it is alive, nothing is enforced, and it is named.
+	// While the worker is connected, Enforce fails and names it.
 	dry := enforced
 	dry.DryRun = true
 	if would, err := migrations.Enforce(t.Context(), dsn, dry); err != nil || len(would.Statements) != 1 {
@@ -181,7 +181,7 @@ func TestAnOldWorkerThatWritesTablesItselfIsFoundRefusedAndCutOff(t *testing.T) 
 		t.Fatalf("after a refusal, the old worker took %s", got)
 	}
 
-	// It is waited for, and what comes later with its credentials is cut off.
+	// With Drain, Enforce waits for the worker. Later sessions of its login cannot write.
 	patient := enforced
 	patient.Drain = 30 * time.Second
 	type outcome struct {
@@ -211,18 +211,16 @@ func TestAnOldWorkerThatWritesTablesItselfIsFoundRefusedAndCutOff(t *testing.T) 
 		!strings.HasPrefix(audit, "ada enforce REVOKE INSERT") {
 		t.Errorf("audit log: %q, %v", audit, err)
 	}
-	// Again, with the late one still connected: there is nothing to take away.
+	// A second call has nothing to revoke, although the late worker is still connected.
 	if again, err := migrations.Enforce(t.Context(), dsn, enforced); err != nil || len(again.Statements) != 0 {
 		t.Errorf("again: %+v, %v", again, err)
 	}
 	if roles, err := migrations.CheckRollback(t.Context(), dsn, "old_worker"); err != nil || len(roles) != 0 {
-		t.Errorf("what is cut off may come back: %v, %v", roles, err)
+		t.Errorf("CheckRollback after Enforce: %v, %v", roles, err)
 	}
 }
 
-// A session that began with the right keeps it for no statement after the revocation,
-// however long its connection lives.
-func TestASessionLosesItsRightWithTheRevocation(t *testing.T) {
+func TestRevocationAppliesToOpenSessions(t *testing.T) {
 	t.Parallel()
 	dsn, root := ownServer(t)
 	mustExec(t, root, `CREATE ROLE lasting_worker LOGIN PASSWORD 'old'`)
@@ -240,9 +238,9 @@ func TestASessionLosesItsRightWithTheRevocation(t *testing.T) {
 	}
 }
 
-// Old programs often log in as the owner of their database, which is the migrator's
-// right as well, or as a superuser.
-func TestAnOldWorkerThatOwnsTheDatabaseOrTheServerIsNoMigrator(t *testing.T) {
+// Old programs often log in as a superuser or as the database's owner, which has the migrator's
+// privileges.
+func TestEnforceTreatsOwnerAndSuperuserSessionsAsWriters(t *testing.T) {
 	t.Parallel()
 	dsn, root := ownServer(t)
 	mustExec(t, root, `CREATE ROLE app LOGIN PASSWORD 'old' IN ROLE leasehold_owner`)
@@ -270,7 +268,7 @@ func TestAnOldWorkerThatOwnsTheDatabaseOrTheServerIsNoMigrator(t *testing.T) {
 			t.Errorf("%s enforced beside it: %v", who, err)
 		}
 		if _, err := migrations.CheckRollback(t.Context(), dsn, "app"); !errors.Is(err, migrations.ErrOldWriters) {
-			t.Errorf("%s lets it come back: %v", who, err)
+			t.Errorf("CheckRollback as %s: %v", who, err)
 		}
 	}
 	if err := old.Close(t.Context()); err != nil {
@@ -279,7 +277,7 @@ func TestAnOldWorkerThatOwnsTheDatabaseOrTheServerIsNoMigrator(t *testing.T) {
 	patient := enforced
 	patient.Drain = 30 * time.Second
 	if done, err := migrations.Enforce(t.Context(), asApp, patient); err != nil || len(done.Statements) != 0 {
-		t.Errorf("the migrator took from itself: %+v, %v", done, err)
+		t.Errorf("the migrator revoked its own access: %+v, %v", done, err)
 	}
 	alone := enforced
 	alone.Except = nil
@@ -290,11 +288,11 @@ func TestAnOldWorkerThatOwnsTheDatabaseOrTheServerIsNoMigrator(t *testing.T) {
 		t.Errorf("a superuser left the owner its right: %+v, %v", done, err)
 	}
 	if _, err := migrations.CheckRollback(t.Context(), dsn, "app"); err != nil {
-		t.Errorf("what is cut off may come back: %v", err)
+		t.Errorf("CheckRollback after Enforce: %v", err)
 	}
 }
 
-func TestEachWayToWriteATableIsFoundAndTakenAwayOrNamed(t *testing.T) {
+func TestEnforceRevokesOrReportsEveryKindOfWriteGrant(t *testing.T) {
 	t.Parallel()
 	dsn, root := ownServer(t)
 	for _, role := range []string{"by_grant", "by_column", "by_owner", "by_everybody", "no_writer", "granter", "granted"} {
@@ -332,7 +330,7 @@ func TestEachWayToWriteATableIsFoundAndTakenAwayOrNamed(t *testing.T) {
 	if got := look(); len(got) != 0 {
 		t.Errorf("after it was enforced: %v", got)
 	}
-	// What the whole server grants is named, and nothing else is changed by halves.
+	// A server-wide grant is reported, and the other revocations are rolled back.
 	mustExec(t, root, `GRANT pg_write_all_data TO by_everybody`)
 	mustExec(t, root, `GRANT INSERT ON leasehold.run_waits TO by_grant`)
 	if _, err := migrations.Enforce(t.Context(), dsn, enforced); !errors.Is(err, migrations.ErrOldWriters) || !strings.Contains(err.Error(), "by_everybody (by pg_write_all_data)") {
@@ -344,10 +342,10 @@ func TestEachWayToWriteATableIsFoundAndTakenAwayOrNamed(t *testing.T) {
 	mustExec(t, root, `REVOKE pg_write_all_data FROM by_everybody`)
 	mustExec(t, root, `GRANT DELETE ON leasehold.run_queue TO PUBLIC`)
 	if got := look(); got["no_writer"] != "PUBLIC" {
-		t.Errorf("what everybody may do: %v", got)
+		t.Errorf("writers after a grant to PUBLIC: %v", got)
 	}
 	if _, err := migrations.Enforce(t.Context(), dsn, enforced); err != nil || len(look()) != 0 {
-		t.Errorf("after everybody's was taken away: %v, %v", ways, err)
+		t.Errorf("after revoking from PUBLIC: %v, %v", ways, err)
 	}
 	if _, err := migrations.Enforce(t.Context(), dsn, migrations.EnforceOptions{Actor: "ada"}); !errors.Is(err, protocol.ErrInvalid) {
 		t.Errorf("without a reason: %v", err)

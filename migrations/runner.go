@@ -12,15 +12,15 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// owner owns every object and cannot log in; the migrator becomes it.
+// owner is the no-login role that owns every object. The migrator assumes it with SET ROLE.
 const owner = "leasehold_owner"
 
-// Options of [Up]. The zero value is for a pod's start.
+// Options configures [Up]. The zero value suits a call at start-up.
 type Options struct {
-	// Wait bounds the wait for another migration, and the retries of each step whose tables are
-	// in use. Zero: five minutes.
+	// Wait bounds the wait for another migration, and the retries of each step whose tables are in
+	// use. The default is five minutes.
 	Wait time.Duration
-	// Log receives what happens. Nil: nothing.
+	// Log receives progress messages. If it is nil, they are discarded.
 	Log *slog.Logger
 	// Repair reinstalls roles, functions and triggers even if their recorded version is current.
 	// It does nothing on a database that a newer release has migrated.
@@ -33,8 +33,8 @@ type Options struct {
 type Report struct {
 	From, To  int64 // newest applied version before and after
 	Applied   []Applied
-	Functions bool // roles and functions were created anew
-	// Newer: a later release has migrated this database, so nothing was done.
+	Functions bool // roles and functions were reinstalled
+	// Newer is true if a later release has migrated this database, so nothing was done.
 	Newer bool
 }
 
@@ -52,14 +52,14 @@ func Up(ctx context.Context, dsn string, opts Options) (Report, error) {
 	return up(ctx, thisRelease(), dsn, opts)
 }
 
-func up(ctx context.Context, brings release, dsn string, opts Options) (_ Report, err error) {
+func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, err error) {
 	if opts.Wait <= 0 {
 		opts.Wait = 5 * time.Minute
 	}
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	want, err := readSource(brings)
+	want, err := readSource(rel)
 	if err != nil {
 		return Report{}, err
 	}
@@ -108,7 +108,7 @@ func withContextError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-// run is one Up under the lock.
+// run is one call of Up while it holds the lock.
 type run struct {
 	want source
 	dsn  string
@@ -116,7 +116,8 @@ type run struct {
 	opts Options
 }
 
-// all reads the status again, since whoever had the lock before has probably done the work.
+// all runs every step. It rereads the status first, because the previous lock holder has probably
+// done the work.
 func (r run) all(ctx context.Context) (Report, error) {
 	before, err := statusOn(ctx, r.conn, r.want)
 	if err != nil {
@@ -171,8 +172,7 @@ func (r run) roles(ctx context.Context) error {
 	})
 }
 
-// schema applies the versioned migrations, each in a transaction of its own with its row in the
-// version table.
+// schema applies the versioned migrations. Each commits together with its row in the version table.
 func (r run) schema(ctx context.Context) (_ []Applied, err error) {
 	db, err := openSessions(r.dsn, owner)
 	if err != nil {
@@ -200,7 +200,7 @@ func (r run) schema(ctx context.Context) (_ []Applied, err error) {
 	err = r.retryOnContention(ctx, func() error {
 		done, err := provider.Up(ctx)
 		if partial, ok := errors.AsType[*goose.PartialError](err); ok {
-			// Its own text says the number of the migration that failed and not the file.
+			// goose's message gives only the version number, so name the file.
 			done, err = partial.Applied, fmt.Errorf("run schema/%s: %w", partial.Failed.Source.Path, partial.Err)
 		}
 		results = append(results, done...)
@@ -227,22 +227,22 @@ ON CONFLICT (one) DO UPDATE
 const grantVersionsSQL = `-- name: GrantVersions
 GRANT SELECT ON leasehold.schema_version TO PUBLIC`
 
-// functions creates all functions in one transaction with their digest: a reader sees the old set
-// or the new one.
+// functions installs all functions and their digest in one transaction, so callers see either the
+// old set or the new one.
 func (r run) functions(ctx context.Context, schemaVersion int64) error {
 	return r.transaction(ctx, func(conn *pgx.Conn) error {
 		if err := asOwner(ctx, conn, r.want.functions...); err != nil {
 			return err
 		}
-		// The two version tables are for every program's readiness check. USAGE on the schema decides
-		// who PUBLIC is.
+		// Every program reads the two version tables for its readiness check. USAGE on the schema
+		// limits the grant to Leasehold's roles.
 		if _, err := conn.Exec(ctx, grantVersionsSQL); err != nil {
 			return fmt.Errorf("grant on the version table: %w", err)
 		}
 		if _, err := conn.Exec(ctx, saveDigestSQL, r.want.digest, schemaVersion, r.want.protocol, r.want.minimum); err != nil {
 			return fmt.Errorf("save digest of functions: %w", err)
 		}
-		// Last, because their table locks are held until the commit.
+		// Apply triggers last, because their table locks are held until the commit.
 		return applyTriggers(ctx, conn, r.want.triggers)
 	})
 }

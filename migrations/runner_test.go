@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-func TestAnEmptyDatabaseIsBroughtUpToDate(t *testing.T) {
+func TestUpMigratesAnEmptyDatabase(t *testing.T) {
 	t.Parallel()
 	dsn, fsys := database(t), files(nil)
 	before, err := migrations.StatusFiles(t.Context(), fsys, dsn)
@@ -48,7 +48,7 @@ func TestAnEmptyDatabaseIsBroughtUpToDate(t *testing.T) {
 	noLockLeft(t, conn)
 }
 
-func TestLookingAtTheStatusChangesNothing(t *testing.T) {
+func TestStatusChangesNothing(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	if _, err := migrations.StatusFiles(t.Context(), files(nil), dsn); err != nil {
@@ -59,13 +59,13 @@ func TestLookingAtTheStatusChangesNothing(t *testing.T) {
 	}
 }
 
-func TestACurrentDatabaseIsRecognisedWithoutTheLock(t *testing.T) {
+func TestUpTakesNoLockOnACurrentDatabase(t *testing.T) {
 	t.Parallel()
 	dsn, fsys := database(t), files(nil)
 	up(t, fsys, dsn)
 	holder := connect(t, dsn)
 	mustExec(t, holder, "SELECT pg_advisory_lock($1), pg_advisory_lock($2)", migrations.UpLockID, migrations.GooseLockID)
-	// Were a lock needed, this would wait for the holder and fail.
+	// If Up needed a lock, it would wait for the holder and fail.
 	report, err := migrations.UpFiles(t.Context(), fsys, dsn, migrations.Options{Wait: time.Second})
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func TestACurrentDatabaseIsRecognisedWithoutTheLock(t *testing.T) {
 	}
 }
 
-func TestFunctionsAreCreatedAnewOnlyWhenSomethingChanged(t *testing.T) {
+func TestUpReinstallsFunctionsOnlyAfterAChange(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	conn := connect(t, dsn)
@@ -110,7 +110,7 @@ func TestFunctionsAreCreatedAnewOnlyWhenSomethingChanged(t *testing.T) {
 	}
 }
 
-func TestAFailedStepUndoesItselfAndIsRepairedByTheNextCall(t *testing.T) {
+func TestFailedStepRollsBackAndTheNextUpSucceeds(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, file, sql, want, code string
@@ -141,7 +141,7 @@ func TestAFailedStepUndoesItselfAndIsRepairedByTheNextCall(t *testing.T) {
 	}
 }
 
-func TestTheWaitForAnotherMigrationEndsAndNamesIt(t *testing.T) {
+func TestLockWaitTimesOutAndNamesTheHolder(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]int64{"in Up": migrations.UpLockID, "in goose": migrations.GooseLockID} {
 		t.Run(name, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestTheWaitForAnotherMigrationEndsAndNamesIt(t *testing.T) {
 			if !errors.Is(err, migrations.ErrLocked) || !strings.Contains(err.Error(), "a forgotten terminal") {
 				t.Errorf("got %v", err)
 			}
-			// Not a deadline: one that passes during a dial may be reported as the socket's own timeout.
+			// Cancel instead of setting a deadline, which a dial may report as a socket timeout.
 			ctx, cancel := context.WithCancel(t.Context())
 			defer time.AfterFunc(300*time.Millisecond, cancel).Stop()
 			if _, err := migrations.UpFiles(ctx, files(nil), dsn, migrations.Options{}); !errors.Is(err, context.Canceled) {
@@ -185,8 +185,8 @@ func TestTheFunctionsOfANewerReleaseAreNotReplaced(t *testing.T) {
 	}
 }
 
-// Pods of two releases run side by side, and any of them may start again meanwhile.
-func TestNewerFunctionsServeOlderProgramsDownToTheirMinimum(t *testing.T) {
+// During a rolling upgrade, pods of two releases run together and any of them may restart.
+func TestNewerDatabaseSupportsProgramsDownToMinProtocol(t *testing.T) {
 	t.Parallel()
 	dsn := database(t)
 	conn := connect(t, dsn)
@@ -197,7 +197,7 @@ func TestNewerFunctionsServeOlderProgramsDownToTheirMinimum(t *testing.T) {
 	}
 	for _, step := range []struct {
 		migrates int64
-		// What a program of each release hears.
+		// serves is the expected result of Serves for each program's protocol.
 		serves map[int64]error
 	}{
 		{1, map[int64]error{1: nil, 2: migrations.ErrSchemaOld, 3: migrations.ErrSchemaOld}},
@@ -218,7 +218,7 @@ func TestNewerFunctionsServeOlderProgramsDownToTheirMinimum(t *testing.T) {
 			if protocol >= step.migrates {
 				continue
 			}
-			// An older release puts nothing back.
+			// An older release does not reinstall its functions.
 			report, err := releases[protocol].Up(t.Context(), dsn)
 			if !errors.Is(err, want) || !report.Newer || report.Functions {
 				t.Errorf("release %d migrates after %d: %+v, %v", protocol, step.migrates, report, err)
@@ -232,7 +232,7 @@ func TestNewerFunctionsServeOlderProgramsDownToTheirMinimum(t *testing.T) {
 
 func TestTheRealMigrationsApplyForASuperuserAndForAnOrdinaryMigrator(t *testing.T) {
 	t.Parallel()
-	// A server without roles, as a hosting company hands it over.
+	// Start with a server without Leasehold's roles, like a new managed instance.
 	server, err := pgtest.StartServer(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +247,7 @@ func TestTheRealMigrationsApplyForASuperuserAndForAnOrdinaryMigrator(t *testing.
 	mustExec(t, admin, "GRANT pg_signal_backend, pg_read_all_stats TO migrator WITH ADMIN OPTION")
 	mustExec(t, admin, "CREATE DATABASE hosted OWNER migrator")
 	mustExec(t, admin, "CREATE DATABASE own")
-	// The ordinary migrator goes first, so that it has to make the roles.
+	// The ordinary migrator goes first, so that it has to create the roles.
 	for _, dsn := range []string{server.DSN("hosted", "migrator"), server.DSN("own", localpg.Superuser)} {
 		report, err := migrations.Up(t.Context(), dsn, migrations.Options{})
 		if err != nil {

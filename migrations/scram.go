@@ -13,11 +13,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// scramRounds is PostgreSQL's own number (scram_iterations).
+// scramRounds is PostgreSQL's default scram_iterations.
 const scramRounds = 4096
 
-// checkPassword allows printable ASCII alone: clients prepare other characters in
-// different ways before they hash them.
+// checkPassword allows only printable ASCII, because clients normalize other characters differently
+// before hashing.
 func checkPassword(password string) error {
 	if len(password) < 12 || len(password) > 256 {
 		return errors.New("a password must have 12 to 256 characters")
@@ -30,7 +30,7 @@ func checkPassword(password string) error {
 	return nil
 }
 
-// scramVerifier is what PostgreSQL stores of a password (RFC 5803).
+// scramVerifier returns the form in which PostgreSQL stores a password (RFC 5803).
 func scramVerifier(password string) (string, error) {
 	salt := make([]byte, 16)
 	_, _ = rand.Read(salt) // never fails

@@ -18,12 +18,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// ErrPooled means that a migrator's connection string leads to a pooler in transaction mode. A
-// migration needs a session of its own: its lock, its role and its settings would stay with a server
-// process that the next transaction may not meet, and others may. It is a protocol.ErrInvalid.
+// ErrPooled means that the migrator's connection string points to a pooler in transaction mode. A
+// migration needs a dedicated session: a pooler could run its next transaction on another backend,
+// and give its lock, role and settings to other clients. The error matches protocol.ErrInvalid.
 var ErrPooled = fmt.Errorf("%w: database.roles.migrator", protocol.ErrInvalid)
 
-// refusePooler comes before anything that a session keeps.
+// refusePooler returns ErrPooled for a pooled connection. Call it before setting any session state.
 func refusePooler(ctx context.Context, conn *pgx.Conn) error {
 	config := conn.Config()
 	lent, err := pooling.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) { return dbconn.ConnectConfig(ctx, config) })
@@ -33,9 +33,9 @@ func refusePooler(ctx context.Context, conn *pgx.Conn) error {
 	return fmt.Errorf("%w: the server is a pooler in transaction mode: connect directly to PostgreSQL", ErrPooled)
 }
 
-// openSessions prepares connections for a migration. role, when given, is taken on by each.
+// openSessions opens connections for a migration. If role is not empty, each runs SET ROLE.
 func openSessions(dsn, role string) (*sql.DB, error) {
-	config, err := named(dsn)
+	config, err := parseWithAppName(dsn)
 	if err != nil {
 		return nil, err
 	}
@@ -49,10 +49,9 @@ func openSessions(dsn, role string) (*sql.DB, error) {
 	})), nil
 }
 
-// openReading prepares connections that leave nothing behind in a session: a look at the schema may
-// come through any pooler.
+// openReading opens connections that keep no session state, so that reads work through any pooler.
 func openReading(dsn string) (*sql.DB, error) {
-	config, err := named(dsn)
+	config, err := parseWithAppName(dsn)
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +71,8 @@ func (c redactingConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return conn, dbconn.Redact(err)
 }
 
-// named is a connection string whose session says who it is.
-func named(dsn string) (*pgx.ConnConfig, error) {
+// parseWithAppName parses dsn and sets a default application_name.
+func parseWithAppName(dsn string) (*pgx.ConnConfig, error) {
 	config, err := dbconn.Parse(dsn)
 	if err != nil {
 		return nil, err
@@ -83,7 +82,7 @@ func named(dsn string) (*pgx.ConnConfig, error) {
 		if err != nil {
 			host = "unknown host"
 		}
-		// Whoever waits for this session's lock reports this name.
+		// A migrator that waits for this session's lock reports this name.
 		config.RuntimeParams["application_name"] = fmt.Sprintf("leasehold migrate %.30s %d", host, os.Getpid())
 	}
 	return config, nil
@@ -97,12 +96,12 @@ SELECT set_config('lock_timeout', '10s', false),
        set_config('default_transaction_isolation', 'read committed', false),
        set_config('TimeZone', 'UTC', false)`
 
-// prepareSession sets what makes a migration safe to leave.
+// prepareSession sets the timeouts that make an unattended migration safe:
 //
-// lock_timeout: a DDL statement that waits for a table behind one long transaction makes everybody
-// else wait behind itself; [Up] retries, and shortens the limit further.
-// idle_in_transaction_session_timeout: the same, for a migrator that was frozen in the middle.
-// idle_session_timeout: the session with the lock is idle while another one works.
+//   - lock_timeout, because other queries queue behind a DDL statement that waits for a long
+//     transaction. [Up] shortens it further and retries.
+//   - idle_in_transaction_session_timeout, because a frozen migrator blocks them in the same way.
+//   - no idle_session_timeout, because the session with the lock is idle while another one works.
 func prepareSession(ctx context.Context, conn *pgx.Conn, role string) error {
 	if err := refusePooler(ctx, conn); err != nil {
 		return err
@@ -110,9 +109,8 @@ func prepareSession(ctx context.Context, conn *pgx.Conn, role string) error {
 	if _, err := conn.Exec(ctx, prepareSessionSQL); err != nil {
 		return fmt.Errorf("prepare session: %w", err)
 	}
-	// A backend whose client was killed notices only when it next talks to it, which during a long
-	// statement may be hours away, with the lock held all the while. Servers on some systems cannot
-	// look; they stay slow then.
+	// Without this setting, a backend notices a killed client only after its statement, and may
+	// hold the lock for hours. Ignore the error from platforms that do not support it.
 	_, _ = conn.Exec(ctx, "SET client_connection_check_interval = '1s'")
 	if role == "" {
 		return nil
@@ -123,8 +121,8 @@ func prepareSession(ctx context.Context, conn *pgx.Conn, role string) error {
 	return nil
 }
 
-// onSession lends the driver's connection below a database/sql one: only it runs a file of several
-// statements and says where in the file an error is.
+// onSession calls do with the pgx connection underneath conn. Only pgx can run a multi-statement
+// file and report the position of an error.
 func onSession(ctx context.Context, conn *sql.Conn, do func(context.Context, *pgx.Conn) error) error {
 	return conn.Raw(func(raw any) error {
 		std, ok := raw.(*stdlib.Conn)
@@ -135,8 +133,7 @@ func onSession(ctx context.Context, conn *sql.Conn, do func(context.Context, *pg
 	})
 }
 
-// runScript executes a whole file in the transaction of conn, or in one of its own when there is
-// none.
+// runScript executes a file in conn's transaction, or in an implicit one if none is open.
 func runScript(ctx context.Context, conn *pgx.Conn, s script) error {
 	_, err := conn.PgConn().Exec(ctx, s.text).ReadAll()
 	if err == nil {

@@ -19,12 +19,12 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// envMigrator makes the test binary a program that migrates: its value is a directory of
-// migrations, its argument a connection string.
+// envMigrator makes the test binary act as a migrator. Its value is a directory of migrations, and
+// the first argument is a connection string.
 const envMigrator = "MIGRATIONS_TEST_DIR"
 
-// cluster is a server of this package's own, since roles belong to a server and these tests make
-// and collide on them.
+// cluster is this package's private server. The tests create and conflict on roles, which are
+// shared by the whole server.
 var cluster *localpg.Cluster
 
 func TestMain(m *testing.M) {
@@ -63,7 +63,7 @@ func beMigrator(dir, dsn string) int {
 
 var databases atomic.Int64
 
-// database makes an empty database and returns a superuser's connection string.
+// database creates an empty database and returns a superuser's connection string.
 func database(t *testing.T) string {
 	t.Helper()
 	name := fmt.Sprintf("empty_%d", databases.Add(1))
@@ -109,7 +109,7 @@ END $$;
 CREATE SCHEMA IF NOT EXISTS leasehold AUTHORIZATION leasehold_owner;
 `
 
-// files builds a small set of migrations around the usual roles.
+// files returns a minimal set of migrations, with more added to it.
 func files(more map[string]string) fstest.MapFS {
 	all := fstest.MapFS{
 		"roles.sql":                  text(usualRoles),
@@ -133,7 +133,7 @@ func up(t *testing.T, fsys fs.FS, dsn string) migrations.Report {
 	return report
 }
 
-// eventually waits for a condition that another session brings about.
+// eventually waits up to 30 seconds for holds to return true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -148,8 +148,8 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// noLockLeft waits until the database has no advisory lock: a session that closed a moment ago may
-// still have a backend.
+// noLockLeft waits until the database has no advisory lock. A backend can briefly outlive its
+// closed session.
 func noLockLeft(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	eventually(t, "no advisory lock is left", func() bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// source is what the program wants the database to be.
+// source is the desired state of the database, read from the migration files.
 type source struct {
 	schema   fs.FS
 	versions []version // ascending, never empty
@@ -90,7 +90,7 @@ func readScript(fsys fs.FS, name string) (script, error) {
 	return script{name: name, text: string(text)}, nil
 }
 
-// Digest identifies the embedded schema, functions and roles: two programs with the same digest
+// Digest identifies the embedded schema, functions and roles. Two programs with the same digest
 // build the same database.
 func Digest() (string, error) {
 	s, err := readSource(thisRelease())

@@ -14,15 +14,15 @@ type State struct {
 	Version int64
 	// Target is the newest migration that this program knows.
 	Target int64
-	// Speaks is the protocol of this program.
+	// Speaks is this program's protocol version.
 	Speaks int64
-	// Protocol is that of the database's functions, 0 without any that fit its tables.
+	// Protocol is the version of the database's functions, or 0 if none match its schema.
 	Protocol int64
-	// Minimum is the least that a program must speak to call them.
+	// Minimum is the oldest protocol that the database's functions support.
 	Minimum int64
-	// Migrations are those that this program knows, in order.
+	// Migrations lists the migrations that this program knows, in order.
 	Migrations []Migration
-	// FunctionsCurrent says that roles and functions are those of this program.
+	// FunctionsCurrent is true if the installed roles and functions match this program's.
 	FunctionsCurrent bool
 }
 
@@ -33,12 +33,12 @@ type Migration struct {
 	AppliedAt time.Time // zero while pending
 }
 
-// Current says that Up has nothing to do.
+// Current reports whether Up has nothing to do.
 func (s State) Current() bool {
 	return s.FunctionsCurrent && s.Version == s.Target && s.Pending() == 0
 }
 
-// Newer says that a later release has migrated the database, which Up then leaves alone.
+// Newer reports whether a later release has migrated the database. Up then changes nothing.
 func (s State) Newer() bool { return s.Version > s.Target || s.Protocol > s.Speaks }
 
 // Pending counts the migrations that Up would apply.
@@ -52,7 +52,7 @@ func (s State) Pending() int {
 	return pending
 }
 
-// Target is the newest migration that this program knows.
+// Target returns the version of the newest migration that this program knows.
 func Target() (int64, error) {
 	s, err := readSource(thisRelease())
 	if err != nil {
@@ -61,8 +61,8 @@ func Target() (int64, error) {
 	return s.target(), nil
 }
 
-// Status reads the state of the database. It changes nothing and takes no lock; every role of
-// Leasehold's may call it.
+// Status reads the state of the database. It changes nothing and takes no lock. Any of Leasehold's
+// roles may call it.
 func Status(ctx context.Context, dsn string) (State, error) {
 	return readStatus(ctx, thisRelease(), dsn)
 }
@@ -123,7 +123,8 @@ func statusOn(ctx context.Context, conn *sql.Conn, want source) (State, error) {
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return State{}, fmt.Errorf("read digest of functions: %w", err)
 	}
-	// Functions made for another schema may not fit the tables, even when their text is the same.
+	// Functions installed for another schema version may not fit the tables, even if their text is
+	// the same.
 	if at == status.Version {
 		status.Protocol = speaks
 		status.FunctionsCurrent = err == nil && digest == want.digest

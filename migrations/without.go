@@ -44,7 +44,7 @@ func (w Without) flags() string {
 	return "--without-" + strings.Join(w.names(), " --without-")
 }
 
-// apply adapts the scripts. The digest stays, because every program can use every variant.
+// apply adapts the scripts. The digest is unchanged, because every program can use every variant.
 func (w Without) apply(s source) source {
 	if w.WAL {
 		s.schema = schemaWithoutWAL{s.schema}
@@ -62,7 +62,8 @@ const disabledFeaturesSQL = `-- name: DisabledFeatures
 CREATE OR REPLACE FUNCTION leasehold.disabled_features() RETURNS text[]
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT '{%s}'::text[] $$`
 
-// The catalogue needs no privilege. There is no row before the first installation.
+// installedWithoutSQL reads the catalogue, which needs no privilege. It returns no row before the
+// first installation.
 const installedWithoutSQL = `-- name: InstalledWithout
 SELECT bool_or(p.proname = 'disabled_features' AND p.prosrc ~ '\mwal\M'),
        bool_or(p.proname = 'disabled_features' AND p.prosrc ~ '\mwatchdog\M')

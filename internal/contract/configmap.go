@@ -61,7 +61,8 @@ func (c *ConfigMap) exchange(ctx context.Context, b store.Beat) (store.Beat, err
 		case err == nil:
 			return b, nil
 		case !errors.Is(err, configmap.ErrConflict):
-			// Read back once: an incarnation that was reserved unnoticed would block the database.
+			// The update may have been applied, so read back once. An incarnation that was reserved
+			// without the caller knowing would block the database.
 			failed = err
 		}
 	}

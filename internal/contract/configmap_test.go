@@ -38,9 +38,9 @@ func TestConfigMapOnlyMovesForward(t *testing.T) {
 		writers.Go(func() { advance(t, configMap(api), store.Beat{Incarnation: 1, Number: 9 - i}) })
 	}
 	writers.Wait()
-	next, water, err := contract.Reserve(w, 1)
-	if err != nil || next != 2 || water.Number != 9 || water.TopEpoch != 9 {
-		t.Errorf("reserved %d after %+v, %v", next, water, err)
+	next, highWater, err := contract.Reserve(w, 1)
+	if err != nil || next != 2 || highWater.Number != 9 || highWater.TopEpoch != 9 {
+		t.Errorf("reserved %d after %+v, %v", next, highWater, err)
 	}
 	if kept := advance(t, w, store.Beat{Incarnation: 1, Number: 1000}); kept.Incarnation != 2 {
 		t.Errorf("an old primary stored %+v", kept)

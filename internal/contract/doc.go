@@ -1,16 +1,15 @@
-// Package contract keeps an eye on the database: whether it is the server that the
-// ledger lives on, whether it may be written, and whether it still has what was
-// acknowledged.
+// Package contract monitors the database's identity, writability and durability. It detects
+// failovers, restores and lost commits.
 //
-// Every process has a [Watcher]: about once a second it looks at the contract and,
-// if there is one, at the witness, says on /readyz and in the metrics what is
-// wrong, and has its store refuse databases of an earlier life. A reconciler also
-// has a [Keeper]: it beats, tells the witness of every acknowledged beat, lets a
-// server that was only restarted go on, closes the gate of an old primary that came
-// back, and, where the configuration asks for it, acknowledges a failover that lost
-// nothing.
+// Every process runs a [Watcher]. About once a second, it polls the database and the witness, if
+// one is configured. It reports problems through /readyz and metrics, and makes the store reject
+// databases of an earlier incarnation.
 //
-// It does not decide whether anything is written: the database's gate does, in
-// every function, whether or not a process of this kind is alive. It does not fence
-// the old primary: that is the business of whoever runs the servers.
+// A reconciler also runs a [Keeper]. It commits heartbeats and records each acknowledged one in the
+// witness. It reopens the gate after a plain restart, and closes the gate of an old primary that
+// comes back. If configured to, it acknowledges a failover that lost no data.
+//
+// The package does not authorize writes. Every SQL function checks the gate itself, even when no
+// Watcher or Keeper is running. It does not fence the old primary either; the database's
+// administrator must do that.
 package contract

@@ -11,33 +11,33 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Keeper beats, and sees to what needs no person.
+// Keeper commits database heartbeats and handles the identity changes that need no operator.
 type Keeper struct {
 	*Watcher
 
-	// water is the newest acknowledged beat that this process knows of, by its own or
-	// by the witness. Only Run touches it.
-	water store.Beat
-	// proven is the date of the newest beat of its own that was acknowledged, as long
-	// as no later one was left in doubt.
-	proven time.Time
-	beats  int64
-	told   string // what was last said about reopening
-	// closed is the incarnation for which the gate of what is there was closed.
+	// highWater is the newest acknowledged heartbeat, from this process or from the witness. Only
+	// Run accesses it.
+	highWater store.Beat
+	// proven is the time of this process's newest acknowledged heartbeat. It is zero after an
+	// unconfirmed commit.
+	proven     time.Time
+	beats      int64
+	lastLogged string // the last result of ReopenAfterRestart that was logged
+	// closed is the incarnation for which an old primary's gate was last closed.
 	closed protocol.Incarnation
 }
 
-// NewKeeper returns a keeper that has done nothing yet.
+// NewKeeper returns a Keeper. Call [Keeper.Run] to start it.
 func NewKeeper(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Keeper {
 	w := NewWatcher(cfg, st, log, hooks)
 	w.link = newLink(cfg.Witness, 2*cfg.Interval, log) // it also writes, so it polls more often
 	return &Keeper{Watcher: w}
 }
 
-// measureEvery is how many beats pass between two looks at all live leases.
+// measureEvery is the number of heartbeats between two scans of all live leases.
 const measureEvery = 10
 
-// Run looks and beats until ctx ends.
+// Run polls the contract and commits heartbeats until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	if k.cfg.Witness == nil {
 		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file or witness_configmap)")
@@ -47,7 +47,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		if k.hooks.Beat != nil {
 			k.hooks.Beat(LoopWatch)
 		}
-		if !k.pass(ctx) {
+		if !k.runOnce(ctx) {
 			k.link.finish()
 		}
 		sleep(ctx, backoff.Spread(k.cfg.Interval))
@@ -55,19 +55,19 @@ func (k *Keeper) Run(ctx context.Context) error {
 	return nil
 }
 
-// pass reports whether it committed a heartbeat.
-func (k *Keeper) pass(ctx context.Context) bool {
-	r := k.look(ctx)
+// runOnce reports whether it committed a heartbeat.
+func (k *Keeper) runOnce(ctx context.Context) bool {
+	r := k.poll(ctx)
 	if ctx.Err() != nil || r.Broken[BrokenUnreachable] != "" || r.Broken[BrokenReadOnly] != "" {
 		return false
 	}
 	if k.cfg.Witness != nil {
-		// What cannot be read is not nothing: no reopening without it.
+		// An unreadable witness must not count as empty, so do not reopen the gate.
 		if r.Broken[BrokenWitness] != "" {
 			return false
 		}
-		if water, err := k.link.Read(); err == nil && newer(water, k.water) {
-			k.water = water
+		if highWater, err := k.link.Read(); err == nil && newer(highWater, k.highWater) {
+			k.highWater = highWater
 		}
 	}
 	switch {
@@ -81,15 +81,15 @@ func (k *Keeper) pass(ctx context.Context) bool {
 	return false
 }
 
-// beat commits one beat and tells the witness of it.
+// beat commits one heartbeat and records it in the witness.
 func (k *Keeper) beat(ctx context.Context) bool {
-	k.told = ""
+	k.lastLogged = ""
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
 	k.beats++
 	b, err := k.store.Beat(call, k.proven, k.cfg.Durability, k.beats%measureEvery == 1)
 	if err != nil {
-		// Whatever is in the row now, nobody has seen it confirmed.
+		// The commit is unconfirmed, so the heartbeat now in the row proves nothing.
 		k.proven = time.Time{}
 		if ctx.Err() == nil {
 			k.log.WarnContext(ctx, "database heartbeat was not acknowledged", "error", err)
@@ -97,8 +97,8 @@ func (k *Keeper) beat(ctx context.Context) bool {
 		return false
 	}
 	k.proven = b.At
-	if newer(b, k.water) {
-		k.water = b
+	if newer(b, k.highWater) {
+		k.highWater = b
 	}
 	if k.hooks.Beaten != nil {
 		k.hooks.Beaten(b)
@@ -115,67 +115,67 @@ func (k *Keeper) beat(ctx context.Context) bool {
 	return true
 }
 
-// supersede closes the gate of an old primary, for those who do not know of the new
-// one. This process does not use it anyhow.
+// supersede closes the gate of an old primary. This protects processes that have not seen the new
+// incarnation; this process already rejects the old one.
 func (k *Keeper) supersede(ctx context.Context, r Report) {
-	if k.closed == k.water.Incarnation {
+	if k.closed == k.highWater.Incarnation {
 		return
 	}
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
-	closed, err := k.store.SupersedeGate(call, k.water.Incarnation)
+	closed, err := k.store.SupersedeGate(call, k.highWater.Incarnation)
 	if err != nil {
 		k.log.WarnContext(ctx, "failed to close the gate of an old primary", "error", err)
 		return
 	}
-	k.closed = k.water.Incarnation
+	k.closed = k.highWater.Incarnation
 	if closed {
-		k.log.ErrorContext(ctx, "closed the gate of an old primary", "witness", k.water.Incarnation, "detail", r.Broken[BrokenSuperseded])
+		k.log.ErrorContext(ctx, "closed the gate of an old primary", "witness", k.highWater.Incarnation, "detail", r.Broken[BrokenSuperseded])
 	}
 }
 
-// reopen lets a server go on that was only restarted, and, by policy, one that
-// took another's place and lost nothing.
+// reopen opens the gate after a plain restart. With ReopenLossless, it also acknowledges a failover
+// that lost no data.
 func (k *Keeper) reopen(ctx context.Context, r Report) {
 	if k.cfg.Witness != nil {
-		water, err := k.link.confirm(ctx)
-		if err != nil { // the mirror or the next look logs it
+		highWater, err := k.link.confirm(ctx)
+		if err != nil { // the mirror or the next poll logs it
 			return
 		}
-		if !newer(k.water, water) {
-			k.water = water
+		if !newer(k.highWater, highWater) {
+			k.highWater = highWater
 		}
 	}
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
-	water := k.water
-	if water.System != r.Contract.Live.System {
-		water.LSN = "0/0" // the witness keeps the previous system's position until the first heartbeat
+	highWater := k.highWater
+	if highWater.System != r.Contract.Live.System {
+		highWater.LSN = "0/0" // the witness keeps the previous system's position until the first heartbeat
 	}
-	answer, err := k.store.ReopenAfterRestart(call, water)
+	result, err := k.store.ReopenAfterRestart(call, highWater)
 	switch {
 	case err != nil:
 		k.log.WarnContext(ctx, "failed to reopen the gate", "error", err)
 		return
-	case answer == store.Reopened:
+	case result == store.Reopened:
 		k.log.InfoContext(ctx, "reopened the gate after a database restart", "incarnation", r.Contract.Incarnation)
 		return
-	case answer == store.ReopenNeedless:
+	case result == store.ReopenNeedless:
 		return
 	}
-	loss := Missing(r.Contract, k.water)
+	loss := Missing(r.Contract, k.highWater)
 	// Acknowledging opens the gate, which must not undo an operator's restriction. A drained
 	// gate was closed for this switchover.
 	restricted := r.Contract.State != "open" && !r.Contract.Drained
-	if answer != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
-		if answer != store.Reopening(k.told) {
-			k.told = string(answer)
+	if result != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
+		if result != store.Reopening(k.lastLogged) {
+			k.lastLogged = string(result)
 			k.log.ErrorContext(ctx, "database identity changed: writes are blocked until an operator acknowledges it (leasehold failover status)",
-				"answer", answer, "difference", r.Contract.Difference, "gate", r.Contract.State, "loss", loss.Verdict, "why", loss.Why)
+				"answer", result, "difference", r.Contract.Difference, "gate", r.Contract.State, "loss", loss.Verdict, "why", loss.Why)
 		}
 		return
 	}
-	if r.Contract.Stuck { // the look has said so
+	if r.Contract.Stuck { // poll has already logged it
 		return
 	}
 	if err := k.cfg.Fenced(ctx); err != nil {
@@ -185,18 +185,18 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	k.acknowledge(ctx, r, loss)
 }
 
-// acknowledgeLimit is as long as the loop may stand still before its process counts as
-// stuck: all live runs get a new term.
+// acknowledgeLimit bounds the acknowledgement, which raises the epoch of every live run. A longer
+// stall would fail the process's liveness check.
 const acknowledgeLimit = 2 * time.Minute
 
 func (k *Keeper) acknowledge(ctx context.Context, r Report, loss Loss) {
-	next, water, err := succeed(k.cfg.Witness, r.Contract.Incarnation, k.water)
+	next, highWater, err := reserveSuccessor(k.cfg.Witness, r.Contract.Incarnation, k.highWater)
 	if err == nil {
 		call, stop := context.WithTimeout(ctx, acknowledgeLimit)
 		defer stop()
 		var done store.Acknowledged
 		done, err = k.store.AcknowledgeFailover(call, store.Acknowledgement{
-			Seen: r.Contract.Incarnation, Next: next, Water: water,
+			Seen: r.Contract.Incarnation, Next: next, Water: highWater,
 			By: store.Actor{Name: "contract", Reason: "contract.reopen is lossless: " + loss.Why},
 		})
 		if err == nil {

@@ -8,74 +8,74 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Loss compares a database with what the witness saw acknowledged.
+// Loss describes how far a database is behind the witness.
 type Loss struct {
 	// Verdict is one of the constants below.
 	Verdict string `json:"verdict"`
-	// Why says what the verdict rests on.
+	// Why explains the verdict.
 	Why string `json:"why"`
-	// Beats is how many acknowledged beats are missing; about two a second are made.
+	// Beats is the number of missing acknowledged heartbeats. There are about two per second.
 	Beats int64 `json:"beats"`
-	// Bytes is how much of the acknowledged log is missing, other databases' included.
+	// Bytes is the amount of missing acknowledged WAL, including that of other databases.
 	Bytes int64 `json:"bytes"`
 }
 
-// The verdicts.
+// Values of [Loss.Verdict].
 const (
-	// LossNone: what was acknowledged is here.
+	// LossNone means that all acknowledged commits are present.
 	LossNone = "none"
-	// LossPossible: nothing shows that anything is missing, and nothing that it is not.
+	// LossPossible means that loss can be neither proved nor ruled out.
 	LossPossible = "possible"
-	// LossCertain: acknowledged commits are missing.
+	// LossCertain means that acknowledged commits are missing.
 	LossCertain = "certain"
 )
 
-// Missing judges what a database lacks of the history that water ends. That it has
-// the newest acknowledged beat shows that nothing is missing only if nothing can
-// have been acknowledged afterwards and be gone: because a standby had to have it
-// first, or because the gate was closed and nothing was under way by then.
-func Missing(c store.Contract, water store.Beat) Loss {
-	if water.Number == 0 {
+// Missing compares a database with highWater, the newest acknowledged heartbeat.
+//
+// Finding that heartbeat rules out loss only if no later commit can be missing. That holds if
+// commits waited for a standby, or if the gate was closed and drained.
+func Missing(c store.Contract, highWater store.Beat) Loss {
+	if highWater.Number == 0 {
 		return Loss{Verdict: LossPossible, Why: "no witness has recorded the database's progress"}
 	}
-	l := Loss{Beats: max(water.Number-c.Beat.Number, 0)}
+	l := Loss{Beats: max(highWater.Number-c.Beat.Number, 0)}
 	here := c.LSN
-	if c.Live.Timeline != water.Timeline && c.Replayed != "" {
-		here = c.Replayed // what follows is of this server's own making
+	if c.Live.Timeline != highWater.Timeline && c.Replayed != "" {
+		here = c.Replayed // this server wrote any later WAL itself
 	}
 	// A dump or pg_upgrade starts another system, whose WAL positions are unrelated.
-	sameSystem := c.Live.System == water.System
+	sameSystem := c.Live.System == highWater.System
 	if sameSystem {
-		l.Bytes = max(Position(water.LSN)-Position(here), 0)
+		l.Bytes = max(Position(highWater.LSN)-Position(here), 0)
 	}
 	switch {
-	case l.Beats > 0 && (!sameSystem || Position(water.LSN) == 0):
+	case l.Beats > 0 && (!sameSystem || Position(highWater.LSN) == 0):
 		l.Verdict = LossCertain
-		l.Why = fmt.Sprintf("heartbeat %d was acknowledged, but this database ends with heartbeat %d", water.Number, c.Beat.Number)
+		l.Why = fmt.Sprintf("heartbeat %d was acknowledged, but this database ends with heartbeat %d", highWater.Number, c.Beat.Number)
 	case l.Beats > 0 || l.Bytes > 0:
 		l.Verdict = LossCertain
 		l.Why = fmt.Sprintf("heartbeat %d was acknowledged at %s, but this database ends with heartbeat %d at %s",
-			water.Number, water.LSN, c.Beat.Number, here)
-	case c.Beat.Number == water.Number && c.Beat.Nonce != water.Nonce:
-		l.Verdict, l.Why = LossCertain, fmt.Sprintf("heartbeat %d differs from the acknowledged one: the database has diverged", water.Number)
-	case water.Lagging:
+			highWater.Number, highWater.LSN, c.Beat.Number, here)
+	case c.Beat.Number == highWater.Number && c.Beat.Nonce != highWater.Nonce:
+		l.Verdict, l.Why = LossCertain, fmt.Sprintf("heartbeat %d differs from the acknowledged one: the database has diverged", highWater.Number)
+	case highWater.Lagging:
 		l.Verdict = LossPossible
-		l.Why = fmt.Sprintf("heartbeat %d is present, but no reconciler has confirmed that it was the last: later ones may be missing", water.Number)
+		l.Why = fmt.Sprintf("heartbeat %d is present, but no reconciler has confirmed that it was the last: later ones may be missing", highWater.Number)
 	case c.Drained:
-		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and drained, and the last acknowledged heartbeat (%d) is present", water.Number)
+		l.Verdict, l.Why = LossNone, fmt.Sprintf("the gate was closed and drained, and the last acknowledged heartbeat (%d) is present", highWater.Number)
 	case !sameSystem:
 		l.Verdict = LossPossible
-		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but the gate was not drained before this copy was made: later commits may be missing", water.Number)
+		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but the gate was not drained before this copy was made: later commits may be missing", highWater.Number)
 	case c.Durability == store.DurabilitySynchronous:
-		l.Verdict, l.Why = LossNone, fmt.Sprintf("commits waited for a standby, and the last acknowledged heartbeat (%d) is present", water.Number)
+		l.Verdict, l.Why = LossNone, fmt.Sprintf("commits waited for a standby, and the last acknowledged heartbeat (%d) is present", highWater.Number)
 	default:
 		l.Verdict = LossPossible
-		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but commits did not wait for a standby: later commits may be missing", water.Number)
+		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but commits did not wait for a standby: later commits may be missing", highWater.Number)
 	}
 	return l
 }
 
-// Position reads a place in the log, such as 16/B374D848; 0 if it is none.
+// Position parses an LSN such as 16/B374D848. It returns 0 for invalid input.
 func Position(lsn string) int64 {
 	high, low, ok := strings.Cut(lsn, "/")
 	if !ok {

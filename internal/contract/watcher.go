@@ -13,59 +13,59 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Config says what the contract asks for.
+// Config configures a [Watcher] or [Keeper].
 type Config struct {
-	// Durability that this process relies on.
+	// Durability is the level that this process requires.
 	Durability store.Durability
-	// Witness; nil: nobody outside the database remembers anything.
+	// Witness is nil if none is configured.
 	Witness Witness
-	// Interval between two looks, and between two beats.
+	// Interval is the time between polls, and between heartbeats.
 	Interval time.Duration
-	// Timeout of one look or beat.
+	// Timeout bounds one poll or heartbeat.
 	Timeout time.Duration
-	// ReopenLossless has a reconciler acknowledge a failover by itself that has lost
-	// nothing, once Fenced has shown that the old primary cannot be written.
+	// ReopenLossless makes a Keeper acknowledge a failover that lost no data, once Fenced succeeds.
 	ReopenLossless bool
-	// Fenced proves it; only with ReopenLossless. An error means that it is not proven.
+	// Fenced returns nil if the old primary is proven to accept no writes. It is used only with
+	// ReopenLossless.
 	Fenced func(ctx context.Context) error
 }
 
-// The ways in which a contract can be broken, as metrics name them.
+// Reasons for a broken contract. They are also metric label values.
 const (
-	BrokenUnreachable = "unreachable" // the database does not answer
-	BrokenReadOnly    = "read_only"   // it is a standby, or writes are off
-	BrokenIdentity    = "identity"    // it is not the server that the gate knows
-	BrokenSuperseded  = "superseded"  // the ledger has lived on elsewhere
-	BrokenGate        = "gate"        // an operator closed it
-	BrokenDurability  = "durability"  // commits may be lost with this server
-	BrokenWitness     = "witness"     // it cannot be read or written
+	BrokenUnreachable = "unreachable" // the database does not respond
+	BrokenReadOnly    = "read_only"   // the server is a standby or read-only
+	BrokenIdentity    = "identity"    // the server is not the one recorded in the gate
+	BrokenSuperseded  = "superseded"  // a later incarnation exists on another server
+	BrokenGate        = "gate"        // an operator restricted the gate
+	BrokenDurability  = "durability"  // losing this server may lose commits
+	BrokenWitness     = "witness"     // the witness cannot be read or written
 )
 
-// Stuck is said of a server whose commits wait for a standby that is not there.
+// Stuck is the message for a server whose commits wait for a missing standby.
 const Stuck = "commits wait for a standby (synchronous_standby_names), but none is connected: add a standby or clear that setting"
 
-// Reasons are all of them.
+// Reasons lists all reasons for a broken contract.
 func Reasons() []string {
 	return []string{
 		BrokenUnreachable, BrokenReadOnly, BrokenIdentity, BrokenSuperseded, BrokenGate, BrokenDurability, BrokenWitness,
 	}
 }
 
-// Report is what one look came to.
+// Report is the result of one poll.
 type Report struct {
 	Contract store.Contract
-	// Broken has the reasons that hold, with words for a person.
+	// Broken maps each reason that applies to a message for the operator.
 	Broken map[string]string
 }
 
-// Hooks let a process count. Every field may be nil.
+// Hooks are callbacks for liveness and metrics. Any of them may be nil.
 type Hooks struct {
 	Beat   func(loop string)
 	Looked func(Report)
 	Beaten func(store.Beat)
 }
 
-// Watcher looks at the contract.
+// Watcher polls the database contract.
 type Watcher struct {
 	cfg   Config
 	store Store
@@ -77,50 +77,49 @@ type Watcher struct {
 	last *Report
 }
 
-// Store is what a watcher and a keeper ask of the database; *store.Store is one.
+// Store is the part of *store.Store that a Watcher and a Keeper use.
 type Store interface {
 	Contract(ctx context.Context) (store.Contract, error)
 	RefuseBelow(i protocol.Incarnation)
 	Beat(ctx context.Context, proven time.Time, d store.Durability, measure bool) (store.Beat, error)
-	ReopenAfterRestart(ctx context.Context, water store.Beat) (store.Reopening, error)
+	ReopenAfterRestart(ctx context.Context, highWater store.Beat) (store.Reopening, error)
 	SupersedeGate(ctx context.Context, seen protocol.Incarnation) (bool, error)
 	AcknowledgeFailover(ctx context.Context, a store.Acknowledgement) (store.Acknowledged, error)
 }
 
-// NewWatcher returns a watcher that has not looked yet.
+// NewWatcher returns a Watcher. It is not ready until [Watcher.Run] has polled once.
 func NewWatcher(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Watcher {
 	return &Watcher{cfg: cfg, store: st, link: newLink(cfg.Witness, 4*cfg.Interval, log), log: log, hooks: hooks}
 }
 
-// LoopWatch is the name that a watcher beats with.
+// LoopWatch is the loop name that is passed to [Hooks.Beat].
 const LoopWatch = "watch contract"
 
-// Run looks again and again until ctx ends.
+// Run polls the contract until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
 	defer w.link.start(ctx)()
 	for ctx.Err() == nil {
 		if w.hooks.Beat != nil {
 			w.hooks.Beat(LoopWatch)
 		}
-		w.look(ctx)
+		w.poll(ctx)
 		sleep(ctx, backoff.Spread(w.cfg.Interval))
 	}
 	return nil
 }
 
-func (w *Watcher) look(ctx context.Context) Report {
+func (w *Watcher) poll(ctx context.Context) Report {
 	call, stop := context.WithTimeout(ctx, w.cfg.Timeout)
 	defer stop()
 	r := Report{Broken: map[string]string{}}
-	var water store.Beat
+	var highWater store.Beat
 	var err error
 	if w.cfg.Witness != nil {
-		if water, err = w.link.Read(); err != nil {
+		if highWater, err = w.link.Read(); err != nil {
 			r.Broken[BrokenWitness] = err.Error()
 		}
-		// Before the database is asked: a connection to an old primary is not used
-		// even for that.
-		w.store.RefuseBelow(water.Incarnation)
+		// Do this first, so that even the query below does not use a connection to an old primary.
+		w.store.RefuseBelow(highWater.Incarnation)
 	}
 	r.Contract, err = w.store.Contract(call)
 	switch {
@@ -129,25 +128,25 @@ func (w *Watcher) look(ctx context.Context) Report {
 	case err != nil:
 		r.Broken[BrokenUnreachable] = err.Error()
 	default:
-		judge(r, w.cfg, water)
+		findViolations(r, w.cfg, highWater)
 	}
 	if ctx.Err() != nil {
 		return r
 	}
-	w.keep(ctx, r)
+	w.record(ctx, r)
 	return r
 }
 
-// judge fills in what is broken of a contract that could be read.
-func judge(r Report, cfg Config, water store.Beat) {
+// findViolations fills r.Broken from r.Contract.
+func findViolations(r Report, cfg Config, highWater store.Beat) {
 	c := r.Contract
 	switch {
 	case c.Standby:
 		r.Broken[BrokenReadOnly] = "this server is a standby"
 	case c.ReadOnly:
 		r.Broken[BrokenReadOnly] = "this server is read-only (default_transaction_read_only)"
-	case water.Incarnation > c.Incarnation:
-		r.Broken[BrokenSuperseded] = fmt.Sprintf("incarnation %d has been seen, but this database is at %d", water.Incarnation, c.Incarnation)
+	case highWater.Incarnation > c.Incarnation:
+		r.Broken[BrokenSuperseded] = fmt.Sprintf("incarnation %d has been seen, but this database is at %d", highWater.Incarnation, c.Incarnation)
 	case c.Difference != "":
 		r.Broken[BrokenIdentity] = c.Difference + ": see `leasehold failover status`"
 	case c.State != "open":
@@ -164,8 +163,8 @@ func judge(r Report, cfg Config, water store.Beat) {
 	}
 }
 
-// keep remembers a report, and logs what has changed.
-func (w *Watcher) keep(ctx context.Context, r Report) {
+// record stores the report and logs changes since the previous one.
+func (w *Watcher) record(ctx context.Context, r Report) {
 	w.mu.Lock()
 	before := w.last
 	w.last = &r
@@ -187,15 +186,15 @@ func (w *Watcher) keep(ctx context.Context, r Report) {
 	}
 }
 
-var errNotLooked = errors.New("the database contract has not been checked yet")
+var errNotPolled = errors.New("the database contract has not been checked yet")
 
-// Ready reports what is broken, or nil. Work that goes on without dispatching is
-// ready: the gate set to no_dispatch breaks nothing.
+// Ready returns the first violation of the contract, or nil. A gate in no_dispatch counts as ready,
+// because runs can still make progress.
 func (w *Watcher) Ready(context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.last == nil {
-		return errNotLooked
+		return errNotPolled
 	}
 	for _, reason := range Reasons() {
 		if reason == BrokenGate && w.last.Contract.State == "no_dispatch" {

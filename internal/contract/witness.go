@@ -13,30 +13,29 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Witness keeps, outside the database, the newest beat that the database has
-// acknowledged. It only ever moves forward: by incarnation, then by beat.
+// Witness stores the newest acknowledged heartbeat outside the database. It never moves backward.
+// Heartbeats are ordered by incarnation, then by number.
 type Witness interface {
-	// Read returns the newest beat; a zero one if there has been none.
+	// Read returns the stored heartbeat, or the zero value if there is none.
 	Read() (store.Beat, error)
-	// Advance keeps b, durably, unless it has something newer; then it returns that.
+	// Advance durably stores b, unless the stored heartbeat is newer. It returns the newer one.
 	Advance(b store.Beat) (store.Beat, error)
 }
 
-// File is a witness in one file. Processes on several machines need one that they
-// share, with locks that hold between machines (NFSv4, a cluster file system). Its
-// methods are safe for concurrent use, between processes too.
+// File is a witness stored in a file. Processes on several machines need a shared file system with
+// working locks, such as NFSv4 or a cluster file system. It is safe for concurrent use, also by
+// several processes.
 type File struct{ path string }
 
-// NewFile returns the witness in the file of that path; it is made with the first
-// beat, and its folder must exist.
+// NewFile returns a witness at path. The first heartbeat creates the file. Its directory must
+// exist.
 func NewFile(path string) *File { return &File{path} }
 
 // Read implements Witness.
 func (f *File) Read() (store.Beat, error) {
 	content, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		// A folder that is not there is a file system that is not mounted, and not a
-		// new witness.
+		// A missing directory means an unmounted file system, not an empty witness.
 		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
 			return store.Beat{}, fmt.Errorf("read witness: %w", err)
 		}
@@ -52,14 +51,14 @@ func (f *File) Read() (store.Beat, error) {
 	return b, nil
 }
 
-// Advance implements Witness. A lock beside the file makes it compare and swap; a
-// reader sees the old content or the new.
+// Advance implements Witness. A lock file makes the comparison and the write atomic. Readers see
+// either the old or the new content.
 func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
 	lock, err := os.OpenFile(f.path+".lock", os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return store.Beat{}, fmt.Errorf("lock witness: %w", err)
 	}
-	defer lock.Close() // and the lock with it
+	defer lock.Close() // also releases the lock
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return store.Beat{}, fmt.Errorf("lock witness: %w", err)
 	}
@@ -81,7 +80,7 @@ func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
 	return b, nil
 }
 
-// replace writes a file that is there in full, or not at all, after a power cut.
+// replace writes a file atomically. A power failure cannot leave partial content.
 func replace(path string, content []byte) error {
 	draft, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -94,7 +93,7 @@ func replace(path string, content []byte) error {
 	return os.Rename(path+".new", path)
 }
 
-// newer reports whether a is past b.
+// newer reports whether a is later than b.
 func newer(a, b store.Beat) bool {
 	if a.Incarnation != b.Incarnation {
 		return a.Incarnation > b.Incarnation
@@ -102,44 +101,43 @@ func newer(a, b store.Beat) bool {
 	return a.Number > b.Number
 }
 
-// Reserve has the witness say the next incarnation before the database does: from
-// then on no process uses a database of an earlier one. It returns the new
-// incarnation, and the newest beat of the history that ends. Without a witness it
-// is the one after seen.
+// Reserve records the next incarnation in the witness before the database adopts it. From then on,
+// no process uses a database of an earlier incarnation. It returns the new incarnation and the last
+// heartbeat of the old one. Without a witness, it returns seen + 1.
 func Reserve(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.Beat, error) {
 	if w == nil {
 		return seen + 1, store.Beat{}, nil
 	}
-	water, err := w.Read()
+	highWater, err := w.Read()
 	if err != nil {
 		return 0, store.Beat{}, err
 	}
-	return reserve(w, water, max(seen, water.Incarnation)+1)
+	return reserve(w, highWater, max(seen, highWater.Incarnation)+1)
 }
 
-// succeed is Reserve for reconcilers, of which several see the same failover: none
-// takes the ledger from another. Those that ask at once get the same incarnation, and
-// the database takes one of them. A later one would make what the first has just
-// reopened an old primary to everybody. judged is the heartbeat that ruled out loss.
-func succeed(w Witness, seen protocol.Incarnation, judged store.Beat) (protocol.Incarnation, store.Beat, error) {
+// reserveSuccessor is Reserve for reconcilers, several of which may see the same failover.
+// Concurrent callers get the same incarnation, and the database accepts one of them. A later caller
+// gets ErrConflict: a higher incarnation would make every process treat the reopened database as an
+// old primary. judged is the heartbeat that ruled out loss.
+func reserveSuccessor(w Witness, seen protocol.Incarnation, judged store.Beat) (protocol.Incarnation, store.Beat, error) {
 	if w == nil {
 		return Reserve(nil, seen)
 	}
-	water, err := w.Read()
+	highWater, err := w.Read()
 	if err != nil {
 		return 0, store.Beat{}, err
 	}
-	if water.Incarnation > seen {
-		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness is already at %d", seen, protocol.ErrConflict, water.Incarnation)
+	if highWater.Incarnation > seen {
+		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness is already at %d", seen, protocol.ErrConflict, highWater.Incarnation)
 	}
-	if newer(water, judged) {
+	if newer(highWater, judged) {
 		return 0, store.Beat{}, fmt.Errorf("advance from incarnation %d: %w: the witness has a later heartbeat", seen, protocol.ErrConflict)
 	}
-	return reserve(w, water, seen+1)
+	return reserve(w, highWater, seen+1)
 }
 
-func reserve(w Witness, water store.Beat, next protocol.Incarnation) (protocol.Incarnation, store.Beat, error) {
-	b := water
+func reserve(w Witness, highWater store.Beat, next protocol.Incarnation) (protocol.Incarnation, store.Beat, error) {
+	b := highWater
 	b.Incarnation = next
 	kept, err := w.Advance(b)
 	if err != nil {
@@ -148,5 +146,5 @@ func reserve(w Witness, water store.Beat, next protocol.Incarnation) (protocol.I
 	if kept.Incarnation != next {
 		return 0, store.Beat{}, fmt.Errorf("reserve incarnation %d: %w: the witness is already at %d", next, protocol.ErrConflict, kept.Incarnation)
 	}
-	return next, water, nil
+	return next, highWater, nil
 }

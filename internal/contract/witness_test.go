@@ -20,7 +20,7 @@ func witness(t *testing.T) (*contract.File, string) {
 	return contract.NewFile(path), path
 }
 
-func TestAWitnessOnlyMovesForward(t *testing.T) {
+func TestFileWitnessOnlyMovesForward(t *testing.T) {
 	t.Parallel()
 	f, _ := witness(t)
 	if b, err := f.Read(); err != nil || b != (store.Beat{}) {
@@ -29,7 +29,7 @@ func TestAWitnessOnlyMovesForward(t *testing.T) {
 	var writers sync.WaitGroup
 	for i := range int64(20) {
 		writers.Go(func() {
-			// Another descriptor of the lock, as another process has.
+			// Each call opens the lock file again, as a separate process would.
 			if _, err := f.Advance(store.Beat{Incarnation: 1, Number: i, TopEpoch: protocol.Epoch(20 - i)}); err != nil {
 				t.Error(err)
 			}
@@ -42,11 +42,11 @@ func TestAWitnessOnlyMovesForward(t *testing.T) {
 	if kept, err := f.Advance(store.Beat{Incarnation: 1, Number: 5}); err != nil || kept.Number != 19 {
 		t.Errorf("went back: %+v %v", kept, err)
 	}
-	next, water, err := contract.Reserve(f, 1)
-	if err != nil || next != 2 || water.Number != 19 || water.Incarnation != 1 {
-		t.Errorf("reserved %d after %+v, %v", next, water, err)
+	next, highWater, err := contract.Reserve(f, 1)
+	if err != nil || next != 2 || highWater.Number != 19 || highWater.Incarnation != 1 {
+		t.Errorf("reserved %d after %+v, %v", next, highWater, err)
 	}
-	// The old primary, still beating.
+	// The old primary still sends heartbeats.
 	if kept, err := f.Advance(store.Beat{Incarnation: 1, Number: 1000}); err != nil || kept.Incarnation != 2 {
 		t.Errorf("an old primary moved it: %+v %v", kept, err)
 	}
@@ -55,8 +55,8 @@ func TestAWitnessOnlyMovesForward(t *testing.T) {
 	}
 }
 
-// What cannot be read is not nothing: a server that lost everything would pass.
-func TestAWitnessThatCannotBeReadIsNoNewOne(t *testing.T) {
+// If an unreadable witness counted as empty, a server that lost everything would pass.
+func TestUnreadableWitnessIsNotTreatedAsEmpty(t *testing.T) {
 	t.Parallel()
 	f, path := witness(t)
 	if err := os.WriteFile(path, []byte(`{"beat": `), 0o600); err != nil {
@@ -73,10 +73,10 @@ func TestAWitnessThatCannotBeReadIsNoNewOne(t *testing.T) {
 	}
 }
 
-func TestNothingIsMissingOnlyIfNothingCanHaveBeenAcknowledgedAfterTheNewestBeat(t *testing.T) {
+func TestMissingRulesOutLossOnlyIfSynchronousOrDrained(t *testing.T) {
 	t.Parallel()
 	nonce, other := uuid.New(), uuid.New()
-	water := store.Beat{Incarnation: 1, Number: 7, Nonce: nonce, LSN: "0/70", Timeline: "1"}
+	highWater := store.Beat{Incarnation: 1, Number: 7, Nonce: nonce, LSN: "0/70", Timeline: "1"}
 	at := func(change func(*store.Contract)) store.Contract {
 		c := store.Contract{State: "open", Durability: store.DurabilityAsynchronous, LSN: "0/99", Replayed: "0/75"}
 		c.Live.Timeline = "2"
@@ -87,33 +87,33 @@ func TestNothingIsMissingOnlyIfNothingCanHaveBeenAcknowledgedAfterTheNewestBeat(
 		return c
 	}
 	for name, tc := range map[string]struct {
-		c     store.Contract
-		water store.Beat
-		want  string
+		c         store.Contract
+		highWater store.Beat
+		want      string
 	}{
-		"nobody remembers":          {at(nil), store.Beat{}, contract.LossPossible},
-		"asynchronous":              {at(nil), water, contract.LossPossible},
-		"synchronous":               {at(func(c *store.Contract) { c.Durability = store.DurabilitySynchronous }), water, contract.LossNone},
-		"closed, not drained":       {at(func(c *store.Contract) { c.State = "closed" }), water, contract.LossPossible},
-		"drained":                   {at(func(c *store.Contract) { c.State, c.Drained = "closed", true }), water, contract.LossNone},
-		"drained, and opened again": {at(func(c *store.Contract) { c.State, c.Drained, c.Beat.Number = "closed", true, 5 }), water, contract.LossCertain},
-		"a beat is missing":         {at(func(c *store.Contract) { c.Durability, c.Beat.Number = store.DurabilitySynchronous, 6 }), water, contract.LossCertain},
-		"another beat":              {at(func(c *store.Contract) { c.Durability, c.Beat.Nonce = store.DurabilitySynchronous, other }), water, contract.LossCertain},
-		"less of the log, made longer since": {at(func(c *store.Contract) {
+		"no witness":                {at(nil), store.Beat{}, contract.LossPossible},
+		"asynchronous":              {at(nil), highWater, contract.LossPossible},
+		"synchronous":               {at(func(c *store.Contract) { c.Durability = store.DurabilitySynchronous }), highWater, contract.LossNone},
+		"closed, not drained":       {at(func(c *store.Contract) { c.State = "closed" }), highWater, contract.LossPossible},
+		"drained":                   {at(func(c *store.Contract) { c.State, c.Drained = "closed", true }), highWater, contract.LossNone},
+		"drained, and opened again": {at(func(c *store.Contract) { c.State, c.Drained, c.Beat.Number = "closed", true, 5 }), highWater, contract.LossCertain},
+		"missing heartbeat":         {at(func(c *store.Contract) { c.Durability, c.Beat.Number = store.DurabilitySynchronous, 6 }), highWater, contract.LossCertain},
+		"diverged heartbeat":        {at(func(c *store.Contract) { c.Durability, c.Beat.Nonce = store.DurabilitySynchronous, other }), highWater, contract.LossCertain},
+		"missing WAL, then new writes": {at(func(c *store.Contract) {
 			c.Durability, c.Replayed, c.LSN = store.DurabilitySynchronous, "0/6F", "1/0"
-		}), water, contract.LossCertain},
+		}), highWater, contract.LossCertain},
 		"a drained dump": {at(func(c *store.Contract) {
 			c.Live.System, c.Drained, c.LSN, c.Replayed = "other", true, "0/1", ""
-		}), water, contract.LossNone},
+		}), highWater, contract.LossNone},
 		"a dump of a synchronous database": {at(func(c *store.Contract) {
 			c.Live.System, c.Durability = "other", store.DurabilitySynchronous
-		}), water, contract.LossPossible},
-		"an old dump":                 {at(func(c *store.Contract) { c.Live.System, c.Beat.Number = "other", 6 }), water, contract.LossCertain},
-		"a copy on the same timeline": {at(func(c *store.Contract) { c.Live.Timeline, c.LSN = "1", "0/6F" }), water, contract.LossCertain},
+		}), highWater, contract.LossPossible},
+		"an old dump":                 {at(func(c *store.Contract) { c.Live.System, c.Beat.Number = "other", 6 }), highWater, contract.LossCertain},
+		"a copy on the same timeline": {at(func(c *store.Contract) { c.Live.Timeline, c.LSN = "1", "0/6F" }), highWater, contract.LossCertain},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := contract.Missing(tc.c, tc.water); got.Verdict != tc.want || got.Why == "" {
+			if got := contract.Missing(tc.c, tc.highWater); got.Verdict != tc.want || got.Why == "" {
 				t.Errorf("%+v, want %s", got, tc.want)
 			}
 		})

@@ -6,11 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sinceBoot is the time since boot, suspend included.
+// sinceBoot returns the time since boot, including time spent suspended.
 func sinceBoot() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		return 0 // a sandbox that forbids the clock: the monotonic one remains
+		return 0 // a sandbox may forbid this clock; the monotonic clock still applies
 	}
 	return time.Duration(ts.Nano())
 }

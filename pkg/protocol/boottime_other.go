@@ -4,5 +4,5 @@ package protocol
 
 import "time"
 
-// sinceBoot never moves here: only the monotonic clock counts.
+// sinceBoot returns 0 on this platform, so only the monotonic clock applies.
 func sinceBoot() time.Duration { return 0 }

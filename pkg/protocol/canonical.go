@@ -42,15 +42,15 @@ func Canonical(raw []byte) ([]byte, error) {
 		}
 	}
 	v := jsontext.Value(out.result())
-	// Numbers have their final form already; the library would round them.
+	// Numbers are already canonical, and the library would round them.
 	if err := v.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)); err != nil {
 		return nil, s.syntax(err)
 	}
 	return v, nil
 }
 
-// holdsNUL tells the escape from the six characters that only look like it
-// (a backslash that is itself escaped, then u0000).
+// holdsNUL reports whether a quoted string contains U+0000. An escaped backslash followed by u0000
+// does not count.
 func holdsNUL(quoted []byte) bool {
 	if !bytes.Contains(quoted, []byte(`\u0000`)) {
 		return false

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// vector is one frozen pair of request and digest. The digests were computed by
-// another program. A vector is never edited: operations on record have them.
+// vector is a golden request and its digest, which another program computed. Never edit a vector:
+// stored operations depend on these digests.
 type vector struct {
 	Name, Input, Canonical, Digest string
 }
@@ -32,7 +32,7 @@ func vectors(t testing.TB) []vector {
 	return vs
 }
 
-func TestCanonicalFormAndDigestOfTheGoldenVectorsAreFrozen(t *testing.T) {
+func TestDigestRequestMatchesGoldenVectors(t *testing.T) {
 	t.Parallel()
 	for _, v := range vectors(t) {
 		t.Run(v.Name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestCanonicalFormAndDigestOfTheGoldenVectorsAreFrozen(t *testing.T) {
 	}
 }
 
-func TestCanonicalRefusesWhatHasNoSingleMeaningAndNamesThePlace(t *testing.T) {
+func TestCanonicalRejectsInvalidJSONWithItsLocation(t *testing.T) {
 	t.Parallel()
 	nines := strings.Repeat("9", MaxNumberDigits)
 	for _, c := range []struct {
@@ -109,7 +109,7 @@ func TestCanonicalRefusesWhatHasNoSingleMeaningAndNamesThePlace(t *testing.T) {
 	}
 }
 
-func TestCanonicalTakesWhatIsJustInsideItsBounds(t *testing.T) {
+func TestCanonicalAcceptsValuesAtTheLimits(t *testing.T) {
 	t.Parallel()
 	nines := strings.Repeat("9", MaxNumberDigits)
 	for name, raw := range map[string]string{
@@ -125,7 +125,7 @@ func TestCanonicalTakesWhatIsJustInsideItsBounds(t *testing.T) {
 	}
 }
 
-func TestCanonicalLeavesItsArgumentAlone(t *testing.T) {
+func TestCanonicalDoesNotModifyItsInput(t *testing.T) {
 	t.Parallel()
 	for _, raw := range []string{`{"b":1,"a":2}`, `{"b":"x","a":"y"}`, `[1.50]`} {
 		in := []byte(raw)
@@ -140,7 +140,7 @@ func TestCanonicalLeavesItsArgumentAlone(t *testing.T) {
 	}
 }
 
-func TestDigestOfARefusedRequestIsEmpty(t *testing.T) {
+func TestDigestRequestReturnsNothingForInvalidInput(t *testing.T) {
 	t.Parallel()
 	if c, d, err := DigestRequest([]byte(`{"a":1,"a":1}`)); c != nil || d != "" || !errors.Is(err, ErrInvalid) {
 		t.Errorf("got %s, %q, %v", c, d, err)

@@ -21,13 +21,12 @@ type decimal struct {
 	point  int
 }
 
-// maxNumberBytes bounds a number's token. It is far above what MaxNumberDigits
-// lets pass without padding by zeros, and keeps the arithmetic below small.
+// maxNumberBytes limits the length of a number token, so that the arithmetic below cannot overflow.
+// Only a number padded with zeros can be this long and still fit MaxNumberDigits.
 const maxNumberBytes = 1 << 20
 
-// parseDecimal reads a token that follows JSON's number grammar. fits says
-// whether the value is inside MaxNumberDigits; fitsAsWritten, whether the token
-// is too when its zeros count (the database counts them).
+// parseDecimal parses a valid JSON number token. fits reports whether the value is within
+// MaxNumberDigits. fitsAsWritten also counts redundant zeros, as the database does.
 func parseDecimal(token []byte) (d decimal, fits, fitsAsWritten bool) {
 	if len(token) > maxNumberBytes {
 		return decimal{}, false, false
@@ -36,8 +35,8 @@ func parseDecimal(token []byte) (d decimal, fits, fitsAsWritten bool) {
 	mantissa := bytes.TrimPrefix(token, []byte("-"))
 	exp := 0
 	if i := bytes.IndexAny(mantissa, "eE"); i >= 0 {
-		// Atoi reports an exponent beyond int as the nearest int, which is out
-		// of bounds too; cut down, so that adding lengths to it cannot wrap.
+		// Atoi returns the nearest int for an exponent that overflows. Clamp it, so that adding
+		// lengths cannot wrap around. The clamped value is still out of range.
 		exp, _ = strconv.Atoi(string(mantissa[i+1:]))
 		exp = min(max(exp, -2*maxNumberBytes), 2*maxNumberBytes)
 		mantissa = mantissa[:i]
@@ -50,16 +49,15 @@ func parseDecimal(token []byte) (d decimal, fits, fitsAsWritten bool) {
 	d.point = len(whole) + exp - (len(written) - len(d.digits))
 	d.digits = strings.TrimRight(d.digits, "0")
 	if d.digits == "" {
-		return decimal{}, true, fitsAsWritten // minus zero is zero
+		return decimal{}, true, fitsAsWritten // -0 becomes 0
 	}
 	fits = d.point <= MaxNumberDigits && len(d.digits)-d.point <= MaxNumberDigits
 	return d, fits, fitsAsWritten
 }
 
-// String lays the digits out as ECMAScript's Number::toString does, which is
-// RFC 8785's rule. There the digits are the shortest ones that pick the nearest
-// double; here they are the number's own, so two numbers that share a double
-// stay two numbers.
+// String formats d like ECMAScript's Number::toString, as RFC 8785 requires. ECMAScript uses the
+// shortest digits that identify the nearest double. String uses the exact digits, so two numbers
+// that round to the same double stay distinct.
 func (d decimal) String() string {
 	k, n := len(d.digits), d.point
 	var b strings.Builder

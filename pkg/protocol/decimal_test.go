@@ -10,9 +10,9 @@ import (
 	"github.com/gowebpki/jcs"
 )
 
-// The layout rule is RFC 8785's: for every double, in whatever spelling its
-// shortest digits come, the result is what a library for RFC 8785 writes.
-func TestNumbersThatAreADoublesShortestFormAreWrittenAsRFC8785Has(t *testing.T) {
+// For the shortest digits of any double, in any notation, the output must match that of an RFC 8785
+// library.
+func TestDoublesAreFormattedAsInRFC8785(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	floats := []float64{
@@ -43,7 +43,7 @@ func TestNumbersThatAreADoublesShortestFormAreWrittenAsRFC8785Has(t *testing.T) 
 	}
 }
 
-func TestEveryDoubleWrittenOutInFullFits(t *testing.T) {
+func TestExtremeDoublesFitTheDigitLimit(t *testing.T) {
 	t.Parallel()
 	for _, f := range []float64{math.MaxFloat64, math.SmallestNonzeroFloat64, math.Nextafter(1, 0)} {
 		token := strconv.FormatFloat(f, 'f', 1074, 64)
@@ -53,7 +53,7 @@ func TestEveryDoubleWrittenOutInFullFits(t *testing.T) {
 	}
 }
 
-func TestFittingCountsZerosOnlyAsWritten(t *testing.T) {
+func TestOnlyFitsAsWrittenCountsRedundantZeros(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		token               string
@@ -65,7 +65,7 @@ func TestFittingCountsZerosOnlyAsWritten(t *testing.T) {
 		{"1000e1097", false, false},
 		{"0." + strings.Repeat("0", 1100) + "1e1101", true, false},
 		{strings.Repeat("1", maxNumberBytes+1), false, false},
-		// Cut down, this exponent would bring the value back into bounds.
+		// Once clamped, this exponent would bring the value back into range.
 		{"1" + strings.Repeat("0", 2*maxNumberBytes+499) + "e-9999999999999999999", false, false},
 		{strings.Repeat("1", maxNumberBytes/2) + "e-9999999999999999999", false, false},
 		{"1e9223372036854775807", false, false},

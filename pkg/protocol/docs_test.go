@@ -45,7 +45,7 @@ func tables(doc, head string) [][][]string {
 	return all
 }
 
-func TestTheDocumentShowsTheTransitionsThatTheCodeAllows(t *testing.T) {
+func TestDocumentedTransitionsMatchTheCode(t *testing.T) {
 	t.Parallel()
 	found := tables(designPage(t, "protocol.md"), `from \ to`)
 	if len(found) != 2 {
@@ -73,7 +73,7 @@ func compare[S ~string](t *testing.T, table [][]string, all []S, can func(S, S) 
 	}
 }
 
-func TestTheDocumentExplainsEverySentinel(t *testing.T) {
+func TestEverySentinelErrorIsDocumented(t *testing.T) {
 	t.Parallel()
 	file, err := parser.ParseFile(token.NewFileSet(), "errors.go", nil, 0)
 	if err != nil {
@@ -101,7 +101,7 @@ func TestTheDocumentExplainsEverySentinel(t *testing.T) {
 	}
 }
 
-func TestTheDocumentsExamplesOfNumbersAndResultsAreTrue(t *testing.T) {
+func TestDocumentedJSONExamplesMatchTheCode(t *testing.T) {
 	t.Parallel()
 	doc := designPage(t, "protocol.md") + designPage(t, "json.md")
 	text := func(cell string) string { return strings.Trim(cell, "`") }
@@ -115,7 +115,7 @@ func TestTheDocumentsExamplesOfNumbersAndResultsAreTrue(t *testing.T) {
 	}
 	results := tables(doc, "In the result")[0][1:]
 	for _, row := range results {
-		// The example is the last thing in backquotes.
+		// The example is the last code span in the cell.
 		cell := strings.TrimSuffix(row[0], "`")
 		raw, want := cell[strings.LastIndex(cell, "`")+1:], text(row[1])
 		if strings.HasPrefix(raw, `\`) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 )
 
-// A caller that matches one sentinel must never be told of another one's fact.
 func TestEverySentinelMatchesOnlyItself(t *testing.T) {
 	t.Parallel()
 	all := []error{

@@ -16,8 +16,8 @@ import (
 	"github.com/gowebpki/jcs"
 )
 
-// FuzzCanonical holds Canonical against two other implementations of RFC 8785
-// where the deviation does not show, and against exact arithmetic where it does.
+// FuzzCanonical compares Canonical with two other implementations of RFC 8785 where doubles are
+// exact. It also checks with exact arithmetic that no number changes.
 func FuzzCanonical(f *testing.F) {
 	for _, v := range vectors(f) {
 		f.Add([]byte(v.Input))
@@ -36,7 +36,7 @@ func FuzzCanonical(f *testing.F) {
 			if !errors.Is(err, ErrInvalid) {
 				t.Fatalf("refused with %v", err)
 			}
-			if libraryErr == nil && !refusedOnPurpose(raw) {
+			if libraryErr == nil && !exceedsOurLimits(raw) {
 				t.Fatalf("%q: refused with %v, but RFC 8785 gives %s", raw, err, library)
 			}
 			return
@@ -63,9 +63,9 @@ func FuzzCanonical(f *testing.F) {
 	})
 }
 
-// refusedOnPurpose: U+0000, great depth and wide numbers are JSON, and ours to
-// refuse.
-func refusedOnPurpose(raw []byte) bool {
+// exceedsOurLimits reports whether raw has something that JSON allows and Canonical rejects:
+// U+0000, deep nesting or too many digits.
+func exceedsOurLimits(raw []byte) bool {
 	depth := 0
 	dec := jsontext.NewDecoder(bytes.NewReader(raw))
 	for {
@@ -78,7 +78,7 @@ func refusedOnPurpose(raw []byte) bool {
 		case depth > MaxDepth, t.Kind() == '"' && strings.Contains(t.String(), "\x00"):
 			return true
 		case t.Kind() == '0':
-			// Independent of parseDecimal: by magnitude, or by length.
+			// Check magnitude and length without parseDecimal, which is under test.
 			v, _, err := big.ParseFloat(t.String(), 10, 64, big.ToNearestEven)
 			if err != nil || len(t.String()) > MaxNumberDigits || v.Sign() != 0 && (v.MantExp(nil) > 3600 || v.MantExp(nil) < -3600) {
 				return true
@@ -87,8 +87,7 @@ func refusedOnPurpose(raw []byte) bool {
 	}
 }
 
-// numbers returns the exact values of a text's numbers, sorted, since members
-// are re-ordered.
+// numbers returns the exact numbers in raw. They are sorted, because Canonical reorders members.
 func numbers(t *testing.T, raw []byte) []*big.Rat {
 	var all []*big.Rat
 	dec := jsontext.NewDecoder(bytes.NewReader(raw))
@@ -106,7 +105,7 @@ func numbers(t *testing.T, raw []byte) []*big.Rat {
 		}
 		text := token.String()
 		if zero := strings.Trim(strings.FieldsFunc(text, func(r rune) bool { return r == 'e' || r == 'E' })[0], "-0."); zero == "" {
-			text = "0" // big.Rat takes no exponent beyond int, not even here
+			text = "0" // big.Rat rejects an exponent that overflows int, even for zero
 		}
 		v, ok := new(big.Rat).SetString(text)
 		if !ok {
@@ -116,8 +115,8 @@ func numbers(t *testing.T, raw []byte) []*big.Rat {
 	}
 }
 
-// doubleExact reports whether each number is equal to the shortest form of the
-// double nearest to it: where RFC 8785 and Canonical must agree.
+// doubleExact reports whether each number equals the shortest form of its nearest double. For such
+// input, Canonical must agree with RFC 8785.
 func doubleExact(raw []byte) bool {
 	dec := jsontext.NewDecoder(bytes.NewReader(raw))
 	for {
@@ -160,7 +159,7 @@ func FuzzStorable(f *testing.F) {
 			if !errors.Is(err, ErrInvalid) {
 				t.Fatalf("refused with %v", err)
 			}
-			if utf8.Valid(raw) && json.Valid(raw) && !refusedOnPurpose(raw) {
+			if utf8.Valid(raw) && json.Valid(raw) && !exceedsOurLimits(raw) {
 				t.Fatalf("%q is a JSON text but was refused: %v", raw, err)
 			}
 			return
@@ -168,12 +167,12 @@ func FuzzStorable(f *testing.F) {
 		if changed == bytes.Equal(storable, raw) {
 			t.Fatalf("%s became %s, changed %t", raw, storable, changed)
 		}
-		wantHoldable(t, storable)
+		wantFitsJSONB(t, storable)
 		back, err := FromStorable(storable)
 		if err != nil || !bytes.Equal(back, raw) {
 			t.Fatalf("%s became %s and came back as %s, %v", raw, storable, back, err)
 		}
-		// What the database gives back may be spelt otherwise, and means the same.
+		// The database may return a different spelling of the same value.
 		stored := likeJSONB(t, storable)
 		back, err = FromStorable(stored)
 		if err != nil {
@@ -186,8 +185,8 @@ func FuzzStorable(f *testing.F) {
 	})
 }
 
-// wantHoldable fails on what jsonb refuses. Duplicate names it takes.
-func wantHoldable(t *testing.T, storable []byte) {
+// wantFitsJSONB fails the test if jsonb would reject the value. jsonb accepts duplicate keys.
+func wantFitsJSONB(t *testing.T, storable []byte) {
 	t.Helper()
 	s := newScanner(storable)
 	for {
@@ -214,7 +213,7 @@ func FuzzOperationID(f *testing.F) {
 		} else if !errors.Is(err, ErrInvalid) {
 			t.Fatalf("%q: %v", id, err)
 		}
-		made, err := NewOperationID(tenant, aRun(t), StepID(step), EffectVersion(version))
+		made, err := NewOperationID(tenant, testRunID(t), StepID(step), EffectVersion(version))
 		if err != nil {
 			if !errors.Is(err, ErrInvalid) {
 				t.Fatal(err)
@@ -222,14 +221,14 @@ func FuzzOperationID(f *testing.F) {
 			return
 		}
 		parts, err := ParseOperationID(made)
-		if want := (OperationParts{tenant, aRun(t), StepID(step), EffectVersion(version)}); err != nil || parts != want {
+		if want := (OperationParts{tenant, testRunID(t), StepID(step), EffectVersion(version)}); err != nil || parts != want {
 			t.Fatalf("%v makes %q, which parses as %v, %v", want, made, parts, err)
 		}
 	})
 }
 
-// FuzzPointer holds Lookup against encoding/json on whatever place it finds, and
-// checks that it copies bytes instead of making them.
+// FuzzPointer compares each value that Lookup finds with the result of encoding/json. It also
+// checks that Lookup returns the document's exact bytes.
 func FuzzPointer(f *testing.F) {
 	for _, p := range []string{"", "/a", "/a/0", "/a~1b", "/~01", "/-", "/01", "a", "/~", "//", "/a/b/c", "/0"} {
 		f.Add([]byte(`{"a":[1.0,{"b":"\u00e9"}],"a/b":{"":null},"~1":9007199254740993}`), p)
@@ -247,7 +246,7 @@ func FuzzPointer(f *testing.F) {
 			t.Fatalf("%q of %q is %q", pointer, doc, got)
 		}
 		if _, err := Canonical(doc); err != nil {
-			return // encoding/json replaces what Canonical refuses
+			return // encoding/json silently repairs input that Canonical rejects
 		}
 		var v any
 		dec := json.NewDecoder(bytes.NewReader(doc))

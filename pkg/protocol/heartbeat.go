@@ -32,12 +32,12 @@ func (t LeaseTiming) Validate() error {
 	case t.Margin <= 0:
 		return fmt.Errorf("%w: margin %s is not positive", ErrInvalid, t.Margin)
 	case t.Interval > t.TTL/3:
-		// Two beats may fail before the third would come too late.
+		// The lease must survive two failed heartbeats.
 		return fmt.Errorf("%w: interval %s is more than a third of ttl %s", ErrInvalid, t.Interval, t.TTL)
 	case t.Timeout > t.Interval:
 		return fmt.Errorf("%w: timeout %s is more than interval %s", ErrInvalid, t.Timeout, t.Interval)
 	case t.Timeout+t.Margin >= t.TTL-t.Interval:
-		// A beat that gets no answer at all must leave time to confirm it.
+		// After a heartbeat times out, there must still be time to confirm the lease.
 		return fmt.Errorf("%w: timeout %s and margin %s leave nothing of ttl %s after interval %s", ErrInvalid, t.Timeout, t.Margin, t.TTL, t.Interval)
 	}
 	return nil
@@ -94,8 +94,8 @@ func Heartbeat(ctx context.Context, cancel context.CancelCauseFunc, c HeartbeatC
 		return err
 	}
 	for {
-		// Measured again after each pause: a write may have been confirmed
-		// meanwhile, or the machine suspended.
+		// Recompute after each pause. A write may have been confirmed in the meantime, or the
+		// machine may have been suspended.
 		if due := c.Interval - c.Trust.sinceConfirmed(); due > 0 {
 			if !pause(ctx, due) {
 				return nil
@@ -112,12 +112,12 @@ func Heartbeat(ctx context.Context, cancel context.CancelCauseFunc, c HeartbeatC
 	}
 }
 
-// beat returns nil when the lease is confirmed or ctx has ended.
+// beat renews the lease once. It returns nil when the lease is confirmed or ctx has ended.
 func (c HeartbeatConfig) beat(ctx context.Context) error {
-	ask := c.Renew
+	renew := c.Renew
 	for try := 1; ; try++ {
 		began := Now()
-		err := c.attempt(ctx, ask)
+		err := c.attempt(ctx, renew)
 		switch {
 		case err == nil:
 			c.Trust.Extend(began, c.TTL)
@@ -129,7 +129,7 @@ func (c HeartbeatConfig) beat(ctx context.Context) error {
 		}
 		c.Trust.Doubt(began)
 		if try > 1 {
-			// A refused connection is refused fast: do not spin.
+			// A refused connection fails immediately, so pause to avoid a busy loop.
 			if !pause(ctx, min(c.Timeout/4, max(c.Trust.Left(), 0))) {
 				return nil
 			}
@@ -141,24 +141,24 @@ func (c HeartbeatConfig) beat(ctx context.Context) error {
 				return fmt.Errorf("%w: %w", ErrRenewalUnconfirmed, err)
 			}
 		}
-		ask = c.Confirm
+		renew = c.Confirm
 	}
 }
 
-// attempt gives ask its timeout, and not more than the trust that is left: when
-// that ends, the run's context must end too. A beat after the end of trust has
-// nothing left to protect and gets the timeout.
-func (c HeartbeatConfig) attempt(ctx context.Context, ask func(context.Context) error) error {
+// attempt calls renew with Timeout, capped at the rest of the trust window, because the run's
+// context must end with that window. If the window has already ended, the call gets the full
+// Timeout.
+func (c HeartbeatConfig) attempt(ctx context.Context, renew func(context.Context) error) error {
 	limit := c.Timeout
 	if left := c.Trust.Left(); left > 0 {
 		limit = min(limit, left)
 	}
 	ctx, stop := context.WithTimeout(ctx, limit)
 	defer stop()
-	return ask(ctx)
+	return renew(ctx)
 }
 
-// pause reports false if ctx ended first.
+// pause sleeps for d. It reports false if ctx ended first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -15,21 +15,20 @@ import (
 
 var timing = LeaseTiming{TTL: 30 * time.Second, Interval: 5 * time.Second, Timeout: 2 * time.Second, Margin: 3 * time.Second}
 
-// ward is a lease under a heartbeat, in fake time. The test scripts what the
-// two connections answer.
-type ward struct {
+// fakeLease runs Heartbeat in fake time, with scripted responses for both connections.
+type fakeLease struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	trust  *Trust
 	start  time.Time
 	ended  chan error
 
-	mu    sync.Mutex // guards asked
-	asked []string   // "renew 5s", "confirm 7s", in order
+	mu  sync.Mutex // guards log
+	log []string   // "renew 5s", "confirm 7s", in order
 }
 
-// answer says what happens to the n-th question on a connection, from 1.
-type answer func(ctx context.Context, n int) error
+// response scripts the nth call on a connection, counting from 1.
+type response func(ctx context.Context, n int) error
 
 func granted(ctx context.Context, _ int) error { return ctx.Err() }
 func reset(context.Context, int) error         { return io.ErrUnexpectedEOF }
@@ -38,8 +37,8 @@ func silent(ctx context.Context, _ int) error {
 	return ctx.Err()
 }
 
-// first answers the first n questions by a, the rest by b.
-func first(n int, a, b answer) answer {
+// first uses a for the first n calls and b for the rest.
+func first(n int, a, b response) response {
 	return func(ctx context.Context, i int) error {
 		if i <= n {
 			return a(ctx, i)
@@ -48,59 +47,59 @@ func first(n int, a, b answer) answer {
 	}
 }
 
-func fails(err error) answer {
+func fails(err error) response {
 	return func(context.Context, int) error { return fmt.Errorf("renew lease: %w", err) }
 }
 
-func beatUnder(t *testing.T, timing LeaseTiming, renew, confirm answer) *ward {
+func startHeartbeat(t *testing.T, timing LeaseTiming, renew, confirm response) *fakeLease {
 	t.Helper()
-	w := &ward{trust: NewTrust(timing.Margin), start: time.Now(), ended: make(chan error, 1)}
+	w := &fakeLease{trust: NewTrust(timing.Margin), start: time.Now(), ended: make(chan error, 1)}
 	w.ctx, w.cancel = context.WithCancelCause(t.Context())
 	w.trust.Extend(Now(), timing.TTL)
-	ask := func(name string, a answer) func(context.Context) error {
+	call := func(name string, a response) func(context.Context) error {
 		n := 0
 		return func(ctx context.Context) error {
 			n++
 			w.mu.Lock()
-			w.asked = append(w.asked, fmt.Sprintf("%s %s", name, time.Since(w.start)))
+			w.log = append(w.log, fmt.Sprintf("%s %s", name, time.Since(w.start)))
 			w.mu.Unlock()
 			return a(ctx, n)
 		}
 	}
-	config := HeartbeatConfig{LeaseTiming: timing, Trust: w.trust, Renew: ask("renew", renew), Confirm: ask("confirm", confirm)}
+	config := HeartbeatConfig{LeaseTiming: timing, Trust: w.trust, Renew: call("renew", renew), Confirm: call("confirm", confirm)}
 	go func() { w.ended <- Heartbeat(w.ctx, w.cancel, config) }()
 	return w
 }
 
-// at moves the fake clock to d after the start.
-func (w *ward) at(d time.Duration) {
+// at advances the fake clock to d after the start.
+func (w *fakeLease) at(d time.Duration) {
 	time.Sleep(d - time.Since(w.start))
 	synctest.Wait()
 }
 
-func (w *ward) wantAlive(t *testing.T) {
+func (w *fakeLease) wantAlive(t *testing.T) {
 	t.Helper()
 	if w.ctx.Err() != nil {
 		t.Errorf("after %s the run was cancelled: %v", time.Since(w.start), context.Cause(w.ctx))
 	}
 }
 
-// questions lists what was asked so far.
-func (w *ward) questions() []string {
+// calls returns the calls made so far.
+func (w *fakeLease) calls() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.asked)
+	return slices.Clone(w.log)
 }
 
-func (w *ward) wantAsked(t *testing.T, want string) {
+func (w *fakeLease) wantCalls(t *testing.T, want string) {
 	t.Helper()
-	if got := strings.Join(w.questions(), ", "); got != want {
-		t.Errorf("asked %s\n want %s", got, want)
+	if got := strings.Join(w.calls(), ", "); got != want {
+		t.Errorf("calls %s\n want %s", got, want)
 	}
 }
 
-// stop ends the run from outside.
-func (w *ward) stop(t *testing.T) {
+// stop cancels the run's context and checks that Heartbeat returns nil.
+func (w *fakeLease) stop(t *testing.T) {
 	t.Helper()
 	w.cancel(nil)
 	if err := <-w.ended; err != nil {
@@ -108,49 +107,49 @@ func (w *ward) stop(t *testing.T) {
 	}
 }
 
-func TestAHealthyLeaseIsRenewedEveryInterval(t *testing.T) {
+func TestHeartbeatRenewsEveryInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, granted, reset)
+		w := startHeartbeat(t, timing, granted, reset)
 		w.at(16 * time.Second)
-		w.wantAsked(t, "renew 5s, renew 10s, renew 15s")
+		w.wantCalls(t, "renew 5s, renew 10s, renew 15s")
 		wantLeft(t, w.trust, 26*time.Second)
 		w.stop(t)
 	})
 }
 
-func TestTheNextBeatIsCountedFromWhenTheLastOneBegan(t *testing.T) {
+func TestHeartbeatIntervalCountsFromTheStartOfARenewal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, func(context.Context, int) error { time.Sleep(time.Second); return nil }, reset)
+		w := startHeartbeat(t, timing, func(context.Context, int) error { time.Sleep(time.Second); return nil }, reset)
 		w.at(17 * time.Second)
-		w.wantAsked(t, "renew 5s, renew 10s, renew 15s")
+		w.wantCalls(t, "renew 5s, renew 10s, renew 15s")
 		wantLeft(t, w.trust, 25*time.Second)
 		w.stop(t)
 	})
 }
 
-func TestAnAcceptedWriteTakesTheNextBeatsPlace(t *testing.T) {
+func TestConfirmedWritePostponesTheNextHeartbeat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, granted, reset)
+		w := startHeartbeat(t, timing, granted, reset)
 		w.at(3 * time.Second)
 		w.trust.Extend(Now(), timing.TTL)
 		w.at(7 * time.Second)
 		w.trust.Extend(Now(), timing.TTL)
 		w.at(13 * time.Second)
-		w.wantAsked(t, "renew 12s")
+		w.wantCalls(t, "renew 12s")
 		w.stop(t)
 	})
 }
 
-func TestALeaseThatIsDefinitelyOverEndsTheRunAtOnce(t *testing.T) {
+func TestHeartbeatCancelsImmediatelyWhenTheLeaseIsLost(t *testing.T) {
 	t.Parallel()
 	for _, why := range []error{ErrLeaseLost, ErrTerminal, ErrNotFound} {
 		t.Run(why.Error(), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := beatUnder(t, timing, first(1, granted, fails(why)), granted)
+				w := startHeartbeat(t, timing, first(1, granted, fails(why)), granted)
 				w.at(10 * time.Second)
 				if cause := context.Cause(w.ctx); !errors.Is(cause, why) || errors.Is(cause, ErrRenewalUnconfirmed) {
 					t.Errorf("cause %v, want %v", cause, why)
@@ -158,15 +157,15 @@ func TestALeaseThatIsDefinitelyOverEndsTheRunAtOnce(t *testing.T) {
 				if err := <-w.ended; !errors.Is(err, why) {
 					t.Errorf("returned %v", err)
 				}
-				w.wantAsked(t, "renew 5s, renew 10s")
+				w.wantCalls(t, "renew 5s, renew 10s")
 			})
 		})
 	}
 }
 
-func TestOneBrokenConnectionDoesNotEndHealthyWork(t *testing.T) {
+func TestHeartbeatSurvivesOneBrokenConnection(t *testing.T) {
 	t.Parallel()
-	for name, broken := range map[string]answer{
+	for name, broken := range map[string]response{
 		"reset":           reset,
 		"row busy":        fails(ErrBusy),
 		"gate closed":     fails(ErrGateClosed),
@@ -175,10 +174,10 @@ func TestOneBrokenConnectionDoesNotEndHealthyWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := beatUnder(t, timing, first(1, broken, granted), granted)
+				w := startHeartbeat(t, timing, first(1, broken, granted), granted)
 				w.at(11 * time.Second)
 				w.wantAlive(t)
-				w.wantAsked(t, "renew 5s, confirm 5s, renew 10s")
+				w.wantCalls(t, "renew 5s, confirm 5s, renew 10s")
 				if err := w.trust.Check(); err != nil {
 					t.Error(err)
 				}
@@ -188,14 +187,14 @@ func TestOneBrokenConnectionDoesNotEndHealthyWork(t *testing.T) {
 	}
 }
 
-func TestASilentConnectionIsLeftAfterItsTimeoutAndNoStepStartsMeanwhile(t *testing.T) {
+func TestRenewalTimeoutBlocksStepsUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(context.Context, int) error { time.Sleep(time.Second); return nil }
-		w := beatUnder(t, timing, first(1, silent, granted), slow)
+		w := startHeartbeat(t, timing, first(1, silent, granted), slow)
 		w.at(6 * time.Second)
 		if w.trust.Unconfirmed() {
-			t.Error("a renewal that is still being answered is no doubt yet")
+			t.Error("the lease is unconfirmed before the renewal has timed out")
 		}
 		w.at(7500 * time.Millisecond)
 		w.wantAlive(t)
@@ -207,15 +206,15 @@ func TestASilentConnectionIsLeftAfterItsTimeoutAndNoStepStartsMeanwhile(t *testi
 			t.Error(err)
 		}
 		w.at(13 * time.Second)
-		w.wantAsked(t, "renew 5s, confirm 7s, renew 12s") // 5s after the confirmation began
+		w.wantCalls(t, "renew 5s, confirm 7s, renew 12s") // 5s after the confirmation began
 		w.stop(t)
 	})
 }
 
-func TestTheConfirmationMayBringTheDefiniteAnswer(t *testing.T) {
+func TestHeartbeatCancelsWhenConfirmReportsLeaseLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, reset, fails(ErrLeaseLost))
+		w := startHeartbeat(t, timing, reset, fails(ErrLeaseLost))
 		w.at(5 * time.Second)
 		if cause := context.Cause(w.ctx); !errors.Is(cause, ErrLeaseLost) {
 			t.Errorf("cause %v", cause)
@@ -223,10 +222,10 @@ func TestTheConfirmationMayBringTheDefiniteAnswer(t *testing.T) {
 	})
 }
 
-func TestADatabaseThatRestartsWithinTheTrustEndsNothing(t *testing.T) {
+func TestHeartbeatSurvivesAnOutageWithinTheTrustWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		// Both connections are refused at once, until 20s.
+		// Both connections fail immediately for the first 20s.
 		start := time.Now()
 		down := func(context.Context, int) error {
 			if time.Since(start) < 20*time.Second {
@@ -234,14 +233,14 @@ func TestADatabaseThatRestartsWithinTheTrustEndsNothing(t *testing.T) {
 			}
 			return nil
 		}
-		w := beatUnder(t, timing, down, down)
+		w := startHeartbeat(t, timing, down, down)
 		w.at(19 * time.Second)
 		w.wantAlive(t)
 		if !w.trust.Unconfirmed() {
 			t.Error("a step could start during the outage")
 		}
-		if n := len(w.questions()); n < 20 || n > 40 {
-			t.Errorf("asked %d times in 14s", n)
+		if n := len(w.calls()); n < 20 || n > 40 {
+			t.Errorf("%d calls in 14s", n)
 		}
 		w.at(21 * time.Second)
 		w.wantAlive(t)
@@ -252,16 +251,16 @@ func TestADatabaseThatRestartsWithinTheTrustEndsNothing(t *testing.T) {
 	})
 }
 
-func TestADoubtThatOutlastsTheTrustEndsTheRun(t *testing.T) {
+func TestHeartbeatCancelsWhenTheTrustWindowEndsUnconfirmed(t *testing.T) {
 	t.Parallel()
-	for name, a := range map[string]answer{"refused": reset, "silent": silent} {
+	for name, a := range map[string]response{"refused": reset, "silent": silent} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				// So long that the last question is still open when trust ends.
+				// With this timeout, the last attempt is still pending when the trust window ends.
 				timing := timing
 				timing.Timeout = 1900 * time.Millisecond
-				w := beatUnder(t, timing, a, a)
+				w := startHeartbeat(t, timing, a, a)
 				w.at(26900 * time.Millisecond) // trust ends at 30s - 3s
 				w.wantAlive(t)
 				w.at(27 * time.Second)
@@ -276,38 +275,39 @@ func TestADoubtThatOutlastsTheTrustEndsTheRun(t *testing.T) {
 	}
 }
 
-func TestAWriteAcceptedDuringADoubtEndsIt(t *testing.T) {
+func TestAcceptedWriteConfirmsAnUnconfirmedLease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, first(1, reset, granted), reset)
+		w := startHeartbeat(t, timing, first(1, reset, granted), reset)
 		w.at(6 * time.Second)
 		if !w.trust.Unconfirmed() {
-			t.Error("no doubt")
+			t.Error("the lease is confirmed after a failed renewal")
 		}
 		w.trust.Extend(Now(), timing.TTL)
 		w.at(12 * time.Second)
 		w.wantAlive(t)
-		if asked := w.questions(); !strings.HasPrefix(asked[len(asked)-1], "renew 11") {
-			t.Errorf("asked %v; want a renewal 5s after the write", asked)
+		if log := w.calls(); !strings.HasPrefix(log[len(log)-1], "renew 11") {
+			t.Errorf("calls %v; want a renewal 5s after the write", log)
 		}
 		w.stop(t)
 	})
 }
 
-// A stopped process comes back after its trust has ended: the database decides.
-func TestABeatAfterTheEndOfTrustAsksTheDatabase(t *testing.T) {
+// A paused process resumes after its trust window has ended. The database decides whether it
+// continues.
+func TestHeartbeatStillRenewsAfterTheTrustWindow(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name           string
-		renew, confirm answer
+		renew, confirm response
 		want           error
-		asked          string
+		log            string
 	}{
-		{"nobody took the run over", granted, granted, nil, "renew "},
-		{"somebody took the run over", fails(ErrLeaseLost), granted, ErrLeaseLost, "renew "},
+		{"no takeover", granted, granted, nil, "renew "},
+		{"takeover", fails(ErrLeaseLost), granted, ErrLeaseLost, "renew "},
 		{"its old connection is dead", reset, granted, nil, "renew confirm "},
-		{"no answer at all", reset, reset, ErrRenewalUnconfirmed, "renew confirm "},
-		{"silence", silent, silent, ErrRenewalUnconfirmed, "renew confirm "},
+		{"both connections fail", reset, reset, ErrRenewalUnconfirmed, "renew confirm "},
+		{"both connections hang", silent, silent, ErrRenewalUnconfirmed, "renew confirm "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -316,17 +316,17 @@ func TestABeatAfterTheEndOfTrustAsksTheDatabase(t *testing.T) {
 				trust := NewTrust(timing.Margin)
 				trust.Extend(Now(), timing.TTL)
 				time.Sleep(time.Minute)
-				asked := make(chan string, 10)
+				log := make(chan string, 10)
 				returned := make(chan error, 1)
 				go func() {
 					returned <- Heartbeat(ctx, cancel, HeartbeatConfig{
 						LeaseTiming: timing, Trust: trust,
 						Renew: func(ctx context.Context) error {
-							asked <- "renew"
+							log <- "renew"
 							return c.renew(ctx, 1)
 						},
 						Confirm: func(ctx context.Context) error {
-							asked <- "confirm"
+							log <- "confirm"
 							return c.confirm(ctx, 1)
 						},
 					})
@@ -334,11 +334,11 @@ func TestABeatAfterTheEndOfTrustAsksTheDatabase(t *testing.T) {
 				time.Sleep(2*timing.Timeout + time.Millisecond)
 				synctest.Wait()
 				got := ""
-				for range len(asked) {
-					got += <-asked + " "
+				for range len(log) {
+					got += <-log + " "
 				}
-				if got != c.asked {
-					t.Errorf("asked %s, want %s", got, c.asked)
+				if got != c.log {
+					t.Errorf("calls %s, want %s", got, c.log)
 				}
 				if c.want == nil {
 					if ctx.Err() != nil || trust.Check() != nil {
@@ -356,20 +356,20 @@ func TestABeatAfterTheEndOfTrustAsksTheDatabase(t *testing.T) {
 	}
 }
 
-func TestARunThatEndsDuringARenewalIsNoDoubt(t *testing.T) {
+func TestCancelDuringRenewalDoesNotMarkTheLeaseUnconfirmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := beatUnder(t, timing, silent, silent)
+		w := startHeartbeat(t, timing, silent, silent)
 		w.at(6 * time.Second)
 		w.stop(t)
 		if w.trust.Unconfirmed() {
-			t.Error("left in doubt")
+			t.Error("the lease is marked unconfirmed")
 		}
-		w.wantAsked(t, "renew 5s")
+		w.wantCalls(t, "renew 5s")
 	})
 }
 
-func TestTimingNamesTheRelationThatDoesNotHold(t *testing.T) {
+func TestLeaseTimingValidateNamesTheInvalidDuration(t *testing.T) {
 	t.Parallel()
 	if err := timing.Validate(); err != nil {
 		t.Error(err)
@@ -396,12 +396,12 @@ func TestTimingNamesTheRelationThatDoesNotHold(t *testing.T) {
 
 func TestHeartbeatRefusesAnIncompleteConfiguration(t *testing.T) {
 	t.Parallel()
-	ask := func(context.Context) error { return nil }
+	call := func(context.Context) error { return nil }
 	for field, c := range map[string]HeartbeatConfig{
-		"ttl":     {Trust: NewTrust(1), Renew: ask, Confirm: ask},
-		"trust":   {LeaseTiming: timing, Renew: ask, Confirm: ask},
-		"renew":   {LeaseTiming: timing, Trust: NewTrust(1), Confirm: ask},
-		"confirm": {LeaseTiming: timing, Trust: NewTrust(1), Renew: ask},
+		"ttl":     {Trust: NewTrust(1), Renew: call, Confirm: call},
+		"trust":   {LeaseTiming: timing, Renew: call, Confirm: call},
+		"renew":   {LeaseTiming: timing, Trust: NewTrust(1), Confirm: call},
+		"confirm": {LeaseTiming: timing, Trust: NewTrust(1), Renew: call},
 	} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		err := Heartbeat(ctx, cancel, c)

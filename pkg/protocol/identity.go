@@ -44,7 +44,7 @@ type Fence struct {
 
 // Revision is the version of a run's state, or of an operation's.
 //
-// Invariant: every accepted write of a run moves it by exactly one.
+// Invariant: every accepted write of a run increases it by exactly one.
 type Revision int64
 
 // StepID identifies a step within a run. The workflow chooses it and must use the

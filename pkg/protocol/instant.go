@@ -17,8 +17,8 @@ func Now() Instant { return Instant{mono: time.Now(), boot: sinceBoot()} }
 // that a hypervisor hides.
 func (i Instant) Elapsed() time.Duration { return i.elapsed(Now()) }
 
-// elapsed is how long before now i was. To ask the clock once for several instants is
-// cheaper, and compares them at one moment.
+// elapsed returns the time from i to now. Callers share one clock reading among several instants,
+// which is cheaper and keeps the results comparable.
 func (i Instant) elapsed(now Instant) time.Duration {
 	return max(now.mono.Sub(i.mono), now.boot-i.boot)
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/google/uuid"
 )
 
-// Derived keys, for remotes that cannot take an operation id as it is. All come
-// from SHA-256 of the id's bytes, so a person can find one with
+// This file derives keys for remote services that cannot accept an operation ID as it is. Each key
+// comes from the SHA-256 of the ID, which an operator can compute with
 //
 //	printf %s "$operation_id" | sha256sum
 //
-// They are frozen: an operation in doubt is asked about, or sent again, under
-// the key of its first attempt, possibly by a later release.
+// The derivations must never change. A later release may query or resend an unknown operation, and
+// must use the key of its first attempt.
 
 // Length limits of derived keys. 26 base-32 characters hold 130 bits.
 const (
@@ -35,15 +35,15 @@ func ShortKey(id OperationID, limit int) (string, error) {
 	if limit < MinShortKey {
 		return "", fmt.Errorf("%w: key limit %d is less than %d", ErrInvalid, limit, MinShortKey)
 	}
-	return letters(id)[:min(limit, MaxShortKey)], nil
+	return base32Digest(id)[:min(limit, MaxShortKey)], nil
 }
 
 // UUIDKey derives a UUID of version 8 (RFC 9562), in its usual text form.
 func UUIDKey(id OperationID) string {
 	sum := sha256.Sum256([]byte(id))
 	u := uuid.UUID(sum[:16])
-	u[6] = u[6]&0x0f | 0x80 // version 8: our own derivation
-	u[8] = u[8]&0x3f | 0x80 // the RFC's variant
+	u[6] = u[6]&0x0f | 0x80 // version 8: custom
+	u[8] = u[8]&0x3f | 0x80 // RFC 9562 variant
 	return u.String()
 }
 
@@ -53,10 +53,10 @@ func DNSLabelKey(id OperationID, start string) (string, error) {
 	if len(start) > MaxDNSLabelStart || !dnsLabelStart.MatchString(start) {
 		return "", fmt.Errorf("%w: start %q is not 1 to %d of a-z 0-9 - beginning with a letter", ErrInvalid, shorten(start), MaxDNSLabelStart)
 	}
-	return start + "-" + letters(id)[:MinShortKey], nil
+	return start + "-" + base32Digest(id)[:MinShortKey], nil
 }
 
-func letters(id OperationID) string {
+func base32Digest(id OperationID) string {
 	sum := sha256.Sum256([]byte(id))
 	return strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:]))
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// Frozen: computed with sha256sum and base32 of coreutils. Operations in doubt
-// are looked for under these keys, so a change here is a change of meaning.
-func TestDerivedKeysAreFrozen(t *testing.T) {
+// The expected keys were computed with sha256sum and base32 from coreutils. Never change them:
+// unknown operations are looked up by these keys.
+func TestDerivedKeysMatchGoldenValues(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		id                        OperationID
@@ -48,9 +48,9 @@ func TestDerivedKeysAreFrozen(t *testing.T) {
 	}
 }
 
-func TestDerivedKeysHaveTheShapeThatProvidersAskFor(t *testing.T) {
+func TestDerivedKeysAreValidUUIDsAndDNSLabels(t *testing.T) {
 	t.Parallel()
-	id, err := NewOperationID("acme", aRun(t), "charge", 1)
+	id, err := NewOperationID("acme", testRunID(t), "charge", 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,7 @@ func parseOperationID(id OperationID) (OperationParts, error) {
 	if err != nil {
 		return OperationParts{}, err
 	}
-	// "01" and "+1" are numbers too; two spellings would be two ledger rows.
+	// ParseInt also accepts "01" and "+1". A second spelling would create a second ledger row.
 	if again != id {
 		return OperationParts{}, fmt.Errorf("%w: effect version is not spelt %d", ErrInvalid, version)
 	}
@@ -111,10 +111,9 @@ func ValidateTaskID(s TaskID) error {
 	return nil
 }
 
-// validateName has no '/' in its alphabet, which is what makes operation ids
-// parse in one way only.
-func validateName(field, s string, most int) error {
-	if err := validateLength(field, s, most); err != nil {
+// validateName rejects '/', so that operation IDs parse unambiguously.
+func validateName(field, s string, limit int) error {
+	if err := validateLength(field, s, limit); err != nil {
 		return err
 	}
 	for _, r := range s {
@@ -124,28 +123,28 @@ func validateName(field, s string, most int) error {
 			return fmt.Errorf("%w: %s %q has %q; allowed are A-Z a-z 0-9 . _ : -", ErrInvalid, field, s, r)
 		}
 	}
-	// Adapters put operation ids into URL paths, where these two move the path.
+	// Adapters put operation IDs into URL paths, where these two segments would change the path.
 	if s == "." || s == ".." {
 		return fmt.Errorf("%w: %s must not be %q", ErrInvalid, field, s)
 	}
 	return nil
 }
 
-func validateLength(field, s string, most int) error {
+func validateLength(field, s string, limit int) error {
 	if s == "" {
 		return fmt.Errorf("%w: %s is empty", ErrInvalid, field)
 	}
-	if len(s) > most {
-		return fmt.Errorf("%w: %s has %d bytes; at most %d are allowed", ErrInvalid, field, len(s), most)
+	if len(s) > limit {
+		return fmt.Errorf("%w: %s has %d bytes; at most %d are allowed", ErrInvalid, field, len(s), limit)
 	}
 	return nil
 }
 
-// shorten keeps what comes from outside from filling an error message.
+// shorten truncates untrusted input for use in an error message.
 func shorten(s string) string {
-	const most = 200
-	if len(s) <= most {
+	const limit = 200
+	if len(s) <= limit {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "..."
+	return strings.ToValidUTF8(s[:limit], "") + "..."
 }

@@ -12,7 +12,7 @@ import (
 
 const runText = "0190a6e0-7b1c-7c3e-8a53-5f0f3a9d2b11"
 
-func aRun(t testing.TB) RunID {
+func testRunID(t testing.TB) RunID {
 	t.Helper()
 	run, err := ParseRunID(runText)
 	if err != nil {
@@ -21,9 +21,9 @@ func aRun(t testing.TB) RunID {
 	return run
 }
 
-func TestAnOperationIDIsMadeOfTenantRunStepAndVersion(t *testing.T) {
+func TestOperationIDJoinsTenantRunStepAndVersion(t *testing.T) {
 	t.Parallel()
-	id, err := NewOperationID("acme", aRun(t), "charge", 2)
+	id, err := NewOperationID("acme", testRunID(t), "charge", 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,14 +34,14 @@ func TestAnOperationIDIsMadeOfTenantRunStepAndVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := (OperationParts{"acme", aRun(t), "charge", 2}); parts != want {
+	if want := (OperationParts{"acme", testRunID(t), "charge", 2}); parts != want {
 		t.Errorf("got %v, want %v", parts, want)
 	}
 }
 
 func TestTheLongestOperationIDFitsIntoAnIdempotencyKey(t *testing.T) {
 	t.Parallel()
-	id, err := NewOperationID(strings.Repeat("t", MaxTenant), aRun(t), StepID(strings.Repeat("s", MaxStepID)), math.MaxInt32)
+	id, err := NewOperationID(strings.Repeat("t", MaxTenant), testRunID(t), StepID(strings.Repeat("s", MaxStepID)), math.MaxInt32)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,9 +53,9 @@ func TestTheLongestOperationIDFitsIntoAnIdempotencyKey(t *testing.T) {
 	}
 }
 
-func TestNewOperationIDNamesTheFieldItRefuses(t *testing.T) {
+func TestNewOperationIDNamesTheInvalidField(t *testing.T) {
 	t.Parallel()
-	run := aRun(t)
+	run := testRunID(t)
 	for _, c := range []struct {
 		name    string
 		tenant  string
@@ -89,7 +89,7 @@ func TestNewOperationIDNamesTheFieldItRefuses(t *testing.T) {
 	}
 }
 
-func TestParseOperationIDTakesOneSpellingOnly(t *testing.T) {
+func TestParseOperationIDAcceptsOnlyTheCanonicalForm(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]string{
 		"nothing":                   "",
@@ -123,7 +123,7 @@ func TestParseOperationIDTakesOneSpellingOnly(t *testing.T) {
 func TestDifferentPartsNeverShareAnOperationID(t *testing.T) {
 	t.Parallel()
 	seen := map[OperationID]OperationParts{}
-	runs := []RunID{aRun(t), RunID(uuid.Max)}
+	runs := []RunID{testRunID(t), RunID(uuid.Max)}
 	for _, tenant := range []string{"a", "b", "a:1", "a.1", "1"} {
 		for _, run := range runs {
 			for _, step := range []StepID{"1", "a", "a:1", "1:1", "11", "A"} {
@@ -143,7 +143,7 @@ func TestDifferentPartsNeverShareAnOperationID(t *testing.T) {
 	}
 }
 
-func TestTaskIDsArePrintable(t *testing.T) {
+func TestValidateTaskIDRequiresPrintableText(t *testing.T) {
 	t.Parallel()
 	for _, ok := range []TaskID{"order-1042", "Bestellung Nr. 7 / Müller", "注文", TaskID(strings.Repeat("x", MaxTaskID))} {
 		if err := ValidateTaskID(ok); err != nil {
@@ -168,7 +168,7 @@ func TestTaskIDsArePrintable(t *testing.T) {
 	}
 }
 
-func TestIdentitiesSurviveText(t *testing.T) {
+func TestRunIDAndOwnerRoundTripThroughJSON(t *testing.T) {
 	t.Parallel()
 	type identities struct {
 		Run   RunID

@@ -38,14 +38,14 @@ func Replace(doc []byte, pointer string, f func(value json.RawMessage) (json.Raw
 	if err != nil {
 		return nil, err
 	}
-	// What is found is a part of doc and not a copy.
+	// value is a subslice of doc, so the capacities give its offset.
 	from := cap(doc) - cap(value)
 	out := splice{raw: doc}
 	out.replace(from, from+len(value), with)
 	return out.result(), nil
 }
 
-// find returns the part of doc at a pointer.
+// find returns the subslice of doc at a pointer.
 func find(doc []byte, pointer string) ([]byte, error) {
 	steps, err := splitPointer(pointer)
 	if err != nil {
@@ -85,13 +85,14 @@ func splitPointer(pointer string) ([]string, error) {
 		if strings.Contains(strings.NewReplacer("~0", "", "~1", "").Replace(step), "~") {
 			return nil, fmt.Errorf("%w: JSON pointer %q has '~' without 0 or 1 after it", ErrInvalid, pointer)
 		}
-		// NewReplacer takes one pass: "~01" is "~1", never "/".
+		// Replace in a single pass, so that "~01" becomes "~1" and not "/".
 		steps[i] = strings.NewReplacer("~0", "~", "~1", "/").Replace(step)
 	}
 	return steps, nil
 }
 
-// child returns the part of a checked value that one step of a pointer names.
+// child returns the member or element of value that one pointer step selects. value must be valid
+// JSON.
 func child(value []byte, step string) ([]byte, error) {
 	dec := newLenientDecoder(value)
 	switch dec.PeekKind() {
@@ -113,8 +114,8 @@ func childOfObject(value []byte, dec *jsontext.Decoder, step string) ([]byte, er
 		if err != nil {
 			return nil, err
 		}
-		// A name with a lone surrogate is no text, and no pointer can name it:
-		// decoded, it would look like U+FFFD.
+		// Skip a name with a lone surrogate. It decodes to U+FFFD and could match the wrong
+		// pointer.
 		name, nameErr := jsontext.AppendUnquote(nil, quoted)
 		raw, err := dec.ReadValue()
 		if err != nil {
@@ -136,7 +137,7 @@ func childOfObject(value []byte, dec *jsontext.Decoder, step string) ([]byte, er
 }
 
 func childOfArray(value []byte, dec *jsontext.Decoder, step string) ([]byte, error) {
-	// Only the digits as Itoa writes them: "01", "+1" and "-" name no element.
+	// Accept only canonical indexes. "01", "+1" and "-" select no element.
 	index, err := strconv.Atoi(step)
 	if err != nil || strconv.Itoa(index) != step {
 		return nil, fmt.Errorf("%w: %q is no index of an array", ErrNotFound, step)

@@ -65,7 +65,7 @@ func TestLookupCopiesTokensByteForByte(t *testing.T) {
 	}
 }
 
-func TestLookupTellsMissingFromBroken(t *testing.T) {
+func TestLookupDistinguishesNotFoundFromInvalid(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, doc, pointer string
@@ -101,7 +101,7 @@ func TestLookupTellsMissingFromBroken(t *testing.T) {
 	}
 }
 
-func TestADuplicateNameElsewhereDoesNotHinderLookup(t *testing.T) {
+func TestLookupIgnoresDuplicateKeysOffThePath(t *testing.T) {
 	t.Parallel()
 	got, err := Lookup([]byte(`{"a":{"x":1,"x":2},"b":3}`), "/b")
 	if err != nil || string(got) != "3" {

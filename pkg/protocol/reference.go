@@ -59,8 +59,8 @@ func References(template []byte) ([]string, error) {
 	return refs, err
 }
 
-// reference reads the rest of {"$ref": "text"}, whose name was read last and
-// came after the token before. It returns the value, and where the object ends.
+// reference reads the rest of {"$ref": "text"} after the member name. before is the token that
+// preceded the name. It returns the resolved value and the object's end offset.
 func (s *scanner) reference(before jsonToken, resolve func(string) (json.RawMessage, error)) (value []byte, end int, err error) {
 	pointer := string(s.dec.StackPointer())
 	refuse := func(why string) ([]byte, int, error) {
@@ -94,8 +94,8 @@ func (s *scanner) reference(before jsonToken, resolve func(string) (json.RawMess
 	return value, closing.to, nil
 }
 
-// refDollars counts the dollars of a name of the form "$...$ref"; 0 if it is
-// another name.
+// refDollars counts the dollar signs in a name of the form "$...$ref". It returns 0 for other
+// names.
 func refDollars(quoted []byte) int {
 	name, err := jsontext.AppendUnquote(nil, quoted)
 	if err != nil {

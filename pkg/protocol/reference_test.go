@@ -20,7 +20,7 @@ func fromMap(values map[string]string) func(string) (json.RawMessage, error) {
 	}
 }
 
-func TestReferencesAreReplacedAndNothingElseIs(t *testing.T) {
+func TestSubstituteReplacesOnlyReferences(t *testing.T) {
 	t.Parallel()
 	resolve := fromMap(map[string]string{
 		"input#/order/id":   "9007199254740993",
@@ -57,7 +57,7 @@ func TestReferencesAreReplacedAndNothingElseIs(t *testing.T) {
 	}
 }
 
-func TestSubstituteRefusesWhatIsMostLikelyASlip(t *testing.T) {
+func TestSubstituteRejectsMalformedReferences(t *testing.T) {
 	t.Parallel()
 	resolve := fromMap(map[string]string{"x": "1", "broken": "{", "empty": ""})
 	for _, c := range []struct {
@@ -68,7 +68,7 @@ func TestSubstituteRefusesWhatIsMostLikelyASlip(t *testing.T) {
 		{"a reference after other members", `{"a":{"default":1,"$ref":"x"}}`, `"/a/$ref"`, ErrInvalid},
 		{"a reference that is no string", `{"a":[{"$ref":1}]}`, `"/a/0/$ref"`, ErrInvalid},
 		{"a reference that is an object", `{"$ref":{"$ref":"x"}}`, `"/$ref"`, ErrInvalid},
-		{"a reference that nothing answers", `{"$ref":"y"}`, `"y"`, ErrNotFound},
+		{"an unresolved reference", `{"$ref":"y"}`, `"y"`, ErrNotFound},
 		{"a value that is no JSON", `{"$ref":"broken"}`, `"broken"`, ErrInvalid},
 		{"a value that is empty", `{"$ref":"empty"}`, `"empty"`, ErrInvalid},
 		{"a broken template", `{"a":}`, `"/a"`, ErrInvalid},

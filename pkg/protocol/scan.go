@@ -15,29 +15,28 @@ import (
 // stack limit of PostgreSQL's JSON parser.
 const MaxDepth = 512
 
-// jsonToken is one token and where it stands in the text.
+// jsonToken is a token with its byte offsets.
 type jsonToken struct {
 	kind     jsontext.Kind
-	name     bool // a member's name
+	name     bool // the token is an object member's name
 	from, to int
 }
 
-// scanner reads one JSON text token by token and knows where each token stands,
-// so that callers can copy or replace exact bytes. Nothing is ever decoded into
-// Go values, which would lose digits.
+// scanner tokenizes one JSON value and reports byte offsets, so that callers can copy or replace
+// exact bytes. It never decodes into Go values, which would lose digits.
 type scanner struct {
 	raw  []byte
 	dec  *jsontext.Decoder
 	seen bool // the top-level value has begun
 }
 
-// newScanner refuses duplicate names, invalid UTF-8 and lone surrogates.
+// newScanner returns a scanner that rejects duplicate names, invalid UTF-8 and lone surrogates.
 func newScanner(raw []byte) *scanner {
 	return &scanner{raw: raw, dec: jsontext.NewDecoder(bytes.NewBuffer(raw))}
 }
 
-// newLenientScanner takes what RFC 8259 calls a JSON text, duplicate names and
-// lone surrogates included: what a remote may send.
+// newLenientScanner accepts any RFC 8259 JSON text, including duplicate names and lone surrogates,
+// which a remote service may send.
 func newLenientScanner(raw []byte) *scanner {
 	return &scanner{raw: raw, dec: newLenientDecoder(raw)}
 }
@@ -47,7 +46,7 @@ func newLenientDecoder(raw []byte) *jsontext.Decoder {
 		jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
-// next returns the next token, or io.EOF after the text's one value.
+// next returns the next token, or io.EOF after the top-level value.
 func (s *scanner) next() (jsonToken, error) {
 	kind := s.dec.PeekKind()
 	if s.seen && s.dec.StackDepth() == 0 && kind != jsontext.KindInvalid {
@@ -79,7 +78,7 @@ func (s *scanner) next() (jsonToken, error) {
 
 func (s *scanner) text(t jsonToken) []byte { return s.raw[t.from:t.to] }
 
-// fail is an error about the token that was read last.
+// fail returns an error located at the last token read.
 func (s *scanner) fail(format string, args ...any) error {
 	return invalidAt(string(s.dec.StackPointer()), fmt.Sprintf(format, args...))
 }
@@ -94,18 +93,17 @@ func (s *scanner) syntax(err error) error {
 	return invalidAt("", "no value")
 }
 
-// invalidAt names the place as a JSON Pointer, shortened: names come from
-// outside, and errors end up in logs.
+// invalidAt returns an ErrInvalid located at a JSON Pointer. It truncates the pointer, because
+// member names are untrusted and errors are logged.
 func invalidAt(pointer, what string) error {
-	const most = 200
-	if len(pointer) > most {
-		pointer = strings.ToValidUTF8(pointer[:most], "") + "..."
+	const limit = 200
+	if len(pointer) > limit {
+		pointer = strings.ToValidUTF8(pointer[:limit], "") + "..."
 	}
 	return fmt.Errorf("%w: JSON at %q: %s", ErrInvalid, pointer, what)
 }
 
-// checkText walks the whole text leniently and returns its one value without
-// the white space around it.
+// checkText validates raw with the lenient scanner and returns it without surrounding white space.
 func checkText(raw []byte) ([]byte, error) {
 	if !utf8.Valid(raw) {
 		return nil, invalidAt("", "not valid UTF-8")
@@ -124,16 +122,16 @@ func checkText(raw []byte) ([]byte, error) {
 // splice builds a copy of raw in which some ranges are replaced.
 type splice struct {
 	raw, out []byte
-	done     int // raw[:done] is in out already, or replaced
+	done     int // raw[:done] has been copied to out or replaced
 	changed  bool
 }
 
-// replace puts with in the place of raw[from:to]. Ranges come in order.
+// replace substitutes with for raw[from:to]. Ranges must come in ascending order.
 func (s *splice) replace(from, to int, with []byte) {
 	s.out = append(s.out, s.raw[s.done:from]...)
 	s.out = append(s.out, with...)
 	s.done, s.changed = to, true
 }
 
-// result is always a copy: what callers pass in stays theirs.
+// result returns the output. It never shares memory with raw.
 func (s *splice) result() []byte { return append(s.out, s.raw[s.done:]...) }

@@ -31,12 +31,12 @@ type Sealed struct {
 
 const sealedVersion = 1
 
-// sealedName begins every sealed value. Text that only spells it has its quotes
-// escaped.
+// sealedName is the first token of every sealed value. The same text inside a string does not
+// match, because its quotes are escaped.
 var sealedName = []byte(`"$sealed"`)
 
-// What a sealed value may be made of needs no escape in JSON, and so is written
-// in one way only.
+// The fields of a sealed value allow only characters that need no JSON escape, so each has one
+// spelling.
 var (
 	boxText  = `[A-Za-z0-9_-]+`
 	macText  = `[0-9]{1,10}\.[0-9a-f]{32,64}`
@@ -45,8 +45,8 @@ var (
 	validMAC = regexp.MustCompile(`^` + macText + `$`)
 	validFor = regexp.MustCompile(`^` + forText + `$`)
 
-	// canonicalBox finds the boxes of a canonical document. A quote inside a string
-	// is escaped there, so this matches no text.
+	// canonicalBox matches the sealed values in a canonical document. It cannot match inside a
+	// string, where quotes are escaped.
 	canonicalBox = regexp.MustCompile(`(\{"\$sealed":\{)"box":"` + boxText + `",("for":"` + forText + `","mac":"` + macText + `","v":1\}\})`)
 )
 
@@ -87,7 +87,7 @@ func ParseSealed(value []byte) (Sealed, bool) {
 // member named "$sealed" can cause a false positive.
 func HoldsSealed(doc []byte) bool { return bytes.Contains(doc, sealedName) }
 
-// digestForm is what is digested of a canonical document.
+// digestForm returns a canonical document without its ciphertexts, as input for the digest.
 func digestForm(canonical []byte) []byte {
 	if !HoldsSealed(canonical) {
 		return canonical
@@ -137,7 +137,7 @@ func ReplaceEach(doc []byte, f func(pointer string, value json.RawMessage) (json
 	return out.result(), nil
 }
 
-// replaceEach walks a checked value that begins at an offset of out's text.
+// replaceEach walks value, which must be valid JSON and start at offset in out.raw.
 func replaceEach(
 	value []byte, offset int, pointer string, out *splice, f func(string, json.RawMessage) (json.RawMessage, error),
 ) error {
@@ -164,7 +164,7 @@ func replaceEach(
 			if err != nil {
 				return err
 			}
-			name, _ := jsontext.AppendUnquote(nil, quoted) // a lone surrogate is U+FFFD then
+			name, _ := jsontext.AppendUnquote(nil, quoted) // a lone surrogate becomes U+FFFD
 			step = strings.ReplaceAll(strings.ReplaceAll(string(name), "~", "~0"), "/", "~1")
 		}
 		raw, err := dec.ReadValue()

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-func TestADigestCoversAllOfASealedValueButItsBox(t *testing.T) {
+func TestDigestExcludesOnlyTheCiphertextOfASealedValue(t *testing.T) {
 	t.Parallel()
 	sealed := func(box, purpose, mac string) string {
 		s, err := protocol.NewSealed(box, purpose, mac)
@@ -54,7 +54,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestAReplacedValueLeavesEveryOtherByteAlone(t *testing.T) {
+func TestReplacePreservesAllOtherBytes(t *testing.T) {
 	t.Parallel()
 	doc := []byte(` {"a~/b": [1e99999, {"x" : "\ud800"}], "n": 1.0, "n": 2 } `)
 	got, err := protocol.Replace(doc, "/a~0~1b/1/x", func(v json.RawMessage) (json.RawMessage, error) {

@@ -2,10 +2,10 @@ package protocol
 
 import "testing"
 
-// The two tables below are written by hand from docs/design/protocol.md, not derived
-// from the code: row from, column to, x for allowed.
+// The two tables below are copied from docs/design/protocol.md, not derived from the code. Rows are
+// the old state, columns the new one, and x means allowed.
 
-func TestRunTransitionsAreExactlyTheTable(t *testing.T) {
+func TestRunTransitionsMatchTheTable(t *testing.T) {
 	t.Parallel()
 	to := []RunStatus{"pending", "running", "succeeded", "failed", "cancelled", "", "unknown"}
 	checkMatrix(t, to, RunStatus.CanBecome, map[RunStatus]string{
@@ -15,12 +15,12 @@ func TestRunTransitionsAreExactlyTheTable(t *testing.T) {
 		"failed":    ".......",
 		"cancelled": ".......",
 		"":          ".......",
-		"unknown":   ".......", // an operation's, never a run's
+		"unknown":   ".......", // only operations have this state
 	})
 	checkFinal(t, RunStatuses(), RunStatus.Terminal, RunStatus.CanBecome, "succeeded failed cancelled")
 }
 
-func TestOperationTransitionsAreExactlyTheTable(t *testing.T) {
+func TestOperationTransitionsMatchTheTable(t *testing.T) {
 	t.Parallel()
 	to := []OperationStatus{"prepared", "dispatching", "unknown", "succeeded", "failed_final", "cancelled", "", "running"}
 	checkMatrix(t, to, OperationStatus.CanBecome, map[OperationStatus]string{
@@ -50,7 +50,7 @@ func checkMatrix[S ~string](t *testing.T, to []S, can func(S, S) bool, table map
 	}
 }
 
-// checkFinal: a state is final if and only if nothing leaves it.
+// checkFinal checks that a state is final if and only if it has no outgoing transition.
 func checkFinal[S ~string](t *testing.T, all []S, final func(S) bool, can func(S, S) bool, want string) {
 	t.Helper()
 	got := ""

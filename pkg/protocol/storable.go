@@ -12,17 +12,15 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// The encoding of what jsonb cannot hold. U+001A (SUBSTITUTE, the control
-// character for "something else stood here") is the escape:
+// Values that jsonb cannot store are encoded with U+001A (SUBSTITUTE) as the escape character:
 //
 //	\uXXXX where it is U+0000, a lone surrogate or U+001A itself
 //	        ->  \u001aXXXX             the same four hex digits, as text
 //	a number wider than MaxNumberDigits
 //	        ->  "\u001a#1e99999"       the same number, as text
 //
-// It works on the escapes as they are written, so a text that only spells
-// backslash-u-0000 is no escape and stays as it is, and decoding gives back the
-// same bytes, the case of hex digits included.
+// The encoding operates on the JSON source, so an escaped backslash followed by u0000 is unchanged.
+// Decoding restores the exact bytes, including the case of hex digits.
 const (
 	substitute       = `\u001a`
 	substituteUnit   = 0x1a
@@ -74,7 +72,7 @@ func FromStorable(storable []byte) (json.RawMessage, error) {
 	return raw, err
 }
 
-// recode replaces the tokens for which f returns something else than nil.
+// recode replaces each token for which f returns a non-nil result.
 func recode(raw []byte, f func(*scanner, jsonToken) ([]byte, error)) (json.RawMessage, bool, error) {
 	if !utf8.Valid(raw) {
 		return nil, false, invalidAt("", "not valid UTF-8")
@@ -99,7 +97,8 @@ func recode(raw []byte, f func(*scanner, jsonToken) ([]byte, error)) (json.RawMe
 	}
 }
 
-// isNumber is strict about white space, which a JSON text may have around it.
+// isNumber reports whether b is a JSON number without surrounding spaces, which IsValid would
+// allow.
 func isNumber(b []byte) bool {
 	v := jsontext.Value(b)
 	return v.Kind() == jsontext.KindNumber && v.IsValid() && !bytes.Contains(b, []byte(" "))

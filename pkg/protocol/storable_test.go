@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestResultsThatJSONBCanHoldAreStoredByteForByte(t *testing.T) {
+func TestToStorableLeavesStorableJSONUnchanged(t *testing.T) {
 	t.Parallel()
 	for name, raw := range map[string]string{
 		"white space and order":         " { \"b\" : 1.50 ,\n \"a\" : [ ] } ",
@@ -29,7 +29,7 @@ func TestResultsThatJSONBCanHoldAreStoredByteForByte(t *testing.T) {
 	}
 }
 
-func TestWhatJSONBCannotHoldIsEncodedAndComesBackByteForByte(t *testing.T) {
+func TestValuesThatJSONBRejectsRoundTripExactly(t *testing.T) {
 	t.Parallel()
 	wide := strings.Repeat("0", MaxNumberDigits)
 	for _, c := range []struct{ name, raw, storable string }{
@@ -66,7 +66,7 @@ func TestWhatJSONBCannotHoldIsEncodedAndComesBackByteForByte(t *testing.T) {
 	}
 }
 
-func TestToStorableRefusesWhatIsNoJSONText(t *testing.T) {
+func TestToStorableRejectsInvalidJSON(t *testing.T) {
 	t.Parallel()
 	for name, raw := range map[string]string{
 		"nothing":           "",
@@ -102,9 +102,8 @@ func TestFromStorableRefusesABrokenEncoding(t *testing.T) {
 	}
 }
 
-// likeJSONB prints a value as jsonb does in what matters here: the text is
-// parsed, and written anew with ordered members and the fewest escapes. That
-// PostgreSQL itself takes and keeps it is a test of the store.
+// likeJSONB imitates a round trip through jsonb: it sorts members and minimizes escapes. The
+// store's tests cover real PostgreSQL.
 func likeJSONB(t testing.TB, storable []byte) []byte {
 	t.Helper()
 	var v any
@@ -120,7 +119,7 @@ func likeJSONB(t testing.TB, storable []byte) []byte {
 	return out
 }
 
-// sameText compares two texts whose escapes may be spelt differently.
+// sameText reports whether two JSON texts are equal apart from the spelling of escapes.
 func sameText(t testing.TB, a, b []byte) bool {
 	t.Helper()
 	spell := func(raw []byte) string {
@@ -128,8 +127,8 @@ func sameText(t testing.TB, a, b []byte) bool {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Hex digits after our escape are text, so their case survives; the
-		// case of the escape character's own number does not.
+		// Ignore case: a round trip preserves the case of the hex digits after U+001A, but not that
+		// of the escape itself.
 		return strings.ToLower(string(likeJSONB(t, s)))
 	}
 	return spell(a) == spell(b)

@@ -19,7 +19,7 @@ func (id RunID) MintedAt() time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(ms[:])))
 }
 
-// traceParent is what the database takes, too.
+// traceParent is the same pattern that the database enforces.
 var traceParent = regexp.MustCompile(`^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
 
 // ValidateTraceParent returns an error unless s is a W3C traceparent.

@@ -19,11 +19,11 @@ import (
 type Trust struct {
 	margin time.Duration
 
-	mu        sync.Mutex // guards what follows
-	confirmed Instant    // when the attempt behind ttl began
-	ttl       time.Duration
-	doubt     *Instant      // when the newest unanswered attempt began
-	changed   chan struct{} // closed and replaced whenever trust is renewed
+	mu          sync.Mutex // guards all below
+	confirmed   Instant    // start of the confirmed attempt that ttl counts from
+	ttl         time.Duration
+	unconfirmed *Instant      // start of the newest renewal without a response; nil if confirmed
+	changed     chan struct{} // closed and replaced by each Extend
 }
 
 // NewTrust returns an expired Trust. Call [Trust.Extend] to start it.
@@ -40,10 +40,10 @@ func (t *Trust) Extend(began Instant, ttl time.Duration) {
 	if t.ttl == 0 || ttl-began.elapsed(now) > t.ttl-t.confirmed.elapsed(now) {
 		t.confirmed, t.ttl = began, ttl
 	}
-	// A confirmation of something asked before the doubt arose may have been
-	// decided before it, too, and only been slow to arrive: it does not end it.
-	if t.doubt != nil && began.elapsed(now) <= t.doubt.elapsed(now) {
-		t.doubt = nil
+	// Only an attempt that began no earlier than the unconfirmed renewal confirms the lease. An
+	// older one may have committed first, with a delayed response.
+	if t.unconfirmed != nil && began.elapsed(now) <= t.unconfirmed.elapsed(now) {
+		t.unconfirmed = nil
 	}
 	close(t.changed)
 	t.changed = make(chan struct{})
@@ -54,8 +54,8 @@ func (t *Trust) Extend(began Instant, ttl time.Duration) {
 func (t *Trust) Doubt(began Instant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := Now(); t.doubt == nil || began.elapsed(now) < t.doubt.elapsed(now) {
-		t.doubt = &began
+	if now := Now(); t.unconfirmed == nil || began.elapsed(now) < t.unconfirmed.elapsed(now) {
+		t.unconfirmed = &began
 	}
 }
 
@@ -71,7 +71,7 @@ func (t *Trust) Left() time.Duration {
 func (t *Trust) Fresh(within time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.doubt == nil && t.ttl > 0 && t.confirmed.Elapsed() < within
+	return t.unconfirmed == nil && t.ttl > 0 && t.confirmed.Elapsed() < within
 }
 
 // Expired reports whether the trust window has ended.
@@ -82,7 +82,7 @@ func (t *Trust) Expired() bool { return t.Left() <= 0 }
 func (t *Trust) Unconfirmed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.doubt != nil
+	return t.unconfirmed != nil
 }
 
 // Check returns nil if a step or effect may start, and otherwise an error wrapping
@@ -110,7 +110,7 @@ func (t *Trust) Wait(ctx context.Context) error {
 	}
 }
 
-// sinceConfirmed is how long ago the last confirmed attempt began.
+// sinceConfirmed returns the time since the last confirmed attempt began.
 func (t *Trust) sinceConfirmed() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,8 +120,8 @@ func (t *Trust) sinceConfirmed() time.Duration {
 func (t *Trust) check() (<-chan struct{}, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.doubt != nil {
-		return t.changed, fmt.Errorf("no answer for %s: %w", t.doubt.Elapsed().Round(time.Millisecond), ErrRenewalUnconfirmed)
+	if t.unconfirmed != nil {
+		return t.changed, fmt.Errorf("no answer for %s: %w", t.unconfirmed.Elapsed().Round(time.Millisecond), ErrRenewalUnconfirmed)
 	}
 	if left := t.left(); left <= 0 {
 		return t.changed, fmt.Errorf("local trust ended %s ago: %w", -left.Round(time.Millisecond), ErrRenewalUnconfirmed)
@@ -131,7 +131,7 @@ func (t *Trust) check() (<-chan struct{}, error) {
 
 func (t *Trust) left() time.Duration {
 	if t.ttl == 0 {
-		return 0 // never confirmed; the zero Instant is too long ago to subtract
+		return 0 // never confirmed; subtracting the zero Instant would overflow
 	}
 	return t.ttl - t.margin - t.confirmed.Elapsed()
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-func TestElapsedFollowsTheClockThatGoesOnInSuspend(t *testing.T) {
+func TestElapsedIncludesSystemSuspend(t *testing.T) {
 	t.Parallel()
 	now := Now()
-	asleep := Instant{mono: now.mono, boot: now.boot - time.Hour} // by CLOCK_BOOTTIME an hour ago
+	asleep := Instant{mono: now.mono, boot: now.boot - time.Hour} // an hour ago by CLOCK_BOOTTIME only
 	if e := asleep.Elapsed(); e < time.Hour {
 		t.Errorf("after an hour's suspend %s have elapsed", e)
 	}
@@ -21,7 +21,7 @@ func TestElapsedFollowsTheClockThatGoesOnInSuspend(t *testing.T) {
 	}
 }
 
-func TestTrustEndsOneMarginBeforeTheTTLCountedFromTheAttempt(t *testing.T) {
+func TestTrustEndsAtAttemptStartPlusTTLMinusMargin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		trust := NewTrust(time.Second)
@@ -29,7 +29,7 @@ func TestTrustEndsOneMarginBeforeTheTTLCountedFromTheAttempt(t *testing.T) {
 			t.Error("trust before any confirmation")
 		}
 		began := Now()
-		time.Sleep(3 * time.Second) // the database took its time to answer
+		time.Sleep(3 * time.Second) // a slow response from the database
 		trust.Extend(began, 10*time.Second)
 		wantLeft(t, trust, 6*time.Second)
 		if err := trust.Check(); err != nil {
@@ -61,7 +61,7 @@ func TestALateConfirmationOfAnEarlierAttemptDoesNotShortenTrust(t *testing.T) {
 	})
 }
 
-func TestADoubtEndsOnlyByAnAttemptThatBeganAfterIt(t *testing.T) {
+func TestOnlyALaterAttemptConfirmsAnUnconfirmedRenewal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		trust := NewTrust(time.Second)
@@ -72,22 +72,22 @@ func TestADoubtEndsOnlyByAnAttemptThatBeganAfterIt(t *testing.T) {
 		trust.Doubt(renewal)
 		trust.Extend(commit, 30*time.Second)
 		if !trust.Unconfirmed() || !errors.Is(trust.Check(), ErrRenewalUnconfirmed) {
-			t.Error("an answer from before the doubt ended it")
+			t.Error("an attempt from before the failed renewal confirmed the lease")
 		}
 		time.Sleep(time.Second)
 		trust.Doubt(Now())
 		trust.Extend(renewal, 30*time.Second)
 		if !trust.Unconfirmed() {
-			t.Error("an answer from before the second doubt ended it")
+			t.Error("an attempt from before the second failed renewal confirmed the lease")
 		}
 		trust.Extend(Now(), 30*time.Second)
 		if trust.Unconfirmed() || trust.Check() != nil {
-			t.Error("a newer answer did not end the doubt")
+			t.Error("a later attempt did not confirm the lease")
 		}
 	})
 }
 
-func TestWaitHoldsAStepBackUntilTrustIsRenewed(t *testing.T) {
+func TestWaitBlocksUntilTrustIsRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		trust := NewTrust(time.Second)
@@ -115,18 +115,18 @@ func TestWaitHoldsAStepBackUntilTrustIsRenewed(t *testing.T) {
 		}
 
 		time.Sleep(time.Second)
-		doubted := Now()
-		trust.Doubt(doubted)
+		failed := Now()
+		trust.Doubt(failed)
 		go wait()
-		held() // in doubt
-		trust.Extend(doubted, 10*time.Second)
+		held() // unconfirmed
+		trust.Extend(failed, 10*time.Second)
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 
 		time.Sleep(10 * time.Second)
 		go wait()
-		held() // ended
+		held() // expired
 		cancel(ErrLeaseLost)
 		if err := <-done; !errors.Is(err, ErrLeaseLost) {
 			t.Errorf("got %v, want the context's cause", err)
@@ -138,16 +138,16 @@ func TestWaitHoldsAStepBackUntilTrustIsRenewed(t *testing.T) {
 	})
 }
 
-// wantLeft allows for CLOCK_BOOTTIME, which goes on in a test's fake time.
+// wantLeft checks Left with a tolerance of one second, because CLOCK_BOOTTIME keeps running in fake
+// time.
 func wantLeft(t *testing.T, trust *Trust, want time.Duration) {
 	t.Helper()
-	// The boot clock is the real one, and goes on while the test's stands.
 	if left := trust.Left(); left > want || left < want-time.Second {
 		t.Errorf("%s of trust are left, want %s", left, want)
 	}
 }
 
-func TestAConfirmationIsFreshUntilItIsOldOrDoubted(t *testing.T) {
+func TestFreshRequiresARecentConfirmationAndNoFailedRenewal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		trust := NewTrust(time.Second)
@@ -161,7 +161,7 @@ func TestAConfirmationIsFreshUntilItIsOldOrDoubted(t *testing.T) {
 		}
 		trust.Doubt(Now())
 		if trust.Fresh(3 * time.Second) {
-			t.Error("fresh while a renewal is without an answer")
+			t.Error("fresh while a renewal is unconfirmed")
 		}
 	})
 }

@@ -6,7 +6,7 @@ const functionOpenSQL = `
   FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
   WHERE n.nspname = 'leasehold' AND has_function_privilege('public', p.oid, 'EXECUTE')`
 
-// pg_temp must be named, and last: left out, it comes first.
+// pg_temp must be listed last. PostgreSQL searches it first if it is omitted.
 //
 // -- name: DoctorFunctionUnpinned
 const functionUnpinnedSQL = `
@@ -34,7 +34,7 @@ var writeGrantSQL = reach + `
     FROM pg_namespace n CROSS JOIN aclexplode(n.nspacl) a WHERE n.nspname = 'leasehold') x
   WHERE x.grantee <> x.owner AND x.privilege <> 'SELECT' AND NOT (x.privilege = 'USAGE' AND starts_with(x.object, 'schema '))`
 
-// An owner may do everything, and disable the triggers first.
+// An object's owner has all privileges on it and can disable its triggers.
 //
 // -- name: DoctorForeignOwner
 var foreignOwnerSQL = reach + `
@@ -92,9 +92,9 @@ const Triggers = `
     ('run_journal','run_journal_entry'), ('lease_journal','lease_journal_term'), ('agent_runs','agent_runs_end'), ('agent_runs','agent_runs_last'),
     ('run_queue','run_queue_run'), ('run_waits','run_waits_run')`
 
-// A trigger of the schema is off if it is disabled, or fires only on a replica;
-// all are off for whom a setting says that it is one. The second part includes
-// the triggers behind foreign keys.
+// A trigger is off if it is missing, disabled or fires only on a replica. The second branch
+// includes foreign-key triggers. The third finds session_replication_role=replica, which turns off
+// all triggers for a role or database.
 //
 // -- name: DoctorTriggerOff
 const triggerOffSQL = `
@@ -111,7 +111,7 @@ const triggerOffSQL = `
   WHERE s = 'session_replication_role=replica'
     AND d.setdatabase IN (0, (SELECT b.oid FROM pg_database b WHERE b.datname = current_database()))`
 
-// catalogueChecks are about who could change rows past the functions.
+// catalogueChecks find ways to change rows without Leasehold's functions.
 func catalogueChecks() []Check {
 	return []Check{
 		{

@@ -48,6 +48,6 @@ type Row struct{ Subject, Detail string }
 // Checks returns all checks in the order in which they run.
 func Checks() []Check {
 	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), eventChecks(), slotChecks(), operationChecks(),
-		ledgerChecks(), sendChecks(), resendChecks(), repeatChecks(), factChecks(), doubtChecks(), clockChecks(),
+		ledgerChecks(), sendChecks(), resendChecks(), repeatChecks(), evidenceChecks(), unknownChecks(), clockChecks(),
 		scheduleChecks(), catalogueChecks(), privilegeChecks())
 }

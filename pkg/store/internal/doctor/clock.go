@@ -26,7 +26,7 @@ const gateSQL = `
   FROM (SELECT) AS one LEFT JOIN leasehold.database_gate g ON true
   WHERE g.state IS DISTINCT FROM 'open'`
 
-// A hot standby is another server on purpose.
+// Skip a hot standby, whose identity is expected to differ.
 //
 // -- name: DoctorGateIdentity
 const gateIdentitySQL = `
@@ -43,7 +43,7 @@ const failoverHoldSQL = `
   SELECT o.operation_id, 'since ' || o.created_at FROM leasehold.tool_operations o
   WHERE o.status = 'prepared' AND o.hold = 'failover'`
 
-// clockChecks are about the database as a whole.
+// clockChecks cover the database's clock, gate and failover state.
 func clockChecks() []Check {
 	return []Check{
 		{

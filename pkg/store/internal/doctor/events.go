@@ -33,7 +33,7 @@ const signalUnreceivedSQL = `
   FROM leasehold.run_events e LEFT JOIN leasehold.agent_runs r USING (run_id)
   WHERE NOT e.received AND e.child_run_id IS NULL AND (r.finished_at IS NOT NULL OR r.run_id IS NULL) GROUP BY e.run_id, r.status, e.name`
 
-// eventChecks are about signals and children.
+// eventChecks cover signals and child tasks.
 func eventChecks() []Check {
 	return []Check{
 		{

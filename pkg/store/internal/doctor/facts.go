@@ -10,13 +10,15 @@ const successWithoutEvidenceSQL = `
     WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'succeeded' AND j.trusted
       AND j.basis = CASE j.kind WHEN 'decide' THEN 'decision' ELSE 'succeeded' END))`
 
-// What may end in failed_final: the remote's refusal; a person's decision, made
-// when nobody could be sending; absence, where the tool's snapshot declares it
-// proof and everything had settled; or the proof, for every attempt, that it had
-// no effect. A read-only tool never has one.
+// An operation may end in failed_final only on one of these grounds:
+//
+//   - The remote service rejected it.
+//   - An operator decided it when no request could be in flight.
+//   - A query found nothing after the settle window, and the tool declares absence to be proof.
+//   - Every attempt is proven to have had no effect. Read-only tools never have one.
 //
 // -- name: DoctorFailureWithoutFact
-const failureWithoutFactSQL = `
+const failureWithoutEvidenceSQL = `
   SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, '(none)') || ', on the basis of '
       || coalesce((SELECT coalesce(j.basis, '(none)') || ' at ' || j.created_at FROM leasehold.operation_journal j
                    WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' LIMIT 1), '(none)')
@@ -44,8 +46,8 @@ const failureWithoutFactSQL = `
             WHERE p.operation_id = o.operation_id AND p.claim_revision = a.revision AND p.owner = a.owner
               AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed'))) END)`
 
-// The rule of rejection_covers_all, restated from the tables alone so that it also
-// judges verdicts stored without that function.
+// This repeats the rule of rejection_covers_all using only the tables, so that it also checks
+// verdicts stored without that function.
 //
 // -- name: DoctorUnexplainedAttempt
 const unexplainedAttemptSQL = `
@@ -83,9 +85,8 @@ const unexplainedAttemptSQL = `
       WHERE c.operation_id = f.operation_id AND c.revision >= s.last AND c.message IS NOT NULL AND c.trusted
         AND c.basis = 'rejected')))) IS NOT TRUE`
 
-// A success that came after a person had decided is a contradiction, and is
-// raised as one. One that was there before, or that refutes a conclusion of the
-// platform's own, is more: failed_final was not a fact.
+// A success that arrives after an operator's decision is reported as a contradiction instead. This
+// check finds a success that was recorded earlier, or that refutes an automatic verdict.
 //
 // -- name: DoctorFailureAgainstEvidence
 const failureAgainstEvidenceSQL = `
@@ -115,8 +116,8 @@ const callbackWithoutMessageSQL = `
     SELECT FROM leasehold.operation_journal j
     WHERE j.operation_id = o.operation_id AND j.entry > 0 AND j.message IS NOT NULL AND j.trusted AND j.to_status = o.status)`
 
-// factChecks are about what an operation's end rests on.
-func factChecks() []Check {
+// evidenceChecks cover the evidence for an operation's final status.
+func evidenceChecks() []Check {
 	return []Check{
 		{
 			Code: "success-without-evidence", Group: Ledger, Severity: Error, Scans: "tool_operations",
@@ -130,7 +131,7 @@ func factChecks() []Check {
 			Title:   "an operation failed without conclusive evidence",
 			Meaning: "The effect may exist, and a task retry would repeat it.",
 			Action:  "Check the remote service before retrying the task.",
-			sql:     failureWithoutFactSQL,
+			sql:     failureWithoutEvidenceSQL,
 		},
 		{
 			Code: "failure-with-unexplained-attempt", Group: Ledger, Severity: Warning, Scans: "tool_operations",

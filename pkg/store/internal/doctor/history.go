@@ -8,7 +8,7 @@ const writeAfterEndSQL = `
   WHERE e.kind IN ('complete','fail','cancel')`
 
 // -- name: DoctorWriteWithoutTerm
-const writeWithoutTermSQL = `
+const writeWithoutEpochSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' (' || j.kind || ') under epoch ' || coalesce(j.epoch::text, 'none')
       || CASE WHEN t.epoch IS NULL THEN ', which was never granted' ELSE ', by a different owner' END
   FROM leasehold.run_journal j
@@ -16,16 +16,16 @@ const writeWithoutTermSQL = `
   WHERE CASE WHEN j.owner IS NULL THEN j.kind <> 'cancel' ELSE t.owner IS DISTINCT FROM j.owner END`
 
 // -- name: DoctorWriteOfOldTerm
-const writeOfOldTermSQL = `
+const writeOfOldEpochSQL = `
   SELECT w.run_id::text, 'revision ' || w.revision || ' has epoch ' || w.epoch || ', after one of epoch ' || w.newest
   FROM (SELECT j.run_id, j.revision, j.epoch, max(j.epoch) OVER (
           PARTITION BY j.run_id ORDER BY j.revision ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS newest
         FROM leasehold.run_journal j) w
   WHERE w.epoch < w.newest`
 
-// Lease, write and takeover are in one order by the lock of the lease row, and
-// each is dated under it. So this also sees the stale write that came before the
-// new owner's first one, which the revisions do not show.
+// The lock on the lease row orders writes and takeovers, and each takes its timestamp under that
+// lock. Timestamps therefore reveal a stale write that precedes the new owner's first write, which
+// revisions cannot.
 //
 // -- name: DoctorWriteAfterTakeover
 const writeAfterTakeoverSQL = `
@@ -43,14 +43,14 @@ const leaseTakenEarlySQL = `
   WHERE t.kind = 'acquire' AND t.previous_expires_at > t.created_at`
 
 // -- name: DoctorTermGap
-const termGapSQL = `
+const epochGapSQL = `
   SELECT t.run_id::text, 'epoch ' || t.epoch || ' follows ' || t.previous
   FROM (SELECT l.run_id, l.epoch, l.kind, lag(l.epoch, 1, 0::bigint) OVER (PARTITION BY l.run_id ORDER BY l.epoch) AS previous
         FROM leasehold.lease_journal l) t
   WHERE t.kind <> 'raise' AND t.epoch <> t.previous + 1`
 
-// A decision is audited by operation, a cancellation by run, each in its own
-// transaction.
+// The audit log records a decision by operation and a cancellation by run, in the transaction that
+// makes it.
 //
 // -- name: DoctorUnaudited
 const unauditedSQL = `
@@ -66,7 +66,7 @@ const unauditedSQL = `
   WHERE j.kind = 'cancel' AND NOT EXISTS (
     SELECT FROM leasehold.audit_log a WHERE a.run_id = j.run_id AND a.action = 'cancel')`
 
-// historyChecks are about who wrote what, and in which order.
+// historyChecks cover the authors and the order of journal entries.
 func historyChecks() []Check {
 	return []Check{
 		{
@@ -81,14 +81,14 @@ func historyChecks() []Check {
 			Title:   "a run was written to by a worker that did not own the epoch",
 			Meaning: "A write was accepted without a lease, or a lease journal entry is missing.",
 			Action:  "Do not trust the run's state from that revision on. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
-			sql:     writeWithoutTermSQL,
+			sql:     writeWithoutEpochSQL,
 		},
 		{
 			Code: "write-of-old-term", Group: Ledger, Severity: Error, Scans: "run_journal",
 			Title:   "an older epoch wrote after a newer one",
 			Meaning: "Fencing failed to reject a stale worker.",
 			Action:  "Stop the workers and do not trust the run's state from that revision on. Run `leasehold doctor --privileges`; report a bug if it finds no error.",
-			sql:     writeOfOldTermSQL,
+			sql:     writeOfOldEpochSQL,
 		},
 		{
 			Code: "write-after-takeover", Group: Ledger, Severity: Error, Scans: "run_journal, lease_journal", ByClock: true,
@@ -109,7 +109,7 @@ func historyChecks() []Check {
 			Title:   "a run's epochs are not consecutive",
 			Meaning: "A lease journal entry is missing, and that owner's writes may be missing too.",
 			Action:  "Compare with a backup or the old primary.",
-			sql:     termGapSQL,
+			sql:     epochGapSQL,
 		},
 		{
 			Code: "person-unaudited", Group: Ledger, Severity: Error, Scans: "operation_journal, run_journal, audit_log",

@@ -24,7 +24,7 @@ const runWithoutLeaseSQL = `
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id)`
 
-// The ceiling is that of checked_ttl, for leases and claims alike.
+// One hour is the limit that checked_ttl enforces for leases and claims.
 //
 // -- name: DoctorBeyondCeiling
 const beyondCeilingSQL = `
@@ -40,7 +40,7 @@ const leaseNotRequeuedSQL = `
   WHERE l.owner IS NOT NULL AND l.expires_at < now() - $2
     AND NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = l.run_id)`
 
-// leaseChecks are about the right to write.
+// leaseChecks cover the rows of worker_leases.
 func leaseChecks() []Check {
 	return []Check{
 		{

@@ -1,6 +1,6 @@
 package doctor
 
-// A CHECK refuses some of these shapes, and only the functions keep the others.
+// CHECK constraints reject some of these inconsistencies. Only the functions prevent the others.
 //
 // -- name: DoctorOperationShape
 const operationShapeSQL = `
@@ -22,7 +22,7 @@ const operationShapeSQL = `
   WHERE x.fault IS NOT NULL`
 
 // -- name: DoctorOperationArc
-const operationArcSQL = `
+const invalidTransitionSQL = `
   WITH arc(kind, was, became) AS (VALUES ` + Transitions + `)
   SELECT j.operation_id, 'revision ' || j.revision || ': ' || j.kind || ' from ' || coalesce(j.from_status, '(none)')
       || ' to ' || coalesce(j.to_status, '(none)') || ', as number ' || j.nth || ', after ' || j.was
@@ -33,8 +33,8 @@ const operationArcSQL = `
   WHERE j.revision <> j.nth OR j.from_status IS DISTINCT FROM j.was
      OR NOT EXISTS (SELECT FROM arc a WHERE a.kind = j.kind AND a.was = j.from_status AND a.became = j.to_status)`
 
-// Transitions are the transitions of an operation, each with the kinds of journal
-// row that may make it.
+// Transitions lists an operation's valid transitions as SQL rows of journal kind, old status and
+// new status.
 const Transitions = `
     ('claim','prepared','dispatching'), ('cancel','prepared','cancelled'),
     ('result','dispatching','succeeded'), ('result','dispatching','failed_final'), ('result','dispatching','unknown'),
@@ -60,7 +60,7 @@ const sendCountSQL = `
              WHERE e.kind IN ('claim','resend') GROUP BY e.operation_id) j USING (operation_id)
   WHERE o.attempts <> coalesce(j.n, 0)`
 
-// ledgerChecks hold operations against their own history.
+// ledgerChecks compare operations with their journals.
 func ledgerChecks() []Check {
 	return []Check{
 		{
@@ -75,7 +75,7 @@ func ledgerChecks() []Check {
 			Title:   "an operation's journal has an invalid transition or a gap",
 			Meaning: "The operation returned to an earlier status, or a journal entry is missing.",
 			Action:  "Check the remote service before resending or resolving the operation. Compare with a backup or the old primary.",
-			sql:     operationArcSQL,
+			sql:     invalidTransitionSQL,
 		},
 		{
 			Code: "operation-state", Group: Ledger, Severity: Error, Scans: "tool_operations",

@@ -19,10 +19,9 @@ const intentRepeatedSQL = `
    AND b.tool_name = a.tool_name AND b.request_digest = a.request_digest
   WHERE a.status NOT IN ('failed_final','cancelled') AND b.status NOT IN ('failed_final','cancelled')`
 
-// A run that resumes gets the successes of the runs before it as answers. What
-// failed or was cancelled there it may ask for anew, and a fresh run anything.
-// The two lookups stay lookups (OFFSET 0): the planner might join all operations
-// by their step first.
+// A resumed run reuses the successful results of the runs that it resumes. It may repeat a failed
+// or cancelled operation, and a fresh run may repeat any. OFFSET 0 keeps the two subqueries as
+// lookups; otherwise the planner might first join all operations by step.
 //
 // -- name: DoctorIntentAfterSuccess
 const intentAfterSuccessSQL = `
@@ -41,7 +40,7 @@ const intentAfterSuccessSQL = `
     WHERE a.run_id = l.run_id AND a.step_id = o.step_id AND a.effect_version = o.effect_version
       AND a.status <> 'cancelled' OFFSET 0) n`
 
-// The plan and its operations are one transaction with one clock reading.
+// A plan entry and its operations are written in one transaction, with the same timestamp.
 //
 // -- name: DoctorOperationUnplanned
 const operationUnplannedSQL = `
@@ -57,8 +56,8 @@ const preparedOnEndedRunSQL = `
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)
   WHERE o.status = 'prepared' AND r.status NOT IN ('pending','running')`
 
-// What is prepared there is prepared-on-ended-run's. The two conditions on unknown are
-// those of its indexes.
+// prepared-on-ended-run reports prepared operations. The two conditions on unknown match the
+// partial indexes.
 //
 // -- name: DoctorOpenOnSucceededRun
 const openOnSucceededRunSQL = `
@@ -67,7 +66,7 @@ const openOnSucceededRunSQL = `
   WHERE r.status = 'succeeded' AND (o.status = 'dispatching'
     OR (o.status = 'unknown' AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)))`
 
-// operationChecks are about intents: what is asked for, and by whom.
+// operationChecks cover the identity and registration of operations.
 func operationChecks() []Check {
 	return []Check{
 		{

@@ -1,11 +1,11 @@
 package doctor
 
-// reach is who can act as whom, over memberships of memberships, with the
-// way. A membership counts if it inherits, allows SET ROLE, or may be passed on:
-// who may grant a role may grant it to himself. Before PostgreSQL 16 a membership
-// has no options of its own (to_jsonb reads them where they are), and whoever may
-// create roles may grant himself any but a superuser's. Superusers are left out:
-// they can be anybody.
+// reach is a CTE of the roles that each role can act as, transitively, with the path.
+//
+// A membership counts if it has INHERIT, SET or ADMIN, because a role with ADMIN can grant the role
+// to itself. Before PostgreSQL 16, memberships have no INHERIT and SET columns (hence to_jsonb),
+// and CREATEROLE allows granting any role but a superuser. Superusers are omitted, because they can
+// act as any role.
 const reach = `
   WITH RECURSIVE edge(member, role, way) AS (
     SELECT m.member, m.roleid, CASE
@@ -29,7 +29,7 @@ const reach = `
     FROM reach r JOIN edge e ON e.member = r.role WHERE NOT e.role = ANY (r.seen)
   )`
 
-// members is who else has what the role of a row (column) has.
+// members returns an SQL expression that lists the roles that can act as the role in column.
 func members(column string) string {
 	return `coalesce(', and so to ' || (SELECT string_agg(DISTINCT r.member::regrole::text, ', ') FROM reach r WHERE r.role = ` + column + `), '')`
 }
@@ -37,8 +37,8 @@ func members(column string) string {
 const applicationRoles = `('leasehold_worker','leasehold_dispatcher','leasehold_reconciler','leasehold_operator',
       'leasehold_callback','leasehold_auditor','leasehold_submitter')`
 
-// The migrator is whoever owns the database and may become the owner of the
-// schema; a process logs in as somebody else.
+// migrator selects the database's owner, which may become the schema's owner. Application processes
+// must use other logins.
 const migrator = `(SELECT d.datdba FROM pg_database d WHERE d.datname = current_database())`
 
 // -- name: DoctorActsAsOwner
@@ -52,7 +52,8 @@ const actsAsOwnerSQL = reach + `
   UNION ALL
   SELECT o.rolname::text, 'may log in' FROM pg_roles o WHERE o.rolname = 'leasehold_owner' AND o.rolcanlogin`
 
-// The last two reach every file of the server, and so its tables and its logins.
+// The two file and program roles can access every file of the server, including its tables and
+// logins.
 //
 // -- name: DoctorWritesAllData
 const writesAllDataSQL = reach + `
@@ -62,8 +63,8 @@ const writesAllDataSQL = reach + `
     AND r.member::regrole::text NOT LIKE 'pg\_%'
   GROUP BY r.member`
 
-// What is created tomorrow. A global entry of the owner's without PUBLIC is what
-// roles.sql makes; without any entry, PUBLIC may execute every new function.
+// Default privileges apply to future objects. roles.sql creates a global entry for the owner that
+// omits PUBLIC. Without that entry, PUBLIC can execute every new function.
 //
 // -- name: DoctorDefaultGrant
 const defaultGrantSQL = `
@@ -97,13 +98,13 @@ const actsAsSQL = reach + `
   WHERE r.role::regrole::text IN ` + applicationRoles + ` GROUP BY r.member`
 
 // -- name: DoctorAboveTheWalls
-const aboveTheWallsSQL = reach + `
+const unrestrictedRolesSQL = reach + `
   SELECT s.rolname::text, 'is a superuser' || CASE WHEN s.rolcanlogin THEN '' ELSE ' that cannot log in' END FROM pg_roles s WHERE s.rolsuper
   UNION ALL
   SELECT r.member::regrole::text, 'owns the database and ' || min(r.way) FROM reach r
   WHERE r.role = 'leasehold_owner'::regrole AND r.member = ` + migrator + ` GROUP BY r.member`
 
-// privilegeChecks are about who could become somebody else.
+// privilegeChecks cover role memberships and default privileges.
 func privilegeChecks() []Check {
 	return []Check{
 		{
@@ -146,7 +147,7 @@ func privilegeChecks() []Check {
 			Title:   "a role has unrestricted access",
 			Meaning: "It can bypass grants and triggers. Its direct writes are not in the audit log.",
 			Action:  "Do not give its credentials to application processes, and log its sessions.",
-			sql:     aboveTheWallsSQL,
+			sql:     unrestrictedRolesSQL,
 		},
 	}
 }

@@ -8,8 +8,8 @@ const intentUnguardedSQL = `
   WHERE o.capabilities ? 'once_within_ms' AND o.status <> 'cancelled'
     AND (i.operation_id IS NULL OR (i.turn IS NULL) <> (o.hold IS NOT DISTINCT FROM 'repeat'))`
 
-// An earlier operation with a compensation is left out, because only a search of its task family
-// shows whether that has run. A turn is taken no later than the first send.
+// Skip an earlier operation that has a compensation, because only a search of its task family shows
+// whether that ran. An operation gets its turn no later than its first send.
 //
 // -- name: DoctorRepeatSent
 const repeatSentSQL = `
@@ -37,7 +37,7 @@ const repeatOverdueSQL = `
                     WHERE e.tenant_id = i.tenant_id AND e.tool_name = i.tool_name AND e.intent = i.intent AND e.turn IS NOT NULL
                       AND (x.updated_at >= now() - $2 OR (x.operation_id = h.id AND x.status <> 'succeeded')))`
 
-// repeatChecks are about tools with once_within.
+// repeatChecks cover tools with once_within.
 func repeatChecks() []Check {
 	return []Check{
 		{

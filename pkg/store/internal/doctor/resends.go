@@ -1,9 +1,9 @@
 package doctor
 
-// The journal does not keep the end of every grant, so this uses what it has:
-// the time of each send, and the end of each claim that ran out. A clock that was
-// set back is no excuse: grant_resend compared the same dates. An attempt that its
-// sender recorded as unexecuted is not waited for, nor is one of a read-only tool.
+// The journal does not record when each grant ends, so this uses the time of each send and the end
+// of each expired claim. A clock change cannot explain a finding, because grant_resend compared the
+// same timestamps. A resend need not wait for a read-only tool, or for an attempt that its sender
+// recorded as not executed.
 //
 // -- name: DoctorResendTooEarly
 const resendTooEarlySQL = `
@@ -22,10 +22,11 @@ const resendTooEarlySQL = `
   WHERE s.kind IN ('resend','ask_cancel') AND NOT o.capabilities @> '{"read_only":true}'
     AND s.created_at < s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'`
 
-// The rule of grant_resend, over again: sent a second time only if the tool
-// recognises the repetition (a key inside its retention less a tenth, an id of
-// our choice, no effect at all), if every attempt before is proven, by whoever
-// made it, to have had no effect, or if a person has accepted a second effect.
+// This repeats the rule of grant_resend. A resend needs one of these grounds:
+//
+//   - The tool is read-only, has a deterministic id, or has a key within 90% of its retention.
+//   - The sender of every earlier attempt recorded that it had no effect.
+//   - An operator accepted a duplicate.
 //
 // -- name: DoctorResendNotAllowed
 const resendNotAllowedSQL = `
@@ -52,8 +53,8 @@ const resendNotAllowedSQL = `
             AND p.owner = a.owner AND p.kind IN ('result','query') AND p.trusted
             AND p.basis IN ('not_sent','not_executed')))`
 
-// The rule of grant_cancel, over again, and what follows from it: once its tool
-// was asked to give an operation up, only the tool's own word says that it stays.
+// This repeats the rule of grant_cancel. After a cancellation request, it also requires a success
+// to be confirmed by the tool or by an operator.
 //
 // -- name: DoctorCancelNotAllowed
 const cancelNotAllowedSQL = `
@@ -66,7 +67,7 @@ const cancelNotAllowedSQL = `
     AND (o.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel' OR r.status IN ('pending','running')
          OR (o.status = 'succeeded' AND o.resolved_by NOT IN ('cancel','query','operator')))`
 
-// resendChecks are about the second time that something may leave.
+// resendChecks cover resends and remote cancellations.
 func resendChecks() []Check {
 	return []Check{
 		{

@@ -12,43 +12,42 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// The search path keeps a caller's own schema from shadowing an operator, and
-// has details name objects in full. A migration that holds a table is not waited
-// for. This is also the statement that takes the snapshot.
+// settingsSQL also takes the snapshot. The search path stops a caller's schema from shadowing SQL
+// operators, and makes details use qualified names. The lock timeout avoids waiting for a migration
+// that holds a table.
 //
 // -- name: DoctorSettings
 const settingsSQL = `SELECT set_config('statement_timeout', $1, true), set_config('lock_timeout', '2s', true),
   set_config('search_path', 'pg_catalog', true), set_config('TimeZone', 'UTC', true), set_config('DateStyle', 'ISO', true)`
 
-// A check that reads whole tables joins them by hash, which is linear. Left to
-// the planner it is so only with good statistics: without, whole tables have
-// been joined by a step's name, which is the same in every run. Where a lookup
-// is all there is, it stays one.
+// scanSettingsSQL forces hash joins, which take linear time, for checks that read whole tables.
+// Without good statistics, the planner has joined such tables by step id, which is the same in
+// every run. It still uses a lookup where there is no alternative.
 //
 // -- name: DoctorScanSettings
 const scanSettingsSQL = `SELECT set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
   set_config('jit', 'off', true)`
 
-// Each check's own query goes between these two.
+// head and tail wrap each check's query.
 const (
 	head = `SELECT f.subject, f.detail, count(*) OVER () FROM (`
 	tail = `) AS f(subject, detail) ORDER BY f.subject, f.detail LIMIT $1`
 )
 
-// Run sends everything at once and then reads the answers. Asked one by
-// one, the backend would wait for us inside its transaction between two checks,
-// and that is what the reconciler's watchdog ends.
+// Run pipelines all checks and then reads the results. With one round trip per check, the backend
+// would wait for the client inside its transaction, and the reconciler's watchdog would terminate
+// it.
 func Run(p *pgconn.Pipeline, checks []Check, o Options) (found []Finding, err error) {
 	defer func() { err = errors.Join(err, p.Close()) }()
-	if err := ask(p, checks, o); err != nil {
+	if err := sendAll(p, checks, o); err != nil {
 		return nil, err
 	}
-	if _, err := answer(p); err != nil {
+	if _, err := readSegment(p); err != nil {
 		return nil, err
 	}
 	var unfinished error
 	for _, c := range checks {
-		rows, err := answer(p)
+		rows, err := readSegment(p)
 		if err == nil {
 			var f Finding
 			if f, err = findingOf(c, rows); f.Total > 0 {
@@ -57,21 +56,21 @@ func Run(p *pgconn.Pipeline, checks []Check, o Options) (found []Finding, err er
 		}
 		if err != nil {
 			unfinished = errors.Join(unfinished, fmt.Errorf("check %s: %w", c.Code, err))
-			if neverWill(err) {
+			if affectsAllChecks(err) {
 				return found, unfinished
 			}
 		}
-		// The way back to the savepoint fails only with the connection.
-		if _, err := answer(p); err != nil {
+		// The rollback to the savepoint fails only if the connection is broken.
+		if _, err := readSegment(p); err != nil {
 			return found, errors.Join(unfinished, err)
 		}
 	}
 	return found, unfinished
 }
 
-// ask sends the whole transaction. Each synchronisation ends a unit: what fails
-// takes the rest of its own unit with it, and no more.
-func ask(p *pgconn.Pipeline, checks []Check, o Options) error {
+// sendAll sends the whole transaction. Each sync ends a pipeline segment, and an error aborts
+// only the rest of its own segment.
+func sendAll(p *pgconn.Pipeline, checks []Check, o Options) error {
 	timeout := strconv.FormatInt(cmp.Or(o.StatementTimeout, 30*time.Second).Milliseconds(), 10)
 	p.SendQueryParams(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY`, nil, nil, nil, nil)
 	p.SendQueryParams(settingsSQL, [][]byte{[]byte(timeout)}, []uint32{pgtype.TextOID}, nil, nil)
@@ -83,7 +82,7 @@ func ask(p *pgconn.Pipeline, checks []Check, o Options) error {
 		intervalText(cmp.Or(o.Grace, time.Minute)),
 		intervalText(cmp.Or(o.DoubtAge, 15*time.Minute)),
 	}
-	// The types are given, since most checks use only some of the values.
+	// Give the types explicitly, because most checks use only some of the parameters.
 	types := []uint32{pgtype.Int8OID, pgtype.IntervalOID, pgtype.IntervalOID}
 	for _, c := range checks {
 		if c.Scans != "" {
@@ -98,8 +97,8 @@ func ask(p *pgconn.Pipeline, checks []Check, o Options) error {
 	return p.Sync()
 }
 
-// answer reads one unit to its end. The rows are those of its last statement.
-func answer(p *pgconn.Pipeline) (rows [][][]byte, err error) {
+// readSegment reads one pipeline segment and returns the rows of its last statement.
+func readSegment(p *pgconn.Pipeline) (rows [][][]byte, err error) {
 	for {
 		got, e := p.GetResults()
 		switch got := got.(type) {
@@ -116,15 +115,15 @@ func answer(p *pgconn.Pipeline) (rows [][][]byte, err error) {
 		case e == nil:
 			return nil, errors.New("incomplete response from the database")
 		case !errors.As(e, &refused) || refused.SeverityUnlocalized != "ERROR":
-			return nil, errors.Join(err, e) // the connection is gone, and with it the end of the unit
+			return nil, errors.Join(err, e) // the connection is lost, so no sync will arrive
 		}
 		err = errors.Join(err, e)
 	}
 }
 
-// neverWill reports a refusal that says something about all checks: no right to
-// read, or a table that this schema does not have.
-func neverWill(err error) bool {
+// affectsAllChecks reports whether err would also fail the other checks, as a missing privilege or
+// table would.
+func affectsAllChecks(err error) bool {
 	var refused *pgconn.PgError
 	return errors.As(err, &refused) && strings.HasPrefix(refused.Code, "42")
 }

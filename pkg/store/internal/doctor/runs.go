@@ -36,8 +36,8 @@ const runStateSQL = `
      OR (r.status = 'succeeded') <> (r.result IS NOT NULL)
      OR (r.status = 'failed') <> (r.failure IS NOT NULL)`
 
-// The primary key of the journal makes two rows of one revision impossible, so
-// a count that equals the last revision leaves no room for a gap.
+// The journal's primary key makes revisions unique, so there is no gap if the row count equals the
+// last revision.
 //
 // -- name: DoctorRunRevision
 const runRevisionSQL = `
@@ -71,8 +71,8 @@ const rowWithoutRunSQL = `
   SELECT DISTINCT j.operation_id, 'in operation_journal' FROM leasehold.operation_journal j
   WHERE j.entry = 0 AND NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id)`
 
-// The plan's row names the call that undoes an operation. Runs that resume a
-// failed one cannot have come about: its compensation forbids the retry.
+// The plan entry names each operation's compensating call. A failed run with a compensation cannot
+// be retried, so there are no resumed runs to consider.
 //
 // -- name: DoctorNotCompensated
 const notCompensatedSQL = `
@@ -88,7 +88,7 @@ const notCompensatedSQL = `
     AND NOT EXISTS (SELECT FROM leasehold.agent_tasks x WHERE x.compensates = r.run_id)
     AND EXISTS (SELECT FROM leasehold.uncompensated_effects(r.run_id) x WHERE x.operation_id = o.operation_id)`
 
-// Only a task with children or several runs has anything below a run.
+// Only a task with children or several runs can have such effects.
 //
 // -- name: DoctorStandingEffect
 const standingEffectSQL = `
@@ -136,7 +136,7 @@ const skippedEffectSQL = `
       SELECT j.payload ? 'do' FROM leasehold.run_journal j
       WHERE j.run_id = x.run_id AND j.epoch = x.registered_epoch ORDER BY j.revision LIMIT 1))))`
 
-// runChecks are about tasks and the state of their runs.
+// runChecks cover tasks and the state of their runs.
 func runChecks() []Check {
 	return []Check{
 		{

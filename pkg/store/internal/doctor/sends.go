@@ -10,8 +10,8 @@ const sendBeforeRowSQL = `
   SELECT o.operation_id, 'sent at ' || o.first_send_at || ', registered at ' || o.created_at
   FROM leasehold.tool_operations o WHERE o.first_send_at < o.created_at`
 
-// The row and the journal have these times from one clock reading each. The end
-// of the last send is bounded by the ceiling that every claim has.
+// Each send writes one clock reading to both the row and the journal. The last send ends within one
+// hour, the limit for every claim.
 //
 // -- name: DoctorSendWindow
 const sendWindowSQL = `
@@ -27,9 +27,9 @@ const sendWindowSQL = `
      OR o.last_send_until <= j.last OR o.last_send_until > j.last + interval '1 hour'
      OR (o.status = 'dispatching' AND o.dispatch_until <> o.last_send_until)`
 
-// What the stored data proves: a run that was retried had ended visibly before
-// the retry's run was dated, and a claim reads the run after it was dated. So a
-// claim of the old run with a later date saw a finished run and went on.
+// This finding is proof. A retry takes its timestamp after the old run's end is visible, and a
+// claim reads the run after taking its own timestamp. A later claim of the old run therefore saw
+// that the run had finished.
 //
 // -- name: DoctorClaimAfterRetry
 const claimAfterRetrySQL = `
@@ -44,12 +44,11 @@ const claimAfterRetrySQL = `
                      WHERE w.operation_id = c.operation_id AND w.kind = 'authorize' AND w.revision = c.revision - 1))
   GROUP BY c.operation_id, c.kind, c.revision, c.created_at`
 
-// What it does not prove: both dates are taken before their commits. A claim may
-// be dated after the end and yet have read the run before that end was visible,
-// since the end's commit may have waited for a lock, or for a standby, without
-// limit. Nothing stored says when a commit became visible (a commit timestamp is
-// taken before the wait for the standby). A second is more than such a race
-// takes on a healthy system.
+// This finding is not proof, because both timestamps are taken before their commits. The run's
+// final commit may wait indefinitely for a lock or a standby, so a claim with a later timestamp may
+// still have seen a live run. PostgreSQL does not record when a commit became visible; its commit
+// timestamp precedes the wait for the standby. On a healthy system this race takes less than a
+// second.
 //
 // -- name: DoctorClaimAfterEnd
 const claimAfterEndSQL = `
@@ -65,7 +64,7 @@ const claimAfterEndSQL = `
     AND NOT EXISTS (SELECT FROM leasehold.agent_runs r JOIN leasehold.agent_runs n ON n.task_id = r.task_id
                     WHERE r.run_id = e.run_id AND n.created_at > r.created_at AND n.created_at < c.created_at)`
 
-// sendChecks are about claims: the first time that something may leave.
+// sendChecks cover claims and first sends.
 func sendChecks() []Check {
 	return []Check{
 		{

@@ -30,7 +30,7 @@ const slotUpdateLostSQL = `
 const slotUpdateOverdueSQL = `
   SELECT u.run_id::text, 'key ' || u.concurrency_key || ', due at ' || u.due_at FROM leasehold.slot_updates u WHERE u.due_at < now() - $2`
 
-// slotChecks are about concurrency keys.
+// slotChecks cover concurrency keys.
 func slotChecks() []Check {
 	return []Check{
 		{

@@ -1,15 +1,15 @@
 package doctor
 
 // -- name: DoctorDoubtForgotten
-const doubtForgottenSQL = `
+const unknownWithoutNextStepSQL = `
   SELECT o.operation_id, 'unknown since ' || o.unknown_since FROM leasehold.tool_operations o
   WHERE o.status = 'unknown' AND o.next_attempt_at IS NULL AND o.attention IS NULL`
 
-// The last condition is that of the two partial indexes; what it leaves out is
-// doubt-forgotten's.
+// The last condition matches the two partial indexes. doubt-forgotten reports the rows that it
+// excludes.
 //
 // -- name: DoctorDoubtOld
-const doubtOldSQL = `
+const unknownTooLongSQL = `
   SELECT o.operation_id, 'unknown since ' || o.unknown_since || ' after ' || o.rounds || ' rounds; '
       || coalesce('needs manual review: ' || o.attention, 'next attempt at ' || o.next_attempt_at)
   FROM leasehold.tool_operations o
@@ -17,12 +17,11 @@ const doubtOldSQL = `
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)`
 
 // -- name: DoctorDoubtForPerson
-const doubtForPersonSQL = `
+const needsReviewSQL = `
   SELECT o.operation_id, 'since ' || o.unknown_since || ': ' || o.attention FROM leasehold.tool_operations o
   WHERE o.status = 'unknown' AND o.settled_at IS NULL AND o.attention IS NOT NULL`
 
-// Looked at: an act in the audit log that names the operation, later than the
-// contradiction.
+// A contradiction counts as acknowledged if the audit log has a later entry for its operation.
 //
 // -- name: DoctorContradiction
 const contradictionSQL = `
@@ -33,7 +32,7 @@ const contradictionSQL = `
     SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)`
 
 // -- name: DoctorEvidenceOfNothing
-const evidenceOfNothingSQL = `
+const orphanEvidenceSQL = `
   SELECT j.operation_id, count(*) || ' responses, the last at ' || max(j.created_at)
   FROM leasehold.operation_journal j
   WHERE j.entry > 0 AND NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id)
@@ -60,29 +59,29 @@ const actUnauditedSQL = `
     WHERE a.operation_id = j.operation_id AND a.action = j.kind AND a.actor = j.evidence ->> 'actor'
       AND a.created_at >= j.created_at)`
 
-// doubtChecks are about what is not known, and who will find out.
-func doubtChecks() []Check {
+// unknownChecks cover unknown operations and their manual review.
+func unknownChecks() []Check {
 	return []Check{
 		{
 			Code: "doubt-forgotten", Group: Ledger, Severity: Error, Scans: "tool_operations",
 			Title:   "an unknown operation has no next step",
 			Meaning: "It is neither scheduled for reconciliation nor in manual review.",
 			Action:  "Check the remote service, then run `leasehold operation resolve`. Report a bug with the operation's journal.",
-			sql:     doubtForgottenSQL,
+			sql:     unknownWithoutNextStepSQL,
 		},
 		{
 			Code: "doubt-old", Group: Ledger, Severity: Warning,
 			Title:   "an operation has been unknown for too long",
 			Meaning: "The remote service is unreachable or inconclusive, or an operator has not decided yet.",
 			Action:  "Run `leasehold operation show` and read the latest evidence.",
-			sql:     doubtOldSQL,
+			sql:     unknownTooLongSQL,
 		},
 		{
 			Code: "doubt-for-person", Group: Ledger, Severity: Info,
 			Title:   "an unknown operation needs manual review",
 			Meaning: "The reconciler cannot resolve it.",
 			Action:  "Check the remote service, then run `leasehold operation resolve`.",
-			sql:     doubtForPersonSQL,
+			sql:     needsReviewSQL,
 		},
 		{
 			Code: "contradiction", Group: Ledger, Severity: Warning, Scans: "audit_log",
@@ -110,7 +109,7 @@ func doubtChecks() []Check {
 			Title:   "evidence refers to an operation that does not exist",
 			Meaning: "The operation was lost in a failover or belongs to another database.",
 			Action:  "Check the remote service for this operation. Compare with a backup or the old primary.",
-			sql:     evidenceOfNothingSQL,
+			sql:     orphanEvidenceSQL,
 		},
 	}
 }

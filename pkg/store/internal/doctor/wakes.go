@@ -10,7 +10,7 @@ const openKeys = `
     FROM unnest(w.operations) AS a(id) LEFT JOIN leasehold.tool_operations o ON o.operation_id = a.id) n`
 
 // -- name: DoctorRunAsleep
-const runAsleepSQL = `
+const lostWakeupSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ' since ' || r.updated_at FROM leasehold.agent_runs r
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id AND l.owner IS NOT NULL)
@@ -19,7 +19,7 @@ const runAsleepSQL = `
     AND NOT EXISTS (SELECT FROM leasehold.run_waits w` + openKeys + `
                     WHERE w.run_id = r.run_id AND n.open > 0)`
 
-// An operation that is named twice is counted twice, on both sides.
+// An operation that is listed twice counts twice, both in w.remaining and in n.open.
 //
 // -- name: DoctorWaitCount
 const waitCountSQL = `
@@ -41,7 +41,7 @@ const timerOverdueSQL = `
   SELECT q.run_id::text, 'was due at ' || q.available_at
   FROM leasehold.run_queue q WHERE NOT q.ready AND q.available_at < now() - $2`
 
-// wakeChecks are about runs that nobody would ever look at again.
+// wakeChecks find runs that would never resume.
 func wakeChecks() []Check {
 	return []Check{
 		{
@@ -49,7 +49,7 @@ func wakeChecks() []Check {
 			Title:   "a live run cannot resume",
 			Meaning: "A wake-up was lost: the run has no owner, no queue entry and nothing left to wait for.",
 			Action:  "Cancel the run and retry its task; finished steps keep their results. Report a bug with the run's journal.",
-			sql:     runAsleepSQL,
+			sql:     lostWakeupSQL,
 		},
 		{
 			Code: "wait-count", Group: Ledger, Severity: Error,
