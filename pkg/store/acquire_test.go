@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAnOwnerAcquiresOnce(t *testing.T) {
+func TestAcquireRejectsAReusedOwner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(nil), time.Millisecond)
@@ -26,7 +26,7 @@ func TestAnOwnerAcquiresOnce(t *testing.T) {
 	again("after another's")
 }
 
-func TestCreatingATaskTwiceIsOneTaskAndAnotherDefinitionIsAConflict(t *testing.T) {
+func TestCreateTaskIsIdempotentAndRejectsAnotherDefinition(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	create := func(input string) store.CreatedTask {
@@ -51,7 +51,7 @@ func TestCreatingATaskTwiceIsOneTaskAndAnotherDefinitionIsAConflict(t *testing.T
 	}
 }
 
-func TestAttemptsAreChargedWhenALeaseIsTakenAndExhaustionFailsTheRun(t *testing.T) {
+func TestAcquireChargesAnAttemptAndFailsAnExhaustedRun(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(func(nt *store.NewTask) { nt.MaxAttempts = 2 })
@@ -68,7 +68,7 @@ func TestAttemptsAreChargedWhenALeaseIsTakenAndExhaustionFailsTheRun(t *testing.
 	}
 }
 
-func TestAReleaseAndAParkGiveTheAttemptBackAndAStepResetsThem(t *testing.T) {
+func TestReleaseAndParkRefundAnAttemptAndAStepResetsTheCount(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// version is an operation of a step under another effect version.
+// version builds a step's operation with effect version v.
 func (h *held) version(step, tool string, v protocol.EffectVersion, body string) store.NewOperation {
 	h.b.t.Helper()
 	op := h.operation(step, tool, approved, body)
@@ -27,7 +27,7 @@ func (h *held) register(ops ...store.NewOperation) store.WriteResult {
 	return h.write(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = ops[0].StepID, ops })
 }
 
-func TestALaterVersionOfAnEffectTakesThePlaceOfOneThatNobodyHasClaimed(t *testing.T) {
+func TestLaterEffectVersionReplacesAnUnclaimedOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -51,14 +51,14 @@ func TestALaterVersionOfAnEffectTakesThePlaceOfOneThatNobodyHasClaimed(t *testin
 	if r := h.register(h.version("ship", "pay", 1, `{"n":1}`), h.version("ship", "pay", 2, `{"n":1}`)); !errors.Is(r.Err, protocol.ErrIntentMismatch) {
 		t.Errorf("two versions at once: %v", r.Err)
 	}
-	// Named again, the first is what it is, and the third stays.
+	// Registering version 1 again succeeds and does not affect version 3.
 	if r := h.register(first); r.Err != nil || b.status(third.ID) != "prepared" {
 		t.Errorf("the first again: %v, the third is %s", r.Err, b.status(third.ID))
 	}
 	b.sound()
 }
 
-func TestALaterVersionIsRefusedWhileAnEarlierOneIsOnItsWayOrInDoubt(t *testing.T) {
+func TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown(t *testing.T) {
 	t.Parallel()
 	for _, state := range []protocol.OperationStatus{
 		protocol.OperationDispatching, protocol.OperationUnknown, protocol.OperationSucceeded, protocol.OperationFailedFinal,
@@ -92,7 +92,7 @@ func amendment(op store.NewOperation, request string) store.Amendment {
 	}
 }
 
-// amended is the operation that one was amended to.
+// amended amends a prepared operation and returns its replacement.
 func (b *bundle) amended() spot {
 	b.t.Helper()
 	h, s := b.prepared()
@@ -108,7 +108,7 @@ func (b *bundle) amended() spot {
 	return s
 }
 
-func TestAPersonAmendsARequestThatNobodyHasSentAndItsRunWaitsForTheNewOne(t *testing.T) {
+func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -172,7 +172,7 @@ func TestAPersonAmendsARequestThatNobodyHasSentAndItsRunWaitsForTheNewOne(t *tes
 	b.sound()
 }
 
-func TestWhatIsOnItsWayOrWhoseRunHasEndedIsNotAmended(t *testing.T) {
+func TestAmendRejectsDispatchingOperationsAndFinishedRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -189,8 +189,8 @@ func TestWhatIsOnItsWayOrWhoseRunHasEndedIsNotAmended(t *testing.T) {
 	b.sound()
 }
 
-// The run that resumes has the effect, under the version that it was amended to.
-func TestAResumedRunDoesNotAskAgainForWhatWasAmended(t *testing.T) {
+// The effect exists under the amended version, so the resumed run must not register version 1.
+func TestResumedRunCannotRepeatAnAmendedOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

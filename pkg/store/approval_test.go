@@ -17,7 +17,7 @@ func verdict(op store.NewOperation) store.Approval {
 	}
 }
 
-func TestAnOperationThatNeedsApprovalIsNotSentBeforeItHasOne(t *testing.T) {
+func TestOperationIsNotClaimedBeforeItsApproval(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -52,9 +52,8 @@ func TestAnOperationThatNeedsApprovalIsNotSentBeforeItHasOne(t *testing.T) {
 	b.sound()
 }
 
-// The tool's word is enough: a worker that forgets to ask for the hold does not
-// lift it.
-func TestAHoldComesFromTheToolsPromiseOrFromTheStep(t *testing.T) {
+// The tool's capability is sufficient, so a worker cannot skip the hold by omitting it.
+func TestApprovalHoldComesFromTheToolOrTheStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -68,7 +67,7 @@ func TestAHoldComesFromTheToolsPromiseOrFromTheStep(t *testing.T) {
 	}
 }
 
-func TestAnApprovalOfAnotherRequestIsRefused(t *testing.T) {
+func TestApproveAndDenyRejectAWrongDigest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("pay", "pay", approved)
@@ -87,7 +86,7 @@ func TestAnApprovalOfAnotherRequestIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnApprovalThatIsNotUsedInTimeIsNone(t *testing.T) {
+func TestUnusedApprovalExpires(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("pay", "pay", approved)
@@ -124,7 +123,7 @@ func TestAnApprovalThatIsNotUsedInTimeIsNone(t *testing.T) {
 	}
 }
 
-func TestADeniedOperationIsNeverSentAndItsRunLearnsOfIt(t *testing.T) {
+func TestDenyCancelsTheOperationAndWakesItsRun(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -145,7 +144,7 @@ func TestADeniedOperationIsNeverSentAndItsRunLearnsOfIt(t *testing.T) {
 	b.sound()
 }
 
-func TestAnApprovalNeedsAReasonAndALimit(t *testing.T) {
+func TestApprovalRequiresAReasonAndABoundedValidity(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("pay", "pay", approved)
@@ -162,7 +161,7 @@ func TestAnApprovalNeedsAReasonAndALimit(t *testing.T) {
 	}
 }
 
-// sound has the doctor find no broken invariant.
+// sound fails the test if doctor reports an error.
 func (b *bundle) sound() {
 	b.t.Helper()
 	found, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{})

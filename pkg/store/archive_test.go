@@ -17,7 +17,7 @@ import (
 
 var afterAnHour = store.Retention{{After: time.Hour}}
 
-// age makes the whole history older, as superuser.
+// age moves all history back in time by the given interval.
 func (b *bundle) age(by string) {
 	b.t.Helper()
 	var sql strings.Builder
@@ -35,7 +35,7 @@ func (b *bundle) age(by string) {
 	b.asSuperuser("BEGIN;" + sql.String() + "COMMIT")
 }
 
-// archive makes one pass, a few runs at a time.
+// archive makes one full pass in small batches.
 func (b *bundle) archive(r store.Retention) (moved store.Archived) {
 	b.t.Helper()
 	for from, done := (protocol.RunID{}), false; !done; done = from.IsZero() {
@@ -49,8 +49,7 @@ func (b *bundle) archive(r store.Retention) (moved store.Archived) {
 	return moved
 }
 
-// history is every row of the ledger's history, in the live tables or, if wanted,
-// in the archive, by what it is.
+// history returns the history rows as sorted text, from the live tables, the archive or both.
 func (b *bundle) history(live, archived bool) []string {
 	b.t.Helper()
 	return b.column(`SELECT x.line FROM (
@@ -63,7 +62,7 @@ func (b *bundle) history(live, archived bool) []string {
 	) AS x(line, wanted) WHERE x.wanted ORDER BY 1`, live, archived)
 }
 
-// found are the codes of what the doctor finds.
+// found returns the codes of doctor's findings.
 func (b *bundle) found() (codes []string) {
 	b.t.Helper()
 	list, err := b.operator.Doctor(b.ctx, store.DoctorOptions{})
@@ -76,7 +75,7 @@ func (b *bundle) found() (codes []string) {
 	return codes
 }
 
-func TestEveryRowIsInOnePlaceWhateverIsArchived(t *testing.T) {
+func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.scene()
@@ -101,7 +100,7 @@ func TestEveryRowIsInOnePlaceWhateverIsArchived(t *testing.T) {
 		t.Errorf("moved again: %+v", again)
 	}
 	for sql, want := range map[string]string{
-		// What undoes goes with what it undoes.
+		// A compensation is archived together with the task that it compensates.
 		`SELECT count(*)::text FROM leasehold.archived_tasks a JOIN leasehold.agent_tasks t USING (task_id) WHERE t.compensates IS NOT NULL`: "1",
 		`SELECT count(*)::text FROM leasehold.archived_runs WHERE status NOT IN ('succeeded','failed','cancelled')`:                          "0",
 		`SELECT count(*)::text FROM leasehold.archived_operations WHERE status NOT IN ('succeeded','failed_final','cancelled')`:              "0",
@@ -131,7 +130,7 @@ func TestEveryRowIsInOnePlaceWhateverIsArchived(t *testing.T) {
 	}
 }
 
-// undoer is the run that undoes another one.
+// undoer returns the run that compensates run.
 func (b *bundle) undoer(run string) string {
 	return b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, run)
 }
@@ -145,7 +144,7 @@ func parse(t *testing.T, id string) protocol.RunID {
 	return run
 }
 
-func TestWhatIsNotOverStays(t *testing.T) {
+func TestArchiveKeepsUnfinishedTasksAndGivesTheReason(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	over := func() spot { h := b.stepped(); s := h.spot(""); h.must(store.WriteComplete, nil); return s }
@@ -208,7 +207,7 @@ func TestWhatIsNotOverStays(t *testing.T) {
 			t.Errorf("case %d: kept because %q, want %q: %v", i, place.KeptBecause, c.because, err)
 		}
 	}
-	b.archive(store.Retention{{Workflow: "wf"}, {After: time.Hour}}) // the first rule keeps them all
+	b.archive(store.Retention{{Workflow: "wf"}, {After: time.Hour}}) // the first matching rule wins, and it never archives
 	for i, c := range cases {
 		if b.text(`SELECT count(*)::text FROM leasehold.archived_tasks WHERE task_id = $1`, spots[i].task) != "0" {
 			t.Errorf("case %d (%s): archived against the rules", i, c.because)
@@ -223,10 +222,10 @@ func TestWhatIsNotOverStays(t *testing.T) {
 	}
 }
 
-func TestAnArchivedTaskIsStillKnown(t *testing.T) {
+func TestArchivedTaskStaysReadableAndAcceptsLateEvidence(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	c, s := b.decided() // as failed
+	c, s := b.decided() // decided as failed_final
 	run := parse(t, s.run)
 	b.cancel(run)
 	b.age("3 hours")
@@ -235,7 +234,7 @@ func TestAnArchivedTaskIsStillKnown(t *testing.T) {
 	}
 	by := store.Actor{Name: "ann", Reason: "refunded by hand"}
 
-	// Who creates it again is told which run it was; nothing is done again.
+	// Creating the task again returns its old run and starts nothing.
 	same := store.NewTask{TaskID: protocol.TaskID(s.task), Workflow: "wf", Input: json.RawMessage(`{"order":1}`)}
 	other := same
 	other.Input = json.RawMessage(`{"order":2}`)
@@ -259,7 +258,7 @@ func TestAnArchivedTaskIsStillKnown(t *testing.T) {
 		t.Errorf("cancelled: %v", err)
 	}
 
-	// It is shown where it was.
+	// Reads still find the archived rows.
 	view, err := b.operator.GetRun(b.ctx, run)
 	if err != nil || view.ArchivedAt == nil || view.Status != protocol.RunCancelled || view.Epoch != 1 {
 		t.Errorf("shown as %+v: %v", view, err)
@@ -278,7 +277,7 @@ func TestAnArchivedTaskIsStillKnown(t *testing.T) {
 		t.Errorf("journal %v, terms %v: %v %v", journal, terms, err, err2)
 	}
 
-	// A late answer is answered, kept, trusted by its claim, and raised.
+	// A late response is stored as trusted evidence and raises a contradiction.
 	late := result(c, protocol.OperationSucceeded)
 	for range 2 {
 		if o := b.complete(late); !errors.Is(o.Err, protocol.ErrClaimLost) {
@@ -319,7 +318,7 @@ func TestAnArchivedTaskIsStillKnown(t *testing.T) {
 	}
 }
 
-func TestHistoryLeavesOnlyWithAnEqualCopyOfTheSameTransaction(t *testing.T) {
+func TestDeletingHistoryRequiresAnArchiveCopyInTheSameTransaction(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, s := b.ended(protocol.OperationSucceeded)
@@ -379,8 +378,7 @@ func TestHistoryLeavesOnlyWithAnEqualCopyOfTheSameTransaction(t *testing.T) {
 	}
 }
 
-// Measured, not supposed: a worker's renewals meet nothing of the archive's.
-func TestRenewalsGoOnWhileTheArchiveFills(t *testing.T) {
+func TestArchivingDoesNotBlockRenewals(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const finished, live, steps = 200, 30, 40

@@ -15,7 +15,7 @@ import (
 
 var ann = store.Actor{Name: "ann", Reason: "looked at it"}
 
-// listed is how many operations a filter leaves.
+// listed counts the operations that match f.
 func (b *bundle) listed(f store.OperationFilter) int {
 	b.t.Helper()
 	list, err := b.operator.ListOperations(b.ctx, f, store.Page{})
@@ -25,7 +25,7 @@ func (b *bundle) listed(f store.OperationFilter) int {
 	return len(list)
 }
 
-// waiting is an operation that waits for an approval.
+// waiting creates an operation that needs approval.
 func (b *bundle) waiting() store.OperationView {
 	b.t.Helper()
 	op := b.running().plan("pay", b.tool(), approved)
@@ -36,7 +36,7 @@ func (b *bundle) waiting() store.OperationView {
 	return o
 }
 
-func TestWhoLooksAfterAnOperationIsSaidAndListed(t *testing.T) {
+func TestAssignIsValidatedListedAndAudited(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	o := b.waiting()
@@ -84,7 +84,7 @@ func TestWhoLooksAfterAnOperationIsSaidAndListed(t *testing.T) {
 	b.sound()
 }
 
-func TestOfTenPeopleWhoTakeAnOperationAtOnceOneHasIt(t *testing.T) {
+func TestConcurrentAssignmentsHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	o := b.waiting()
@@ -109,7 +109,7 @@ func TestOfTenPeopleWhoTakeAnOperationAtOnceOneHasIt(t *testing.T) {
 	}
 }
 
-func TestWhatIsPutOffLeavesTheListAndNotTheMeasures(t *testing.T) {
+func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
@@ -150,7 +150,7 @@ func TestWhatIsPutOffLeavesTheListAndNotTheMeasures(t *testing.T) {
 	if b.listed(store.OperationFilter{Awake: true}) != 0 || b.listed(store.OperationFilter{}) != 1 || measured() != "true" {
 		t.Errorf("awake %d, all %d, measured %s", b.listed(store.OperationFilter{Awake: true}), b.listed(store.OperationFilter{}), measured())
 	}
-	// A reconciler goes on with it.
+	// A reconciler can still claim a snoozed operation.
 	b.take(c.Tool)
 	z.For = 50 * time.Millisecond
 	if _, err := b.operator.SnoozeOperation(b.ctx, z); err != nil {
@@ -160,7 +160,7 @@ func TestWhatIsPutOffLeavesTheListAndNotTheMeasures(t *testing.T) {
 	b.sound()
 }
 
-func TestNobodyLooksAfterWhatWaitsForNobody(t *testing.T) {
+func TestAssignAndSnoozeRejectDispatchingAndResolvedOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, sent, _ := b.claimed(keyed, ttl)

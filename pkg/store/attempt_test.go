@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// twoAttempts is an operation whose first response was lost and whose resend an
-// operator has authorized. second holds the grant.
+// twoAttempts creates an operation whose first response was lost and whose resend an operator has
+// authorized. second holds the grant.
 func (b *bundle) twoAttempts(capabilities string) (first store.ClaimedOperation, second store.Doubt, s spot) {
 	b.t.Helper()
 	_, first, s = b.doubted(capabilities)

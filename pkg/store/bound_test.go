@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// aged makes prepared operations look as if they had been registered earlier.
+// aged backdates the registration of prepared operations.
 func (b *bundle) aged(by string, ids ...protocol.OperationID) {
 	b.t.Helper()
 	for _, id := range ids {
@@ -18,12 +18,12 @@ func (b *bundle) aged(by string, ids ...protocol.OperationID) {
 	}
 }
 
-// A registration takes its time before it is committed: while that commit waits for a
-// standby, say, claims move past the time that it bears.
+// A registration takes its timestamp before it commits. While the commit waits, for example for a
+// standby, the claims' lower bound can move past that timestamp.
 func TestAnOperationThatBecameVisibleLateIsClaimedSoon(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	for range 2 { // with the first the bound begins, with the second it is there
+	for range 2 { // it takes two claims to establish the lower bound
 		b.running().plan("s", "pay", keyed)
 		b.claim("pay", 10, time.Minute)
 	}
@@ -35,8 +35,8 @@ func TestAnOperationThatBecameVisibleLateIsClaimedSoon(t *testing.T) {
 	}
 }
 
-// What waits for its turn on a resource becomes old while newer ones go by.
-func TestWhatWaitedForItsResourceIsClaimedAtOnce(t *testing.T) {
+// An operation that waits for its resource falls behind the lower bound as newer ones are claimed.
+func TestOldOperationIsClaimedAsSoonAsItsResourceIsFree(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ops := b.running().onResource("pay", `"a"`, `"a"`)
@@ -57,9 +57,9 @@ func TestWhatWaitedForItsResourceIsClaimedAtOnce(t *testing.T) {
 	}
 }
 
-// Each batch of a dead fleet's leases is found behind the last one: from the beginning
-// it would be found behind all that was taken over since.
-func TestASweepOfManyLeasesGoesOnWhereItEnded(t *testing.T) {
+// Each batch continues after the previous one. Restarting from the first key would rescan all the
+// leases that were taken over in the meantime.
+func TestLeaseSweepResumesAfterItsLastBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const fleet, batch = 50, 20
@@ -85,7 +85,7 @@ func TestASweepOfManyLeasesGoesOnWhereItEnded(t *testing.T) {
 		return got
 	}
 	first := sweep()
-	expire(first) // taken over, and lost again
+	expire(first) // take them over and let them expire again
 	second := sweep()
 	for _, run := range second {
 		for _, before := range first {
@@ -98,7 +98,7 @@ func TestASweepOfManyLeasesGoesOnWhereItEnded(t *testing.T) {
 	if len(first) != batch || len(second) != batch || len(third) != batch {
 		t.Fatalf("batches of %d, %d, %d", len(first), len(second), len(third))
 	}
-	// The third had 10 that were left and 10 from the beginning.
+	// The third batch took the last 10 and wrapped around for 10 more.
 	if last := sweep(); len(last) != batch/2 {
 		t.Errorf("%d were left", len(last))
 	}

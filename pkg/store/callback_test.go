@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// said is a message of a tool about one of its operations.
+// said builds a callback that reports status for an operation.
 func (b *bundle) said(c store.ClaimedOperation, status protocol.OperationStatus) store.Callback {
 	return store.Callback{
 		OperationID: c.Claim.OperationID, RunID: c.RunID, Tool: c.Tool, Digest: c.Digest, Status: status,
@@ -29,20 +29,20 @@ func (b *bundle) receive(c store.Callback) store.CallbackAnswer {
 	return a
 }
 
-// row is an operation, each byte of it.
+// row returns an operation's whole row as JSON.
 func (b *bundle) row(op protocol.OperationID) string {
 	b.t.Helper()
 	return b.text(`SELECT to_jsonb(o)::text FROM leasehold.tool_operations o WHERE operation_id = $1`, string(op))
 }
 
-// evidence is what was called back about an operation.
+// evidence lists the recorded callbacks of an operation.
 func (b *bundle) evidence(op protocol.OperationID) []string {
 	b.t.Helper()
 	return b.column(`SELECT kind || ' ' || to_status || CASE WHEN trusted THEN ' trusted' ELSE ' untrusted' END
 	  FROM leasehold.operation_journal WHERE operation_id = $1 AND message IS NOT NULL ORDER BY entry`, string(op))
 }
 
-func TestACallbackIsEvidenceByWhichAReconcilerEndsADoubt(t *testing.T) {
+func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for status, basis := range map[protocol.OperationStatus]string{
@@ -65,7 +65,7 @@ func TestACallbackIsEvidenceByWhichAReconcilerEndsADoubt(t *testing.T) {
 			if s := b.status(c.Claim.OperationID); s != "unknown" {
 				t.Fatalf("the callback's role made it %s", s)
 			}
-			d = b.take(c.Tool) // although it waited for a person
+			d = b.take(c.Tool) // due again, although it was in manual review
 			if d.Late == nil || !d.Late.CalledBack || d.Late.Status != status || d.Late.RemoteID != "r-9" {
 				t.Fatalf("taken up with %+v", d.Late)
 			}
@@ -77,7 +77,7 @@ func TestACallbackIsEvidenceByWhichAReconcilerEndsADoubt(t *testing.T) {
 	}
 }
 
-func TestACallbackIsTrustedOnlyAboutItsToolsOwnOperationRunAndRequest(t *testing.T) {
+func TestCallbackIsTrustedOnlyIfToolRunAndDigestMatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, other, _ := b.doubted(keyed)
@@ -85,7 +85,7 @@ func TestACallbackIsTrustedOnlyAboutItsToolsOwnOperationRunAndRequest(t *testing
 		name    string
 		spoil   func(*store.Callback)
 		want    store.CallbackOutcome
-		visible bool // the answer tells the operation's state
+		visible bool // the response reveals the operation's status
 	}{
 		{"another tool signed it", func(m *store.Callback) { m.Tool = other.Tool }, store.CallbackWrongTool, false},
 		{"another run", func(m *store.Callback) { m.RunID = other.RunID }, store.CallbackWrongRun, true},
@@ -100,7 +100,7 @@ func TestACallbackIsTrustedOnlyAboutItsToolsOwnOperationRunAndRequest(t *testing
 			before := b.row(op.Claim.OperationID)
 			m := b.said(op, protocol.OperationSucceeded)
 			c.spoil(&m)
-			for range 2 { // said again, it is answered the same and kept once
+			for range 2 { // a repeated message gets the same response and is stored once
 				a := b.receive(m)
 				if a.Outcome != c.want || (a.Status != "") != c.visible {
 					t.Errorf("answered %+v", a)
@@ -119,7 +119,7 @@ func TestACallbackIsTrustedOnlyAboutItsToolsOwnOperationRunAndRequest(t *testing
 	}
 }
 
-func TestTheSameMessageIsKeptOnce(t *testing.T) {
+func TestDuplicateCallbackIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)
@@ -146,7 +146,7 @@ func TestTheSameMessageIsKeptOnce(t *testing.T) {
 	}
 }
 
-func TestACallbackThatContradictsTheLedgerIsRaisedAndChangesNothing(t *testing.T) {
+func TestContradictingCallbackIsReportedAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	operation := func(s spot) store.ClaimedOperation {
@@ -193,7 +193,7 @@ func TestACallbackThatContradictsTheLedgerIsRaisedAndChangesNothing(t *testing.T
 	}
 }
 
-func TestACallbackDuringTheCallIsTakenUpOnceTheCallHasEndedInDoubt(t *testing.T) {
+func TestEarlyCallbackIsUsedOnceTheOperationIsUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.claimed(`{"class":"none","max_request_ms":0}`, ttl)
@@ -209,13 +209,13 @@ func TestACallbackDuringTheCallIsTakenUpOnceTheCallHasEndedInDoubt(t *testing.T)
 	if o := b.complete(r); o.Err != nil {
 		t.Fatal(o.Err)
 	}
-	d := b.take(c.Tool) // not left to the person whom the dispatcher asked for
+	d := b.take(c.Tool) // due, although the dispatcher requested manual review
 	if d.Late == nil || !d.Late.CalledBack {
 		t.Errorf("taken up with %+v", d.Late)
 	}
 }
 
-func TestARefusalOfWhatWasConfirmedByACallbackIsADoubtForAPerson(t *testing.T) {
+func TestRejectionAfterASuccessCallbackNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.claimed(keyed, ttl)
@@ -236,7 +236,7 @@ func TestARefusalOfWhatWasConfirmedByACallbackIsADoubtForAPerson(t *testing.T) {
 	}
 }
 
-func TestACallbackIsKeptWhileTheGateIsClosed(t *testing.T) {
+func TestCallbackIsStoredWhileTheGateIsClosed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)
@@ -251,7 +251,7 @@ func TestACallbackIsKeptWhileTheGateIsClosed(t *testing.T) {
 	}
 }
 
-func TestAnOrphansMessageCountsOnceItsOperationIsKnown(t *testing.T) {
+func TestOrphanCallbackIsTrustedWhenRepeatedAfterRegistration(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h, tool := b.stepped(), b.tool()
@@ -272,7 +272,7 @@ func TestAnOrphansMessageCountsOnceItsOperationIsKnown(t *testing.T) {
 	}
 }
 
-func TestADoubtInAReconcilersHandsIsNotTakenFromItByACallback(t *testing.T) {
+func TestCallbackDoesNotRevokeAReconcilersClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)
@@ -288,7 +288,7 @@ func TestADoubtInAReconcilersHandsIsNotTakenFromItByACallback(t *testing.T) {
 	}
 }
 
-func TestNothingIsSentAgainOnceTheToolHasConfirmedIt(t *testing.T) {
+func TestResendIsRejectedAfterASuccessCallback(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)
@@ -299,11 +299,11 @@ func TestNothingIsSentAgainOnceTheToolHasConfirmedIt(t *testing.T) {
 	}
 }
 
-func TestNoDoubtEndsByACallbackThatNobodyReceived(t *testing.T) {
+func TestResolveByCallbackRequiresARecordedCallback(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)
-	// Late, and no callback.
+	// Record a late response, but no callback.
 	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
 		t.Fatal(o.Err)
 	}
@@ -320,7 +320,7 @@ func TestNoDoubtEndsByACallbackThatNobodyReceived(t *testing.T) {
 	}
 }
 
-func TestACallbackThatCannotBeKeptNowIsAnError(t *testing.T) {
+func TestCallbackFailsOnALockedRowOrAnInvalidStatus(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(keyed)

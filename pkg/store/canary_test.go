@@ -52,8 +52,7 @@ func TestACanaryTakesItsShareOfNewTasksAndATaskKeepsItsQueue(t *testing.T) {
 	if n := first["next"]; n < 40 || n > 80 || n+first["default"] != 200 {
 		t.Errorf("with a share of 30 %%: %v", first)
 	}
-	// The same ids again are the same tasks, wherever they went, and whatever the share
-	// is now.
+	// Existing tasks keep their queue when they are created again, even after the share changes.
 	b.canary(10000)
 	if again := create(200, "a-"); fmt.Sprint(again) != fmt.Sprint(first) {
 		t.Errorf("created again: %v, at first %v", again, first)
@@ -70,7 +69,7 @@ func TestACanaryTakesItsShareOfNewTasksAndATaskKeepsItsQueue(t *testing.T) {
 	}
 }
 
-func TestWhoIsInASmallCanaryStaysWhenItGrows(t *testing.T) {
+func TestRaisingTheCanaryShareKeepsTheSelectedTasks(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	in := func(share int) string {
@@ -82,14 +81,14 @@ func TestWhoIsInASmallCanaryStaysWhenItGrows(t *testing.T) {
 	if missing := b.text(`SELECT count(*)::text FROM unnest(string_to_array($1, ' ')) AS s(i) WHERE NOT i = ANY (string_to_array($2, ' '))`, small, large); missing != "0" || small == "" {
 		t.Errorf("%s of %q are not in %q", missing, small, large)
 	}
-	// The share is of the ids' digests, which is the same on every server.
+	// Selection uses a digest of the task id, so it is the same on every server.
 	b.canary(5000)
 	if got := b.text(`SELECT array_to_string(leasehold.canaried(ARRAY['default','default','other'], ARRAY['task-2','task-1','task-2']), ' ')`); got != "next default other" {
 		t.Errorf("three at once: %s", got)
 	}
 }
 
-func TestACanaryThatMakesNoSenseIsRefused(t *testing.T) {
+func TestSetCanaryRejectsInvalidSettings(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, c := range []store.Canary{

@@ -11,7 +11,8 @@ import (
 
 const cancellable = `{"class":"none","cancel":true,"on_cancel":"cancel","max_request_ms":0}`
 
-// abandoned is a doubt whose run was cancelled, and the claim that it came of.
+// abandoned creates an unknown operation of a cancelled run. It returns the reconciler's claim and
+// the original one.
 func (b *bundle) abandoned(capabilities string) (store.Doubt, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, c, s := b.doubted(capabilities)
@@ -19,7 +20,7 @@ func (b *bundle) abandoned(capabilities string) (store.Doubt, store.ClaimedOpera
 	return b.take(c.Tool), c, s
 }
 
-// answerLate has the dispatcher that lost its claim say what it heard.
+// answerLate records a response under an expired claim.
 func (b *bundle) answerLate(c store.ClaimedOperation, status protocol.OperationStatus) {
 	b.t.Helper()
 	if o := b.complete(result(c, status)); !errors.Is(o.Err, protocol.ErrClaimLost) {
@@ -27,12 +28,12 @@ func (b *bundle) answerLate(c store.ClaimedOperation, status protocol.OperationS
 	}
 }
 
-// ending is a resolution of a doubt.
+// ending builds a resolution of an unknown operation.
 func ending(d store.Doubt, c protocol.Claim, status protocol.OperationStatus, by, basis string) store.Resolution {
 	return store.Resolution{Claim: c, Digest: d.Digest, Status: status, ResolvedBy: by, Basis: basis}
 }
 
-// givenUp is an operation that its tool has given up.
+// givenUp creates an operation that was cancelled at its remote service.
 func (b *bundle) givenUp() spot {
 	b.t.Helper()
 	d, _, s := b.abandoned(cancellable)
@@ -44,7 +45,7 @@ func (b *bundle) givenUp() spot {
 	return s
 }
 
-func TestACancellationIsGrantedOnlyForWhatNobodyWantsAndNobodySends(t *testing.T) {
+func TestGrantCancelRequiresAnEndedRunAndNoRequestInFlight(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, c := range []struct {
@@ -98,7 +99,7 @@ func TestACancellationIsGrantedOnlyForWhatNobodyWantsAndNobodySends(t *testing.T
 	}
 }
 
-func TestAGateClosedToDispatchGrantsNoCancellation(t *testing.T) {
+func TestNoDispatchGateRejectsGrantCancel(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	d, _, _ := b.abandoned(cancellable)
@@ -108,7 +109,7 @@ func TestAGateClosedToDispatchGrantsNoCancellation(t *testing.T) {
 	}
 }
 
-func TestOnlyTheAnswerToACancellationConcludesByIt(t *testing.T) {
+func TestResolveByCancelRequiresAGrant(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	d, _, _ := b.abandoned(cancellable)
@@ -129,7 +130,7 @@ func TestOnlyTheAnswerToACancellationConcludesByIt(t *testing.T) {
 	b.sound()
 }
 
-func TestOnceACancellationWasAskedForWhatWasSeenBeforeProvesNothing(t *testing.T) {
+func TestCancelRequestInvalidatesEarlierEvidenceOfSuccess(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	d, sent, _ := b.abandoned(`{"class":"operation_query","query":true,"cancel":true,"on_cancel":"cancel","max_request_ms":0}`)
@@ -138,7 +139,7 @@ func TestOnceACancellationWasAskedForWhatWasSeenBeforeProvesNothing(t *testing.T
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The first attempt's answer turns up now.
+	// The first attempt's response arrives now.
 	b.answerLate(sent, protocol.OperationSucceeded)
 	if err := b.conclude(ending(d, claim, protocol.OperationSucceeded, "query", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("by a query while the cancellation may be under way: %v", err)

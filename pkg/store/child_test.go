@@ -71,7 +71,7 @@ func TestSweepWakesAParentAfterItsLastChild(t *testing.T) {
 	}
 }
 
-func TestAdoptionOvertakesTheCancelOfTheOldParent(t *testing.T) {
+func TestAdoptionOverridesTheOldParentsPendingCancel(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	root := b.runningAs("t")
@@ -127,7 +127,7 @@ func TestChildKeepsItsRunIDAndItsParentsHoldAfterAFailover(t *testing.T) {
 	}
 }
 
-// withEndedChild is a live run whose child has ended. The update is not relayed yet.
+// withEndedChild creates a live run whose child has ended. The update is not relayed yet.
 func (b *bundle) withEndedChild() spot {
 	_, child := b.child(b.running(), "c")
 	child.must(store.WriteComplete, nil)
@@ -166,7 +166,7 @@ func TestParentReadsAnArchivedChildAndIsArchivedWithItsEvents(t *testing.T) {
 	}
 }
 
-func TestArchiveWalksPastAYoungChildWithAnOldID(t *testing.T) {
+func TestArchiveScansPastRecentChildrenWithOldRunIDs(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	parent := b.running()

@@ -122,13 +122,13 @@ func TestNoOperationIsClaimedAfterItsRunsCancelWasAcknowledged(t *testing.T) {
 	}
 }
 
-func TestAClaimThatCrossesACancelInFlightDoesNotTakeTheOperation(t *testing.T) {
+func TestClaimRacingACancelDoesNotTakeTheOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
 	op := h.plan("charge", "pay", keyed)
-	// The cancel has updated the run and is about to touch the operations: the
-	// claim has the operation and reads the run only after the cancel is over.
+	// The cancel has updated the run and waits for the operation's row lock. A claim must take the
+	// operation neither during that wait nor after it.
 	release := b.hold(`SELECT FROM leasehold.tool_operations WHERE operation_id = $1 FOR UPDATE`, string(op.ID))
 	done := make(chan error, 1)
 	go func() { done <- b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}) }()
@@ -151,8 +151,7 @@ func TestASweepNeverOverwritesAResultThatWasWrittenMeanwhile(t *testing.T) {
 	h := b.running()
 	h.planMany("pay", 5)
 	claims := b.claim("pay", 5, 20*time.Millisecond)
-	// The result of one is recorded in a transaction that is still open while
-	// the sweep reads its candidates.
+	// One result is written by a transaction that stays open while the sweep reads its candidates.
 	release := b.hold(`UPDATE leasehold.tool_operations SET status = 'succeeded', dispatch_until = NULL, revision = revision + 1,
 	    result = '1', resolved_by = 'response' WHERE operation_id = $1`, string(claims[0].Claim.OperationID))
 	b.until("the claims' expiry", func() bool {
@@ -171,7 +170,7 @@ func TestASweepNeverOverwritesAResultThatWasWrittenMeanwhile(t *testing.T) {
 	}
 }
 
-func TestAnIntentIsRegisteredOnceAndNeverAsAnother(t *testing.T) {
+func TestPlanIsIdempotentAndRejectsAChangedIntent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -209,7 +208,7 @@ func TestAnIntentIsRegisteredOnceAndNeverAsAnother(t *testing.T) {
 	}
 }
 
-func TestAWaitThatIsOverIsNotParked(t *testing.T) {
+func TestParkReturnsReadyForAFinishedOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -265,7 +264,7 @@ func TestNoWakeUpIsLostBetweenParkAndFinish(t *testing.T) {
 	}
 }
 
-func TestAFailedRunCancelsWhatWasOnlyPrepared(t *testing.T) {
+func TestFailedRunCancelsOnlyItsPreparedOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

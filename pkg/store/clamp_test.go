@@ -22,7 +22,7 @@ func TestOnlyLeasesThatAreDatedInTheFutureAreClamped(t *testing.T) {
 	if after := b.text(`SELECT l::text FROM leasehold.worker_leases l WHERE run_id = $1`, healthy.lease.RunID.String()); after != before {
 		t.Errorf("a healthy lease was changed:\n%s\n%s", before, after)
 	}
-	// As long as it was given for; at most the ceiling.
+	// A clamped lease keeps its original TTL, up to the one-hour limit.
 	for h, most := range map[*held]string{ahead: "40", beyond: "3600"} {
 		if got := b.text(`SELECT (('0' || (`+left+`))::bigint BETWEEN $2::bigint - 30 AND $2::bigint)::text`, h.lease.RunID.String(), most); got != "true" {
 			t.Errorf("%s s are left, want %s", b.text(left, h.lease.RunID.String()), most)

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// undoable registers an operation and the call that undoes it, as a workflow does.
+// undoable registers an operation with a compensating call, as a workflow does.
 func (h *held) undoable(step, tool, capabilities string) store.NewOperation {
 	h.b.t.Helper()
 	op := h.operation(step, tool, capabilities, fmt.Sprintf(`{"do":%q}`, step))
@@ -22,8 +22,7 @@ func (h *held) undoable(step, tool, capabilities string) store.NewOperation {
 	return op
 }
 
-// undoing lists what the run that compensates another one is to do; empty if
-// there is none.
+// undoing lists the operations that run's compensation will undo, or "" if it has none.
 func (b *bundle) undoing(run protocol.RunID) string {
 	b.t.Helper()
 	return b.text(`SELECT coalesce((SELECT string_agg(s.body ->> 'operation_id', ' ' ORDER BY s.i)
@@ -32,7 +31,7 @@ func (b *bundle) undoing(run protocol.RunID) string {
 		WHERE t.compensates = $1), '')`, run.String())
 }
 
-// undone is a cancelled run whose effect is undone by another one.
+// undone creates a cancelled run with one effect and a pending compensation.
 func (b *bundle) undone() spot {
 	b.t.Helper()
 	h, tool := b.running(), b.tool()
@@ -45,7 +44,7 @@ func (b *bundle) undone() spot {
 	return s
 }
 
-func TestTheEndOfARunNamesTheEffectsToUndoTheLastOneFirst(t *testing.T) {
+func TestCompensationListsEffectsInReverseOrder(t *testing.T) {
 	t.Parallel()
 	for _, end := range []string{"fail", "cancel", "complete"} {
 		t.Run(end, func(t *testing.T) {
@@ -87,7 +86,7 @@ func TestTheEndOfARunNamesTheEffectsToUndoTheLastOneFirst(t *testing.T) {
 	}
 }
 
-func TestWhatUndoesARequestUndoesWhatItWasAmendedTo(t *testing.T) {
+func TestCompensationTargetsTheAmendedOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -105,7 +104,7 @@ func TestWhatUndoesARequestUndoesWhatItWasAmendedTo(t *testing.T) {
 	}
 }
 
-func TestWhatAPersonHasMadeGoodIsNotUndoneOnceMore(t *testing.T) {
+func TestSettledOperationIsNotCompensated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -129,7 +128,7 @@ func TestWhatAPersonHasMadeGoodIsNotUndoneOnceMore(t *testing.T) {
 	}
 }
 
-func TestNoCallerNamesATaskLikeACompensation(t *testing.T) {
+func TestCreateTaskRejectsTheCompensationPrefix(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	out, err := b.operator.CreateTasks(b.ctx, store.Actor{Name: "test"}, []store.NewTask{{
@@ -140,7 +139,7 @@ func TestNoCallerNamesATaskLikeACompensation(t *testing.T) {
 	}
 }
 
-func TestARunThatUsedUpItsAttemptsLeavesItsEffectsToBeUndone(t *testing.T) {
+func TestExhaustedRunIsCompensated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 })
@@ -150,7 +149,7 @@ func TestARunThatUsedUpItsAttemptsLeavesItsEffectsToBeUndone(t *testing.T) {
 		t.Fatal(o.Err)
 	}
 	b.asSuperuser(`UPDATE leasehold.worker_leases SET expires_at = clock_timestamp()`)
-	b.asSuperuser(`UPDATE leasehold.agent_runs SET attempts = 1`) // the plan has reset them
+	b.asSuperuser(`UPDATE leasehold.agent_runs SET attempts = 1`) // the plan write reset the count
 	a, err := b.worker.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, "w")
 	if err != nil || !a.Exhausted {
 		t.Fatalf("acquired %+v, %v", a, err)
@@ -160,7 +159,7 @@ func TestARunThatUsedUpItsAttemptsLeavesItsEffectsToBeUndone(t *testing.T) {
 	}
 }
 
-func TestWhileEffectsAreUndoneTheirTaskIsNotRetriedAndWhatIsSettledMeanwhileIsLeftOut(t *testing.T) {
+func TestRunningCompensationSkipsSettledOperationsAndBlocksRetry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

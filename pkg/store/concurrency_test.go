@@ -44,7 +44,7 @@ func (b *bundle) starts(want ...protocol.RunID) (runs []*held) {
 	return runs
 }
 
-// behindKey is a run that waits for a new key. The key is returned as the task.
+// behindKey creates a run that waits for a new concurrency key. The key is returned in spot.task.
 func (b *bundle) behindKey() spot {
 	key := fmt.Sprint("key-", b.tasks.Add(1))
 	b.task(withKey(key, 1, 0))

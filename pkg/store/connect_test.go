@@ -25,7 +25,7 @@ func TestSupersedeGateUsesTheReloadedDSN(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer st.Close()
-	if closed, err := st.SupersedeGate(t.Context(), 2); err != nil || !closed { // a worker may not
+	if closed, err := st.SupersedeGate(t.Context(), 2); err != nil || !closed { // the worker role would be denied
 		t.Errorf("closed %v, %v", closed, err)
 	}
 	missing.Store(true)

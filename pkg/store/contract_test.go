@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// After a promotion, a restore or a restart the row is the one of the old server.
-func TestAServerThatTheGateDoesNotKnowIsWrittenByNobody(t *testing.T) {
+// After a promotion, restore or restart, the gate row still describes the old server.
+func TestGateRejectsWritesAfterTheServerIdentityChanges(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]string{
 		"timeline": `timeline = '00000007'`, "start": `postmaster_start = postmaster_start - interval '1 second'`,
@@ -43,7 +43,7 @@ func TestAServerThatTheGateDoesNotKnowIsWrittenByNobody(t *testing.T) {
 	}
 }
 
-func TestAReconcilerMayAskForMoreDurabilityAndOnlyAPersonForLess(t *testing.T) {
+func TestOnlyAnOperatorCanLowerDurability(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	durability := func() store.Durability {
@@ -72,9 +72,8 @@ func TestAReconcilerMayAskForMoreDurabilityAndOnlyAPersonForLess(t *testing.T) {
 	}
 }
 
-// Whoever waits for the last writes before a switchover must see those of
-// transactions that read an open gate.
-func TestAGateIsDrainedWhenNothingIsLeftThatWasLetIn(t *testing.T) {
+// The drain before a switchover must wait for transactions that saw the gate open.
+func TestGateDrainWaitsForAdmittedTransactions(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -116,8 +115,8 @@ func TestAGateIsDrainedWhenNothingIsLeftThatWasLetIn(t *testing.T) {
 	}
 }
 
-// Not a restart, and nothing to acknowledge: a person's slip changes nothing.
-func TestAnOpenGateIsNotAcknowledged(t *testing.T) {
+// An operator's mistaken acknowledgement must change nothing.
+func TestAcknowledgeFailoverRejectsAnOpenGate(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -135,24 +134,24 @@ func TestAnOpenGateIsNotAcknowledged(t *testing.T) {
 	}
 }
 
-// patience keeps how long the call that acknowledges may take.
-type patience struct{ left time.Duration }
+// deadlineTracer records the time limit of the acknowledge_failover call.
+type deadlineTracer struct{ left time.Duration }
 
-func (p *patience) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+func (p *deadlineTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
 	if at, ok := ctx.Deadline(); ok && strings.Contains(q.SQL, "acknowledge_failover") {
 		p.left = time.Until(at)
 	}
 	return ctx
 }
 
-func (*patience) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (*deadlineTracer) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// With 200,000 runs in the queue it took 13 s, was given up after 10, and rolled back:
-// such a ledger could not be opened again by anybody.
-func TestAnAcknowledgementHasTheTimeThatManyRunsTake(t *testing.T) {
+// With 200,000 queued runs, an acknowledgement takes about 13 s. A 10 s timeout would roll it back
+// every time, and the gate could never be reopened.
+func TestAcknowledgeFailoverHasALongTimeout(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	var p patience
+	var p deadlineTracer
 	operator := b.open("operator", func(c *store.Config) { c.Tracer = &p })
 	ann := store.Actor{Name: "ann", Reason: "a drill"}
 	if err := operator.SetGate(b.ctx, "closed", ann); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAContradictionIsListedUntilAPersonHasLookedAtIt(t *testing.T) {
+func TestContradictionIsListedUntilAcknowledged(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("mail", "mail", `{"class":"none","max_request_ms":0}`)

@@ -13,7 +13,7 @@ import (
 
 const forTwo = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0,"second_person":true}`
 
-// onSeconded is an operation that two people have decided.
+// onSeconded creates an operation that two operators have decided.
 func onSeconded(b *bundle) spot {
 	b.t.Helper()
 	_, c, s := b.doubted(forTwo)
@@ -33,7 +33,7 @@ func (b *bundle) decide(d store.Decision) error {
 	return err
 }
 
-func TestADecisionThatNeedsTwoPeopleIsMadeByTwo(t *testing.T) {
+func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, s := b.doubted(forTwo)
@@ -59,10 +59,10 @@ func TestADecisionThatNeedsTwoPeopleIsMadeByTwo(t *testing.T) {
 	proposed("the same person, spelt otherwise", by(" Ann", done, 2), "ann")
 	proposed("another who disagrees", by("bob", not, 2), "bob")
 	proposed("the first, who insists", by("ann", done, 2), "ann")
-	// A proposal that was not confirmed in time is none.
+	// An expired proposal does not count.
 	b.plant(s, `UPDATE leasehold.operation_journal SET evidence = evidence || '{"until":"2020-01-01T00:00:00Z"}' WHERE operation_id = @op AND kind = 'propose'`)
 	proposed("another, too late", by("bob", done, 2), "bob")
-	// Nor is one about an earlier state.
+	// A proposal for an earlier revision does not count either.
 	d := b.take(c.Tool)
 	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), ttl)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestADecisionThatNeedsTwoPeopleIsMadeByTwo(t *testing.T) {
 	b.sound()
 }
 
-func TestOfTenPeopleWhoDecideTheSameAtOnceTwoAreHeard(t *testing.T) {
+func TestConcurrentTwoPersonDecisionsYieldOneProposalAndOneConfirmation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.doubted(forTwo)

@@ -15,7 +15,7 @@ import (
 
 var ada = store.Actor{Name: "ada", Reason: "looked at the provider"}
 
-// rest puts a doubt that was taken up back for a person.
+// rest releases a reconciler's claim and sends the operation to manual review.
 func (b *bundle) rest(d store.Doubt) {
 	b.t.Helper()
 	r := ending(d, d.Claim, protocol.OperationUnknown, "", "unknown")
@@ -25,8 +25,8 @@ func (b *bundle) rest(d store.Doubt) {
 	}
 }
 
-// forPerson is a doubt that waits for a person, of a tool that promises that much;
-// of a run that has ended, unless live.
+// forPerson creates an unknown operation in manual review. Its run is cancelled unless live is
+// true.
 func (b *bundle) forPerson(capabilities string, live bool) (store.Doubt, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, c, s := b.doubted(capabilities)
@@ -38,7 +38,7 @@ func (b *bundle) forPerson(capabilities string, live bool) (store.Doubt, store.C
 	return d, c, s
 }
 
-// settled is a doubt that a person noted to be made good.
+// settled creates an unknown operation that an operator has marked as compensated.
 func (b *bundle) settled() spot {
 	b.t.Helper()
 	d, _, s := b.forPerson(promiseless, true)
@@ -53,7 +53,7 @@ func (b *bundle) settled() spot {
 
 const promiseless = `{"class":"none","max_request_ms":0}`
 
-func TestAPersonsWordSendsADoubtOnceMoreAndCountsForOneSend(t *testing.T) {
+func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, c := range []struct {
@@ -105,7 +105,7 @@ func TestAPersonsWordSendsADoubtOnceMoreAndCountsForOneSend(t *testing.T) {
 	b.sound()
 }
 
-func TestNobodyAuthorisesAResendOfWhatMustNotBeSent(t *testing.T) {
+func TestAuthorizeResendRejectsUnsafeOrInvalidRequests(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	refused := func(name string, id protocol.OperationID, revision protocol.Revision, by store.Actor, want error, why string) {
@@ -142,7 +142,7 @@ func TestNobodyAuthorisesAResendOfWhatMustNotBeSent(t *testing.T) {
 	refused("of another's key", taken.Claim.OperationID, taken.Claim.Revision, ada, protocol.ErrNotAllowed, "another request")
 }
 
-func TestWhatIsSettledStaysInDoubtAndAlarmsNobody(t *testing.T) {
+func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	d, c, _ := b.forPerson(promiseless, false)
@@ -204,7 +204,7 @@ func TestWhatIsSettledStaysInDoubtAndAlarmsNobody(t *testing.T) {
 	if err := b.operator.AuthorizeResend(b.ctx, id, d.Claim.Revision, true, ada); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("sent again after it was settled: %v", err)
 	}
-	// An answer still ends it.
+	// A late response still resolves it.
 	b.answerLate(c, protocol.OperationSucceeded)
 	d = b.take(c.Tool)
 	if err := b.conclude(ending(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); err != nil || b.status(id) != "succeeded" {
@@ -213,7 +213,7 @@ func TestWhatIsSettledStaysInDoubtAndAlarmsNobody(t *testing.T) {
 	b.sound()
 }
 
-func TestManyDoubtsAreAskedAboutNowAndNothingElseIsDoneToThem(t *testing.T) {
+func TestBulkQuerySchedulesOnlyUnclaimedQueryableOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const asked = `{"class":"operation_query","query":true,"max_request_ms":0}`
@@ -239,7 +239,7 @@ func TestManyDoubtsAreAskedAboutNowAndNothingElseIsDoneToThem(t *testing.T) {
 	if s := b.text(due); s != string(ids[0]) {
 		t.Errorf("due: %s", s)
 	}
-	// In bulk, what is due already is not brought again.
+	// A bulk query skips operations that are already due.
 	_, c, _ := b.doubted(asked)
 	b.rest(b.take(c.Tool))
 	if got, err = b.operator.QueryDoubts(b.ctx, nil, "", ada); err != nil || got.Brought != 1 || got.InHand != 1 || got.CannotBeAsked != 1 || got.Left != 0 {
@@ -253,7 +253,7 @@ func TestManyDoubtsAreAskedAboutNowAndNothingElseIsDoneToThem(t *testing.T) {
 	}
 }
 
-func TestOfTenPeopleWhoDecideAtOnceOneIsHeard(t *testing.T) {
+func TestConcurrentDecisionsHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	d, _, _ := b.forPerson(promiseless, true)
@@ -284,7 +284,7 @@ func TestOfTenPeopleWhoDecideAtOnceOneIsHeard(t *testing.T) {
 	b.sound()
 }
 
-func TestWhatTwoPeopleMustDecideIsNeitherSentAgainNorSettledByOne(t *testing.T) {
+func TestTwoPersonRuleAppliesToResendAndSettle(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	bob := store.Actor{Name: "bob", Reason: "so do I"}

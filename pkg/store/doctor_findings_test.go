@@ -18,7 +18,8 @@ func TestEachCheckFindsItsPlantedViolation(t *testing.T) {
 			t.Parallel()
 			var b *bundle
 			if group == "roles" {
-				// Roles belong to the server: another test's doctor would find these.
+				// Roles are shared by the whole server, so doctor would report these in other
+				// tests.
 				b = setupIn(t, pgtest.NewPrivate(t, nil))
 			} else {
 				b = setup(t)
@@ -27,7 +28,7 @@ func TestEachCheckFindsItsPlantedViolation(t *testing.T) {
 			auditor := b.open("auditor", nil)
 			look := func() map[string]store.Finding {
 				o := store.DoctorOptions{Samples: 1000}
-				if group == "roles" { // with what is made on request only
+				if group == "roles" { // include the on-request checks
 					o.Groups = []store.DoctorGroup{store.DoctorLedger, store.DoctorPrivileges}
 				}
 				found, err := auditor.Doctor(b.ctx, o)

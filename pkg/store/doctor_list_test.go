@@ -43,7 +43,7 @@ func TestDoctorReferenceListsEveryCheck(t *testing.T) {
 	}
 }
 
-func TestChecksAreNamedOnceAndSayWhatToDo(t *testing.T) {
+func TestDoctorChecksHaveUniqueCodesAndCompleteText(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, c := range store.DoctorChecks() {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// spot is where in the ledger something was made, for a plant to break.
+// spot identifies the rows of a fixture, so that plant can corrupt them.
 type spot struct{ task, run, op string }
 
 func (h *held) spot(op protocol.OperationID) spot {
@@ -21,8 +21,8 @@ func (h *held) spot(op protocol.OperationID) spot {
 	return spot{task: string(run.TaskID), run: run.RunID.String(), op: string(op)}
 }
 
-// tool is a name that no other operation of this test has, so that a claim gets
-// exactly what it is for.
+// tool returns a tool name that is unique in this test, so that a claim takes only the intended
+// operation.
 func (b *bundle) tool() string { return fmt.Sprintf("tool-%d", b.tasks.Add(1)) }
 
 func (b *bundle) cancel(run protocol.RunID) {
@@ -32,7 +32,7 @@ func (b *bundle) cancel(run protocol.RunID) {
 	}
 }
 
-// stepped is a live run with a step at revision 2.
+// stepped creates a live run with a step at revision 2.
 func (b *bundle) stepped() *held {
 	b.t.Helper()
 	h := b.running()
@@ -40,14 +40,14 @@ func (b *bundle) stepped() *held {
 	return h
 }
 
-// prepared is a live run with one operation that nobody has claimed.
+// prepared creates a live run with one unclaimed operation.
 func (b *bundle) prepared() (*held, spot) {
 	b.t.Helper()
 	h := b.stepped()
 	return h, h.spot(h.plan("charge", b.tool(), keyed).ID)
 }
 
-// claimed is a live run with one operation under a claim of d.
+// claimed creates a live run with one operation that is claimed for d.
 func (b *bundle) claimed(capabilities string, d time.Duration) (*held, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, tool := b.stepped(), b.tool()
@@ -55,8 +55,7 @@ func (b *bundle) claimed(capabilities string, d time.Duration) (*held, store.Cla
 	return h, b.claim(tool, 1, d)[0], h.spot(op.ID)
 }
 
-// ended is a run whose one operation was answered with status, and that ended
-// accordingly.
+// ended creates a finished run with one operation in status. The run fails if the operation did.
 func (b *bundle) ended(status protocol.OperationStatus) (*held, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(keyed, ttl)
@@ -71,7 +70,7 @@ func (b *bundle) ended(status protocol.OperationStatus) (*held, spot) {
 	return h, s
 }
 
-// doubted is a live run whose operation's claim ran out.
+// doubted creates a live run whose operation is unknown because its claim expired.
 func (b *bundle) doubted(capabilities string) (*held, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(capabilities, 10*time.Millisecond)
@@ -85,7 +84,8 @@ func (b *bundle) doubted(capabilities string) (*held, store.ClaimedOperation, sp
 	return h, c, s
 }
 
-// resolve ends or puts back a doubt that was taken up.
+// resolve writes a resolution under a reconciler's claim. The status unknown only releases the
+// claim.
 func (b *bundle) resolve(d store.Doubt, claim protocol.Claim, status protocol.OperationStatus, by, basis string) {
 	b.t.Helper()
 	r := store.Resolution{
@@ -100,7 +100,7 @@ func (b *bundle) resolve(d store.Doubt, claim protocol.Claim, status protocol.Op
 	}
 }
 
-// resent is an operation that was sent a second time and then succeeded.
+// resent creates an operation that succeeded on a resend.
 func (b *bundle) resent() spot {
 	b.t.Helper()
 	_, c, s := b.doubted(keyed)
@@ -113,7 +113,7 @@ func (b *bundle) resent() spot {
 	return s
 }
 
-// calledBack is an operation whose tool called back that it had succeeded.
+// calledBack creates an operation that a callback resolved as succeeded.
 func (b *bundle) calledBack() spot {
 	b.t.Helper()
 	_, c, s := b.doubted(keyed)
@@ -123,7 +123,7 @@ func (b *bundle) calledBack() spot {
 	return s
 }
 
-// absent is an operation that a query did not find, where that is proof.
+// absent creates an operation that failed because a query proved its absence.
 func (b *bundle) absent() spot {
 	b.t.Helper()
 	_, c, s := b.doubted(`{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":0}`)
@@ -132,7 +132,7 @@ func (b *bundle) absent() spot {
 	return s
 }
 
-// decided is an operation that a person decided did not happen.
+// decided creates an operation that an operator resolved as failed.
 func (b *bundle) decided() (store.ClaimedOperation, spot) {
 	b.t.Helper()
 	_, c, s := b.doubted(`{"class":"none","max_request_ms":0}`)
@@ -145,8 +145,8 @@ func (b *bundle) decided() (store.ClaimedOperation, spot) {
 	return c, s
 }
 
-// cancelled is a cancelled run with an operation that was only prepared, and one
-// that was being sent and succeeded.
+// cancelled creates a cancelled run with two operations. One was still prepared. The other was in
+// flight and then succeeded.
 func (b *bundle) cancelled() (prepared, sent spot) {
 	b.t.Helper()
 	h, c, sent := b.claimed(keyed, ttl)
@@ -158,8 +158,8 @@ func (b *bundle) cancelled() (prepared, sent spot) {
 	return h.spot(op.ID), sent
 }
 
-// retried is a run that failed after its effect had succeeded, and the run that
-// resumes it.
+// retried creates a run that fails after a successful effect. It returns the resumed run and the
+// failed run's spot.
 func (b *bundle) retried() (*held, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(keyed, ttl)
@@ -174,7 +174,7 @@ func (b *bundle) retried() (*held, spot) {
 	return b.acquire(run, ttl), s
 }
 
-// takenOver is a live run whose first owner's lease ran out.
+// takenOver creates a live run that was taken over after its first lease expired.
 func (b *bundle) takenOver() *held {
 	b.t.Helper()
 	old := b.acquire(b.task(nil), time.Millisecond)
@@ -186,7 +186,7 @@ func (b *bundle) takenOver() *held {
 	return h
 }
 
-// handedOn is a finished run of three terms, the second of which wrote nothing.
+// handedOn creates a finished run with three epochs, the second of which wrote nothing.
 func (b *bundle) handedOn() *held {
 	b.t.Helper()
 	run := b.task(nil)
@@ -200,7 +200,7 @@ func (b *bundle) handedOn() *held {
 	return h
 }
 
-// parked waits for two operations, one of which is done.
+// parked creates a run that waits for two operations, one of which has finished.
 func (b *bundle) parked() spot {
 	b.t.Helper()
 	h, tool := b.stepped(), b.tool()
@@ -212,7 +212,7 @@ func (b *bundle) parked() spot {
 	return h.spot(second.ID)
 }
 
-// asleep waits for a time.
+// asleep creates a run that waits for a timer.
 func (b *bundle) asleep() spot {
 	b.t.Helper()
 	h := b.stepped()

@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
-// plant makes a violation: as superuser, with the triggers off.
+// plant runs statements as a superuser with triggers disabled. They can refer to @task, @run and
+// @op.
 func (b *bundle) plant(s spot, statements ...string) {
 	b.t.Helper()
 	tx, err := b.db.Pool(b.t, "").Begin(b.ctx)
@@ -36,16 +37,16 @@ func (b *bundle) plant(s spot, statements ...string) {
 	}
 }
 
-// violation is one plant: what it is made of, and which check must find it.
+// violation is a corruption and the check that must report it.
 type violation struct {
 	code, name string
-	// make makes what is broken, healthy as yet.
+	// make creates a healthy fixture, which sql then corrupts.
 	make func(b *bundle) spot
 	sql  []string
-	// subject is whom the finding is about: "task", "run", "op", or the text
-	// itself.
+	// subject is the finding's expected subject: "task", "run" or "op" for that field of the spot,
+	// or else a literal.
 	subject string
-	// also may be found besides: one breach that is two.
+	// also is a second check that may report the same corruption.
 	also string
 }
 
@@ -54,12 +55,12 @@ const (
 	  FOR c IN SELECT conname FROM pg_constraint WHERE conrelid = 'leasehold.tool_operations'::regclass AND contype = 'u' LOOP
 	    EXECUTE format('ALTER TABLE leasehold.tool_operations DROP CONSTRAINT %I', c.conname);
 	  END LOOP; END $$`
-	// ofRun and ofOp end statements about what was made.
+	// ofRun and ofOp are WHERE clauses that select the fixture.
 	ofRun = ` WHERE run_id = @run::uuid`
 	ofOp  = ` WHERE operation_id = @op`
-	// copied is what an operation's copy takes over.
+	// copied is the rest of a SELECT that copies the fixture's operation.
 	copied = `tool_name, request_digest, request_body, status, capabilities, registered_incarnation, registered_epoch, created_at, updated_at FROM leasehold.tool_operations` + ofOp
-	// answer is evidence of success, by whom and for which claim is appended.
+	// answer inserts evidence of success. The caller appends the owner and the FROM clause.
 	answer = `INSERT INTO leasehold.operation_journal (operation_id, revision, entry, kind, from_status, to_status, basis, trusted, claim_revision, owner)
 	  SELECT operation_id, revision + 1, 7, 'evidence', to_status, 'succeeded', 'succeeded', true, revision, `
 )
@@ -89,7 +90,7 @@ func setEntry(kind, columns string) string {
 	return `UPDATE leasehold.operation_journal SET ` + columns + ofOp + ` AND kind = '` + kind + `'`
 }
 
-// redate moves an operation and its plan, which have one date.
+// redate changes the timestamp of an operation and of its plan entry, which must stay equal.
 func redate(to string) []string {
 	return []string{
 		`UPDATE leasehold.run_journal SET created_at = (SELECT ` + to + ` FROM leasehold.tool_operations` + ofOp + `)` + ofRun + ` AND kind = 'plan'`,
@@ -97,7 +98,7 @@ func redate(to string) []string {
 	}
 }
 
-// violations has at least one for every check, in groups that share a database.
+// violations returns at least one violation per check. Each group shares a database.
 func violations() map[string][]violation {
 	return map[string][]violation{
 		"runs":       runViolations(),
@@ -127,7 +128,7 @@ func TestEveryCheckHasAPlantedViolation(t *testing.T) {
 	}
 }
 
-func TestTheDoctorKnowsEveryTriggerOfTheSchema(t *testing.T) {
+func TestDoctorListsEveryTriggerOfTheSchema(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	known := map[string]bool{}

@@ -9,8 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// scene has a run, a lease and an operation in every state that the protocol
-// leads to, by every way into it.
+// scene creates runs, leases and operations in every valid state, through every transition.
 func (b *bundle) scene() {
 	b.t.Helper()
 	b.task(nil)
@@ -36,7 +35,8 @@ func (b *bundle) scene() {
 
 func (b *bundle) sceneOfDoubts() {
 	b.t.Helper()
-	// One that waits for a person, one put back, one decided as happened.
+	// Create one in manual review, one still in progress, and one that an operator decides
+	// succeeded.
 	_, c, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
 	d := b.take(c.Tool)
 	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
@@ -56,11 +56,11 @@ func (b *bundle) sceneOfDoubts() {
 	}); err != nil {
 		b.t.Fatal(err)
 	}
-	// One concluded from a refusal that a query told.
+	// A query reports a rejection.
 	_, c, _ = b.doubted(keyed)
 	d = b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationFailedFinal, "query", "rejected")
-	// Sent again, since the tool takes our id, or does nothing.
+	// Resends to a tool with deterministic ids and to a read-only tool.
 	for _, capabilities := range []string{`{"class":"deterministic_id","max_request_ms":0}`, `{"class":"none","read_only":true,"max_request_ms":0}`} {
 		_, c, _ = b.doubted(capabilities)
 		d = b.take(c.Tool)
@@ -70,24 +70,24 @@ func (b *bundle) sceneOfDoubts() {
 		}
 		b.resolve(d, claim, protocol.OperationSucceeded, "retry", "succeeded")
 	}
-	// One concluded from a late answer.
+	// A late response resolves the operation.
 	_, c, _ = b.doubted(keyed)
 	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
 		b.t.Fatal(o.Err)
 	}
 	d = b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")
-	// One concluded from a callback, and one called back about during its call.
+	// One callback resolves an operation, and another arrives during the call.
 	b.calledBack()
 	_, c, _ = b.claimed(keyed, ttl)
 	b.receive(b.said(c, protocol.OperationUnknown))
 }
 
-// refused is an operation sent three times to a tool that promises nothing, each
-// time refused at the door, and given up when its run was cancelled.
+// refused creates an operation of class none with three attempts that had no effect. It fails after
+// its run is cancelled.
 func (b *bundle) refused() spot {
 	b.t.Helper()
-	// Long enough to say under the live claim that nothing was sent.
+	// The claim must still be live when not_sent is recorded.
 	h, c, s := b.claimed(`{"class":"none","max_request_ms":0}`, 3*time.Second)
 	r := result(c, protocol.OperationUnknown)
 	r.Basis, r.Result = "not_sent", nil
@@ -110,20 +110,20 @@ func (b *bundle) refused() spot {
 
 func (b *bundle) sceneOfRuns() {
 	b.t.Helper()
-	// Exhausted by a lease that ran out.
+	// An expired lease uses up the run's last attempt.
 	h := b.acquire(b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 }), time.Millisecond)
 	h.b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
 	if a, err := b.worker.AcquireLease(b.ctx, h.lease.RunID, protocol.NewOwner(), ttl, "test"); err != nil || !a.Exhausted {
 		b.t.Fatal(a, err)
 	}
-	// Given back, and requeued after its lease ran out.
+	// One run is retried with a delay, and another is requeued after its lease expires.
 	b.stepped().must(store.WriteRetry, func(w *store.Write) { w.Delay = time.Hour })
 	h = b.acquire(b.task(nil), time.Millisecond)
 	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
 	if _, err := b.reconciler.RequeueExpired(b.ctx, 100); err != nil {
 		b.t.Fatal(err)
 	}
-	// A checkpoint, an operation on hold, and a second version after a refusal.
+	// A checkpoint, an operation on hold, and a second effect version after a rejection.
 	h, c, _ := b.claimed(keyed, ttl)
 	h.must(store.WriteCheckpoint, func(w *store.Write) { w.Payload = json.RawMessage(`{"at":1}`) })
 	if o := b.complete(result(c, protocol.OperationFailedFinal)); o.Err != nil {
@@ -135,21 +135,21 @@ func (b *bundle) sceneOfRuns() {
 	h.must(store.WritePlan, func(w *store.Write) {
 		w.StepID, w.Operations = "charge", []store.NewOperation{second, onHold}
 	})
-	// Another request under a second version.
+	// A different request under a second effect version.
 	h, c, _ = b.claimed(keyed, ttl)
 	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
 		b.t.Fatal(o.Err)
 	}
 	other := h.again(c.Tool, `{"amount":2}`)
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "charge", []store.NewOperation{other} })
-	// One whose epoch was raised past what anybody may have been given.
+	// An epoch that was raised, as after a failover.
 	s := b.stepped().spot("")
 	b.plant(s, setLease(`epoch = 7, owner = NULL, expires_at = now()`),
 		`INSERT INTO leasehold.lease_journal (run_id, epoch, kind, owner) VALUES (@run::uuid, 7, 'raise', 'ann')`,
 		`INSERT INTO leasehold.run_queue VALUES (@run::uuid, 'wf', 'default', 0, now(), true)`)
 }
 
-// again is the second version of the operation "charge".
+// again builds effect version 2 of the step "charge".
 func (h *held) again(tool, body string) store.NewOperation {
 	h.b.t.Helper()
 	op := h.operation("charge", tool, keyed, body)
@@ -160,7 +160,7 @@ func (h *held) again(tool, body string) store.NewOperation {
 
 func (b *bundle) sceneOfRetries() {
 	b.t.Helper()
-	// An effect that was repeated on purpose, as another version even.
+	// A fresh retry repeats an effect on purpose, under another effect version.
 	_, c, s := b.claimed(keyed, ttl)
 	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
 		b.t.Fatal(o.Err)
@@ -176,7 +176,7 @@ func (b *bundle) sceneOfRetries() {
 	h := b.acquire(run, ttl)
 	again := h.again(c.Tool, `{"amount":1}`)
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "charge", []store.NewOperation{again} })
-	// A resumed run asks for something else, and anew for what was refused.
+	// Resumed runs register new operations and repeat a rejected one.
 	h, _ = b.retried()
 	h.plan("mail", b.tool(), keyed)
 	other := h.again(b.tool(), `{"amount":1}`)
@@ -186,7 +186,7 @@ func (b *bundle) sceneOfRetries() {
 		b.t.Fatal(err)
 	}
 	b.acquire(run, ttl).plan("charge", b.tool(), keyed)
-	// An answer about an old run, during the new one.
+	// Evidence for an old run arrives during its retry.
 	_, c, s = b.claimed(keyed, ttl)
 	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
 		b.t.Fatal(o.Err)
@@ -198,14 +198,14 @@ func (b *bundle) sceneOfRetries() {
 	if err := b.dispatcher.RecordEvidence(b.ctx, []store.OperationResult{result(c, protocol.OperationSucceeded)}); err != nil {
 		b.t.Fatal(err)
 	}
-	// A claim of an older run than that of another task.
+	// An operation is claimed after an unrelated task got a newer run.
 	tool := b.tool()
 	b.stepped().plan("charge", tool, keyed)
 	b.task(nil)
 	b.claim(tool, 1, ttl)
 }
 
-// sceneOfWaits has runs that wait for what is being sent, and for a doubt.
+// sceneOfWaits creates runs that wait for a dispatching operation and for an unknown one.
 func (b *bundle) sceneOfWaits() {
 	b.t.Helper()
 	h, c, _ := b.claimed(keyed, ttl)
@@ -214,7 +214,7 @@ func (b *bundle) sceneOfWaits() {
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{c.Claim.OperationID} })
 }
 
-// assertEveryState: a check is content with a state that never was there.
+// assertEveryState checks that the scene is complete. A missing state would pass every check.
 func (b *bundle) assertEveryState() {
 	b.t.Helper()
 	for sql, want := range map[string]string{

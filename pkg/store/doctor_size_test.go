@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// A busy week that nobody has analysed yet: 10,000 runs, most of which call
-// their steps the same, some resumed again and again. Written past the
-// functions; only its size is real, so what is found does not matter here.
+// busyWeekSQL inserts 10,000 runs without statistics. They share their step ids, and some are
+// resumed repeatedly. It bypasses the functions, so only the size is realistic and findings do not
+// matter.
 const busyWeekSQL = `
 SET session_replication_role = replica;
 ALTER TABLE leasehold.agent_runs SET (autovacuum_enabled = off);
@@ -40,15 +40,15 @@ SELECT r.run_id, v, CASE v WHEN 1 THEN 'start' WHEN 6 THEN 'complete' ELSE 'plan
 FROM leasehold.agent_runs r, generate_series(1, 6) v;
 RESET session_replication_role`
 
-// One check joined all operations of the same step with each other, as long as
-// the planner had no statistics, and was ended by its time limit.
+// Without statistics, the planner can join all operations of the same step with each other, and the
+// check times out.
 func TestNoCheckIsQuadraticBeforeTheTablesWereAnalysed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	if _, err := b.db.Conn(t, "").Exec(b.ctx, busyWeekSQL); err != nil {
 		t.Fatal(err)
 	}
-	// The largest takes a fraction of a second on its own.
+	// The slowest check normally takes a fraction of a second.
 	if _, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{StatementTimeout: 15 * time.Second}); err != nil {
 		t.Error(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAHealthyDatabaseHasNoErrorWhoeverLooks(t *testing.T) {
+func TestDoctorFindsNoErrorInAHealthyDatabase(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.scene()
@@ -35,7 +35,7 @@ func TestAHealthyDatabaseHasNoErrorWhoeverLooks(t *testing.T) {
 	}
 }
 
-func TestTheDoctorSeesOneMomentOfALedgerThatMoves(t *testing.T) {
+func TestDoctorReadsOneSnapshotUnderConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ctx, stop := context.WithCancel(b.ctx)
@@ -70,9 +70,9 @@ func TestTheDoctorSeesOneMomentOfALedgerThatMoves(t *testing.T) {
 	}
 }
 
-// The reconciler ends sessions that wait for their client inside an old
-// transaction. An examination is an old transaction, and must never wait for us.
-func TestAnExaminationIsNotEndedAsAStuckClient(t *testing.T) {
+// The watchdog terminates sessions that wait for their client inside an old transaction. Doctor's
+// transaction is long, so it must never wait for the client.
+func TestWatchdogDoesNotTerminateDoctor(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	auditor, watchdog := b.open("auditor", nil), b.db.Pool(t, "reconciler")
@@ -100,7 +100,7 @@ func TestAnExaminationIsNotEndedAsAStuckClient(t *testing.T) {
 	for {
 		select {
 		case err := <-done:
-			// A slow machine may not get past the locked table in time.
+			// Ignore other errors: a slow machine may hit the lock timeout.
 			if err != nil && strings.Contains(err.Error(), "57P01") {
 				t.Error(err)
 			}
@@ -113,7 +113,7 @@ func TestAnExaminationIsNotEndedAsAStuckClient(t *testing.T) {
 	}
 }
 
-func TestACheckThatCannotFinishIsNamedAndTheOthersAreMade(t *testing.T) {
+func TestDoctorNamesTimedOutChecksAndRunsTheRest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, s := b.ended(protocol.OperationSucceeded)
@@ -142,7 +142,7 @@ func TestACheckThatCannotFinishIsNamedAndTheOthersAreMade(t *testing.T) {
 	}
 }
 
-func TestADeadConnectionIsAnErrorAndNotAHealthyDatabase(t *testing.T) {
+func TestDoctorReportsALostConnection(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	auditor := b.open("auditor", nil)
@@ -171,7 +171,7 @@ func TestADeadConnectionIsAnErrorAndNotAHealthyDatabase(t *testing.T) {
 	}
 }
 
-func TestADoctorNeedsTheRightToRead(t *testing.T) {
+func TestDoctorRequiresReadPrivileges(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, s := range []*store.Store{b.worker, b.dispatcher, b.reconciler} {
@@ -184,7 +184,7 @@ func TestADoctorNeedsTheRightToRead(t *testing.T) {
 	}
 }
 
-func TestOptionsNarrowAnExamination(t *testing.T) {
+func TestDoctorOptionsSelectChecksAndSamples(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for range 5 {
@@ -211,7 +211,7 @@ func TestOptionsNarrowAnExamination(t *testing.T) {
 		}
 		var got []string
 		for _, f := range found {
-			if !f.OnRequest { // who is trusted is not this test's alone: roles belong to the server
+			if !f.OnRequest { // on-request checks list roles, which other tests on this server create too
 				got = append(got, fmt.Sprintf("%s %d of %d", f.Code, len(f.Rows), f.Total))
 			}
 		}
@@ -221,9 +221,8 @@ func TestOptionsNarrowAnExamination(t *testing.T) {
 	}
 }
 
-// A quick check must stay quick on a database with a long history. A scan is
-// told by the rows that it reads, not by its time.
-func TestAQuickCheckDoesNotWalkTheHistory(t *testing.T) {
+// A quick check must stay quick on a long history. Detect a scan by the rows read, not by time.
+func TestQuickDoctorDoesNotScanHistory(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(3000)
@@ -257,7 +256,7 @@ func TestAQuickCheckDoesNotWalkTheHistory(t *testing.T) {
 		if _, err := auditor.Doctor(b.ctx, store.DoctorOptions{Quick: quick}); err != nil {
 			t.Fatal(err)
 		}
-		// A backend's counts are public once it has gone.
+		// A backend flushes its statistics when it exits.
 		auditor.Close()
 		b.until("the auditor's end", func() bool {
 			return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND usename = 'test_auditor'`) == "0"

@@ -73,7 +73,7 @@ func factViolations() []violation {
 		{code: "success-without-evidence", name: "another transition's", make: func(b *bundle) spot { return b.resent() }, subject: "op", sql: []string{
 			setEntry("resolve", `basis = 'unknown'`), setEntry("expire", `basis = 'succeeded'`),
 		}},
-		{code: "failure-without-fact", name: "patience ran out", make: onRejected, subject: "op", sql: []string{setEntry("result", `basis = 'unknown'`)}},
+		{code: "failure-without-fact", name: "deadlineTracer ran out", make: onRejected, subject: "op", sql: []string{setEntry("result", `basis = 'unknown'`)}},
 		{code: "failure-without-fact", name: "absence is no proof", make: func(b *bundle) spot { return b.absent() }, subject: "op", sql: []string{
 			setOp(`capabilities = capabilities - 'absence_is_proof'`),
 		}},
@@ -115,7 +115,7 @@ func factViolations() []violation {
 			if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
 				b.t.Fatal(o.Err)
 			}
-			// Somebody looked, and what they did is unrecorded now.
+			// Acknowledge the contradiction. The violation deletes this audit entry.
 			b.plant(s, `INSERT INTO leasehold.audit_log (actor, database_role, action, operation_id) VALUES ('ann', 'x', 'acknowledge', @op)`)
 			return s
 		}, subject: "op", sql: []string{`DELETE FROM leasehold.audit_log` + ofOp + ` AND action = 'acknowledge'`}},

@@ -23,7 +23,8 @@ func operationViolations() []violation {
 		{code: "intent-repeated", make: onPrepared, subject: "op/2", sql: []string{insertCopy + `'op/2', run_id, step_id, 2, ` + copied}, also: "operation-id"},
 		{code: "intent-after-success", make: func(b *bundle) spot {
 			h, s := b.retried()
-			// commit_runs refuses it to a run that resumes: it learns of that later.
+			// commit_runs rejects this for a resumed run, so clear resumed_from and restore it
+			// afterwards.
 			s.run = h.lease.RunID.String()
 			b.plant(s, setRun(`resumed_from = NULL`))
 			s.op = string(h.plan("charge", b.tool(), keyed).ID)

@@ -1,14 +1,14 @@
 package store_test
 
-// roleViolations are about the server's roles, from version to version of it. Each is
-// undone by the next one's first statement, so that one role is tried in each.
+// roleViolations covers role memberships on every supported server version. Each violation first
+// drops the roles of the previous one.
 func roleViolations() []violation {
 	one := func(code, name, also string, sql ...string) violation {
 		return violation{code: code, name: name, make: onNothing, subject: "eve", also: also, sql: append([]string{
 			`DROP ROLE IF EXISTS eve, crew, ring`, `CREATE ROLE eve LOGIN`, `CREATE ROLE crew`, `CREATE ROLE ring`,
 		}, sql...)}
 	}
-	// since16 gives a membership options of its own, where the server knows them.
+	// since16 adds membership options to a grant on PostgreSQL 16 and later.
 	since16 := func(grant, options string) string {
 		return `DO $$ BEGIN IF current_setting('server_version_num')::integer >= 160000 THEN EXECUTE '` + grant + ` WITH ' || '` + options +
 			`'; ELSE EXECUTE '` + grant + `'; END IF; END $$`

@@ -12,14 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// unknown makes one unknown operation of a tool with these capabilities, whose
-// dispatcher said basis under its live claim.
+// unknown creates an unknown operation of a tool with these capabilities. The dispatcher records
+// basis under its live claim.
 func (b *bundle) unknown(h *held, step, capabilities, basis string) protocol.OperationID {
 	b.t.Helper()
 	op := h.plan(step, step, capabilities)
 	lives := 50 * time.Millisecond
 	if basis != "unknown" {
-		// What is said must be said under the live claim, on a slow machine too.
+		// The basis counts only under a live claim, so allow for a slow machine.
 		lives = 2 * time.Second
 	}
 	claims := b.claim(step, 1, lives)
@@ -28,14 +28,14 @@ func (b *bundle) unknown(h *held, step, capabilities, basis string) protocol.Ope
 	if o := b.complete(r); o.Err != nil {
 		b.t.Fatalf("mark unknown: %v", o.Err)
 	}
-	// The claim that sent it is over before anybody may send again.
+	// A resend must wait until the original claim has ended.
 	b.until("the end of the last sender", func() bool {
 		return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(op.ID)) == "true"
 	})
 	return op.ID
 }
 
-// take takes up the one due doubt of a tool.
+// take claims the tool's one due unknown operation as a reconciler.
 func (b *bundle) take(tool string) store.Doubt {
 	b.t.Helper()
 	var list []store.Doubt
@@ -49,7 +49,7 @@ func (b *bundle) take(tool string) store.Doubt {
 	return list[0]
 }
 
-func TestAResendIsGrantedOnlyWhereTheToolCanRecogniseIt(t *testing.T) {
+func TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const none = `{"class":"none","max_request_ms":0}`
@@ -90,8 +90,8 @@ func TestAResendIsGrantedOnlyWhereTheToolCanRecogniseIt(t *testing.T) {
 			if err != nil {
 				return
 			}
-			// The grant is a send: what was proven before it is proven no more,
-			// and no second one is given while its sender may be alive, except for a read.
+			// The grant counts as a send. Earlier proof of no effect no longer applies, and only a
+			// read-only tool gets a second grant while this one may be in flight.
 			again, want := d.Claim, protocol.ErrNotAllowed
 			again.Revision = claim.Revision
 			if strings.Contains(c.capabilities, "read_only") {
@@ -104,11 +104,11 @@ func TestAResendIsGrantedOnlyWhereTheToolCanRecogniseIt(t *testing.T) {
 	}
 }
 
-func TestARefusedSecondAttemptSaysNothingAboutTheFirst(t *testing.T) {
+func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
-	id := b.unknown(h, "pay", keyed, "unknown") // the first attempt: no answer
+	id := b.unknown(h, "pay", keyed, "unknown") // the first attempt gets no response
 	d := b.take("pay")
 	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 20*time.Millisecond)
 	if err != nil {
@@ -122,7 +122,7 @@ func TestARefusedSecondAttemptSaysNothingAboutTheFirst(t *testing.T) {
 			t.Fatal(out, err)
 		}
 	}
-	putBack(claim, "not_executed") // the second: 429
+	putBack(claim, "not_executed") // the second gets a 429
 	if err := b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestARefusedSecondAttemptSaysNothingAboutTheFirst(t *testing.T) {
 		t.Fatalf("concluded from the second attempt: %+v, %v", out, err)
 	}
 
-	// Where both were refused at the door, nothing happened.
+	// If neither attempt was executed, there is no effect.
 	h = b.running()
 	id = b.unknown(h, "mail", `{"class":"none","max_request_ms":0}`, "not_executed")
 	d = b.take("mail")
@@ -148,7 +148,7 @@ func TestARefusedSecondAttemptSaysNothingAboutTheFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	putBack(claim, "not_executed")
-	// A query of a later round that was throttled is no attempt's outcome.
+	// A throttled query in a later round is not an attempt and changes nothing.
 	if d = b.take("mail"); !d.NoneExecuted {
 		t.Fatalf("doubt: %+v", d)
 	}
@@ -168,7 +168,7 @@ func TestARefusedSecondAttemptSaysNothingAboutTheFirst(t *testing.T) {
 	}
 }
 
-func TestNotFoundConcludesOnlyWhereAbsenceIsProofAndNobodyCanBeSending(t *testing.T) {
+func TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for i, c := range []struct {
@@ -199,7 +199,7 @@ func TestNotFoundConcludesOnlyWhereAbsenceIsProofAndNobodyCanBeSending(t *testin
 	}
 }
 
-func TestALateAnswerThatContradictsAFinalStateIsRaised(t *testing.T) {
+func TestLateResponseAgainstAFinalStatusIsAContradiction(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -232,7 +232,7 @@ func TestALateAnswerThatContradictsAFinalStateIsRaised(t *testing.T) {
 	    JOIN leasehold.operation_journal j USING (operation_id) WHERE j.entry > 0`); s != "failed_final contradiction true" {
 		t.Fatalf("ledger: %s", s)
 	}
-	// From somebody without that claim it is a rumour.
+	// Evidence without a matching claim is untrusted.
 	forged := late
 	forged.Claim.Owner, forged.Call = protocol.NewOwner(), protocol.NewCallID()
 	if err := b.dispatcher.RecordEvidence(b.ctx, []store.OperationResult{forged}); err != nil {
@@ -248,7 +248,7 @@ func TestALateAnswerThatContradictsAFinalStateIsRaised(t *testing.T) {
 	}
 }
 
-func TestALateNotSentProvesNothing(t *testing.T) {
+func TestNotSentAfterClaimExpiryCountsAsUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -280,7 +280,7 @@ func TestAPausedToolIsNotClaimed(t *testing.T) {
 	}
 }
 
-func TestRetryResumesByDefaultAndRepeatsEffectsOnlyWhenTold(t *testing.T) {
+func TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ann := store.Actor{Name: "ann"}
@@ -329,7 +329,7 @@ func TestRetryResumesByDefaultAndRepeatsEffectsOnlyWhenTold(t *testing.T) {
 	}
 }
 
-func TestAResumedRunCannotPlanAgainWhatAnEarlierRunHasDone(t *testing.T) {
+func TestResumedRunCannotRepeatASucceededOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(func(nt *store.NewTask) { nt.TaskID = "t" }), ttl)
@@ -356,13 +356,13 @@ func TestAResumedRunCannotPlanAgainWhatAnEarlierRunHasDone(t *testing.T) {
 		t.Fatalf("a resumed run planned a finished step again: %v", err)
 	}
 	resumed.must(store.WriteFail, nil)
-	// Told to repeat effects, it may.
+	// With RepeatEffects, a fresh run may plan it again.
 	if err := plan(retry(func(r *store.RetryTask) { r.Fresh, r.RepeatEffects = true, true })); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestARefusedResolutionIsNotTakenForAnAcceptedOneWhenRepeated(t *testing.T) {
+func TestRejectedResolutionStaysRejectedWhenRepeated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

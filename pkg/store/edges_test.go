@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// asOwner runs one statement as the tables' owner, its deferred triggers too, and
-// undoes it. A statement that found no row proves nothing and is an error.
+// asOwner runs one statement and its deferred triggers as the tables' owner, then rolls back. A
+// statement that affects no row proves nothing, so it is an error.
 func (b *bundle) asOwner(sql string, args ...any) error {
 	b.t.Helper()
 	tx, err := b.probe.Begin(b.ctx)
@@ -35,13 +35,13 @@ func (b *bundle) asOwner(sql string, args ...any) error {
 	return err
 }
 
-// refused reports whether the second wall said no: a trigger, or a constraint.
+// refused reports whether a trigger or constraint rejected the statement.
 func refused(err error) bool {
 	var pg *pgconn.PgError
 	return errors.As(err, &pg) && (pg.Code == "LH004" || pg.Code == "23505" || pg.Code == "23514" || pg.Code == "428C9")
 }
 
-// edge tries one transition, which the table must allow exactly if it is legal.
+// edge checks that the table accepts a transition if and only if it is legal.
 func (b *bundle) edge(what string, legal bool, sql string, args ...any) {
 	b.t.Helper()
 	err := b.asOwner(sql, args...)
@@ -54,8 +54,7 @@ func (b *bundle) edge(what string, legal bool, sql string, args ...any) {
 	}
 }
 
-// everything is a database with a row of each kind in each state, in the archive
-// too, made by the functions alone.
+// everything returns a database with every kind of row in every state, including archived rows.
 func everything(t *testing.T) *bundle {
 	t.Helper()
 	b := setup(t)
@@ -88,8 +87,8 @@ func everything(t *testing.T) *bundle {
 	return b
 }
 
-// Everything is tried on one database, since nothing of it may leave a trace.
-func TestIllegalHistoryIsImpossibleWhoeverWrites(t *testing.T) {
+// The subtests share one database, because each attempt is rolled back.
+func TestTriggersRejectIllegalWritesByTheOwner(t *testing.T) {
 	t.Parallel()
 	b := everything(t)
 	for name, try := range map[string]func(*bundle){
@@ -138,7 +137,7 @@ func runEdges(b *bundle) {
 }
 
 func operationEdges(b *bundle) {
-	// Every column as a row of that state has it, so that only the edge is wrong.
+	// Set the other columns to fit the new state, so that only the transition can be invalid.
 	const set = `UPDATE leasehold.tool_operations SET status = $2, revision = revision + $3, hold = NULL, result = NULL,
 	    dispatch_owner = CASE $2 WHEN 'dispatching' THEN coalesce(dispatch_owner, 'd') ELSE dispatch_owner END,
 	    dispatch_until = CASE $2 WHEN 'dispatching' THEN coalesce(dispatch_until, now()) END,
@@ -169,7 +168,7 @@ func operationEdges(b *bundle) {
 	  FROM leasehold.tool_operations o WHERE o.status = 'prepared' LIMIT 1`)
 }
 
-// What only counts never goes back, and a term of a lease is one owner's.
+// backwards checks that counters never decrease and that each epoch has one owner.
 func backwards(b *bundle) {
 	for what, sql := range map[string]string{
 		"an epoch":                        `UPDATE leasehold.worker_leases SET epoch = epoch - 1 WHERE epoch > 0`,
@@ -209,7 +208,7 @@ func backwards(b *bundle) {
 	}
 }
 
-// deletable names the tables whose rows may go as such, and why.
+// deletable lists the tables whose rows may be deleted, with the reason.
 var deletable = map[string]string{
 	"schedules":        "an operator deletes a schedule; the audit log says so",
 	"run_queue":        "a place in the queue is given up by the acquisition; it is no history",
@@ -234,7 +233,7 @@ func removals(b *bundle) {
 	b.asSuperuser(`INSERT INTO leasehold.run_blocks VALUES (gen_random_uuid())`)
 	for _, table := range b.column(tablesSQL) {
 		if strings.HasPrefix(table, "schema_") {
-			continue // of the migrations
+			continue // the migrations' own tables
 		}
 		err := b.asOwner(`DELETE FROM leasehold.` + table)
 		if _, ok := deletable[table]; ok != (err == nil) || (err != nil && !refused(err)) {

@@ -12,12 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// execModes are pgx's ways of sending a statement. cache_statement and
-// describe_exec need a session of their own, which PgBouncer 1.18 in transaction
-// mode does not give.
+// execModes lists pgx's query execution modes. cache_statement and describe_exec need a dedicated
+// session, which PgBouncer 1.18 in transaction mode does not provide.
 var execModes = []string{"cache_statement", "cache_describe", "describe_exec", "exec", "simple_protocol"}
 
-// way makes a bundle whose stores connect as dsn says.
+// way returns a copy of b whose stores connect with dsn.
 func way(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
 	t.Helper()
 	w := &bundle{t: t, ctx: b.ctx, db: b.db, probe: b.probe}
@@ -54,8 +53,8 @@ func TestEveryCallWorksInEveryExecMode(t *testing.T) {
 	}
 }
 
-// wholeLife makes each kind of call that a worker, a dispatcher, a reconciler and
-// an operator make, for one run to its end.
+// wholeLife takes one run to its end, using each kind of call of the worker, dispatcher, reconciler
+// and operator.
 func (b *bundle) wholeLife() {
 	t := b.t
 	t.Helper()

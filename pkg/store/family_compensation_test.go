@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Members of a call's entry in its plan.
+// JSON members for a call's entry in its plan.
 const (
 	compensated = `"compensate": {"tool": "undo", "request": {"reason": null}}`
 	inherited   = `"compensate": {"tool": "undo", "request": {}, "inherited": true}`
@@ -73,7 +73,7 @@ func TestDischargedAndUndoneCallsAreNotCompensated(t *testing.T) {
 	b.sound()
 }
 
-func TestDischargeDoesNotReachAnotherLine(t *testing.T) {
+func TestDischargeDoesNotApplyAfterContinueAsNew(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.runningAs("t")
@@ -197,7 +197,7 @@ func TestFreshRunDoesNotUndoTheRunThatItRepeats(t *testing.T) {
 	b.wantStanding(h)
 }
 
-func TestEffectsStandUntilTheRunIsResumed(t *testing.T) {
+func TestOnlyTheLastRunReportsUncompensatedEffects(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first := b.runningAs("t")

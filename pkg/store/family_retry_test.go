@@ -75,7 +75,7 @@ func TestRetryIsRefusedWhileADescendantHasYetToBeCancelled(t *testing.T) {
 func TestRetryOfAChildIsRefusedIfItsParentMayHaveActed(t *testing.T) {
 	t.Parallel()
 	const live, acted, restarted = "is still running", "has acted", "was retried fresh"
-	// What the parent of the child "c" does, and the refusal.
+	// Each script lists the actions of child "c"'s parent and maps to the expected error text.
 	for script, want := range map[string]string{
 		"":                                      live,
 		"fail resume":                           live,
@@ -109,7 +109,8 @@ func TestRetryOfAChildIsRefusedIfItsParentMayHaveActed(t *testing.T) {
 			if b.relay(); b.view(child.lease.RunID).FinishedAt == nil {
 				child.must(store.WriteFail, nil)
 			}
-			// The grandchild was cancelled unnoticed, so the edge above it decides.
+			// The grandchild's parent never saw its cancellation, so the top-level task's actions
+			// decide for both.
 			for _, id := range []protocol.TaskID{grandchild, task} {
 				err := b.retry(store.RetryTask{TaskID: id})
 				if want == "" {
@@ -156,7 +157,7 @@ func (b *bundle) act(h *held, child protocol.TaskID, action string) *held {
 	return h
 }
 
-func TestRetryOfAChildStopsLookingAtASucceededParent(t *testing.T) {
+func TestRetryOfAChildIgnoresAncestorsAboveASucceededParent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, middle := b.child(b.running(), "m")

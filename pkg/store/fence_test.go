@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// A receiver that keeps a high-water refuses what is older than what it has seen.
-// If an operation took the epoch of whoever sends it, a late one would look new.
+// A receiver rejects fences older than the highest that it has seen. If an operation took the epoch
+// that is current when it is sent, a late request would look new.
 func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -22,13 +22,13 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 	second := b.acquire(run, ttl)
 	newer := second.plan("b", "b", keyed)
 	b.text(`UPDATE leasehold.database_gate SET incarnation = 3 RETURNING state`)
-	// One that acts on a real thing is registered by another function.
+	// An operation with a resource key is registered by a different function.
 	newest := second.plan("c", "c", `{"class":"none","max_request_ms":0,"resource_key":"/amount"}`)
 	if second.lease.Epoch <= first.lease.Epoch {
 		t.Fatalf("epochs %d and %d", first.lease.Epoch, second.lease.Epoch)
 	}
 
-	// Claimed twice by one owner, the second time as after a lost reply.
+	// Claim twice as one owner, as after a lost response.
 	owner := protocol.NewOwner()
 	for _, repeat := range []string{"false", "true"} {
 		got := b.text(`SELECT registered_incarnation || ' ' || registered_epoch FROM leasehold.claim_operations($1, '{a}', '{1}', '{epoch}', 3000, `+repeat+`)`, owner.String())
@@ -48,7 +48,7 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 		}
 	}
 
-	// Its second attempt is a reconciler's, after the claim has run out.
+	// A reconciler makes the second attempt after the claim expires.
 	b.until("the end of the claim", func() bool {
 		expired, err := b.reconciler.ExpireClaims(b.ctx, 100)
 		if err != nil {
@@ -65,8 +65,6 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 	}
 }
 
-// A worker that plans what is planned already learns that it is; the fence stays
-// that of the first.
 func TestRegisteringAnIntentAgainDoesNotRenewItsFence(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// movable names the columns that may change by themselves, and why. Every other
-// column of every table is frozen: one that is added is, too, until it is named.
+// movable lists the columns that an UPDATE may change on their own, with the reason. All other
+// columns must be immutable, including any new one.
 var movable = map[string]map[string]string{
 	"agent_tasks": {"updated_at": "a date"},
 	"agent_runs": {
@@ -44,10 +44,10 @@ var movable = map[string]map[string]string{
 	"tool_bottlenecks": {"*": "no history: a report"},
 }
 
-// other is another value of a column, by its type where any will do.
+// other returns an SQL expression for a different value of the column.
 func other(table, column, kind string) string {
 	switch table + "." + column {
-	case "worker_leases.run_id": // of a run without a lease: a foreign key would refuse others first
+	case "worker_leases.run_id": // use an existing run without a lease, or a foreign key would reject the update first
 		return "(SELECT r.run_id FROM leasehold.agent_runs r WHERE r.status = 'cancelled' LIMIT 1)"
 	case "database_gate.state":
 		return "'no_dispatch'"
@@ -73,7 +73,7 @@ func other(table, column, kind string) string {
 	panic("no other value of type " + kind)
 }
 
-// rowsOf are those that are tried: of what lives, one in each state that is not final.
+// rowsOf returns WHERE clauses for the rows to update, covering the states that are not final.
 func rowsOf(table string) map[string]string {
 	live := map[string]string{
 		"agent_runs": "status = 'running'", "worker_leases": "owner IS NOT NULL",
@@ -87,7 +87,7 @@ func rowsOf(table string) map[string]string {
 	return map[string]string{"": "true"}
 }
 
-// final are the rows of which nothing changes any more, movable or not.
+// final selects the rows in which no column may change, not even a movable one.
 var final = map[string]string{
 	"agent_runs": "status IN ('succeeded','failed','cancelled')", "tool_operations": "status IN ('succeeded','failed_final','cancelled')",
 }

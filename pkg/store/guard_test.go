@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The tables' owner, or whoever gets its rights by mistake, meets the triggers.
-func TestTheTablesThemselvesRefuseIllegalHistory(t *testing.T) {
+// Triggers also stop the tables' owner, and any role that gets its privileges by mistake.
+func TestTriggersRejectIllegalWritesByASuperuser(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	live := b.running()
@@ -69,7 +69,7 @@ func TestTheTablesThemselvesRefuseIllegalHistory(t *testing.T) {
 			}
 		})
 	}
-	// And the legal way is still open.
+	// A legal transition still works.
 	if o := b.complete(result(claimed, protocol.OperationSucceeded)); o.Err != nil {
 		t.Fatal(o.Err)
 	}

@@ -9,10 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The claim has found and locked the operation when its run ends: what it read
-// before that lock is worth nothing. Whoever ended the run has not come to the
-// run's operations, which is how a cancel looks that is not ours.
-func TestAClaimReadsTheRunAfterItHasTheOperation(t *testing.T) {
+// The run ends after the claim has locked the operation, so anything read before that lock is
+// stale. The operation stays prepared, as it would after a cancel that bypassed our functions.
+func TestClaimRereadsTheRunAfterLockingTheOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -38,7 +37,7 @@ func TestAClaimReadsTheRunAfterItHasTheOperation(t *testing.T) {
 	}
 }
 
-func TestWhatIsHeldForAnApprovalIsNotClaimed(t *testing.T) {
+func TestOperationHeldForApprovalIsNotClaimed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -50,7 +49,7 @@ func TestWhatIsHeldForAnApprovalIsNotClaimed(t *testing.T) {
 	}
 }
 
-func TestAResultCountsOnlyWithItsClaimsOwnerRevisionAndDigest(t *testing.T) {
+func TestResultRequiresTheClaimsOwnerRevisionAndDigest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("pay", "pay", keyed)
@@ -97,7 +96,7 @@ func TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest(t *testing.T) {
 	stranger, otherwise := result(c, protocol.OperationSucceeded), result(c, protocol.OperationSucceeded)
 	stranger.Claim.Owner = protocol.NewOwner()
 	otherwise.Digest = "00"
-	// True, and too late to prove anything: others may have sent since.
+	// not_sent proves nothing after the claim has expired, because a resend may have followed.
 	late := result(c, protocol.OperationUnknown)
 	late.Basis = "not_sent"
 	if err := b.dispatcher.RecordEvidence(b.ctx, []store.OperationResult{stranger, otherwise, late}); err != nil {
@@ -109,9 +108,9 @@ func TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest(t *testing.T) {
 	}
 }
 
-// Successes that share a call are written together, and one of them may have lost its
-// claim meanwhile: it alone is refused, and the ledger says of it what it said before.
-func TestOfSuccessesThatShareACallOneThatLostItsClaimIsRefusedAlone(t *testing.T) {
+// Results in one call are written together. If one has lost its claim, only that one is rejected,
+// and its operation is unchanged.
+func TestLostClaimDoesNotFailOtherResultsInItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var results []store.OperationResult
@@ -125,7 +124,7 @@ func TestOfSuccessesThatShareACallOneThatLostItsClaimIsRefusedAlone(t *testing.T
 	if o := b.complete(lost); o.Err != nil {
 		t.Fatal(o.Err)
 	}
-	results[1].Call = protocol.NewCallID() // not a repetition
+	results[1].Call = protocol.NewCallID() // a new call id, so this is not a repeated call
 	out, err := b.dispatcher.CompleteOperations(b.ctx, results)
 	if err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ func (b *bundle) conclude(r store.Resolution) error {
 	return out[0].Err
 }
 
-func TestADoubtIsInTheHandsOfWhoTookItUp(t *testing.T) {
+func TestResendAndResolveRequireTheReconcilersClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknown(b.running(), "pay", chosen, "unknown")
@@ -55,7 +55,7 @@ func TestADoubtIsInTheHandsOfWhoTookItUp(t *testing.T) {
 	}
 }
 
-func TestAGrantIsNotGivenToAReconcilerThatWasPausedPastItsTurn(t *testing.T) {
+func TestGrantResendRejectsAnExpiredReconcilerClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.unknown(b.running(), "pay", chosen, "unknown")
@@ -87,7 +87,7 @@ func TestAPausedToolGetsNoResend(t *testing.T) {
 	}
 }
 
-func TestAGateClosedToDispatchGrantsNoResend(t *testing.T) {
+func TestNoDispatchGateRejectsGrantResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.unknown(b.running(), "pay", chosen, "unknown")
@@ -97,13 +97,13 @@ func TestAGateClosedToDispatchGrantsNoResend(t *testing.T) {
 	}
 }
 
-func TestADoubtIsConcludedOnlyByAFact(t *testing.T) {
+func TestResolveRejectsAVerdictWithoutEvidence(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
 	for _, c := range []struct {
 		name, basis, by string
-		// known is what the dispatcher said of its attempt.
+		// known is the basis that the dispatcher recorded for its attempt.
 		known  string
 		status protocol.OperationStatus
 	}{
@@ -113,7 +113,7 @@ func TestADoubtIsConcludedOnlyByAFact(t *testing.T) {
 		{"failure of what a live run may send again", "not_executed", "retry", "not_executed", protocol.OperationFailedFinal},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			tool := string(c.status) + "-" + c.basis // one for each case
+			tool := string(c.status) + "-" + c.basis // unique for each case
 			id := b.unknown(h, tool, `{"class":"none","max_request_ms":0}`, c.known)
 			d := b.take(tool)
 			err := b.conclude(store.Resolution{Claim: d.Claim, Digest: d.Digest, Status: c.status, ResolvedBy: c.by, Basis: c.basis})

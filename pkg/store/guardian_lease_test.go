@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The guardian tests hold one guard each, which no other test would miss if it
-// were gone. test/property/mutants checks those of the four invariants.
+// Each test here covers one check whose removal no other test would notice. test/property/mutants
+// verifies this for the checks behind the four invariants.
 
-func TestAnExpiredLeaseIsOfNoUseEvenIfNobodyTookItOver(t *testing.T) {
+func TestExpiredLeaseIsRejectedEvenWithoutATakeover(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -50,7 +50,7 @@ func TestALiveLeaseIsNotTakenOver(t *testing.T) {
 	if _, err := b.worker.AcquireLease(b.ctx, h.lease.RunID, protocol.NewOwner(), ttl, "b"); !errors.Is(err, protocol.ErrLeaseHeld) {
 		t.Errorf("acquire: %v", err)
 	}
-	// A wake-up that crossed a takeover leaves such a row.
+	// A wake-up that races with a takeover can leave such a queue row.
 	if _, err := b.probe.Exec(b.ctx, `INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
 	    SELECT run_id, workflow, queue, priority, clock_timestamp(), true FROM leasehold.agent_runs`); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestALiveLeaseIsNotTakenOver(t *testing.T) {
 	}
 }
 
-func TestATakeoverCountsItsLeaseFromAfterItsWait(t *testing.T) {
+func TestTakeoverStartsItsLeaseAfterTheLockWait(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(nil), time.Millisecond)
@@ -88,7 +88,7 @@ func TestATakeoverCountsItsLeaseFromAfterItsWait(t *testing.T) {
 	}
 }
 
-func TestAnEpochOutlivesARelease(t *testing.T) {
+func TestEpochKeepsIncreasingAfterARelease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(nil)

@@ -32,7 +32,7 @@ func (b *bundle) asSuperuser(sql string, args ...any) {
 	}
 }
 
-func TestARunThatHasEndedTakesNoFurtherWrite(t *testing.T) {
+func TestFinishedRunRejectsFurtherWrites(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -50,7 +50,7 @@ func TestARunThatHasEndedTakesNoFurtherWrite(t *testing.T) {
 	}
 }
 
-func TestARunPastItsDeadlineFailsAndCancelsWhatWasOnlyPrepared(t *testing.T) {
+func TestOverdueRunFailsAndCancelsItsPreparedOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -68,9 +68,9 @@ func TestARunPastItsDeadlineFailsAndCancelsWhatWasOnlyPrepared(t *testing.T) {
 	}
 }
 
-// The park has looked, found nothing finished and is about to write; whoever
-// finishes the operation now would find no wait row.
-func TestAnOperationCannotFinishBetweenAParksLookAndItsWait(t *testing.T) {
+// The park has found the operation open and is about to write its wait row. A result written now
+// would miss that row and lose the wake-up.
+func TestOperationCannotFinishWhileAParkIsInProgress(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -97,7 +97,7 @@ func TestAnOperationCannotFinishBetweenAParksLookAndItsWait(t *testing.T) {
 	}
 }
 
-func TestEveryWayInWhichADoubtEndsWakesItsRun(t *testing.T) {
+func TestResolveAndDecideBothWakeAWaitingRun(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -124,12 +124,12 @@ func TestEveryWayInWhichADoubtEndsWakesItsRun(t *testing.T) {
 	}
 }
 
-func TestACancelThatWaitedForAPlanCancelsWhatItPlanned(t *testing.T) {
+func TestCancelIncludesOperationsOfAConcurrentPlan(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
 	op := h.operation("pay", "pay", keyed, `{"amount":1}`)
-	// The plan holds the run's row and has not inserted its operation.
+	// The plan has locked the run's row but has not inserted its operation yet.
 	release := b.hold(`LOCK TABLE leasehold.run_journal IN SHARE MODE`)
 	plan, cancel := make(chan store.WriteResult, 1), make(chan error, 1)
 	go func() {
@@ -150,7 +150,7 @@ func TestACancelThatWaitedForAPlanCancelsWhatItPlanned(t *testing.T) {
 	}
 }
 
-func TestAClientThatWeakenedItsSessionIsCorrectedOrRefused(t *testing.T) {
+func TestFunctionsForceSynchronousCommitAndRequireReadCommitted(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -198,9 +198,9 @@ func TestAClientThatWeakenedItsSessionIsCorrectedOrRefused(t *testing.T) {
 	}
 }
 
-// The end of a session says nothing about its last statement: it may have been
-// committed. A write bears its call id, so it is simply made again.
-func TestAWriteWhoseConnectionWasEndedIsAskedForAgain(t *testing.T) {
+// A terminated session may have committed its last statement. The write carries a call id, so the
+// store can safely repeat it.
+func TestWriteIsRetriedAfterItsConnectionIsTerminated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -220,7 +220,7 @@ func TestAWriteWhoseConnectionWasEndedIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// refusals keeps the errors of a store's queries, those that it repeats included.
+// errorTracer records the errors of a store's queries, including those that the store retries.
 type refusals struct {
 	mu   sync.Mutex // guards seen
 	seen []error
@@ -238,10 +238,9 @@ func (r *refusals) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.TraceQ
 	}
 }
 
-// A run that waits for an operation and for a time is taken because of the time just as
-// the operation ends: whoever takes it held its place in the queue and wanted the wait,
-// whoever ended the operation had the wait and wanted the place.
-func TestATimeOutAndAnAnswerThatCrossDoNotWaitForEachOther(t *testing.T) {
+// A run waits for an operation with a timeout, and both fire together. The acquisition locks the
+// queue row and the wait row, and so does the result. Opposite lock orders would deadlock.
+func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var r refusals
@@ -253,7 +252,7 @@ func TestATimeOutAndAnAnswerThatCrossDoNotWaitForEachOther(t *testing.T) {
 	h.must(store.WritePark, func(w *store.Write) {
 		w.Wait = store.Wait{Operations: []protocol.OperationID{op.ID}, Timeout: time.Millisecond}
 	})
-	// Whoever counts the wait down stops there until somebody waits for it, or for half a second.
+	// Pause the update of the wait row until another session blocks on it, or for half a second.
 	for _, sql := range []string{
 		`CREATE FUNCTION public.slowly() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		  FOR i IN 1 .. 50 LOOP

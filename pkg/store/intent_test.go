@@ -14,7 +14,7 @@ import (
 
 const byInvoice = `{"class":"none","max_request_ms":0,"intent_key":"/invoice"}`
 
-// bill registers one operation for an invoice under a step of its own.
+// bill registers an operation whose intent key is invoice.
 func (h *held) bill(step, tool, invoice string) store.NewOperation {
 	h.b.t.Helper()
 	op := h.operation(step, tool, byInvoice, fmt.Sprintf(`{"amount":1,"invoice":%s}`, invoice))
@@ -27,7 +27,7 @@ func (b *bundle) holdOf(op store.NewOperation) string {
 	return b.text(`SELECT coalesce(hold, 'free') FROM leasehold.tool_operations WHERE operation_id = $1`, string(op.ID))
 }
 
-func TestAnIntentThatIsOpenAlreadyWaitsForAPersonWhateverItsStepIsCalled(t *testing.T) {
+func TestDuplicateOfAnOpenIntentIsHeldUnderAnyStepID(t *testing.T) {
 	t.Parallel()
 	for _, state := range []string{"prepared", "dispatching", "unknown", "succeeded", "failed_final", "cancelled"} {
 		t.Run(state, func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestAnIntentThatIsOpenAlreadyWaitsForAPersonWhateverItsStepIsCalled(t *test
 	}
 }
 
-func TestAPersonAllowsOrDeniesAnIntentThatWasAskedForTwice(t *testing.T) {
+func TestOperatorApprovesOrDeniesADuplicateIntent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -93,7 +93,7 @@ func TestAPersonAllowsOrDeniesAnIntentThatWasAskedForTwice(t *testing.T) {
 	if err := b.operator.ApproveOperation(b.ctx, verdict(second)); err != nil {
 		t.Fatal(err)
 	}
-	// Named again by a repeated plan, it stays as free as the person made it.
+	// Repeating the plan does not restore the hold on an approved operation.
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = second.StepID, []store.NewOperation{second} })
 	if got := b.claim("pay", 10, time.Minute); len(got) != 1 || got[0].Claim.OperationID != second.ID {
 		t.Fatalf("claimed %v", got)
@@ -101,7 +101,7 @@ func TestAPersonAllowsOrDeniesAnIntentThatWasAskedForTwice(t *testing.T) {
 	b.sound()
 }
 
-func TestOfTwoOfOneIntentInOnePlanTheFirstIsFree(t *testing.T) {
+func TestDuplicateIntentsInOnePlanAreHeldExceptTheFirst(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -117,7 +117,7 @@ func TestOfTwoOfOneIntentInOnePlanTheFirstIsFree(t *testing.T) {
 	}
 }
 
-func TestARequestWithoutItsIntentIsRefused(t *testing.T) {
+func TestPlanRejectsARequestWithoutItsIntentKey(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -130,7 +130,7 @@ func TestARequestWithoutItsIntentIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnApprovalIsForWhatWaitsForOneOnly(t *testing.T) {
+func TestApproveAndDenyRejectAnOperationWithoutAHold(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

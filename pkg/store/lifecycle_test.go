@@ -72,7 +72,7 @@ func TestARunGoesFromTheQueueThroughAnOperationToSucceeded(t *testing.T) {
 	}
 }
 
-func TestAnExpiredLeaseIsTakenOverAndItsOldOwnerChangesNothing(t *testing.T) {
+func TestTakeoverFencesOutTheOldOwner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	a := b.acquire(b.task(nil), 50*time.Millisecond)
@@ -113,7 +113,7 @@ func TestAnExpiredLeaseIsTakenOverAndItsOldOwnerChangesNothing(t *testing.T) {
 	}
 }
 
-func TestADoubtIsConvergedOnlyByEvidence(t *testing.T) {
+func TestLateResponseIsEvidenceUntilAReconcilerResolves(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

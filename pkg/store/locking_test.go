@@ -14,16 +14,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// hold locks rows in a transaction of the database probe until release is
-// called or the test ends: one that fails while it holds them must not wait for
-// its own pool to close.
+// hold takes locks in a superuser transaction until release is called or the test ends. Without the
+// cleanup, a failing test would hang while closing its pool.
 func (b *bundle) hold(sql string, args ...any) (release func()) {
 	b.t.Helper()
 	tx, err := b.probe.Begin(b.ctx)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	// After a commit it says that the transaction is over, which is no news.
+	// Ignore the error that Rollback returns after a commit.
 	b.t.Cleanup(func() { _ = tx.Rollback(context.Background()) })
 	if _, err := tx.Exec(b.ctx, sql, args...); err != nil {
 		b.t.Fatal(err)
@@ -77,7 +76,7 @@ func TestAWriteThatWaitedPastExpiryIsRefused(t *testing.T) {
 	}
 }
 
-func TestATakeoverThatWaitedIsNotBornExpired(t *testing.T) {
+func TestTakeoverGetsItsFullTTLAfterALockWait(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(nil), time.Millisecond)
@@ -104,12 +103,12 @@ func TestATakeoverThatWaitedIsNotBornExpired(t *testing.T) {
 	}
 }
 
-func TestATakeoverWaitsForTheOwnersShortWriteAndTheWriteStands(t *testing.T) {
+func TestTakeoverWaitsForTheOwnersWriteAndFindsTheLeaseHeld(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(nil), 1500*time.Millisecond)
-	// A third session holds the run row: the owner's write validates, holds
-	// the lease row, and waits for the run while the lease passes its end.
+	// A third session locks the run row. The owner's write locks the lease row and waits for the
+	// run row, and the takeover queues behind it.
 	release := b.hold(`SELECT FROM leasehold.agent_runs WHERE run_id = $1 FOR UPDATE`, h.lease.RunID.String())
 	write := make(chan store.WriteResult, 1)
 	go func() {
@@ -129,13 +128,13 @@ func TestATakeoverWaitsForTheOwnersShortWriteAndTheWriteStands(t *testing.T) {
 	if r := <-write; r.Err != nil {
 		t.Fatalf("owner's write: %v", r.Err)
 	}
-	// The write was accepted and renewed the lease: the taker finds it held.
+	// The write renewed the lease, so the takeover finds it held.
 	if err := <-take; !errors.Is(err, protocol.ErrLeaseHeld) {
 		t.Fatalf("takeover: %v", err)
 	}
 }
 
-func TestOneLockedRunDoesNotDelayItsNeighboursInABatch(t *testing.T) {
+func TestLockedRunDoesNotDelayOtherRunsInABatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	slow, fast := b.running(), b.running()
@@ -156,13 +155,13 @@ func TestOneLockedRunDoesNotDelayItsNeighboursInABatch(t *testing.T) {
 	}
 }
 
-// A batch renews without a lock before it, what has more than a second left: its
-// clock is read before the write.
-func TestABatchOfRenewalsThatTookTooLongRevivesNoLease(t *testing.T) {
+// A batch renews leases with more than a second left without locking them first, so it reads the
+// clock before it writes.
+func TestSlowBatchRenewalDoesNotReviveAnExpiredLease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.acquire(b.task(nil), 3*time.Second)
-	// The server stands still in the middle of the write.
+	// Stall the write until the lease has expired.
 	for _, sql := range []string{
 		`CREATE FUNCTION public.late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		  PERFORM pg_sleep(extract(epoch FROM OLD.expires_at - clock_timestamp()) + 0.01);
@@ -183,12 +182,12 @@ func TestABatchOfRenewalsThatTookTooLongRevivesNoLease(t *testing.T) {
 	}
 }
 
-// Confirmations that waited for the rows of some leases took every connection
-// that renewals had, and the leases of healthy runs ran out behind them.
-func TestLeasesInDoubtDoNotKeepTheOthersFromBeingRenewed(t *testing.T) {
+// Confirmations that wait for locked lease rows must not use up the renewal connections, or healthy
+// leases would expire behind them.
+func TestBlockedConfirmationsDoNotStarveRenewals(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	const long = 10 * time.Minute // a tenth of it is how long a row is waited for
+	const long = 10 * time.Minute // the lock timeout is a tenth of this
 	healthy := b.running()
 	ctx, stop := context.WithCancel(b.ctx)
 	var confirming sync.WaitGroup
@@ -209,10 +208,10 @@ func TestLeasesInDoubtDoNotKeepTheOthersFromBeingRenewed(t *testing.T) {
 	}
 }
 
-func TestOneBadItemNeverFailsItsNeighbours(t *testing.T) {
+func TestInvalidWriteDoesNotFailItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	// Hold the flusher busy so that the next writes share a call.
+	// Block the current flush, so that the next writes share a batch.
 	gate := b.running()
 	release := b.hold(`LOCK TABLE leasehold.run_journal IN EXCLUSIVE MODE`)
 	first := make(chan store.WriteResult, 1)
@@ -227,7 +226,7 @@ func TestOneBadItemNeverFailsItsNeighbours(t *testing.T) {
 	}
 	items := []item{
 		{b.runningWithoutJournal(), store.WriteStep, `1`, nil},
-		{b.runningWithoutJournal(), store.WriteStep, `"\u0000"`, protocol.ErrInvalid}, // jsonb cannot hold it
+		{b.runningWithoutJournal(), store.WriteStep, `"\u0000"`, protocol.ErrInvalid}, // jsonb cannot store it
 		{b.runningWithoutJournal(), store.WriteStep, `2`, nil},
 	}
 	results := make(chan func(), len(items))
@@ -250,8 +249,8 @@ func TestOneBadItemNeverFailsItsNeighbours(t *testing.T) {
 	}
 }
 
-// runningWithoutJournal puts a lease into the table by hand, so that a test can
-// hold run_journal locked meanwhile.
+// runningWithoutJournal creates a running run with direct updates, so that it works while
+// run_journal is locked.
 func (b *bundle) runningWithoutJournal() *held {
 	b.t.Helper()
 	run := b.task(nil)

@@ -25,14 +25,14 @@ func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 	}
 }
 
-// A statement that a session keeps is looked for where it is not, or found where
-// somebody else has left it: an error now and then, in the middle of the night.
+// Behind a pooler, a prepared statement may be missing from the next backend, or may already exist
+// there. The resulting errors would be intermittent.
 func TestAnExecModeThatNeedsASessionIsRefusedBehindATransactionPooler(t *testing.T) {
 	t.Parallel()
 	b := bare(t)
 	for _, mode := range []string{"", "cache_statement", "describe_exec"} {
 		dsn := pgtest.NewPooler(t, b.db, mode).DSN("worker")
-		for range 2 { // the second finds what the first has left
+		for range 2 { // the second attempt meets the statements that the first left behind
 			st, err := store.Open(b.ctx, store.Config{DSN: dsn})
 			if !errors.Is(err, store.ErrExecMode) || !errors.Is(err, protocol.ErrInvalid) ||
 				!strings.Contains(err.Error(), "?default_query_exec_mode=exec") {
@@ -45,7 +45,7 @@ func TestAnExecModeThatNeedsASessionIsRefusedBehindATransactionPooler(t *testing
 	}
 }
 
-func TestAListenerThatHearsNothingSaysSo(t *testing.T) {
+func TestListenReportsThatAPoolerDropsNotifications(t *testing.T) {
 	t.Parallel()
 	type word struct {
 		channel string

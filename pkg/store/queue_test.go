@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// taken asks for runs of the queues, as a worker does, and returns those that it got.
+// taken acquires up to three runs from the queues, as a worker does.
 func (b *bundle) taken(queues ...string) []store.Acquired {
 	b.t.Helper()
 	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
@@ -26,13 +26,13 @@ func (b *bundle) taken(queues ...string) []store.Acquired {
 	return got
 }
 
-// A batch may hold runs that were never started, that resume another, that have parked
-// and that were lost. Of those that are said to be fresh the journal is not read.
-func TestRunsOfEveryKindAreTakenTogetherAndWhatIsFreshIsReadWhole(t *testing.T) {
+// One batch can mix new, resumed, parked and taken-over runs. ReadRuns skips the journal of those
+// marked Fresh.
+func TestReadRunsMatchesReadRunForAMixedBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	fresh := b.task(func(n *store.NewTask) { n.Input = []byte(`{"a": 1}`) })
-	// Too large to come with the lease, and small only as long as it is compressed.
+	// Two inputs are too large to come with the lease, although one of them compresses well.
 	noise := make([]byte, 50_000)
 	if _, err := rand.Read(noise); err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func TestRunsOfEveryKindAreTakenTogetherAndWhatIsFreshIsReadWhole(t *testing.T) 
 			t.Errorf("read %+v, %v", whole, err)
 		}
 		if a.Fresh {
-			whole.Journal = whole.Journal[1:] // its start
+			whole.Journal = whole.Journal[1:] // drop the start entry
 		}
 		part := states[run]
 		whole.ReadAt = part.ReadAt
@@ -88,16 +88,16 @@ func TestRunsOfEveryKindAreTakenTogetherAndWhatIsFreshIsReadWhole(t *testing.T) 
 		if run == resumed && len(whole.Journal) != 2 {
 			t.Errorf("a run that resumes another has the journal %+v", whole.Journal)
 		}
-		if run == parked.lease.RunID { // its wait was over, or this one could not begin
+		if run == parked.lease.RunID { // parking again proves that the old wait row is gone
 			parked.lease = a.Lease
 			parked.must(store.WritePark, park)
 		}
 	}
 }
 
-// Whoever does not read what an acquisition answers keeps its locks, so a large input, or
-// one that is small only while it is compressed, does not come with the lease.
-func TestOnlySmallInputsComeWithTheLease(t *testing.T) {
+// A client that does not read its response keeps its locks. An acquisition therefore omits large
+// inputs, including those that are small only when compressed.
+func TestAcquireReturnsOnlySmallInputs(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	noise := make([]byte, 50_000)
@@ -131,7 +131,7 @@ func (b *bundle) resumeQueue(queue string) {
 	}
 }
 
-func TestNoRunOfAPausedQueueIsAcquiredAndNoneIsLost(t *testing.T) {
+func TestPausedQueueHoldsItsRunsUntilResumed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	in := func(queue string) func(*store.NewTask) { return func(n *store.NewTask) { n.Queue = queue } }
@@ -170,7 +170,7 @@ func TestNoRunOfAPausedQueueIsAcquiredAndNoneIsLost(t *testing.T) {
 	}
 }
 
-func TestARunOfAPausedQueueKeepsItsLeaseUntilItLetsGo(t *testing.T) {
+func TestPausingAQueueDoesNotInterruptRunningRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h, ends := b.running(), b.running()
@@ -201,9 +201,9 @@ func TestARunOfAPausedQueueKeepsItsLeaseUntilItLetsGo(t *testing.T) {
 	}
 }
 
-// A pause does not stop a deadline, and does not fail a run either: nobody may take
-// the lease that a failure is written under.
-func TestARunWhoseDeadlinePassesInAPauseIsFailedByTheFirstAcquisitionAfterIt(t *testing.T) {
+// A pause does not stop a deadline. The run cannot fail during the pause, because recording a
+// failure needs a lease.
+func TestOverdueRunInAPausedQueueFailsAfterResume(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(nil)
@@ -221,7 +221,7 @@ func TestARunWhoseDeadlinePassesInAPauseIsFailedByTheFirstAcquisitionAfterIt(t *
 	}
 }
 
-func TestAQueueIsPausedOnceHoweverOftenItIsSaid(t *testing.T) {
+func TestPauseQueueIsIdempotentAndAudited(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	bob := store.Actor{Name: "bob", Reason: "the warehouse is moving"}
@@ -258,7 +258,7 @@ func TestAQueueIsPausedOnceHoweverOftenItIsSaid(t *testing.T) {
 	}
 }
 
-func TestWhatAPersonHasPausedIsMeasuredAndWhatADispatcherHasIsNot(t *testing.T) {
+func TestStatsReportOperatorPausesButNotDispatcherPauses(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.task(func(n *store.NewTask) { n.Queue = "bulk" })
@@ -280,7 +280,7 @@ func TestWhatAPersonHasPausedIsMeasuredAndWhatADispatcherHasIsNot(t *testing.T) 
 	pause("pay", time.Second)
 	pause("ship", time.Minute)
 	hold("mail")
-	pause("mail", time.Hour) // longer than the person's: theirs now
+	pause("mail", time.Hour) // outlasts the operator's pause and replaces it
 	stats, err := b.reconciler.LedgerStats(b.ctx)
 	if err != nil {
 		t.Fatal(err)

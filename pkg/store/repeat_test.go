@@ -177,7 +177,7 @@ func TestConcurrentRegistrationsHaveOneHolder(t *testing.T) {
 	for i := range 12 {
 		h := b.running()
 		w := store.Write{Lease: h.lease, Expected: h.revision, Call: protocol.NewCallID(), Kind: store.WritePlan, StepID: "s", TTL: ttl}
-		// In opposite orders, and with one intent twice.
+		// Alternate the order between runs, and include one intent twice.
 		for n := range 21 {
 			invoice := []int{n % 20, 19 - n%20}[i%2]
 			w.Operations = append(w.Operations, h.operation(fmt.Sprint("s", n), "refund", oncePerInvoice, fmt.Sprintf(`{"invoice":%d}`, invoice)))
@@ -203,7 +203,7 @@ func TestConcurrentRegistrationsHaveOneHolder(t *testing.T) {
 	}
 }
 
-func TestGuardOutlivesArchivingUntilTheWindowEnds(t *testing.T) {
+func TestOnceWithinSurvivesArchivingUntilItsWindowEnds(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first := b.refunded("")
@@ -218,7 +218,7 @@ func TestGuardOutlivesArchivingUntilTheWindowEnds(t *testing.T) {
 	b.refund("").wantStopped(second)
 }
 
-func TestOperationHasOneSuccessor(t *testing.T) {
+func TestOperationAllowsOnlyOneDeliberateRepeat(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first := b.refunded("")
@@ -338,7 +338,7 @@ func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {
 	b.sound()
 }
 
-func TestReplacedHolderKeepsItsPlace(t *testing.T) {
+func TestReplacementOfAHolderKeepsItsIntent(t *testing.T) {
 	t.Parallel()
 	const corrected = `{"invoice":1,"amount":10}`
 	for name, replace := range map[string]func(*refund){

@@ -16,7 +16,7 @@ import (
 
 const oneByAccount = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0,"resource_key":"/account"}`
 
-// onResource registers operations of one run, each on the account that is named.
+// onResource registers one operation for each of the accounts.
 func (h *held) onResource(tool string, accounts ...string) []store.NewOperation {
 	h.b.t.Helper()
 	var ops []store.NewOperation
@@ -27,7 +27,7 @@ func (h *held) onResource(tool string, accounts ...string) []store.NewOperation 
 	return ops
 }
 
-func TestOfOneResourceOneOperationIsInFlight(t *testing.T) {
+func TestResourceHasAtMostOneOperationInFlight(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ops := b.running().onResource("pay", `"a"`, `"a"`, `"b"`, `"a"`)
@@ -38,13 +38,13 @@ func TestOfOneResourceOneOperationIsInFlight(t *testing.T) {
 	if more := b.claim("pay", 10, time.Minute); len(more) != 0 {
 		t.Fatalf("claimed %v while both accounts were in use", more)
 	}
-	// Another tool's account of the same name is another thing.
+	// The same account name under another tool is a different resource.
 	b.running().onResource("refund", `"a"`)
 	if other := b.claim("refund", 10, time.Minute); len(other) != 1 {
 		t.Errorf("claimed %d of another tool", len(other))
 	}
 
-	// A doubt is in flight, for all that is known.
+	// An unknown operation may still be in flight, so it keeps its resource.
 	b.complete(result(got[0], protocol.OperationUnknown))
 	if more := b.claim("pay", 10, time.Minute); len(more) != 0 {
 		t.Fatalf("claimed %v while an earlier one was in doubt", more)
@@ -61,9 +61,9 @@ func TestOfOneResourceOneOperationIsInFlight(t *testing.T) {
 	}
 }
 
-// Two claims that cross see nothing of each other's rows yet: the lock on the
-// thing's name tells them apart, and the later one does not even wait.
-func TestAClaimThatIsNotCommittedYetHasItsResourceAlready(t *testing.T) {
+// Concurrent claims cannot see each other's uncommitted rows. A lock on the resource name keeps
+// them apart, and the later claim skips the resource without waiting.
+func TestUncommittedClaimAlreadyHoldsItsResource(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ops := b.running().onResource("pay", `"a"`, `"a"`, `"b"`)
@@ -133,8 +133,8 @@ func TestConcurrentClaimsKeepOneOperationOfAResourceInFlight(t *testing.T) {
 					if n := account.Add(1); n > 1 {
 						t.Errorf("%d in flight on one account", n)
 					}
-					// Counted down before the ledger is told: the next claim may
-					// come at once.
+					// Decrement before writing the result, because the next claim may follow
+					// immediately.
 					account.Add(-1)
 					out, err := dispatcher.CompleteOperations(b.ctx, []store.OperationResult{result(c, protocol.OperationSucceeded)})
 					if err != nil || out[0].Err != nil {
@@ -149,7 +149,7 @@ func TestConcurrentClaimsKeepOneOperationOfAResourceInFlight(t *testing.T) {
 	clients.Wait()
 }
 
-func TestARequestThatNamesNoResourceIsRefusedWhereOneIsNeeded(t *testing.T) {
+func TestPlanRejectsARequestWithoutItsResourceKey(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for name, body := range map[string]string{"missing": `{"amount":1}`, "null": `{"account":null}`, "not an object": `[1]`} {
@@ -162,7 +162,7 @@ func TestARequestThatNamesNoResourceIsRefusedWhereOneIsNeeded(t *testing.T) {
 	}
 }
 
-func TestAResourceIsWhatThePointerFinds(t *testing.T) {
+func TestResourceKeyIsReadByJSONPointer(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, c := range []struct{ pointer, body, want string }{
@@ -185,7 +185,7 @@ func TestAResourceIsWhatThePointerFinds(t *testing.T) {
 	}
 }
 
-// The index is the wall: nobody gets a second one into flight, by whatever way.
+// A unique index enforces the rule for direct writes too.
 func TestTheDatabaseRefusesASecondOperationInFlightOnAResource(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -198,7 +198,8 @@ func TestTheDatabaseRefusesASecondOperationInFlightOnAResource(t *testing.T) {
 	}
 }
 
-// A plan made on a small table once read and sorted the whole backlog to find its oldest operation.
+// A query plan made on a small table must not read and sort the whole backlog to find its oldest
+// operation.
 func TestClaimReadsABusyResourcesBacklogOnce(t *testing.T) {
 	t.Parallel()
 	const backlog = 400

@@ -17,12 +17,12 @@ import (
 
 const ttl = 30 * time.Second
 
-// bundle is one database with a store for each role.
+// bundle is a test database with a store for each role.
 type bundle struct {
 	t          *testing.T
 	ctx        context.Context
 	db         *pgtest.DB
-	probe      *pgxpool.Pool // superuser: only to look, and to plant what no role may
+	probe      *pgxpool.Pool // superuser, for inspecting rows and for writes that no role may make
 	worker     *store.Store
 	dispatcher *store.Store
 	reconciler *store.Store
@@ -86,7 +86,7 @@ type held struct {
 	revision protocol.Revision
 }
 
-// acquire takes run's lease for d and starts it.
+// acquire acquires run's lease for d and starts the run.
 func (b *bundle) acquire(run protocol.RunID, d time.Duration) *held {
 	b.t.Helper()
 	a, err := b.worker.AcquireLease(b.ctx, run, protocol.NewOwner(), d, "test")
@@ -120,7 +120,7 @@ func (h *held) must(kind store.WriteKind, change func(*store.Write)) {
 
 const keyed = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0}`
 
-// operation is an intent of this run.
+// operation builds an operation of this run without registering it.
 func (h *held) operation(step, tool, capabilities, body string) store.NewOperation {
 	h.b.t.Helper()
 	id, err := protocol.NewOperationID("default", h.lease.RunID, protocol.StepID(step), 1)
@@ -145,7 +145,7 @@ func (h *held) plan(step, tool, capabilities string) store.NewOperation {
 	return op
 }
 
-// claim claims what is prepared for tool.
+// claim claims up to n prepared operations of tool for d.
 func (b *bundle) claim(tool string, n int, d time.Duration) []store.ClaimedOperation {
 	b.t.Helper()
 	out, err := b.dispatcher.ClaimOperations(b.ctx, store.ClaimRequest{
@@ -200,7 +200,7 @@ func (b *bundle) status(op protocol.OperationID) string {
 	return b.text(`SELECT status FROM leasehold.tool_operations WHERE operation_id = $1`, string(op))
 }
 
-// until polls a condition with a limit.
+// until polls f for up to 20 seconds.
 func (b *bundle) until(what string, f func() bool) {
 	b.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)

@@ -50,7 +50,7 @@ func (h *held) parkForGo() store.WriteResult {
 	return h.write(store.WritePark, withPayload(`{"events": ["go"], "any": true}`))
 }
 
-func TestSlowSignalBlocksNobodyAndCommitsWithItsTransaction(t *testing.T) {
+func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
 	t.Parallel()
 	for _, level := range isolationLevels {
 		t.Run(string(level), func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestSignalArrivesWhenItsTransactionCommits(t *testing.T) {
 	b.noError(b.probe.QueryRow(b.ctx, `SELECT clock_timestamp()`).Scan(&deadline))
 	b.noError(late.Commit(b.ctx))
 
-	// No poll has delivered them, as when the worker reads once more at a timeout.
+	// No poll has delivered the signals yet, as when a worker rereads its events at a timeout.
 	for _, want := range []string{"1", "2"} {
 		events := b.events(h, "go")
 		if len(events) != 1 || string(events[0].Data) != want || events[0].At.Before(deadline) != (want == "1") {
@@ -145,7 +145,7 @@ func TestSignalArrivesWhenItsTransactionCommits(t *testing.T) {
 	}
 }
 
-func TestKeysAndOrderHoldAcrossWaysOfSending(t *testing.T) {
+func TestSignalKeysAndOrderAreSharedBySubmittersAndOperators(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h, app := b.runningAs("t"), b.db.Conn(t, "submitter")

@@ -179,7 +179,7 @@ func TestParkNeverMissesAnEvent(t *testing.T) {
 	}
 }
 
-func TestRunsWithSignalsOrChildrenAreKeptFromReleasedWorkers(t *testing.T) {
+func TestRunsWithSignalsOrChildrenRequireANewerJournalFormat(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	plain := b.task(func(n *store.NewTask) {

@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestTheQueueIsMeasuredByWhatAWorkerMayTakeNow(t *testing.T) {
+func TestQueueStatsCountOnlyDueRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.task(nil)
 	b.task(func(n *store.NewTask) { n.AvailableAt = time.Now().Add(time.Hour) })
 	due := b.task(func(n *store.NewTask) { n.AvailableAt = time.Now().Add(time.Hour) })
-	// Its time has come, and nobody has made it ready yet.
+	// The run is due but not yet marked ready.
 	if _, err := b.probe.Exec(b.ctx, `UPDATE leasehold.run_queue SET available_at = now() - interval '1 minute' WHERE run_id = $1`, due.String()); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestTheQueueIsMeasuredByWhatAWorkerMayTakeNow(t *testing.T) {
 	}
 }
 
-func TestATaskNamesTheTraceInWhichItWasCreatedFirst(t *testing.T) {
+func TestTaskKeepsItsFirstTraceParent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const first, again = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "00-1af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00"
@@ -55,9 +55,9 @@ func TestATaskNamesTheTraceInWhichItWasCreatedFirst(t *testing.T) {
 	}
 }
 
-// The audit log has a row for each task that was ever created, and the ledger all
-// that was ever done: neither is read to find what waits for a person.
-func TestMeasuringWhatWaitsForAPersonReadsNoTableInFull(t *testing.T) {
+// The audit log and the ledger grow with the whole history, so the manual-review metrics must not
+// scan them.
+func TestLedgerStatsUsesNoSequentialScan(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(3000)

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestWhatJsonbCannotHoldComesBackAsItWas(t *testing.T) {
+func TestStorableValuesRoundTripThroughJSONB(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for name, in := range map[string]string{
@@ -40,7 +40,7 @@ func TestWhatJsonbCannotHoldComesBackAsItWas(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got, want := compact(t, back), compact(t, []byte(in)); got != want {
-				// jsonb spells 1e-7 as 0.0000001; only the value counts.
+				// jsonb writes 1e-7 as 0.0000001, so compare the values.
 				if a, errA := protocol.Canonical(back); errA == nil {
 					if c, errC := protocol.Canonical([]byte(in)); errC == nil && string(a) == string(c) {
 						return
@@ -52,10 +52,9 @@ func TestWhatJsonbCannotHoldComesBackAsItWas(t *testing.T) {
 	}
 }
 
-// Four bytes of a character count once in one place and four times in another: a limit
-// in the wrong one cuts a text in half, or loses the row that it belongs to
+// A limit that confuses bytes with characters can truncate multibyte text or lose its row
 // (appstrate/appstrate#1340).
-func TestATextOfManyMoreBytesThanCharactersIsStoredWhole(t *testing.T) {
+func TestMultibyteTextIsNotTruncated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	text, err := json.Marshal(map[string]string{"text": strings.Repeat("😀", 2000) + strings.Repeat("仕事が終わらない", 400)})

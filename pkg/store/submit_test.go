@@ -68,7 +68,7 @@ func randomJSON(r *rand.Rand, depth int) string {
 	return fmt.Sprintf("%d.%02de%d", r.IntN(30)-15, r.IntN(12), r.IntN(60)-30)
 }
 
-func TestSubmitBySQLIsTheSameTaskAsInGo(t *testing.T) {
+func TestSubmitFromSQLAndFromGoCreateTheSameTask(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	app := b.db.Conn(t, "submitter")

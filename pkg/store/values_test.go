@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// values are what no row may hold, whoever writes it: the rules that stand in triggers in
-// place of CHECKs and foreign keys. For each kind of row there is one that is legal,
-// so that a refusal is about the value.
+// values checks the rules that triggers enforce in place of CHECK constraints and foreign keys.
+// Each kind of row has one legal case, which proves that the others fail because of their value.
 func values(b *bundle) {
 	b.t.Helper()
 	for _, table := range []string{"tool_operations", "run_journal", "lease_journal", "worker_leases", "run_queue", "run_waits"} {
@@ -82,8 +81,8 @@ func values(b *bundle) {
 	}
 }
 
-// value inserts a row with the given members changed, which must be refused unless there
-// are none.
+// value inserts a row with the JSON members in set overridden. The insert must fail unless set is
+// empty.
 func (b *bundle) value(row, what, set, sql string) {
 	b.t.Helper()
 	if err := b.asOwner(sql, "{"+set+"}"); (set == "" && err != nil) || (set != "" && !refused(err)) {

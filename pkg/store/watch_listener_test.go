@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// PostgreSQL handles a notification in a transaction that bears the time of the
-// session's last statement. For a moment each, a healthy listener looks like a
-// session that has been in a transaction ever since its LISTEN.
-func TestTheWatchdogLeavesListenersAlone(t *testing.T) {
+// PostgreSQL delivers a notification in a transaction that carries the time of the session's last
+// statement. For that moment, a healthy listener looks as if it had been in a transaction since its
+// LISTEN.
+func TestWatchdogDoesNotTerminateListeners(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ctx, stop := context.WithCancel(b.ctx)
