@@ -1,4 +1,4 @@
-// Command dispatcher calls tools: see package dispatcher.
+// Command dispatcher sends prepared operations to their tools. See package dispatcher.
 //
 // To link workflows or adapters of your own, write a main like this one; see
 // package runner.

@@ -1,5 +1,5 @@
-// Command leasehold is the operator's tool: see package command, which is also
-// what a program with tools and workflows of your own calls.
+// Command leasehold is the operator's CLI. To build it with your own tools and workflows, see
+// package command.
 package main
 
 import (

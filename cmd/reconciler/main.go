@@ -1,4 +1,5 @@
-// Command reconciler settles what others left open: see package reconciler.
+// Command reconciler resolves unknown operations and recovers expired leases and claims. See
+// package reconciler.
 //
 // To link workflows or adapters of your own, write a main like this one; see
 // package runner.

@@ -1,4 +1,4 @@
-// Command worker executes runs: see package worker.
+// Command worker executes runs. See package worker.
 //
 // To link workflows or adapters of your own, write a main like this one; see
 // package runner.

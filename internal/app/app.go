@@ -1,15 +1,14 @@
-// Package app boots a process of Leasehold and stops it in order:
+// Package app starts and stops a Leasehold process. Start-up has these stages:
 //
 //	configuration -> tools and workflows -> log -> admin server -> database and schema -> role
 //
-// It promises that a mistake in the configuration ends the process before it
-// has touched anything; that a database which cannot be reached, or has not
-// been migrated yet, is waited for, with the reason on /readyz; that the first
-// SIGTERM or SIGINT makes the process not ready and drains its role, and the
-// second ends it at once.
+// An invalid configuration ends the process before it has any effect. If the database is
+// unreachable or not yet migrated, the process waits and reports the reason on /readyz. The first
+// SIGTERM or SIGINT marks the process not ready and drains its role. The second ends it
+// immediately.
 //
-// It does not know what a role does, and it does not migrate: the schema is
-// changed by `leasehold migrate`, with a database role that no process has.
+// The package does not migrate the database. `leasehold migrate` does, with a database role that
+// these processes do not have.
 package app
 
 import (
@@ -36,9 +35,9 @@ type Role struct {
 	Name config.Role
 	// Factories are the program's adapters and function tools.
 	Factories []tools.Factory
-	// Prepare makes what needs no database and refuses what cannot work.
+	// Prepare validates the configuration and builds everything that needs no database.
 	Prepare func(cfg *config.Config, log *slog.Logger) (Prepared, error)
-	// Drain is how long the role may take to stop, by cfg.
+	// Drain returns the role's configured drain timeout.
 	Drain func(cfg *config.Config) time.Duration
 }
 
@@ -47,33 +46,33 @@ func (r Role) load(o config.Options) (*config.Config, error) {
 	return config.Load(o)
 }
 
-// Prepared is a role that could start.
+// Prepared is a role that is ready to start.
 type Prepared struct {
 	Start Start
-	// Close gives back what Prepare opened; nil if that was nothing. It is called
-	// when the role has ended, or was never started.
+	// Close releases what Prepare opened, and may be nil. It is called after the role ends, or if
+	// it never starts.
 	Close func() error
 }
 
-// Start makes the role on a database that is there. The function that it
-// returns blocks until its context has ended and the role has drained.
+// Start builds the role once the database is available. The returned function blocks until its
+// context ends and the role has drained.
 type Start func(Env) (func(context.Context) error, error)
 
-// Env is what a process offers to its role.
+// Env holds the dependencies that a process passes to its role.
 type Env struct {
 	Store    *store.Store
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 	Metrics  *telemetry.Metrics
 	Health   *telemetry.Health
-	Tracer   *tracing.Tracer // nil: nothing is traced
+	Tracer   *tracing.Tracer // nil if tracing is off
 }
 
-// Options is how a process was started.
+// Options holds a process's flags, environment and streams.
 type Options struct {
 	ConfigFile string
 	Set        []string // key=value
-	Check      bool     // check the configuration and end
+	Check      bool     // validate the configuration and exit
 	Environ    []string
 	Stdout     io.Writer
 	Stderr     io.Writer
@@ -81,22 +80,22 @@ type Options struct {
 	Signals <-chan os.Signal
 }
 
-// ErrHurried: a second signal ended the process before its role had drained.
-// Leases and claims that it held run out by themselves.
+// ErrHurried means that a second signal ended the process before its role drained. Its leases and
+// claims are left to expire.
 var ErrHurried = errors.New("ended by a second signal")
 
-// invalid marks an error that only another configuration can cure.
+// invalid marks an error that a restart with the same configuration cannot fix.
 type invalid struct{ error }
 
 func (e invalid) Unwrap() error { return e.error }
 
-// reported marks an error that is in the log already.
+// reported marks an error that has already been logged.
 type reported struct{ error }
 
 func (e reported) Unwrap() error { return e.error }
 
-// close comes after the role's last call of a tool: what it ends under a call
-// would make that call a doubt.
+// close must follow the role's last tool call. Closing an adapter during a call would leave that
+// operation unknown.
 func (p Prepared) close(ctx context.Context, log *slog.Logger) {
 	if p.Close == nil {
 		return
@@ -106,7 +105,7 @@ func (p Prepared) close(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// Run runs the process of one role until it is told to stop and has drained.
+// Run runs one role until it has been stopped and has drained.
 func Run(ctx context.Context, role Role, o Options) error {
 	cfg, err := role.load(config.Options{File: o.ConfigFile, Environ: o.Environ, Set: o.Set})
 	if err != nil {

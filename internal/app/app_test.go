@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// fake is a role that does what the test says.
+// fake returns a worker role that calls run.
 func fake(run func(ctx context.Context, env Env) error) Role {
 	return Role{
 		Name:  config.RoleWorker,
@@ -32,7 +32,7 @@ func fake(run func(ctx context.Context, env Env) error) Role {
 	}
 }
 
-func TestTheFirstSignalDrainsAndTheProcessEndsWell(t *testing.T) {
+func TestFirstSignalDrainsAndExitsWithZero(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	p := inProcess(t, fake(func(ctx context.Context, _ Env) error {
@@ -53,7 +53,7 @@ func TestTheFirstSignalDrainsAndTheProcessEndsWell(t *testing.T) {
 	}
 }
 
-func TestTheSecondSignalEndsAtOnce(t *testing.T) {
+func TestSecondSignalExitsImmediately(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
@@ -72,7 +72,7 @@ func TestTheSecondSignalEndsAtOnce(t *testing.T) {
 	}
 }
 
-func TestARoleThatDoesNotStopIsNotWaitedForEndlessly(t *testing.T) {
+func TestDrainTimesOutIfTheRoleDoesNotStop(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
@@ -88,7 +88,7 @@ func TestARoleThatDoesNotStopIsNotWaitedForEndlessly(t *testing.T) {
 	}
 }
 
-func TestWhatARoleEndsWithIsTheExitCode(t *testing.T) {
+func TestProcessFailsWhenItsRoleEndsUnexpectedly(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -115,7 +115,7 @@ func TestWhatARoleEndsWithIsTheExitCode(t *testing.T) {
 	}
 }
 
-func TestAProcessWaitsForADatabaseThatIsNotThereAndSaysSo(t *testing.T) {
+func TestProcessWaitsUnreadyForAnUnreachableDatabase(t *testing.T) {
 	t.Parallel()
 	p := inProcess(t, stock(config.RoleWorker),
 		"--config", configFile(t, "postgres://worker:hunter2@127.0.0.1:1/nowhere"))
@@ -134,13 +134,13 @@ func TestAProcessWaitsForADatabaseThatIsNotThereAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestAProcessWaitsForTheSchemaAndSaysSo(t *testing.T) {
+func TestProcessWaitsUnreadyForTheMigration(t *testing.T) {
 	t.Parallel()
 	dsn, err := url.Parse(pgtest.New(t).DSN("worker"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	dsn.Path = "/postgres" // A database that nobody migrates.
+	dsn.Path = "/postgres" // This database is never migrated.
 	p := inProcess(t, stock(config.RoleWorker), "--config", configFile(t, dsn.String()))
 	until(t, p.url(t)+"/readyz", 503, "leasehold migrate up")
 	p.signal(syscall.SIGTERM)
@@ -149,7 +149,7 @@ func TestAProcessWaitsForTheSchemaAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestAProgramBelowTheMinimumOfTheDatabaseEndsAndANewerDatabaseServesTheRest(t *testing.T) {
+func TestProcessExitsOnlyBelowTheDatabasesMinimumProtocol(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	root := db.Conn(t, "superuser")
@@ -230,9 +230,9 @@ func TestEachStockProcessStartsServesItsMetricsAndStopsOnSIGTERM(t *testing.T) {
 	}
 }
 
-// A loop that was announced under another name than it beats with would make a
-// healthy process look dead, a minute after its start.
-func TestEveryAnnouncedLoopBeats(t *testing.T) {
+// If a loop reported progress under a name other than its registered one, a healthy process would
+// fail liveness a minute after start-up.
+func TestEveryRegisteredLoopReportsProgress(t *testing.T) {
 	t.Parallel()
 	for role, loops := range map[config.Role]int{
 		config.RoleWorker: 2, config.RoleDispatcher: 2, config.RoleReconciler: 9,
@@ -274,7 +274,7 @@ func TestEveryAnnouncedLoopBeats(t *testing.T) {
 	}
 }
 
-// silences reads how long ago each loop beat.
+// silences returns the seconds since each loop last reported progress.
 func silences(t *testing.T, metrics string) map[string]float64 {
 	t.Helper()
 	out := map[string]float64{}

@@ -14,16 +14,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// receiver is the reconciler's listener for callbacks, with a way to the database
-// of its own: a login that may keep messages and do nothing else.
+// receiver is the reconciler's callback listener. It has its own database login, which can only
+// record callbacks.
 type receiver struct {
 	server   *httpserver.Server
 	database *database
 }
 
-// newReceiver takes the port. hint is called when evidence has come that may end
-// a doubt.
-func newReceiver(ctx context.Context, cfg *config.Config, env Env, reg *tools.Registry, hint func()) (*receiver, error) {
+// newReceiver binds the port. It calls notify after recording evidence that may resolve an unknown
+// operation.
+func newReceiver(ctx context.Context, cfg *config.Config, env Env, reg *tools.Registry, notify func()) (*receiver, error) {
 	known := make(map[string]callbacks.Tool)
 	var names []string
 	for _, t := range cfg.Tools {
@@ -34,13 +34,13 @@ func newReceiver(ctx context.Context, cfg *config.Config, env Env, reg *tools.Re
 		}
 	}
 	m := telemetry.NewCallbacks(env.Registry, callbacks.Outcomes(), names...)
-	r := &receiver{database: newDatabase(cfg.Database, config.RoleCallback, env.Log, told{})}
+	r := &receiver{database: newDatabase(cfg.Database, config.RoleCallback, env.Log, storeHooks{})}
 	server, err := callbacks.Listen(ctx, callbacks.Options{
 		Address:  cfg.Reconciler.Callbacks.Listen,
 		CertFile: cfg.Reconciler.Callbacks.TLSCertFile,
 		KeyFile:  cfg.Reconciler.Callbacks.TLSKeyFile,
 		Tools:    known,
-		Store:    hinting{r.database, hint},
+		Store:    notifyingStore{r.database, notify},
 		Received: m.Received,
 		Logger:   env.Log,
 	})
@@ -48,14 +48,13 @@ func newReceiver(ctx context.Context, cfg *config.Config, env Env, reg *tools.Re
 		return nil, fmt.Errorf("%w (reconciler.callbacks)", err)
 	}
 	r.server = server
-	// A pod that cannot keep what is called back should get none of it.
+	// A pod that cannot store callbacks should not receive traffic.
 	env.Health.Require("callbacks", r.database.ready)
 	env.Log.InfoContext(ctx, "callbacks are received", "listen", server.Address(), "tools", len(names))
 	return r, nil
 }
 
-// Run answers until ctx ends. While the database cannot be reached, the answer is
-// to try again.
+// Run serves callbacks until ctx ends. While the database is unreachable, it asks senders to retry.
 func (r *receiver) Run(ctx context.Context) error {
 	work, ctx := errgroup.WithContext(ctx)
 	work.Go(func() error { return r.server.Run(ctx) })
@@ -75,20 +74,20 @@ func (r *receiver) Run(ctx context.Context) error {
 	return err
 }
 
-// hinting says when what was kept may end a doubt.
-type hinting struct {
+// notifyingStore calls notify after each callback that may resolve an unknown operation.
+type notifyingStore struct {
 	database *database
-	hint     func()
+	notify   func()
 }
 
-func (h hinting) ReceiveCallback(ctx context.Context, c store.Callback) (store.CallbackAnswer, error) {
+func (h notifyingStore) ReceiveCallback(ctx context.Context, c store.Callback) (store.CallbackAnswer, error) {
 	st, err := h.database.current()
 	if err != nil {
 		return store.CallbackAnswer{}, err
 	}
 	a, err := st.ReceiveCallback(ctx, c)
 	if err == nil && a.Outcome == store.CallbackRecorded {
-		h.hint()
+		h.notify()
 	}
 	return a, err
 }

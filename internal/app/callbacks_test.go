@@ -20,7 +20,7 @@ import (
 
 const callbackSecret = "the secret of a test's remote"
 
-// receiving starts a reconciler that receives callbacks with this login.
+// receiving starts a reconciler that stores callbacks through dsn.
 func receiving(t *testing.T, db *pgtest.DB, dsn string) (p running, probe, at string) {
 	t.Helper()
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -39,7 +39,7 @@ func receiving(t *testing.T, db *pgtest.DB, dsn string) (p running, probe, at st
 	return p, p.url(t), "http://" + p.log.wait(t, "callbacks are received")["listen"].(string)
 }
 
-// call sends a signed callback about an operation that nobody planned.
+// call sends a signed callback for an operation that does not exist.
 func call(ctx context.Context, t *testing.T, at string) (status int, body string) {
 	t.Helper()
 	run, err := protocol.ParseRunID("0190a6e0-7b1c-7c3e-8a53-5f0f3a9d2b11")
@@ -68,7 +68,7 @@ func call(ctx context.Context, t *testing.T, at string) (status int, body string
 	return resp.StatusCode, string(raw)
 }
 
-func TestAReconcilerReceivesCallbacksThroughALoginOfItsOwn(t *testing.T) {
+func TestReconcilerStoresCallbacksWithASeparateLogin(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	p, probe, at := receiving(t, db, db.DSN("callback"))
@@ -89,7 +89,7 @@ func TestAReconcilerReceivesCallbacksThroughALoginOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestWithoutTheCallbacksLoginSendersAreToldToWaitAndTheRestWorks(t *testing.T) {
+func TestCallbacksGet503WhileTheirLoginCannotConnect(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	p, probe, at := receiving(t, db, "postgres://nobody@127.0.0.1:1/nowhere")
@@ -104,7 +104,7 @@ func TestWithoutTheCallbacksLoginSendersAreToldToWaitAndTheRestWorks(t *testing.
 	}
 }
 
-func TestAReconcilerReceivesNoCallbacksUnlessAsked(t *testing.T) {
+func TestCallbackListenerIsOffByDefault(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	p := inProcess(t, stock(config.RoleReconciler), "--config", configFile(t, db.DSN("reconciler")))

@@ -28,8 +28,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-// asServer makes this test binary an MCP server over stdio; its value is the file
-// into which it writes its process id.
+// asServer makes the test binary act as an MCP server over stdio. Its value is the file to which
+// the server writes its process id.
 const asServer = "LEASEHOLD_TEST_MCP_PID_FILE"
 
 func serveMCP() {
@@ -53,7 +53,7 @@ func serveMCP() {
 	}
 }
 
-// openConns counts the connections of a server that are open.
+// openConns counts a server's open connections.
 type openConns struct {
 	mu   sync.Mutex
 	open map[net.Conn]bool
@@ -75,9 +75,8 @@ func (o *openConns) count() int {
 	return len(o.open)
 }
 
-// Before, an MCP server outlived the drain and ended, if it did, by noticing that
-// nobody was left.
-func TestADispatcherThatEndedLeavesNoProcessAndNoConnectionBehind(t *testing.T) {
+// An MCP server's process must end with the drain, and not be left as an orphan.
+func TestStoppedDispatcherLeaksNoProcessOrConnection(t *testing.T) {
 	t.Parallel()
 	scene := ledgertest.New(t)
 	conns := &openConns{open: make(map[net.Conn]bool)}
@@ -148,11 +147,11 @@ tools:
 	if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("the MCP server is still there: %v", err)
 	}
-	// The other side needs a moment to see that a connection was closed.
+	// The peers need a moment to notice the closed connections.
 	scene.Until("the connections are gone", func() bool { return conns.count() == 0 && sessions() == "0" })
 }
 
-// holding makes adapters that count how many of them are open.
+// holding returns a factory whose adapters are counted in open until they are closed.
 func holding(open *atomic.Int32) []tools.Factory {
 	return []tools.Factory{{
 		Kind: "remote",
@@ -180,7 +179,7 @@ type held struct {
 
 func (h held) Close() error { h.open.Add(-1); return nil }
 
-func TestHoweverARoleEndsItsToolsAreClosed(t *testing.T) {
+func TestToolsAreClosedOnEveryExitPath(t *testing.T) {
 	t.Parallel()
 	const nowhere = "postgres://x@127.0.0.1:1/nowhere"
 	for name, make := range map[string]func([]tools.Factory, ...datapolicy.KMS) Role{"dispatcher": Dispatcher, "reconciler": Reconciler} {

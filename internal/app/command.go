@@ -17,7 +17,7 @@ import (
 const (
 	ExitOK      = 0
 	ExitFailed  = 1
-	ExitInvalid = 2 // usage or configuration: starting again will not help
+	ExitInvalid = 2 // invalid usage or configuration; a restart will not help
 )
 
 // Main runs the process of a role with this program's arguments, environment

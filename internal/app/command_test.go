@@ -7,9 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// Nothing here has a database: whatever is judged is judged before one is
-// touched.
-func TestAMistakeEndsTheProcessWithItsReasonBeforeAnythingStarts(t *testing.T) {
+// No database is needed, because validation comes before the first connection.
+func TestInvalidFlagsAndConfigurationExitBeforeStartup(t *testing.T) {
 	t.Parallel()
 	const dsn = "postgres://127.0.0.1:1/nowhere"
 	for _, c := range []struct {

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// lookTimeout bounds one look at the contract, and one beat: below the 2 s after
-	// which nothing is claimed without one.
-	lookTimeout = 1500 * time.Millisecond
-	// fencedLimit bounds the command that proves that an old primary is fenced.
+	// contractTimeout bounds one contract poll or heartbeat. It is below the 2 s after which a
+	// missing heartbeat stops claims.
+	contractTimeout = 1500 * time.Millisecond
+	// fencedLimit bounds contract.fenced_command.
 	fencedLimit = 10 * time.Second
 )
 
-// ContractConfig is the configuration's contract.
+// ContractConfig converts the contract section of the configuration.
 func ContractConfig(c config.Contract) contract.Config {
 	cc := contract.Config{
-		Durability: store.Durability(c.Durability), Interval: c.Interval, Timeout: lookTimeout,
+		Durability: store.Durability(c.Durability), Interval: c.Interval, Timeout: contractTimeout,
 		ReopenLossless: c.Reopen == "lossless",
 	}
 	switch {
@@ -47,7 +47,7 @@ func ContractConfig(c config.Contract) contract.Config {
 	return cc
 }
 
-// fenced asks the operator's command.
+// fenced runs the operator's command, which succeeds if the old primary is fenced.
 func fenced(ctx context.Context, argv []string) error {
 	if len(argv) == 0 {
 		return errors.New("contract.fenced_command is not set")
@@ -55,7 +55,8 @@ func fenced(ctx context.Context, argv []string) error {
 	ctx, stop := context.WithTimeout(ctx, fencedLimit)
 	defer stop()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	// A group of its own, ended as a whole: it is asked again and again.
+	// Kill the whole process group on timeout. The command runs repeatedly, so orphans would
+	// accumulate.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
@@ -74,8 +75,8 @@ func (p *process) sessionUsable(ctx context.Context) error {
 	return st.CheckSession(ctx, string(p.role.Name))
 }
 
-// watched returns run with somebody beside it who looks at the database contract
-// until run has ended: a reconciler's also keeps it.
+// watched wraps run so that a contract watcher runs until run returns. A reconciler gets a Keeper
+// instead.
 func (p *process) watched(st *store.Store, run func(context.Context) error) func(context.Context) error {
 	m := telemetry.NewContract(p.registry, contract.Reasons()...)
 	cfg := ContractConfig(p.cfg.Contract)
@@ -84,7 +85,7 @@ func (p *process) watched(st *store.Store, run func(context.Context) error) func
 		Looked: func(r contract.Report) {
 			gate := r.Contract.State
 			if r.Contract.Difference != "" {
-				gate = "closed" // by itself, whatever an operator has set
+				gate = "closed" // an identity change closes the gate, regardless of its stored state
 			}
 			m.Looked(r.Broken, gate, int64(r.Contract.Incarnation), time.Now())
 		},
@@ -92,17 +93,17 @@ func (p *process) watched(st *store.Store, run func(context.Context) error) func
 	}
 	p.health.Loop(contract.LoopWatch, 10*cfg.Interval+fencedLimit+2*time.Minute)
 	watch := contract.NewWatcher(cfg, st, p.log, hooks)
-	look := watch.Run
+	watchLoop := watch.Run
 	if p.role.Name == config.RoleReconciler {
 		k := contract.NewKeeper(cfg, st, p.log, hooks)
-		watch, look = k.Watcher, k.Run
+		watch, watchLoop = k.Watcher, k.Run
 	}
 	p.health.Require("contract", watch.Ready)
 	return func(ctx context.Context) error {
-		// It goes on while the role drains.
-		looking, stop := context.WithCancel(context.WithoutCancel(ctx))
+		// Keep watching while the role drains.
+		watching, stop := context.WithCancel(context.WithoutCancel(ctx))
 		var work errgroup.Group
-		work.Go(func() error { return look(looking) })
+		work.Go(func() error { return watchLoop(watching) })
 		work.Go(func() error {
 			defer stop()
 			return run(ctx)

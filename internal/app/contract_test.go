@@ -18,16 +18,15 @@ func lossless(command ...string) contract.Config {
 	return ContractConfig(config.Contract{Reopen: "lossless", FencedCommand: command})
 }
 
-// What the operator's command says decides whether a promoted server is opened without
-// a person: only its success proves anything.
+// The command decides whether a promoted server reopens without an operator.
 func TestOnlyASuccessfulCommandProvesThatTheOldPrimaryIsFenced(t *testing.T) {
 	t.Parallel()
 	if ContractConfig(config.Contract{Reopen: "manual", FencedCommand: []string{"true"}}).ReopenLossless {
-		t.Error("a server is reopened by itself where that is a person's")
+		t.Error("ReopenLossless is set although reopen is manual")
 	}
 	for name, c := range map[string]struct {
 		command []string
-		want    string // in the error; "" none
+		want    string // expected in the error; "" for no error
 	}{
 		"fenced":       {[]string{"sh", "-c", `test "$1" = db-1`, "sh", "db-1"}, ""},
 		"not fenced":   {[]string{"sh", "-c", "echo db-1 has power; exit 3"}, "exit status 3: db-1 has power"},
@@ -54,8 +53,8 @@ func TestPlatformFencesDoesNotOverrideACommand(t *testing.T) {
 	}
 }
 
-// It is asked about twice a second until it succeeds: what it leaves behind adds up.
-func TestACommandThatDoesNotAnswerIsEndedWithAllThatItStarted(t *testing.T) {
+// The command runs about twice a second until it succeeds, so orphans would accumulate.
+func TestCancelledFencedCommandIsKilledWithItsChildren(t *testing.T) {
 	t.Parallel()
 	held := filepath.Join(t.TempDir(), "held")
 	if err := syscall.Mkfifo(held, 0o600); err != nil {
@@ -65,19 +64,19 @@ func TestACommandThatDoesNotAnswerIsEndedWithAllThatItStarted(t *testing.T) {
 	defer stop()
 	answer := make(chan error, 1)
 	go func() { answer <- lossless("sh", "-c", "tail -f /dev/null >"+held+" & wait").Fenced(ctx) }()
-	child, err := os.Open(held) // there is one now
+	child, err := os.Open(held) // blocks until the child has opened the FIFO
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer child.Close()
 	stop()
 	if err := <-answer; err == nil {
-		t.Error("a command that was broken off proves something")
+		t.Error("a cancelled command counts as proof")
 	}
 	if err := child.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadAll(child); err != nil { // until nobody holds it
+	if _, err := io.ReadAll(child); err != nil { // returns when the child has exited
 		t.Errorf("what it started is still there: %v", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Pauses between attempts to reach the database at start.
+// Backoff between connection attempts at start-up.
 const (
 	connectBase = 200 * time.Millisecond
 	connectCap  = 5 * time.Second
@@ -22,40 +22,39 @@ const (
 
 var errNotTried = errors.New("still connecting to the database")
 
-// database is the way to the database of one process.
+// database manages a process's store and reports its availability.
 type database struct {
-	cfg  config.Database
-	role config.Role
-	log  *slog.Logger
-	told told
+	cfg   config.Database
+	role  config.Role
+	log   *slog.Logger
+	hooks storeHooks
 
-	mu      sync.Mutex // guards store and trouble
-	store   *store.Store
-	trouble error // why there is no store
+	mu    sync.Mutex // guards store and err
+	store *store.Store
+	err   error // why store is nil
 }
 
-// told is what hears of a store's doings; nil: nobody does.
-type told struct {
-	// flushed: each shared call of protected writes.
+// storeHooks are the store's metrics callbacks. Either may be nil.
+type storeHooks struct {
+	// flushed is called for each batch of protected writes.
 	flushed func(writes int)
-	// hints: whether a channel carries any.
-	hints func(channel string, heard bool)
+	// notified reports whether notifications arrive on a channel.
+	notified func(channel string, heard bool)
 }
 
-func newDatabase(cfg config.Database, role config.Role, log *slog.Logger, told told) *database {
-	return &database{cfg: cfg, role: role, log: log, told: told, trouble: errNotTried}
+func newDatabase(cfg config.Database, role config.Role, log *slog.Logger, hooks storeHooks) *database {
+	return &database{cfg: cfg, role: role, log: log, hooks: hooks, err: errNotTried}
 }
 
-// connect returns the store once the database answers with a schema that this
-// program fits, however long that takes. Pods start before their database and
-// before its migration has ended; ending the process would only turn the wait
+// connect retries until the database responds with a compatible schema, then returns the store.
+// Pods often start before the database or its migration is ready. Exiting would only turn the wait
 // into a crash loop with longer pauses.
 func (d *database) connect(ctx context.Context) (*store.Store, error) {
 	d.warnOfExposure(ctx)
 	for attempt := 1; ; attempt++ {
 		st, err := d.try(ctx)
 		d.mu.Lock()
-		d.store, d.trouble = st, err
+		d.store, d.err = st, err
 		d.mu.Unlock()
 		if err == nil {
 			return st, nil
@@ -63,12 +62,12 @@ func (d *database) connect(ctx context.Context) (*store.Store, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		// Only another configuration helps, or another program.
+		// Retrying cannot fix a wrong configuration or an outdated program.
 		if errors.Is(err, store.ErrExecMode) || errors.Is(err, migrations.ErrProgramOld) {
 			return nil, invalid{err}
 		}
 		pause := backoff.Delay(connectBase, connectCap, attempt)
-		if attempt&(attempt-1) == 0 { // The 1st, 2nd, 4th, 8th time.
+		if attempt&(attempt-1) == 0 { // attempts 1, 2, 4, 8 and so on
 			d.log.WarnContext(ctx, "database is not ready", "error", err, "attempt", attempt)
 		}
 		timer := time.NewTimer(pause)
@@ -84,7 +83,7 @@ func (d *database) connect(ctx context.Context) (*store.Store, error) {
 func (d *database) try(ctx context.Context) (*store.Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.ConnectTimeout)
 	defer cancel()
-	// Read again each time: a secret that was wrong may have been corrected.
+	// Reread the DSN on each attempt, in case a wrong secret has been corrected.
 	dsn, err := d.cfg.ResolveDSN(d.role)
 	if err != nil {
 		return nil, err
@@ -93,8 +92,8 @@ func (d *database) try(ctx context.Context) (*store.Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read schema version: %w", err)
 	}
-	// Newer functions serve older programs too, down to their minimum: it is how a
-	// release is rolled out.
+	// A newer database accepts programs down to its minimum protocol, which allows rolling
+	// upgrades.
 	if err := state.Serves(); err != nil {
 		return nil, fmt.Errorf("version %s: %w", Build(d.role).Version, err)
 	}
@@ -104,8 +103,8 @@ func (d *database) try(ctx context.Context) (*store.Store, error) {
 		AppName:    SessionName(string(d.role)),
 		Logger:     d.log,
 		ReloadDSN:  ReloadDSN(d.cfg, d.role),
-		Flushed:    d.told.flushed,
-		HintsHeard: d.told.hints,
+		Flushed:    d.hooks.flushed,
+		HintsHeard: d.hooks.notified,
 	})
 }
 
@@ -124,7 +123,7 @@ func (d *database) ready(ctx context.Context) error {
 	return err
 }
 
-// gateOpen reports a closed gate.
+// gateOpen returns an error if the gate is closed.
 func (d *database) gateOpen(ctx context.Context) error {
 	state, err := d.gateState(ctx)
 	if err == nil && state == "closed" {
@@ -141,12 +140,12 @@ func (d *database) gateState(ctx context.Context) (string, error) {
 	return st.GateState(ctx)
 }
 
-// current is the store, or why there is none.
+// current returns the store, or the reason why it is unavailable.
 func (d *database) current() (*store.Store, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.trouble != nil {
-		return nil, d.trouble
+	if d.err != nil {
+		return nil, d.err
 	}
 	return d.store, nil
 }
@@ -154,7 +153,7 @@ func (d *database) current() (*store.Store, error) {
 func (d *database) close() {
 	d.mu.Lock()
 	st := d.store
-	d.store, d.trouble = nil, errors.New("closed")
+	d.store, d.err = nil, errors.New("closed")
 	d.mu.Unlock()
 	st.Close()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// Dispatcher is the role that calls tools of these kinds.
+// Dispatcher returns the dispatcher role for the given tool factories.
 func Dispatcher(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 	return Role{
 		Name:      config.RoleDispatcher,
@@ -37,10 +37,10 @@ func Dispatcher(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 	}
 }
 
-// kmsTimeout bounds how long a start waits for a key management service.
+// kmsTimeout bounds the wait for a key management service at start-up.
 const kmsTimeout = 30 * time.Second
 
-// guarded makes the tools with what stands between them and the ledger.
+// guarded builds the tool registry and applies each tool's data policy.
 func guarded(cfg *config.Config, factories []tools.Factory, deps tools.Deps, kms []datapolicy.KMS) (*tools.Registry, error) {
 	ctx, stop := context.WithTimeout(context.Background(), kmsTimeout)
 	defer stop()

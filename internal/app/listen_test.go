@@ -14,9 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
-// Without being told to, a process opens one port, for probes and metrics, and only
-// this machine reaches it.
-func TestAProcessOpensNoPortWithoutNeed(t *testing.T) {
+func TestProcessListensOnlyOnItsLoopbackAdminPortByDefault(t *testing.T) {
 	t.Parallel()
 	for _, role := range []config.Role{config.RoleWorker, config.RoleDispatcher, config.RoleReconciler} {
 		if got := config.Default().HTTP.Address(role); !strings.HasPrefix(got, "127.0.0.1:") {
@@ -43,7 +41,7 @@ func TestAProcessOpensNoPortWithoutNeed(t *testing.T) {
 	}
 }
 
-// listening are the addresses on which a process takes TCP connections.
+// listening returns the TCP addresses on which a process listens.
 func listening(t *testing.T, pid int) []string {
 	t.Helper()
 	sockets := map[string]bool{}
@@ -54,7 +52,7 @@ func listening(t *testing.T, pid int) []string {
 	for _, link := range links {
 		to, err := os.Readlink(link)
 		if err != nil {
-			continue // closed meanwhile
+			continue // the descriptor has been closed
 		}
 		if inode, ok := strings.CutPrefix(to, "socket:["); ok {
 			sockets[strings.TrimSuffix(inode, "]")] = true
@@ -76,7 +74,7 @@ func listening(t *testing.T, pid int) []string {
 	return found
 }
 
-// address reads the kernel's form: the bytes of each 32-bit word backwards.
+// address parses an address from /proc/net/tcp, where each 32-bit word is byte-swapped.
 func address(t *testing.T, text string) string {
 	t.Helper()
 	host, port, _ := strings.Cut(text, ":")

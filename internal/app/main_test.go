@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
-// asProcess makes this test binary be the process of the role it names, so that
-// tests can send real signals to a real process.
+// asProcess makes the test binary run the named role, so that tests can send signals to a real
+// process.
 const asProcess = "LEASEHOLD_TEST_PROCESS"
 
 func TestMain(m *testing.M) {

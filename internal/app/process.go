@@ -14,9 +14,8 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-// stopGrace is what a role may take to stop beyond its drain timeout: calls
-// that were cancelled end, last results are written, connections close. The
-// grace period of a container must be longer than both together.
+// stopGrace is the time after the drain timeout for cancelled calls to return, final results to be
+// written and connections to close. A container's grace period must exceed the sum of both.
 const stopGrace = 15 * time.Second
 
 var (
@@ -47,14 +46,14 @@ func newProcess(cfg *config.Config, role Role, made Prepared, log *slog.Logger, 
 	p.metrics = telemetry.NewMetrics(p.registry, toolNames(cfg)...)
 	p.health.Register(p.registry)
 	p.traces = newTraces(cfg.Tracing, p.registry, build, log)
-	var told told
+	var hooks storeHooks
 	if role.Name == config.RoleWorker {
-		told.flushed = telemetry.NewCommitBatches(p.registry)
+		hooks.flushed = telemetry.NewCommitBatches(p.registry)
 	}
-	if role.Name != config.RoleReconciler { // which listens to nothing
-		told.hints = telemetry.NewHintsHeard(p.registry)
+	if role.Name != config.RoleReconciler { // a reconciler does not LISTEN
+		hooks.notified = telemetry.NewHintsHeard(p.registry)
 	}
-	p.database = newDatabase(cfg.Database, role.Name, log, told)
+	p.database = newDatabase(cfg.Database, role.Name, log, hooks)
 	p.health.Require("database", p.database.ready)
 	p.health.Require("gate", p.database.gateOpen)
 	p.health.Require("session", p.sessionUsable)
@@ -72,7 +71,7 @@ func (p *process) run(ctx context.Context, signals <-chan os.Signal, metrics pro
 	}
 	p.log.InfoContext(ctx, "process started", "listen", admin.Address(), "pid", os.Getpid())
 
-	// Probes are answered until the role has drained.
+	// Serve probes until the role has drained.
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
 	go func() { served <- admin.Run(serving) }()
@@ -80,7 +79,7 @@ func (p *process) run(ctx context.Context, signals <-chan os.Signal, metrics pro
 	err = p.runRole(ctx, signals, served)
 	stopServing()
 	if errors.Is(err, ErrHurried) || errors.Is(err, errNotDrained) {
-		// Whatever still runs ends with the program.
+		// Do not wait: remaining goroutines end when the program exits.
 		return err
 	}
 	return errors.Join(err, <-served)
@@ -93,8 +92,8 @@ func (p *process) runRole(ctx context.Context, signals <-chan os.Signal, served 
 	worked := make(chan error, 1)
 	go func() {
 		err := p.work(working)
-		// Within the time that a stop may take, and whether or not the role ever
-		// reached its database.
+		// Clean up here, so that it counts toward the stop timeout and also happens if the database
+		// was never reached.
 		p.made.close(context.WithoutCancel(ctx), p.log)
 		p.traces.stop(context.WithoutCancel(ctx))
 		worked <- err
@@ -103,7 +102,7 @@ func (p *process) runRole(ctx context.Context, signals <-chan os.Signal, served 
 	return p.supervise(ctx, signals, worked, served, stop)
 }
 
-// supervise waits until the role has ended, or must not be waited for.
+// supervise waits until the role ends, a second signal arrives or the drain times out.
 func (p *process) supervise(
 	ctx context.Context, signals <-chan os.Signal, worked <-chan error, served chan error, stop context.CancelCauseFunc,
 ) error {
@@ -117,7 +116,7 @@ func (p *process) supervise(
 		tooLate = timer.C
 		p.log.InfoContext(ctx, "process is draining", "reason", why, "limit", limit.String())
 	}
-	told := ctx.Done()
+	done := ctx.Done()
 	for {
 		select {
 		case s := <-signals:
@@ -125,15 +124,14 @@ func (p *process) supervise(
 				return ErrHurried
 			}
 			drain(s.String())
-		case <-told:
-			told = nil
+		case <-done:
+			done = nil
 			if tooLate == nil {
 				drain("parent context ended")
 			}
 		case err := <-served:
-			// Without probes and metrics the process would be blind and soon
-			// be killed: better to hand its work over in order.
-			served <- nil // What run waits for in the end has been.
+			// Without probes the process will soon be killed, so drain while there is time.
+			served <- nil // run also receives from served
 			served = nil
 			failure = fmt.Errorf("admin server ended: %w", err)
 			if tooLate == nil {
@@ -150,12 +148,12 @@ func (p *process) supervise(
 	}
 }
 
-// work reaches the database and runs the role until ctx ends.
+// work connects to the database and runs the role until ctx ends.
 func (p *process) work(ctx context.Context) error {
 	st, err := p.database.connect(ctx)
 	if err != nil {
 		if ctx.Err() != nil {
-			return nil // Told to stop before there was anything to stop.
+			return nil // stopped before the role started
 		}
 		return err
 	}

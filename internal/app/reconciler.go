@@ -19,8 +19,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// Reconciler is the role that settles what others left open, with tools of
-// these kinds.
+// Reconciler returns the reconciler role for the given tool factories.
 func Reconciler(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 	return Role{
 		Name:      config.RoleReconciler,
@@ -137,9 +136,9 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	rc.SweepEvery = c.Reconciler.Interval
 	rc.SweepLimit = c.Reconciler.Batch
 	rc.StuckAfter = c.Reconciler.WatchdogAfter
-	// A client that falls silent just after a look is seen by the next one, when
-	// its time is nearly or just over: a lock is held for at most a quarter longer
-	// than WatchdogAfter, within 2 s by default, on a busy machine too.
+	// A client that stalls just after one poll is seen by the next, at about its time limit. A lock
+	// is therefore held at most 25% longer than WatchdogAfter, which is within 2 s by default, even
+	// on a busy machine.
 	rc.WatchEvery = c.Reconciler.WatchdogAfter
 	rc.StatsEvery = c.Reconciler.StatsInterval
 	rc.DrainTimeout = c.Reconciler.DrainTimeout
@@ -149,7 +148,7 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	return rc, err
 }
 
-// Retention is what the configuration says about it.
+// Retention converts the configured retention rules.
 func Retention(c *config.Config) (store.Retention, error) {
 	rules, err := c.Retention.Parsed()
 	if err != nil {

@@ -30,7 +30,7 @@ func (remote) Call(context.Context, tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Unknown}
 }
 
-// factories has one kind of adapter, without settings.
+// factories returns one adapter kind, which has no settings.
 func factories() []tools.Factory {
 	return []tools.Factory{{
 		Kind:   "remote",
@@ -64,7 +64,7 @@ func configFile(t *testing.T, dsn string, more ...string) string {
 	return name
 }
 
-// journal keeps a log and lets a test wait for a record.
+// journal collects log output and lets a test wait for a record.
 type journal struct {
 	mu      sync.Mutex
 	records []map[string]any
@@ -125,7 +125,7 @@ func (j *journal) wait(t *testing.T, message string) map[string]any {
 type running struct {
 	log    *journal
 	signal func(os.Signal)
-	ended  <-chan int // its exit code, once
+	ended  <-chan int // receives the exit code once
 }
 
 func (r running) url(t *testing.T) string {
@@ -156,7 +156,7 @@ func inProcess(t *testing.T, role Role, args ...string) running {
 	return running{log: log, signal: func(s os.Signal) { signals <- s }, ended: ended}
 }
 
-// child runs a stock role in a process of its own.
+// child runs a built-in role in a child process.
 func child(t *testing.T, role config.Role, args ...string) running {
 	t.Helper()
 	exe, err := os.Executable()
@@ -212,7 +212,7 @@ func get(t *testing.T, url string) (int, string) {
 	return resp.StatusCode, string(b)
 }
 
-// until asks url until it answers with this status and text.
+// until polls url until the response has this status and contains text.
 func until(t *testing.T, url string, status int, text string) {
 	t.Helper()
 	limit, tick := time.After(patience), time.NewTicker(50*time.Millisecond)

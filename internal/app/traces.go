@@ -13,21 +13,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// traces are what a process sends of its spans; nothing, unless it is configured.
+// traces exports a process's spans, if tracing is configured.
 type traces struct {
 	cfg      config.Tracing
 	registry prometheus.Registerer
 	build    telemetry.Build
 	log      *slog.Logger
-	provider *otlp.Provider // nil: nothing is sent
+	provider *otlp.Provider // nil if tracing is off
 }
 
 func newTraces(cfg config.Tracing, r prometheus.Registerer, build telemetry.Build, log *slog.Logger) *traces {
 	return &traces{cfg: cfg, registry: r, build: build, log: log}
 }
 
-// Traces lets a program that is no process of the platform trace what it does itself.
-// The tracer is nil if nothing is traced; stop sends the last spans, for a moment.
+// Traces starts tracing for a program other than the three roles. The tracer is nil if tracing is
+// off. stop flushes the remaining spans, with a timeout.
 func Traces(
 	ctx context.Context, cfg config.Tracing, r prometheus.Registerer, build telemetry.Build, log *slog.Logger,
 ) (tracer *tracing.Tracer, stop func(context.Context), err error) {
@@ -36,7 +36,7 @@ func Traces(
 	return tracer, t.stop, err
 }
 
-// start returns the process's tracer; nil if nothing is traced.
+// start returns the process's tracer, or nil if tracing is off.
 func (t *traces) start(ctx context.Context) (*tracing.Tracer, error) {
 	if t.cfg.Endpoint == "" {
 		return nil, nil
@@ -55,7 +55,7 @@ func (t *traces) start(ctx context.Context) (*tracing.Tracer, error) {
 	return t.provider.Tracer(), nil
 }
 
-// stop sends the last spans, after what makes them has ended.
+// stop flushes the remaining spans. Call it after the role has ended.
 func (t *traces) stop(ctx context.Context) {
 	if t.provider == nil {
 		return

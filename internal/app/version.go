@@ -8,15 +8,14 @@ import (
 	"github.com/leasehold/leasehold/internal/telemetry"
 )
 
-// Version is set by the linker in released builds, and by nobody else.
+// Version is set by the linker in release builds.
 var Version string
 
-// sessionVersion bounds the version in a session's name: PostgreSQL keeps 63 bytes of
-// a name, and the store appends what a connection is for.
+// sessionVersion limits the version's length in a session name. PostgreSQL keeps 63 bytes of the
+// name, and the store appends the connection's purpose.
 const sessionVersion = 32
 
-// SessionName is what a process of ours calls itself in pg_stat_activity: its part,
-// and its version where that is known.
+// SessionName returns the application_name for a component, with the version if it is known.
 func SessionName(part string) string {
 	v := Build("").Version
 	if v == "unknown" {
@@ -25,8 +24,8 @@ func SessionName(part string) string {
 	return "leasehold " + part + " " + v[:min(len(v), sessionVersion)]
 }
 
-// Build says which program this is. Without a linked version it is the
-// module's, or the commit it was built from.
+// Build describes this program. If the linker set no version, it uses the module version or else
+// the commit.
 func Build(role config.Role) telemetry.Build {
 	b := telemetry.Build{Version: Version, GoVersion: runtime.Version(), Role: string(role)}
 	if b.Version != "" {

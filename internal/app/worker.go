@@ -20,15 +20,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// Worker is the role that executes runs of these workflows. It knows what the
-// tools promise and cannot call any.
+// Worker returns the worker role for the given workflows. It knows the tools' capabilities but
+// cannot call them.
 func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map[string]agent.Model) Role {
 	return Role{
 		Name:      config.RoleWorker,
 		Factories: factories,
 		Drain:     func(c *config.Config) time.Duration { return c.Worker.DrainTimeout },
 		Prepare: func(cfg *config.Config, log *slog.Logger) (Prepared, error) {
-			promises, err := config.Promises(cfg, factories, tools.Deps{Logger: log})
+			capabilitiesByTool, err := config.Promises(cfg, factories, tools.Deps{Logger: log})
 			if err != nil {
 				return Prepared{}, err
 			}
@@ -36,8 +36,8 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 			if err != nil {
 				return Prepared{}, err
 			}
-			if _, taken := promises[protocol.DescribeTool]; !taken {
-				promises[protocol.DescribeTool] = tools.DescribeCapabilities()
+			if _, taken := capabilitiesByTool[protocol.DescribeTool]; !taken {
+				capabilitiesByTool[protocol.DescribeTool] = tools.DescribeCapabilities()
 			}
 			chosen, err := choose(linked, cfg.Worker.Workflows)
 			if err != nil {
@@ -47,10 +47,10 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 			if err != nil {
 				return Prepared{}, err
 			}
-			wc := workerConfig(cfg.Worker, promises)
+			wc := workerConfig(cfg.Worker, capabilitiesByTool)
 			if sealer != nil {
 				wc.Seal = sealer.Seal
-				for tool, capabilities := range promises {
+				for tool, capabilities := range capabilitiesByTool {
 					sealer.SetCapabilities(tool, capabilities)
 				}
 			}
@@ -77,7 +77,7 @@ func startWorker(
 	if err != nil {
 		return nil, err
 	}
-	if filter != nil { // never an interface that holds nothing
+	if filter != nil { // a nil pointer would make the interface non-nil
 		wc.Prefilter = filter
 	}
 	w, err := worker.New(wc, timedStore{env.Store, m}, workflows, env.Log, worker.Metrics{
@@ -95,11 +95,11 @@ func startWorker(
 	if err != nil {
 		return nil, err
 	}
-	// One pass may wait for the database as long as a lease lives.
+	// One iteration may wait for the database for a full lease TTL.
 	env.Health.Loop("take runs", wc.LeaseTTL+5*wc.PollInterval+30*time.Second)
 	return func(ctx context.Context) error {
 		if filter != nil {
-			defer func() { _ = filter.Close() }() // what it held ends by itself
+			defer func() { _ = filter.Close() }() // a lock that is still held expires by itself
 		}
 		return w.Run(ctx)
 	}, nil
@@ -138,7 +138,7 @@ func (s timedStore) Commit(ctx context.Context, w store.Write) store.WriteResult
 	return r
 }
 
-func workerConfig(c config.Worker, promises map[string]tools.Capabilities) worker.Config {
+func workerConfig(c config.Worker, capabilitiesByTool map[string]tools.Capabilities) worker.Config {
 	wc := worker.DefaultConfig()
 	wc.Name = processName()
 	wc.Slots = c.Slots
@@ -153,12 +153,11 @@ func workerConfig(c config.Worker, promises map[string]tools.Capabilities) worke
 	wc.DrainTimeout = c.DrainTimeout
 	wc.RetryBase = c.RetryBase
 	wc.RetryCap = c.RetryCap
-	wc.Tools = promises
+	wc.Tools = capabilitiesByTool
 	return wc
 }
 
-// choose returns the linked workflows that names asks for; all if it asks for
-// none.
+// choose returns the linked workflows that are listed in names, or all if names is empty.
 func choose(linked []workflow.Workflow, names []string) ([]workflow.Workflow, error) {
 	if len(names) == 0 {
 		return linked, nil
@@ -180,7 +179,7 @@ func choose(linked []workflow.Workflow, names []string) ([]workflow.Workflow, er
 	return chosen, nil
 }
 
-// processName is for people who look at a lease: it decides nothing.
+// processName labels leases for operators. It has no role in fencing.
 func processName() string {
 	host, err := os.Hostname()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/archivefile"
 )
 
-// task is the n-th archived one, of two rows.
+// task returns the nth archived task, which has two rows.
 func task(n int) archivefile.Task {
 	t := archivefile.Task{Place: archivefile.Place{
 		TaskID: fmt.Sprint("task-", n), ArchivedAt: time.Date(2026, 1, 2, 3, 4, n, 123456000, time.UTC),
@@ -32,7 +32,7 @@ func task(n int) archivefile.Task {
 	return t
 }
 
-// from yields tasks first to last.
+// from yields the tasks numbered first to last.
 func from(first, last int) func() (archivefile.Task, bool, error) {
 	return func() (archivefile.Task, bool, error) {
 		if first > last {
@@ -62,7 +62,7 @@ func write(t *testing.T, f *archivefile.Folder, first, last int) archivefile.Ent
 	return e
 }
 
-// verify returns what is found, and the faults as one text.
+// verify returns the task ids, the summary and the faults as text.
 func verify(t *testing.T, dir string) (ids []string, v archivefile.Verified, faults string) {
 	t.Helper()
 	v, err := archivefile.Verify(dir, func(list []archivefile.Task) error {
@@ -80,7 +80,7 @@ func verify(t *testing.T, dir string) (ids []string, v archivefile.Verified, fau
 	return ids, v, faults
 }
 
-func TestAnExportGoesOnWhereItsLastFileEnds(t *testing.T) {
+func TestExportResumesAfterItsLastFile(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "made")
 	f := open(t, dir)
@@ -116,9 +116,9 @@ func TestAnExportGoesOnWhereItsLastFileEnds(t *testing.T) {
 	}
 }
 
-// Killed between any two of its steps, an export leaves a part of a file, a file
-// that the manifest does not name, or half a line of the manifest.
-func TestAnExportThatWasBrokenOffLosesNothingAndHasNothingTwice(t *testing.T) {
+// A killed export can leave a partial file, a file that is not in the manifest, or half a manifest
+// line.
+func TestInterruptedExportResumesWithoutLossOrDuplicates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f := open(t, dir)
@@ -126,7 +126,7 @@ func TestAnExportThatWasBrokenOffLosesNothingAndHasNothingTwice(t *testing.T) {
 	if _, err := f.Write(func() (archivefile.Task, bool, error) {
 		return archivefile.Task{}, false, errors.New("the database is away")
 	}); err == nil {
-		t.Error("an error of the source is none of the file")
+		t.Error("Write ignored the source's error")
 	}
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
@@ -159,12 +159,12 @@ func TestAnExportThatWasBrokenOffLosesNothingAndHasNothingTwice(t *testing.T) {
 	}
 }
 
-func TestATaskThatIsNotWhatWasArchivedIsNotWritten(t *testing.T) {
+func TestWriteRejectsATaskWithAWrongDigest(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*archivefile.Task){
 		"a row is missing":     func(t *archivefile.Task) { t.Rows = t.Rows[:1] },
 		"a row is there twice": func(t *archivefile.Task) { t.Rows = append(t.Rows, t.Rows[0]) },
-		"a row is another":     func(t *archivefile.Task) { t.Rows[0].SHA256 = strings.Repeat("0", 64) },
+		"a row has changed":    func(t *archivefile.Task) { t.Rows[0].SHA256 = strings.Repeat("0", 64) },
 		"a row has no digest":  func(t *archivefile.Task) { t.Rows[0].SHA256 = "" },
 	} {
 		dir := t.TempDir()
@@ -183,7 +183,7 @@ func TestATaskThatIsNotWhatWasArchivedIsNotWritten(t *testing.T) {
 	}
 }
 
-func TestEachWayInWhichAFileCanBeAnotherIsFound(t *testing.T) {
+func TestVerifyDetectsEachKindOfCorruption(t *testing.T) {
 	t.Parallel()
 	rewrite := func(change func(string) string) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) {
@@ -204,7 +204,7 @@ func TestEachWayInWhichAFileCanBeAnotherIsFound(t *testing.T) {
 		damage func(t *testing.T, dir string)
 		says   string
 	}{
-		{"a bit is another", func(t *testing.T, dir string) {
+		{"a flipped bit", func(t *testing.T, dir string) {
 			t.Helper()
 			raw, err := os.ReadFile(file(dir, 1))
 			if err != nil {
@@ -222,7 +222,7 @@ func TestEachWayInWhichAFileCanBeAnotherIsFound(t *testing.T) {
 			}
 		}, "archive-000002.ndjson.gz: open file"},
 		{"the manifest is shorter", rewrite(func(s string) string { return s[:strings.Index(s, "\n")+1] }), "archive-000002.ndjson.gz: it is not in the manifest"},
-		{"the manifest counts otherwise", rewrite(func(s string) string { return strings.Replace(s, `"tasks":2`, `"tasks":3`, 1) }), "it has 2 tasks and 4 rows"},
+		{"the manifest has a wrong count", rewrite(func(s string) string { return strings.Replace(s, `"tasks":2`, `"tasks":3`, 1) }), "it has 2 tasks and 4 rows"},
 		{"a file is named twice", rewrite(func(s string) string { return s + s[:strings.Index(s, "\n")+1] }), "is in the export twice"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

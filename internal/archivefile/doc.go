@@ -1,12 +1,11 @@
-// Package archivefile keeps archived tasks in files: compressed lines of JSON, and a
-// manifest with the digest of each file.
+// Package archivefile exports archived tasks to gzipped NDJSON files, with a manifest of each
+// file's digest.
 //
-// It promises that a file which is in the manifest is whole: it was written, flushed,
-// read back and compared before it was named there, and files are never changed. An
-// export that was broken off anywhere goes on after the last file in the manifest.
-// What is read is compared with the digest that the database took when it archived
-// the task, row by row.
+// Every file in the manifest is complete. It is written, flushed, read back and verified before it
+// is listed, and never changes afterwards. An interrupted export resumes after the last listed
+// file. Each task's rows are checked against the digest that the database computed when it archived
+// the task.
 //
-// It knows nothing of the database, does not encrypt (what the ledger holds sealed
-// is sealed here) and deletes nothing.
+// The package does not access the database, encrypt data or delete files. Values that are encrypted
+// in the ledger stay encrypted.
 package archivefile

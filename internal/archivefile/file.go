@@ -12,13 +12,13 @@ import (
 	"os"
 )
 
-// line is one line of a file: a task, or a row of the task above it.
+// line is one line of a file: a task, or a row of the preceding task.
 type line struct {
 	Task *Task `json:"task,omitempty"`
 	*Row
 }
 
-// write makes the file at path and fills in what the manifest says of it.
+// write creates the file at path and fills in e.
 func (e *Entry) write(path string, next func() (Task, bool, error)) (err error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -38,7 +38,7 @@ func (e *Entry) write(path string, next func() (Task, bool, error)) (err error) 
 		if !more {
 			break
 		}
-		// What does not have its digest now never will.
+		// Fail now, because this task could never be verified later.
 		if err := task.Check(); err != nil {
 			return err
 		}
@@ -72,8 +72,8 @@ func (c *counter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// read compares the file at path with what the manifest says of it, and each task in
-// it with its digest, and hands the tasks on.
+// read verifies the file at path against e and each task against its digest. It passes the tasks to
+// found.
 func (e Entry) read(path string, found func(Task) error) (err error) {
 	file, err := os.Open(path)
 	if err != nil {

@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-// manifest is the name of the list of files.
+// manifest is the name of the file that lists the exported files.
 const manifest = "manifest.ndjson"
 
 // Entry is a file in the manifest.
 type Entry struct {
 	File   string `json:"file"`
-	SHA256 string `json:"sha256"` // of the file as it is, compressed
+	SHA256 string `json:"sha256"` // of the compressed file
 	Bytes  int64  `json:"bytes"`
 	Tasks  int    `json:"tasks"`
 	Rows   int    `json:"rows"`
@@ -25,19 +25,18 @@ type Entry struct {
 	Last   Place  `json:"last"`
 }
 
-// Folder is where an export goes. One process at a time has it open.
+// Folder is an export directory. Only one process can open it at a time.
 type Folder struct {
 	dir     string
 	list    *os.File // the manifest, locked
 	entries []Entry
 }
 
-// ErrInUse: another export writes to the folder.
+// ErrInUse means that another export has the folder open.
 var ErrInUse = errors.New("another export is writing to this directory")
 
-// Open opens a folder to go on with its export; it is made if it is not there. What
-// an export that was broken off has left behind the last whole line of the manifest
-// is dropped. The error wraps ErrInUse.
+// Open opens or creates an export directory. It truncates an incomplete last line of the manifest,
+// which an interrupted export may leave. The error wraps ErrInUse if the folder is locked.
 func Open(dir string) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make folder: %w", err)
@@ -88,7 +87,7 @@ func parse(content []byte) (list []Entry, err error) {
 	return list, nil
 }
 
-// Last is the last task that is in a file; a zero one if there is none.
+// Last returns the position of the last exported task, or zero if there is none.
 func (f *Folder) Last() Place {
 	if len(f.entries) == 0 {
 		return Place{}
@@ -96,7 +95,7 @@ func (f *Folder) Last() Place {
 	return f.entries[len(f.entries)-1].Last
 }
 
-// Close gives the folder back.
+// Close unlocks the folder.
 func (f *Folder) Close() error {
 	// Closing alone keeps the lock while a forked child still has the descriptor.
 	if err := errors.Join(syscall.Flock(int(f.list.Fd()), syscall.LOCK_UN), f.list.Close()); err != nil {
@@ -105,21 +104,20 @@ func (f *Folder) Close() error {
 	return nil
 }
 
-// Write makes the next file of what next returns until it returns false, reads it
-// back, and names it in the manifest. Without a task there is no file, and the entry
-// is zero.
+// Write writes the tasks from next to a new file, verifies it and adds it to the manifest. If there
+// are no tasks, it creates no file and returns a zero Entry.
 func (f *Folder) Write(next func() (Task, bool, error)) (Entry, error) {
 	e := Entry{File: fmt.Sprintf("archive-%06d.ndjson.gz", len(f.entries)+1)}
 	path := filepath.Join(f.dir, e.File)
 	partial := path + ".partial"
-	defer func() { _ = os.Remove(partial) }() // it is not there any more if all went well
+	defer func() { _ = os.Remove(partial) }() // already renamed on success
 	if err := e.write(partial, next); err != nil || e.Tasks == 0 {
 		return Entry{}, err
 	}
 	if err := e.read(partial, func(Task) error { return nil }); err != nil {
 		return Entry{}, fmt.Errorf("read back: %w", err)
 	}
-	// A file of that name was never in the manifest.
+	// An existing file of this name is not in the manifest, so it is safe to replace.
 	if err := os.Rename(partial, path); err != nil {
 		return Entry{}, fmt.Errorf("name file: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Place is where a task stands in the order of an export.
+// Place is a task's position in the export order.
 type Place struct {
 	ArchivedAt time.Time `json:"archived_at"`
 	TaskID     string    `json:"task_id"`
@@ -21,8 +21,8 @@ type Place struct {
 type Task struct {
 	Place
 
-	// Digest is the database's: how many rows, and the SHA-256 of their own digests
-	// in order.
+	// Digest comes from the database. It is the row count and the SHA-256 of the sorted row
+	// digests.
 	Digest string `json:"digest"`
 	Rows   []Row  `json:"-"`
 }

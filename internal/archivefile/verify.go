@@ -8,13 +8,13 @@ import (
 	"slices"
 )
 
-// Fault is a file that is not what was exported.
+// Fault describes a file that failed verification.
 type Fault struct {
 	File  string `json:"file"`
 	Fault string `json:"fault"`
 }
 
-// Verified is what a verification has read.
+// Verified is the result of [Verify].
 type Verified struct {
 	Files  int     `json:"files"`
 	Tasks  int     `json:"tasks"`
@@ -22,10 +22,10 @@ type Verified struct {
 	Faults []Fault `json:"faults"`
 }
 
-// Verify reads every file of a folder, compares it with the manifest, and each task
-// with its digest, and hands on the tasks of a file, without their rows, as soon as
-// all of it was read. It may run beside an export. The error is one of reading the
-// manifest, or found's; what is wrong with files is in Faults.
+// Verify checks each file against the manifest and each task against its digest. After each valid
+// file, it passes that file's tasks to found, without their rows. It may run during an export.
+//
+// Damaged files are reported in Faults. The error comes from reading the manifest or from found.
 func Verify(dir string, found func([]Task) error) (Verified, error) {
 	v := Verified{Faults: []Fault{}}
 	content, err := os.ReadFile(filepath.Join(dir, manifest))
@@ -59,8 +59,8 @@ func Verify(dir string, found func([]Task) error) (Verified, error) {
 	return v, v.strays(dir, entries)
 }
 
-// strays looks for files that look like an export's and are not: a manifest that was
-// cut short, or another export's files.
+// strays reports export files that are not in the manifest. They come from a truncated manifest or
+// from another export.
 func (v *Verified) strays(dir string, entries []Entry) error {
 	files, err := filepath.Glob(filepath.Join(dir, "archive-*.ndjson.gz"))
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/callback"
 )
 
-// certificate writes the library's own certificate for tests, which names 127.0.0.1,
-// with its key, and returns the file and who trusts it.
+// certificate writes httptest's certificate for 127.0.0.1 and its key to one file. It returns the
+// path and a client configuration that trusts it.
 func certificate(t *testing.T) (string, *tls.Config) {
 	t.Helper()
 	borrowed := httptest.NewTLSServer(nil)
@@ -42,8 +42,8 @@ func certificate(t *testing.T) (string, *tls.Config) {
 	return file, &tls.Config{RootCAs: trusted, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12}
 }
 
-// stranger is a server whose ledger is never reached.
-func stranger(t *testing.T, o callbacks.Options) *httpserver.Server {
+// withoutStore returns a server for requests that never reach the store.
+func withoutStore(t *testing.T, o callbacks.Options) *httpserver.Server {
 	t.Helper()
 	o.Address, o.Logger = "127.0.0.1:0", quiet()
 	o.Tools = map[string]callbacks.Tool{tool: {Secrets: func() ([][]byte, error) { return [][]byte{secret()}, nil }, Window: time.Minute}}
@@ -54,13 +54,13 @@ func stranger(t *testing.T, o callbacks.Options) *httpserver.Server {
 	return s
 }
 
-func TestStrangersWhoAreSlowOrLongAreCutOff(t *testing.T) {
+func TestSlowAndOversizedRequestsAreDisconnected(t *testing.T) {
 	t.Parallel()
 	file, trust := certificate(t)
 	for name, o := range map[string]callbacks.Options{"in the clear": {}, "over TLS": {CertFile: file, KeyFile: file}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := stranger(t, o)
+			s := withoutStore(t, o)
 			listenertest.Hurry(s.HTTP)
 			ledgertest.Run(t, s)
 			l := listenertest.Listener{
@@ -76,11 +76,11 @@ func TestStrangersWhoAreSlowOrLongAreCutOff(t *testing.T) {
 	}
 }
 
-// With all connections taken by strangers the process still has files for its
-// database; and whoever comes next is answered as soon as one is gone.
+// The limit leaves file descriptors for the database. A waiting client is served as soon as a
+// connection closes.
 func TestConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
-	s := stranger(t, callbacks.Options{})
+	s := withoutStore(t, callbacks.Options{})
 	ledgertest.Run(t, s)
 	dial := func() net.Conn {
 		conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(t.Context(), "tcp", s.Address())
@@ -116,10 +116,10 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestOverTLSOnlyHTTP1IsSpoken(t *testing.T) {
+func TestTLSNegotiatesOnlyHTTP1(t *testing.T) {
 	t.Parallel()
 	file, trust := certificate(t)
-	s := stranger(t, callbacks.Options{CertFile: file, KeyFile: file})
+	s := withoutStore(t, callbacks.Options{CertFile: file, KeyFile: file})
 	ledgertest.Run(t, s)
 	trust.NextProtos = []string{"h2", "http/1.1"}
 	conn, err := (&tls.Dialer{Config: trust}).DialContext(t.Context(), "tcp", s.Address())

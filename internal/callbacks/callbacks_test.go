@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/callback"
 )
 
-// sign signs a request anew after it was changed.
+// sign replaces a request's body and signs it again.
 func sign(t *testing.T, req *http.Request, id protocol.OperationID, body string, at time.Time) {
 	t.Helper()
 	req.Body, req.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
@@ -26,7 +26,7 @@ func sign(t *testing.T, req *http.Request, id protocol.OperationID, body string,
 	req.Header.Set(callback.HeaderSignature, callback.Sign(secret(), tool, at, id, []byte(body)))
 }
 
-func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
+func TestEachKindOfCallbackGetsItsResponseCode(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
 	unplanned := func(id protocol.OperationID) protocol.OperationID {
@@ -34,14 +34,14 @@ func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
 		id, _ = protocol.NewOperationID("default", parts.RunID, "unplanned", 1)
 		return id
 	}
-	ownedByOther := b.doubt(other)
+	ownedByOther := b.unknown(other)
 	for _, c := range []struct {
 		name    string
 		message func(*callback.Message)
 		spoil   func(t *testing.T, req *http.Request, m callback.Message)
 		status  int
 		code    string
-		tool    string // in the metric
+		tool    string // the expected metric label
 		kept    string
 	}{
 		{name: "a confirmation", status: 202, code: "recorded", tool: tool, kept: "evidence succeeded true"},
@@ -95,7 +95,7 @@ func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
 			status: 401, code: "bad_signature", tool: tool, kept: "nothing",
 		},
 		{
-			name: "a tool that nobody configured", spoil: func(_ *testing.T, req *http.Request, _ callback.Message) {
+			name: "an unconfigured tool", spoil: func(_ *testing.T, req *http.Request, _ callback.Message) {
 				req.Header.Set(callback.HeaderTool, "invented")
 			},
 			status: 401, code: "bad_signature", tool: "", kept: "nothing",
@@ -143,7 +143,7 @@ func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b.t, b.outcomes = t, nil
-			id := b.doubt(tool)
+			id := b.unknown(tool)
 			m := about(t, id)
 			if c.message != nil {
 				c.message(&m)
@@ -167,10 +167,10 @@ func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
 				t.Errorf("content type %s", got)
 			}
 			if (r.body["operation_status"] == "unknown") != (c.status == 202 || c.status == 409) {
-				t.Errorf("the operation's state is told to whom it does not concern, or not to whom it does: %v", r.body)
+				t.Errorf("operation_status must be present exactly for 202 and 409: %v", r.body)
 			}
-			b.Until("the metric", func() bool { return b.told() != "" })
-			if got := b.told(); got != c.tool+" "+c.code {
+			b.Until("the metric", func() bool { return b.counted() != "" })
+			if got := b.counted(); got != c.tool+" "+c.code {
 				t.Errorf("counted as %q", got)
 			}
 			if got := b.kept(m.OperationID); got != c.kept {
@@ -187,10 +187,10 @@ func TestEachCallbackGetsItsOwnAnswer(t *testing.T) {
 	}
 }
 
-func TestARecordedMessageThatIsPlayedAgainChangesNothing(t *testing.T) {
+func TestReplayedCallbackIsADuplicate(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	m := about(t, id)
 	first := b.request(m)
 	body, err := io.ReadAll(first.Body)
@@ -210,7 +210,7 @@ func TestARecordedMessageThatIsPlayedAgainChangesNothing(t *testing.T) {
 			t.Errorf("played again: %d %v", r.status, r.body)
 		}
 	}
-	// Signed anew, as a sender does that had no answer.
+	// Sign the message again, as a sender does when it retries.
 	if r := b.send(b.request(m)); r.code() != "duplicate" {
 		t.Errorf("signed anew: %d %v", r.status, r.body)
 	}
@@ -219,16 +219,16 @@ func TestARecordedMessageThatIsPlayedAgainChangesNothing(t *testing.T) {
 	}
 }
 
-func TestWithoutADatabaseASenderIsToldToTryAgain(t *testing.T) {
+func TestDatabaseOutageReturns503WithRetryAfter(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
-	id := b.doubt(tool)
-	giveBack := b.CutOff()
+	id := b.unknown(tool)
+	restore := b.CutOff()
 	r := b.send(b.request(about(t, id)))
 	if r.status != http.StatusServiceUnavailable || r.code() != "unavailable" || r.header.Get("Retry-After") == "" {
 		t.Errorf("answered %d %v %v", r.status, r.body, r.header)
 	}
-	giveBack()
+	restore()
 	if got := b.kept(id); got != "nothing" {
 		t.Errorf("kept %s", got)
 	}
@@ -241,7 +241,7 @@ func TestWithoutADatabaseASenderIsToldToTryAgain(t *testing.T) {
 func TestASecretIsRotatedWithoutARestart(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	if err := os.WriteFile(b.secretFile, []byte("the warehouse's next secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestASecretIsRotatedWithoutARestart(t *testing.T) {
 	if err := os.Remove(b.secretFile); err != nil {
 		t.Fatal(err)
 	}
-	// We cannot tell whether it is right: that is no verdict about the message.
+	// A missing secret is not the sender's fault, so the sender must retry.
 	if r := b.send(b.request(about(t, id))); r.code() != "unavailable" {
 		t.Errorf("no secret: %d %v", r.status, r.body)
 	}
@@ -263,10 +263,10 @@ func TestASecretIsRotatedWithoutARestart(t *testing.T) {
 	}
 }
 
-func TestASlashMayArriveEscaped(t *testing.T) {
+func TestOperationIDMayHaveEscapedSlashes(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	req := b.request(about(t, id))
 	req.URL.RawPath = "/callbacks/" + strings.ReplaceAll(string(id), "/", "%2F")
 	if r := b.send(req); r.code() != "recorded" {
@@ -274,7 +274,7 @@ func TestASlashMayArriveEscaped(t *testing.T) {
 	}
 }
 
-func TestThePortIsNotSharedAndTheCertificateMustBeThere(t *testing.T) {
+func TestListenFailsOnABusyPortOrAMissingCertificate(t *testing.T) {
 	t.Parallel()
 	b := setup(t, nil)
 	o := callbacks.Options{Address: strings.TrimPrefix(b.url, "http://"), Logger: quiet()}
@@ -287,7 +287,7 @@ func TestThePortIsNotSharedAndTheCertificateMustBeThere(t *testing.T) {
 	}
 }
 
-func TestASlowDatabaseDoesNotLetSendersPileUp(t *testing.T) {
+func TestRequestsBeyondTheInFlightLimitGet503(t *testing.T) {
 	t.Parallel()
 	const room = 64
 	entered, release := make(chan struct{}, room), make(chan struct{})
@@ -298,7 +298,7 @@ func TestASlowDatabaseDoesNotLetSendersPileUp(t *testing.T) {
 			return [][]byte{secret()}, nil
 		}}
 	})
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	codes := make(chan string, room)
 	for range room {
 		req := b.request(about(t, id))
@@ -335,6 +335,6 @@ func TestTheServerEndsWithItsContext(t *testing.T) {
 	}
 	if conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.Address()); err == nil {
 		_ = conn.Close()
-		t.Error("somebody answers")
+		t.Error("the port is still open")
 	}
 }

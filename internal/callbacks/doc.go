@@ -1,12 +1,10 @@
-// Package callbacks receives what tools call back: POST /callbacks/{operation_id}.
-// See package pkg/tools/callback for the message.
+// Package callbacks serves POST /callbacks/{operation_id}, where tools report outcomes. Package
+// pkg/tools/callback defines the message.
 //
-// It promises that nothing is believed, and nothing reaches the database, before
-// the signature of a configured tool is verified; that an answer below 500 is
-// given only once the message is durably kept or is refused for good; and that
-// each refusal says which, in its status and in the code of its problem document.
+// A request reaches the database only after the signature of a configured tool is verified. A
+// status below 500 means that the message is durably stored or permanently rejected. Each rejection
+// gives its reason in the status and in the code of its problem document.
 //
-// It does not decide what a message changes. It is kept as evidence, and whoever
-// converges doubts goes on from there. It does not limit how often a tool may
-// call; a message that is sent again is kept once.
+// A callback does not change its operation. It is stored as evidence, which a reconciler then acts
+// on. There is no rate limit, but a repeated message is stored only once.
 package callbacks

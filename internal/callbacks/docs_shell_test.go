@@ -12,7 +12,7 @@ import (
 )
 
 // This example is the only reference for callers that do not use Go.
-func TestTheShellInTheDocsCallsBack(t *testing.T) {
+func TestDocumentedShellExampleSendsAValidCallback(t *testing.T) {
 	t.Parallel()
 	_, rest, found := strings.Cut(section(t), "```sh\n")
 	if !found {
@@ -20,7 +20,7 @@ func TestTheShellInTheDocsCallsBack(t *testing.T) {
 	}
 	script, _, _ := strings.Cut(rest, "```")
 	b := setup(t, nil)
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	cmd := exec.CommandContext(t.Context(), "sh", "-eu", "-c", script)
 	cmd.Env = append(os.Environ(), "operation_id="+string(id), "run_id="+about(t, id).RunID.String(),
 		"secret_file="+b.secretFile, "leasehold="+b.url)

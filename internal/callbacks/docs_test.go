@@ -15,7 +15,7 @@ func section(t *testing.T) string {
 	return doctest.Read(t, "../../docs/guides/callbacks.md")
 }
 
-func TestTheDocsListEveryAnswer(t *testing.T) {
+func TestDocsListEveryResponseCode(t *testing.T) {
 	t.Parallel()
 	listed := map[string]string{}
 	for _, m := range regexp.MustCompile("(?m)^\\| (\\d{3}) \\| `(\\w+)` \\| .+ \\|$").FindAllStringSubmatch(section(t), -1) {

@@ -1,7 +1,7 @@
 package callbacks
 
-// MaxConns is how many connections are open at once.
+// MaxConns is the limit on open connections.
 const MaxConns = maxConns
 
-// Status is the HTTP status that goes with a code.
-func Status(code string) int { return answerOf(code).status }
+// Status returns the HTTP status of a response code.
+func Status(code string) int { return responseFor(code).status }

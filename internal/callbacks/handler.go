@@ -17,132 +17,130 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/callback"
 )
 
-// Store is what callbacks ask of the ledger; *store.Store, connected as
-// leasehold_callback, is one.
+// Store records callbacks. It is implemented by a *store.Store that connects as leasehold_callback.
 type Store interface {
-	// ReceiveCallback keeps a verified message. An error means that it may not
-	// have been kept.
+	// ReceiveCallback stores a verified message. After an error, it may not have been stored.
 	ReceiveCallback(ctx context.Context, c store.Callback) (store.CallbackAnswer, error)
 }
 
-// Tool is how one tool's messages are recognised.
+// Tool configures the verification of one tool's callbacks.
 type Tool struct {
-	// Secrets are those in force, asked for with each message.
+	// Secrets returns the current signing secrets. It is called for each message.
 	Secrets func() ([][]byte, error)
 	Window  time.Duration
-	// Guard makes what it says fit for the ledger; nil: it is as it is.
+	// Guard applies the tool's data policy before a message is stored. It may be nil.
 	Guard tools.Guard
 }
 
 type handler struct {
 	Options
 
-	now  func() time.Time
-	room chan struct{} // one place for each request under way
+	now      func() time.Time
+	inFlight chan struct{} // semaphore for requests in flight
 }
 
-// said is a message on its way through the checks, and what is known of it.
-type said struct {
-	tool      string // "" until a configured one is named
+// request accumulates what the checks learn about a callback.
+type request struct {
+	tool      string // "" unless the request names a configured tool
 	operation protocol.OperationID
 	message   callback.Message
-	answer    store.CallbackAnswer
+	stored    store.CallbackAnswer
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := h.now()
-	var s said
+	var s request
 	a := h.receive(w, r, &s)
 	h.log(r.Context(), s, a)
 	a.write(w, s)
 	h.Received(s.tool, a.code, h.now().Sub(began))
 }
 
-// receive takes a request through all checks, cheap ones first; what the signer
-// alone may know, after the signature.
-func (h *handler) receive(w http.ResponseWriter, r *http.Request, s *said) answer {
+// receive runs all checks, the cheap ones first. Responses that reveal ledger data come only after
+// the signature check.
+func (h *handler) receive(w http.ResponseWriter, r *http.Request, s *request) response {
 	path, ok := strings.CutPrefix(r.URL.Path, callback.PathPrefix)
 	if !ok {
-		return answerOf(codeNotFound).because("callbacks are at " + callback.PathPrefix + "{operation_id}")
+		return responseFor(codeNotFound).because("callbacks are at " + callback.PathPrefix + "{operation_id}")
 	}
 	if r.Method != http.MethodPost {
-		return answerOf(codeMethod).because("a callback is a POST")
+		return responseFor(codeMethod).because("a callback is a POST")
 	}
 	select {
-	case h.room <- struct{}{}:
-		defer func() { <-h.room }()
+	case h.inFlight <- struct{}{}:
+		defer func() { <-h.inFlight }()
 	default:
-		return answerOf(codeUnavailable).because("too many callbacks at once")
+		return responseFor(codeUnavailable).because("too many callbacks at once")
 	}
 	s.operation = protocol.OperationID(path)
 	if _, err := protocol.ParseOperationID(s.operation); err != nil {
 		s.operation = ""
-		return answerOf(codeInvalid).because("path: " + err.Error())
+		return responseFor(codeInvalid).because("path: " + err.Error())
 	}
 	name := r.Header.Get(callback.HeaderTool)
 	tool, known := h.Tools[name]
 	if !known {
-		// The same answer as to a wrong secret: who may call is nobody's business.
-		return answerOf(codeSignature).because(callback.ErrSignature.Error())
+		// Respond as for a wrong secret, so that callers cannot discover tool names.
+		return responseFor(codeSignature).because(callback.ErrSignature.Error())
 	}
 	s.tool = name
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, callback.MaxBody))
 	var large *http.MaxBytesError
 	if errors.As(err, &large) {
-		return answerOf(codeTooLarge).because(fmt.Sprintf("body has more than %d bytes", callback.MaxBody))
+		return responseFor(codeTooLarge).because(fmt.Sprintf("body has more than %d bytes", callback.MaxBody))
 	}
 	if err != nil {
-		return answerOf(codeInvalid).because("body did not arrive")
+		return responseFor(codeInvalid).because("body did not arrive")
 	}
 	if a, ok := h.verify(r, tool, *s, body); !ok {
 		return a
 	}
-	return h.keep(r.Context(), tool, body, s)
+	return h.record(r.Context(), tool, body, s)
 }
 
-func (h *handler) verify(r *http.Request, tool Tool, s said, body []byte) (answer, bool) {
+func (h *handler) verify(r *http.Request, tool Tool, s request, body []byte) (response, bool) {
 	secrets, err := tool.Secrets()
 	if err != nil {
-		// Not the sender's fault: with the secret back, the same message passes.
+		// This is not the sender's fault. A retry succeeds once the secret is readable.
 		h.Logger.ErrorContext(r.Context(), "secrets of callbacks cannot be read", "tool", s.tool, "error", err)
-		return answerOf(codeUnavailable).because("signatures cannot be verified at present"), false
+		return responseFor(codeUnavailable).because("signatures cannot be verified at present"), false
 	}
 	v := callback.Verifier{Tool: s.tool, Secrets: secrets, Window: tool.Window}
 	err = v.Verify(r.Header, s.operation, body, h.now())
 	switch {
 	case errors.Is(err, callback.ErrStale):
-		return answerOf(codeStale).because(err.Error()), false
+		return responseFor(codeStale).because(err.Error()), false
 	case err != nil:
-		return answerOf(codeSignature).because(err.Error()), false
+		return responseFor(codeSignature).because(err.Error()), false
 	}
-	return answer{}, true
+	return response{}, true
 }
 
-// keep reads a verified body and has it kept.
-func (h *handler) keep(ctx context.Context, tool Tool, body []byte, s *said) answer {
+// record parses a verified body and stores it.
+func (h *handler) record(ctx context.Context, tool Tool, body []byte, s *request) response {
 	m, err := callback.Parse(body)
 	if err != nil {
-		return answerOf(codeInvalid).because(err.Error())
+		return responseFor(codeInvalid).because(err.Error())
 	}
 	s.message = m
 	if m.OperationID != s.operation {
-		return answerOf(codeInvalid).because("operation_id is not the one in the path")
+		return responseFor(codeInvalid).because("operation_id is not the one in the path")
 	}
 	if tool.Guard != nil {
 		kept := tool.Guard.Keep(m.OperationID, tools.Outcome{Kind: m.Outcome, RemoteID: m.RemoteID, Result: m.Result})
 		m.RemoteID, m.Result = kept.RemoteID, kept.Result
-		// What names the message must not let anybody try out what is in it.
+		// A fingerprint of the plain body would let a reader guess the protected values.
 		if body, err = fingerprinted(m); err != nil {
-			return answerOf(codeInvalid).because(err.Error())
+			return responseFor(codeInvalid).because(err.Error())
 		}
 	}
 	var result json.RawMessage
 	if m.Result != nil {
 		if result, _, err = protocol.ToStorable(m.Result); err != nil {
-			return answerOf(codeInvalid).because("result: " + err.Error())
+			return responseFor(codeInvalid).because("result: " + err.Error())
 		}
 	}
-	s.answer, err = h.Store.ReceiveCallback(ctx, store.Callback{
+	s.stored, err = h.Store.ReceiveCallback(ctx, store.Callback{
 		OperationID: m.OperationID, RunID: m.RunID, Tool: s.tool, Digest: m.RequestDigest,
 		Status: statusOf(m.Outcome), RemoteID: m.RemoteID, Result: result, Evidence: evidence(s.tool, m),
 		Message: callback.Fingerprint(s.tool, m.OperationID, body),
@@ -150,13 +148,13 @@ func (h *handler) keep(ctx context.Context, tool Tool, body []byte, s *said) ans
 	if err != nil {
 		h.Logger.WarnContext(ctx, "failed to store callback",
 			"operation_id", m.OperationID, "run_id", m.RunID, "tool", s.tool, "error", err)
-		return answerOf(codeUnavailable).because("the message could not be kept; send it again")
+		return responseFor(codeUnavailable).because("the message could not be kept; send it again")
 	}
-	return answerOf(string(s.answer.Outcome))
+	return responseFor(string(s.stored.Outcome))
 }
 
-// fingerprinted is what a message that was made fit for the ledger is known by: it
-// is the same when the message comes again, although what is sealed is not.
+// fingerprinted returns the fingerprint input for a message after its data policy. It replaces
+// encrypted values with their MACs, because the ciphertext differs when the message is repeated.
 func fingerprinted(m callback.Message) ([]byte, error) {
 	result, err := protocol.ReplaceSealed(m.Result, func(s protocol.Sealed) (json.RawMessage, error) {
 		return json.Marshal(s.MAC)
@@ -179,7 +177,7 @@ func statusOf(k tools.Kind) protocol.OperationStatus {
 	return protocol.OperationUnknown
 }
 
-// evidence is what was said beside the result, as the journal keeps it.
+// evidence returns the message's fields other than the result, for the journal.
 func evidence(tool string, m callback.Message) json.RawMessage {
 	b, err := json.Marshal(map[string]any{"callback": struct {
 		Tool    string         `json:"tool"`
@@ -188,12 +186,12 @@ func evidence(tool string, m callback.Message) json.RawMessage {
 		Digest  string         `json:"request_digest,omitempty"`
 	}{tool, m.RunID, m.Outcome, m.RequestDigest}})
 	if err != nil {
-		return nil // texts; there is nothing in it that can fail
+		return nil // unreachable: all fields are strings
 	}
 	return b
 }
 
-func (h *handler) log(ctx context.Context, s said, a answer) {
+func (h *handler) log(ctx context.Context, s request, a response) {
 	log := h.Logger.With("tool", s.tool, "outcome", a.code)
 	if s.operation != "" {
 		log = log.With("operation_id", s.operation)
@@ -201,8 +199,8 @@ func (h *handler) log(ctx context.Context, s said, a answer) {
 	if !s.message.RunID.IsZero() {
 		log = log.With("run_id", s.message.RunID)
 	}
-	if s.answer.Status != "" {
-		log = log.With("revision", s.answer.Revision, "status", s.answer.Status)
+	if s.stored.Status != "" {
+		log = log.With("revision", s.stored.Revision, "status", s.stored.Status)
 	}
 	level, text := slog.LevelInfo, "callback was received"
 	if a.status >= http.StatusBadRequest {

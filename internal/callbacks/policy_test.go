@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-func TestAMessageIsKeptAsItsToolsDataPolicySaysAndOnce(t *testing.T) {
+func TestEncryptedCallbackIsStoredOnceWithoutPlainText(t *testing.T) {
 	t.Parallel()
 	sets, err := datapolicy.NewKeysets()
 	if err != nil {
@@ -24,7 +24,7 @@ func TestAMessageIsKeptAsItsToolsDataPolicySaysAndOnce(t *testing.T) {
 		of.Guard = datapolicy.NewGuard(&datapolicy.Policy{Result: map[string]datapolicy.Action{"/pin": datapolicy.ActionEncrypt}}, keys)
 		o.Tools[tool] = of
 	})
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	m := about(t, id)
 	m.Result = []byte(`{"pin":"0451-secret","parcels":2}`)
 	for _, want := range []string{"recorded", "duplicate"} {
@@ -37,7 +37,7 @@ func TestAMessageIsKeptAsItsToolsDataPolicySaysAndOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The plain message's name would let anybody try pins out.
+	// A fingerprint of the plain message would allow guessing the PIN.
 	for _, secret := range []string{"0451-secret", callback.Fingerprint(tool, id, body)} {
 		if strings.Contains(row, secret) {
 			t.Errorf("the journal has %s: %s", secret, row)

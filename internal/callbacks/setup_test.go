@@ -35,7 +35,7 @@ func unkeyed() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 300}
 }
 
-// bundle is a server over a database, and what came of it.
+// bundle is a callback server with its database, log and metrics.
 type bundle struct {
 	*ledgertest.Scene
 
@@ -45,7 +45,7 @@ type bundle struct {
 	log        *journal
 
 	mu       sync.Mutex
-	outcomes []string // as told to metrics
+	outcomes []string // as passed to Options.Received
 }
 
 type journal struct {
@@ -91,8 +91,8 @@ func setup(t *testing.T, change func(*callbacks.Options)) *bundle {
 	return b
 }
 
-// doubt is an operation whose dispatcher was lost.
-func (b *bundle) doubt(name string) protocol.OperationID {
+// unknown creates an operation that is unknown because its claim expired.
+func (b *bundle) unknown(name string) protocol.OperationID {
 	b.t.Helper()
 	id := b.Plan(name, unkeyed(), `{"parcels":2}`)[0]
 	claims, err := b.Dispatcher.ClaimOperations(b.t.Context(), store.ClaimRequest{
@@ -122,7 +122,7 @@ func about(t *testing.T, id protocol.OperationID) callback.Message {
 	}
 }
 
-// request is a callback as its tool sends it.
+// request builds a signed callback request.
 func (b *bundle) request(m callback.Message) *http.Request {
 	b.t.Helper()
 	req, err := callback.NewRequest(b.t.Context(), b.url, tool, secret(), time.Now(), m)
@@ -132,7 +132,7 @@ func (b *bundle) request(m callback.Message) *http.Request {
 	return req
 }
 
-// reply is what a sender is told.
+// reply is a decoded response.
 type reply struct {
 	status int
 	header http.Header
@@ -160,14 +160,14 @@ func (b *bundle) send(req *http.Request) reply {
 	return r
 }
 
-// kept lists what the journal has about an operation by callbacks.
+// kept lists an operation's callbacks in the journal.
 func (b *bundle) kept(id protocol.OperationID) string {
 	b.t.Helper()
 	return b.Text(`SELECT coalesce(string_agg(kind || ' ' || to_status || ' ' || trusted, ', ' ORDER BY entry), 'nothing')
 	  FROM leasehold.operation_journal WHERE operation_id = $1 AND message IS NOT NULL`, string(id))
 }
 
-func (b *bundle) told() string {
+func (b *bundle) counted() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return strings.Join(b.outcomes, ", ")

@@ -11,11 +11,11 @@ import (
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-func TestWithACertificateItSpeaksTLSOnly(t *testing.T) {
+func TestServerWithACertificateAcceptsOnlyTLS(t *testing.T) {
 	t.Parallel()
 	cert, trust := certificate(t)
 	b := setup(t, func(o *callbacks.Options) { o.CertFile, o.KeyFile = cert, cert })
-	id := b.doubt(tool)
+	id := b.unknown(tool)
 	plain := b.request(about(t, id))
 	secure := b.request(about(t, id))
 	secure.URL.Scheme = "https"

@@ -15,12 +15,12 @@ import (
 type account struct {
 	name     string
 	uid, gid uint32
-	// switched is true when the program itself is root, so that processes and files change hands.
+	// switched is true if the program runs as root, so child processes and files use this account.
 	switched bool
 }
 
-// serverAccount picks the current user, or an unprivileged one when that is root: PostgreSQL
-// refuses to run as root because a bug in it would be a bug in root.
+// serverAccount returns the current user, or an unprivileged one if that is root. PostgreSQL
+// refuses to run as root.
 func serverAccount() (account, error) {
 	if os.Geteuid() != 0 {
 		return account{name: strconv.Itoa(os.Geteuid()), uid: uint32(os.Geteuid()), gid: uint32(os.Getegid())}, nil
@@ -40,8 +40,8 @@ func serverAccount() (account, error) {
 	return account{}, errors.New("find an unprivileged user: neither postgres nor nobody exists, and PostgreSQL refuses to run as root")
 }
 
-// command prepares a child that runs as the account, with nothing of the program's environment: a
-// PGPORT or PGDATA of the developer would silently point a server at another directory.
+// command prepares a child process that runs as the account. It does not inherit the environment,
+// where a developer's PGPORT or PGDATA could silently redirect the server.
 func (a account) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "LC_ALL=C", "TZ=UTC", "HOME=/"}
@@ -53,7 +53,7 @@ func (a account) command(ctx context.Context, name string, args ...string) *exec
 	return cmd
 }
 
-// own hands paths over to the account.
+// own changes the owner of paths to the account.
 func (a account) own(paths ...string) error {
 	if !a.switched {
 		return nil
@@ -66,8 +66,8 @@ func (a account) own(paths ...string) error {
 	return nil
 }
 
-// canReach reports why the account cannot get to path, by asking the kernel as that account.
-// Reading mode bits instead would miss access lists, and root itself can reach everything.
+// canReach returns an error if the account cannot enter path. It tries as that account, because
+// mode bits do not show ACLs and root can enter anything.
 func (a account) canReach(ctx context.Context, path string) error {
 	if !a.switched {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/exectest"
 )
 
-// pretend makes a directory with programs that print a version and can do nothing else.
+// pretend creates a directory with fake server programs that only print a version.
 func pretend(t *testing.T, version string) string {
 	t.Helper()
 	dir := keptDir(t)
@@ -25,7 +25,7 @@ func pretend(t *testing.T, version string) string {
 	return dir
 }
 
-func TestAConfiguredDirectoryIsTheOnlyOneLookedAt(t *testing.T) {
+func TestFindDoesNotFallBackFromAConfiguredDirectory(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, want string
@@ -78,7 +78,7 @@ func TestAnInstalledVersionIsReadFromTheProgram(t *testing.T) {
 	}
 }
 
-func TestAFruitlessSearchSaysWhatToInstall(t *testing.T) {
+func TestFindErrorSaysWhatToInstall(t *testing.T) {
 	t.Parallel()
 	_, err := localpg.Find(t.Context(), localpg.FindOptions{Major: 99, NoFetch: true})
 	if !errors.Is(err, localpg.ErrNoBinaries) {

@@ -24,15 +24,15 @@ type Cluster struct {
 	layout   layout
 	password string
 
-	mu     sync.Mutex // guards what follows; held through a start or stop, so that these never overlap
+	mu     sync.Mutex // guards all below; held during a start or stop, so that they never overlap
 	port   int
 	server *server // nil while stopped
 	pid    int
 	closed bool
 }
 
-// Start starts a cluster and returns when it answers queries. A failed start leaves no process
-// behind, and of a temporary directory nothing.
+// Start starts a cluster and returns when it accepts queries. A failed start leaves no process and
+// no temporary directory behind.
 func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	if opts, err = opts.withDefaults(); err != nil {
 		return nil, err
@@ -82,8 +82,8 @@ func Start(ctx context.Context, opts Options) (_ *Cluster, err error) {
 	return c, nil
 }
 
-// DSN is a connection string for a database and a role. It carries the cluster's password; a role
-// other than [Superuser] has it only if its creator gave it [Cluster.Password].
+// DSN returns a connection string with the cluster's password. It works for a role other than
+// [Superuser] only if that role was created with [Cluster.Password].
 func (c *Cluster) DSN(database, role string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +104,7 @@ func (c *Cluster) dsn(database, role string) string {
 // Password is the superuser's password.
 func (c *Cluster) Password() string { return c.password }
 
-// Binaries says which server runs.
+// Binaries returns the server binaries in use.
 func (c *Cluster) Binaries() Binaries { return c.bin }
 
 // LogFile is the path of the server's log.
@@ -121,7 +121,7 @@ func (c *Cluster) Pid() int {
 	return c.pid
 }
 
-// Done is closed when the present run of the server has ended, by whatever cause. A restart has a
+// Done returns a channel that is closed when the server exits for any reason. Each restart has a
 // new channel.
 func (c *Cluster) Done() <-chan struct{} {
 	c.mu.Lock()
@@ -134,8 +134,8 @@ func (c *Cluster) Done() <-chan struct{} {
 	return c.server.ended
 }
 
-// Stop ends the server in order, waiting for nobody's open transaction, and gives the directory up.
-// A temporary directory is removed. A second call does nothing.
+// Stop performs a fast shutdown, which does not wait for open transactions. It unlocks the
+// directory and removes a temporary one. Later calls do nothing.
 func (c *Cluster) Stop(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,15 +146,15 @@ func (c *Cluster) Stop(ctx context.Context) error {
 	return errors.Join(c.stop(ctx, syscall.SIGINT), c.layout.close())
 }
 
-// Crash ends the server at once, as a power cut of the process would: clients are cut off and the
-// next start recovers from the write-ahead log. The directory stays, for [Cluster.Restart].
+// Crash performs an immediate shutdown. Clients are disconnected, and the next start recovers from
+// the WAL. The directory is kept for [Cluster.Restart].
 func (c *Cluster) Crash(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.stop(ctx, syscall.SIGQUIT)
 }
 
-// Restart stops the server in order if it runs, and starts it on the same port.
+// Restart shuts the server down cleanly if it is running, then starts it on the same port.
 func (c *Cluster) Restart(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,8 +167,8 @@ func (c *Cluster) Restart(ctx context.Context) error {
 	return c.start(ctx)
 }
 
-// start launches the server. A free port can be taken between the look and the use by anybody on
-// the machine, so a start on a chosen port is tried again on another.
+// start launches the server. Another process can take a free port before the server binds it, so
+// start retries with a new port unless the port is fixed.
 func (c *Cluster) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.ReadyTimeout)
 	defer cancel()
@@ -233,7 +233,7 @@ func (c *Cluster) awaitReady(ctx context.Context, run *server) error {
 			return fmt.Errorf("not ready in time: %w", errors.Join(ctx.Err(), last))
 		case <-tick.C:
 		}
-		// The file says first whose port it is: a connection alone could reach a stranger's server.
+		// Check the pid file first, because a connection could reach another server on this port.
 		if !postmasterReady(c.layout.data) {
 			continue
 		}
@@ -248,7 +248,7 @@ func (c *Cluster) awaitReady(ctx context.Context, run *server) error {
 
 const stopLimit = 15 * time.Second
 
-// stop ends the server with growing force: a stopped or stuck server must not hang its program.
+// stop sends escalating signals, so that a frozen or stuck server cannot hang the program.
 func (c *Cluster) stop(ctx context.Context, sig syscall.Signal) error {
 	if c.server == nil {
 		return nil
@@ -261,10 +261,10 @@ func (c *Cluster) stop(ctx context.Context, sig syscall.Signal) error {
 	}{{sig, 8 * time.Second}, {syscall.SIGQUIT, 5 * time.Second}, {syscall.SIGKILL, 2 * time.Second}} {
 		pid := readPid(c.layout.data)
 		if pid == 0 {
-			// Too early for a pid file, or already gone: the supervisor knows its child.
-			_ = c.server.lifeline.Close() // closed already is closed
+			// There is no pid file yet, or none any more. Let the supervisor stop its child.
+			_ = c.server.lifeline.Close() // may already be closed
 		} else {
-			_ = syscall.Kill(pid, force.sig) // gone already is what we want
+			_ = syscall.Kill(pid, force.sig) // fails only if the process has already exited
 			_ = syscall.Kill(pid, syscall.SIGCONT)
 		}
 		select {

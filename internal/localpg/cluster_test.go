@@ -20,7 +20,7 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-func TestAThrowAwayClusterAnswersAndLeavesNothingBehind(t *testing.T) {
+func TestTemporaryClusterServesQueriesAndIsRemovedOnStop(t *testing.T) {
 	t.Parallel()
 	cluster := start(t, localpg.Options{})
 	pid, dir := cluster.Pid(), cluster.Dir()
@@ -41,7 +41,7 @@ func TestAThrowAwayClusterAnswersAndLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestAFreshCluster(t *testing.T) {
+func TestNewClusterIsPrivateAndConfigured(t *testing.T) {
 	t.Parallel()
 	cluster := start(t, localpg.Options{Settings: map[string]string{
 		"cluster_name": `it's a \ test`, "max_connections": "17", "work_mem": "5MB",
@@ -55,7 +55,7 @@ func TestAFreshCluster(t *testing.T) {
 			t.Error("data belongs to root, so the server runs as root")
 		}
 	})
-	t.Run("is spared a Ctrl-C, because the program decides when its database ends", func(t *testing.T) {
+	t.Run("is outside the program's process group", func(t *testing.T) {
 		group, err := syscall.Getpgid(cluster.Pid())
 		if err != nil {
 			t.Fatal(err)
@@ -82,7 +82,7 @@ func TestAFreshCluster(t *testing.T) {
 			t.Errorf("a wrong password gave %v", err)
 		}
 	})
-	t.Run("has its settings letter by letter", func(t *testing.T) {
+	t.Run("has its exact settings", func(t *testing.T) {
 		got := show(t, cluster, "SELECT current_setting('cluster_name') || '|' || current_setting('max_connections')")
 		if got != `it's a \ test|17` {
 			t.Errorf("settings are %q", got)
@@ -99,7 +99,7 @@ func TestAFreshCluster(t *testing.T) {
 	})
 }
 
-func TestACrashedClusterKeepsWhatWasCommittedAndItsPort(t *testing.T) {
+func TestCrashedClusterKeepsItsDataAndPort(t *testing.T) {
 	t.Parallel()
 	cluster := start(t, localpg.Options{})
 	mustExec(t, cluster, "CREATE TABLE kept AS SELECT 42 AS n")
@@ -141,7 +141,7 @@ func TestAFrozenServerIsStoppedWithinTheLimit(t *testing.T) {
 	}
 }
 
-func TestAServerThatEndsByItselfIsNoticed(t *testing.T) {
+func TestDoneClosesWhenTheServerIsKilled(t *testing.T) {
 	t.Parallel()
 	cluster := start(t, localpg.Options{})
 	if err := syscall.Kill(cluster.Pid(), syscall.SIGKILL); err != nil {
@@ -150,7 +150,7 @@ func TestAServerThatEndsByItselfIsNoticed(t *testing.T) {
 	select {
 	case <-cluster.Done():
 	case <-time.After(20 * time.Second):
-		t.Fatal("nobody noticed")
+		t.Fatal("Done was not closed")
 	}
 }
 
@@ -189,12 +189,13 @@ func TestAFailedStartShowsTheServersReasonAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestAKeptDirectoryIsStartedAgainWithItsDataAndPassword(t *testing.T) {
+func TestPersistentClusterRestartsWithItsDataAndPassword(t *testing.T) {
 	t.Parallel()
 	dir := keptDir(t)
 	first := start(t, localpg.Options{Dir: dir})
 	mustExec(t, first, "CREATE TABLE kept AS SELECT 42 AS n")
-	// The wait for a predecessor's end must not be spent on a program that lives.
+	// Start must fail immediately while the other program is alive, not wait for its server to
+	// exit.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := localpg.Start(ctx, localpg.Options{Dir: dir})
@@ -220,8 +221,8 @@ func TestAStalePidFileDoesNotPreventAStart(t *testing.T) {
 	if err := first.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// After a reboot the number in the file may be anybody's. PostgreSQL itself refuses when it is
-	// a process of its user.
+	// After a reboot, the pid may belong to another process. PostgreSQL refuses to start if that
+	// process has the same user.
 	info, err := os.Stat(filepath.Join(dir, "data"))
 	if err != nil {
 		t.Fatal(err)
@@ -250,7 +251,7 @@ func TestAStalePidFileDoesNotPreventAStart(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedInitialisationIsBegunAgain(t *testing.T) {
+func TestStartRecoversFromAnInterruptedInitdb(t *testing.T) {
 	t.Parallel()
 	dir := keptDir(t)
 	half := filepath.Join(dir, "data.new", "base")
@@ -263,7 +264,7 @@ func TestAnInterruptedInitialisationIsBegunAgain(t *testing.T) {
 	}
 }
 
-func TestDataOfAnotherMajorVersionIsRefusedByName(t *testing.T) {
+func TestStartRejectsDataOfAnotherMajorVersion(t *testing.T) {
 	t.Parallel()
 	binaries, err := localpg.Find(t.Context(), localpg.FindOptions{})
 	if err != nil {
@@ -282,9 +283,9 @@ func TestDataOfAnotherMajorVersionIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestTheDirectoryItselfIsNotHandedToTheServersUser(t *testing.T) {
+func TestStartDoesNotChownTheCallersDirectory(t *testing.T) {
 	t.Parallel()
-	// A caller may name a home directory; only what the cluster makes in it may change hands.
+	// The caller may pass a home directory, so only the cluster's own files may change owner.
 	dir := keptDir(t)
 	start(t, localpg.Options{Dir: dir})
 	info, err := os.Stat(dir)

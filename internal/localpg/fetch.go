@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// defaultMajor is fetched when any supported version will do.
+// defaultMajor is downloaded if no version is requested.
 const defaultMajor = 16
 
 // fetch gets server binaries from the cache, else from conda-forge, else with the
@@ -51,8 +51,8 @@ func fetch(ctx context.Context, acct account, opts FindOptions) (Binaries, error
 	return Binaries{}, errors.Join(refusals...)
 }
 
-// openCache makes the directory for downloads. Root's own cache is closed to the user that the
-// server runs as, so root keeps its downloads where a system service would.
+// openCache creates the download directory. Root uses /var/cache, because the server's user cannot
+// read root's own cache.
 func openCache(ctx context.Context, acct account, configured string) (string, error) {
 	var choices []string
 	switch {
@@ -79,8 +79,8 @@ func openCache(ctx context.Context, acct account, configured string) (string, er
 	return "", fmt.Errorf("find download directory: %w", errors.Join(refusals...))
 }
 
-// checkCache refuses a directory that somebody else could have filled: its programs are about to be
-// run.
+// checkCache rejects a directory that another user can write to, because its programs will be
+// executed.
 func checkCache(ctx context.Context, acct account, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("make cache: %w", err)
@@ -96,8 +96,7 @@ func checkCache(ctx context.Context, acct account, dir string) error {
 	return acct.canReach(ctx, dir)
 }
 
-// lockCache lets one program download at a time: ten test binaries that start together need one
-// copy.
+// lockCache serializes downloads, so that test binaries that start together share one copy.
 func lockCache(ctx context.Context, cache string) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(cache, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -108,7 +107,7 @@ func lockCache(ctx context.Context, cache string) (unlock func(), err error) {
 	for {
 		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
-			return func() { _ = file.Close() }, nil // which unlocks
+			return func() { _ = file.Close() }, nil // closing releases the lock
 		}
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			_ = file.Close()
@@ -123,7 +122,8 @@ func lockCache(ctx context.Context, cache string) (unlock func(), err error) {
 	}
 }
 
-// complete reports whether the library's earlier download is all there: it is renamed into place only then.
+// complete reports whether dir holds a finished download. A download is renamed into place only
+// when it is complete.
 func complete(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "bin", "postgres"))
 	return err == nil

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// fromConda installs conda-forge's build with the first of micromamba, mamba and conda that is
-// there: it brings the user's mirror, proxy and certificates along, and checks each package's digest.
+// fromConda installs conda-forge's build with micromamba, mamba or conda, whichever is found first.
+// These tools use the user's mirror, proxy and certificates, and verify each package's digest.
 func fromConda(ctx context.Context, cache string, major int) (string, error) {
 	var installer string
 	for _, name := range []string{"micromamba", "mamba", "conda"} {
@@ -28,8 +28,8 @@ func fromConda(ctx context.Context, cache string, major int) (string, error) {
 	return installTo(ctx, filepath.Join(cache, "conda-"+strconv.Itoa(major)), installer, major)
 }
 
-// installTo installs in place, and not beside it as the other downloads do: the programs have the
-// folder's name inside, and would look for time zones where they were first.
+// installTo installs directly into dir. Renaming it afterwards would break the time zone lookup,
+// because the programs embed their installation path.
 func installTo(ctx context.Context, dir, installer string, major int) (string, error) {
 	done := filepath.Join(dir, "installed-by-leasehold")
 	if _, err := os.Stat(done); err == nil {
@@ -38,7 +38,7 @@ func installTo(ctx context.Context, dir, installer string, major int) (string, e
 	if err := os.RemoveAll(dir); err != nil {
 		return "", fmt.Errorf("remove an interrupted installation: %w", err)
 	}
-	// Only this channel: another one of the user's could have a package of the same name.
+	// Use only conda-forge. Another configured channel could have a package of the same name.
 	cmd := exec.CommandContext(ctx, installer, "create", "--yes", "--quiet", "--prefix", dir,
 		"--override-channels", "--channel", "conda-forge", "postgresql="+strconv.Itoa(major))
 	if out, err := cmd.CombinedOutput(); err != nil {

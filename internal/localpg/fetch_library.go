@@ -48,8 +48,8 @@ func fromRepository(ctx context.Context, cache string, major int, repository str
 	if repository != "" {
 		config = config.BinaryRepositoryURL(repository)
 	}
-	// The library has no call that only downloads. As root its start always fails, after the
-	// download; whether that went well is seen from what it left.
+	// The library cannot download without starting a server. As root, the start always fails after
+	// the download, so judge success by the files.
 	database := embeddedpostgres.NewDatabase(config)
 	startErr := database.Start()
 	if startErr == nil {
@@ -61,7 +61,7 @@ func fromRepository(ctx context.Context, cache string, major int, repository str
 	if !complete(tree) {
 		return "", startErr
 	}
-	// The library's temporary directory is closed to other users.
+	// The library's temporary directory is not accessible to other users.
 	if err := os.Chmod(tree, 0o755); err != nil {
 		return "", fmt.Errorf("make binaries accessible to the server's user: %w", err)
 	}

@@ -13,8 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/exectest"
 )
 
-// installer writes a program that installs a server as conda would, but breaks off
-// after its first file the first time.
+// installer writes a fake conda that fails halfway through its first installation.
 func installer(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "conda")
@@ -30,7 +29,7 @@ touch "$2/bin/postgres"
 	return path
 }
 
-func TestAnInterruptedInstallationIsBegunAnewAndAFinishedOneKept(t *testing.T) {
+func TestInstallRepeatsOnlyAnInterruptedInstallation(t *testing.T) {
 	t.Parallel()
 	program, dir := installer(t), filepath.Join(t.TempDir(), "conda-16")
 	if _, err := installTo(t.Context(), dir, program, 16); err == nil || !strings.Contains(err.Error(), "no space left") {

@@ -12,21 +12,21 @@ import (
 	"syscall"
 )
 
-// ErrInUse means that another living program runs a cluster in the directory.
+// ErrInUse means that another running program has a cluster in the directory.
 var ErrInUse = errors.New("directory is in use by another program")
 
-// layout is where the files of one cluster are.
+// layout holds the paths of one cluster's files.
 type layout struct {
 	root      string
-	data      string // made by initdb; has postgresql.conf and PG_VERSION
+	data      string // created by initdb; contains postgresql.conf and PG_VERSION
 	log       string
 	password  string
 	temporary bool
 	guard     *os.File // locked as long as this program uses the directory
 }
 
-// openLayout makes or claims the directory. The lock, unlike a pid file, is gone with the program,
-// however it ends.
+// openLayout creates and locks the directory. Unlike a pid file, the lock disappears however the
+// program ends.
 func openLayout(ctx context.Context, acct account, dir string) (_ layout, err error) {
 	l := layout{root: dir, temporary: dir == ""}
 	defer func() {
@@ -63,7 +63,7 @@ func openLayout(ctx context.Context, acct account, dir string) (_ layout, err er
 	return l, nil
 }
 
-// close gives the directory up, and removes it when it was temporary.
+// close unlocks the directory, and removes it if it is temporary.
 func (l layout) close() error {
 	// Closing alone keeps the lock while a forked child still has the descriptor.
 	err := errors.Join(syscall.Flock(int(l.guard.Fd()), syscall.LOCK_UN), l.guard.Close())
@@ -73,7 +73,7 @@ func (l layout) close() error {
 	return err
 }
 
-// dataMajor is the major version that made the data, or 0 when there is none yet.
+// dataMajor returns the major version that created the data, or 0 if there is none.
 func dataMajor(dir string) int {
 	content, err := os.ReadFile(filepath.Join(dir, "data", "PG_VERSION"))
 	if err != nil {
@@ -86,8 +86,8 @@ func dataMajor(dir string) int {
 	return major
 }
 
-// initialise makes the data directory unless it exists. It works in a neighbour that is renamed at
-// the end: a program killed during initdb leaves no half-made cluster for the next start.
+// initialise runs initdb unless the data directory exists. It builds a sibling directory and then
+// renames it, so that an interrupted initdb leaves no partial cluster.
 func (l layout) initialise(ctx context.Context, acct account, bin Binaries, password string) (string, error) {
 	if dataMajor(l.root) != 0 {
 		kept, err := os.ReadFile(l.password)

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// envParent makes the test binary a program that starts a cluster in the named directory ("-" for a
-// temporary one), says where, and waits to be killed.
+// envParent makes the test binary start a cluster in the named directory ("-" for a temporary one),
+// print its location and wait to be killed.
 const envParent = "LOCALPG_TEST_PARENT"
 
 func TestMain(m *testing.M) {
@@ -33,6 +33,6 @@ func beParent(dir string) int {
 		return 1
 	}
 	fmt.Printf("%d %s %s\n", cluster.Pid(), cluster.Dir(), cluster.DSN("postgres", localpg.Superuser))
-	<-time.After(time.Minute) // the test kills this process long before; an orphan must not stay for ever
+	<-time.After(time.Minute) // the test kills this process much sooner; the limit ends an orphan
 	return 1
 }

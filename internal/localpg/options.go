@@ -15,30 +15,29 @@ import (
 // Superuser is the name of the only role that a new cluster has.
 const Superuser = "postgres"
 
-// Options says how to start a cluster. The zero value is a throw-away cluster of whatever [Find]
-// finds.
+// Options configures [Start]. The zero value starts a temporary cluster with the binaries from
+// [Find].
 type Options struct {
-	// Binaries to run. Zero: found with [Find], of the version that a kept directory needs.
+	// Binaries defaults to the result of [Find], for the version of the existing data if there is
+	// any.
 	Binaries Binaries
 	// Find narrows the search when Binaries is zero.
 	Find FindOptions
-	// Dir keeps data, log and password across starts. Empty: a temporary directory, removed at the
-	// end.
+	// Dir keeps the data, log and password across starts. If it is empty, a temporary directory is
+	// used and then removed.
 	Dir string
-	// Port on 127.0.0.1. Zero: a free one.
+	// Port is the port on 127.0.0.1. The default is a free one.
 	Port int
-	// Password of the superuser. Empty: generated, or the kept one of Dir.
+	// Password is the superuser's password. The default is random. An existing Dir keeps its own.
 	Password string
-	// Settings are server parameters, applied at each start below anything a later ALTER SYSTEM
-	// says.
+	// Settings are server parameters, applied at each start. ALTER SYSTEM overrides them.
 	Settings map[string]string
-	// Env is set for the server and nothing else, as NAME=value: it gets none of the program's own.
+	// Env holds NAME=value pairs for the server, which does not inherit the program's environment.
 	Env []string
-	// ReadyTimeout bounds the start. Zero: one minute, which covers crash recovery on a slow
+	// ReadyTimeout bounds the start. The default of one minute covers crash recovery on a slow
 	// laptop.
 	ReadyTimeout time.Duration
-	// Log receives what the cluster does. Nil: nothing. The server's own log is a file, see
-	// [Cluster.LogFile].
+	// Log receives the cluster's events and may be nil. The server logs to [Cluster.LogFile].
 	Log *slog.Logger
 }
 
@@ -73,7 +72,7 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// settingsFile renders the settings for the server's own parser, in a stable order.
+// settingsFile formats the settings in postgresql.conf syntax, sorted by name.
 func settingsFile(settings map[string]string) []byte {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(settings)) {

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// parent is another program with a cluster.
+// parent is a child process that owns a cluster.
 type parent struct {
 	cmd *exec.Cmd
 	pid int // of the postmaster
@@ -44,7 +44,7 @@ func startParent(t *testing.T, dir string) parent {
 	return p
 }
 
-func TestAThrowAwayClusterDoesNotOutliveAKilledProgram(t *testing.T) {
+func TestTemporaryClusterDoesNotOutliveAKilledProgram(t *testing.T) {
 	t.Parallel()
 	p := startParent(t, "-")
 	if gone(p.pid) || missing(p.dir) {
@@ -69,7 +69,7 @@ func TestAFrozenServerDoesNotOutliveAKilledProgram(t *testing.T) {
 	eventually(t, "the server ends", func() bool { return gone(p.pid) })
 }
 
-func TestAKeptClusterIsStartedAgainRightAfterItsProgramWasKilled(t *testing.T) {
+func TestPersistentClusterRestartsRightAfterItsProgramIsKilled(t *testing.T) {
 	t.Parallel()
 	dir := keptDir(t)
 	p := startParent(t, dir)
@@ -81,7 +81,7 @@ func TestAKeptClusterIsStartedAgainRightAfterItsProgramWasKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.cmd.Wait()
-	// At once: the predecessor's server may be in the middle of its shutdown.
+	// Start immediately, while the previous server may still be shutting down.
 	cluster := start(t, localpg.Options{Dir: dir})
 	if got := show(t, cluster, "SELECT n::text FROM kept"); got != "42" {
 		t.Errorf("read %q", got)

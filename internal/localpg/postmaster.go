@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// postmasterReady reads what pg_ctl reads: the eighth line of the pid file is the server's own
-// word.
+// postmasterReady reads the server's status from the eighth line of the pid file, as pg_ctl does.
 func postmasterReady(data string) bool {
 	content, err := os.ReadFile(filepath.Join(data, "postmaster.pid"))
 	if err != nil {
@@ -24,10 +23,10 @@ func postmasterReady(data string) bool {
 	return len(lines) >= 8 && strings.TrimSpace(lines[7]) == "ready"
 }
 
-// awaitPredecessor deals with the pid file of an earlier run. A living postmaster is one whose
-// program was killed a moment ago and which its supervisor is stopping, so it gets time. Otherwise
-// the file is stale; PostgreSQL sees that itself unless, say after a reboot, another process of the
-// user has that pid by chance: then it would refuse for ever.
+// awaitPredecessor handles the pid file of an earlier run. If that postmaster is alive, its program
+// has just been killed and its supervisor is stopping it, so wait. Otherwise remove the stale file.
+// PostgreSQL would refuse to start if another process of the same user had that pid, as can happen
+// after a reboot.
 func awaitPredecessor(ctx context.Context, data string) error {
 	ctx, cancel := context.WithTimeout(ctx, stopLimit)
 	defer cancel()
@@ -52,9 +51,9 @@ func awaitPredecessor(ctx context.Context, data string) error {
 	}
 }
 
-// servesData asks whether a process is the postmaster of a data directory: that is what it makes
-// its working directory. Only Linux tells; elsewhere any process that is called postgres counts,
-// which errs towards leaving it alone.
+// servesData reports whether a process is the postmaster of data, which would be its working
+// directory. Only Linux exposes that. Elsewhere any process named postgres counts, which errs on
+// the side of keeping the pid file.
 func servesData(ctx context.Context, pid int, data string) bool {
 	if err := syscall.Kill(pid, 0); errors.Is(err, syscall.ESRCH) {
 		return false
@@ -71,8 +70,8 @@ func servesData(ctx context.Context, pid int, data string) bool {
 	return err == nil && strings.Contains(string(out), "postgres")
 }
 
-// logTail shows what the server logged since an offset: its reasons for not starting are only
-// there.
+// logTail returns the end of the server's log since an offset. Only the log says why a start
+// failed.
 func logTail(path string, from int64) string {
 	file, err := os.Open(path)
 	if err != nil {
@@ -84,7 +83,7 @@ func logTail(path string, from int64) string {
 		from = info.Size() - most
 	}
 	text := make([]byte, most)
-	n, _ := file.ReadAt(text, from) // a short read is the usual case
+	n, _ := file.ReadAt(text, from) // a short read is expected
 	if n == 0 {
 		return ""
 	}

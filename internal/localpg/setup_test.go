@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// start runs a cluster for the length of a test.
+// start starts a cluster and stops it when the test ends.
 func start(t *testing.T, opts localpg.Options) *localpg.Cluster {
 	t.Helper()
 	cluster, err := localpg.Start(t.Context(), opts)
@@ -29,7 +29,7 @@ func start(t *testing.T, opts localpg.Options) *localpg.Cluster {
 	return cluster
 }
 
-// keptDir is a directory that the server's user can reach; t.TempDir is closed to everybody else.
+// keptDir returns a path that the server's user can access, unlike t.TempDir.
 func keptDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "localpg-test-")
@@ -72,7 +72,7 @@ func show(t *testing.T, cluster *localpg.Cluster, sql string) string {
 	return value
 }
 
-// eventually waits for a condition that another process brings about.
+// eventually waits up to 20 seconds for holds to return true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -87,7 +87,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// gone says that no process has the pid any more; a zombie still would.
+// gone reports whether no process has this pid, not even a zombie.
 func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
 func missing(path string) bool {

@@ -10,16 +10,16 @@ import (
 	"strings"
 )
 
-// superviseScript runs the server and stops it when standard input closes, which happens when the
-// program ends for whatever reason: the kernel closes the program's end of the pipe even after
-// SIGKILL. PR_SET_PDEATHSIG would be shorter, but it follows the thread that forked, not the
-// process, is dropped at a change of user, and is Linux only.
+// superviseScript runs the server and stops it when standard input closes. The kernel closes the
+// program's end of the pipe however the program ends, even by SIGKILL. PR_SET_PDEATHSIG would be
+// shorter, but it follows the forking thread instead of the process, is cleared by a change of
+// user, and exists only on Linux.
 //
-// The reader is a subshell, so that the script itself can wait for the server and exit with it.
-// Descriptor 3 is needed because a shell gives its background commands /dev/null as standard input.
-// SIGCONT is for a server that a test froze. The last lines tell the two ends apart by the reader's
-// status: 0 when the pipe closed, 143 when the server ended first; only then is nobody left who
-// could remove a temporary directory.
+// The reader is a subshell, so that the script can wait for the server and exit with it. It uses
+// descriptor 3, because a shell gives background commands /dev/null as standard input. SIGCONT
+// wakes a server that a test has frozen. The reader exits with 0 if the pipe closed, and with 143
+// if the server ended first. In the first case the program may be gone, so the script removes a
+// temporary directory.
 const superviseScript = `
 signal=$1 litter=$2
 shift 2
@@ -39,41 +39,41 @@ exit "$status"
 // server is one run of the postmaster under its supervisor.
 type server struct {
 	lifeline *os.File      // closing it stops the server
-	ended    chan struct{} // closed after the supervisor, and so the server, has gone
-	err      error         // how it ended; read only after ended
+	ended    chan struct{} // closed after the supervisor and the server have exited
+	err      error         // the exit error; read it only after ended is closed
 }
 
-// launch starts the server. Its output goes to the log file, since a pipe would block it when
-// nobody reads.
+// launch starts the server. Its output goes to the log file, because an unread pipe would block it.
 func launch(ctx context.Context, acct account, bin Binaries, l layout, port int, env []string) (*server, error) {
 	log, err := os.OpenFile(l.log, os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open server log: %w", err)
 	}
 	defer log.Close()
-	hear, lifeline, err := os.Pipe()
+	stdin, lifeline, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("open lifeline: %w", err)
 	}
-	defer hear.Close()
+	defer stdin.Close()
 
-	// A kept directory deserves an orderly shutdown; a temporary one only a quick end.
-	signal, litter := "INT", ""
+	// Shut down cleanly if the data is kept, and immediately if it is temporary.
+	signal, tempDir := "INT", ""
 	if l.temporary {
-		signal, litter = "QUIT", l.root
+		signal, tempDir = "QUIT", l.root
 	}
-	// The server must outlive the call: only Stop, Crash or the program's end may stop it.
-	// env sets variables for the server alone: what is preloaded into it need not suit a shell.
-	args := append([]string{"-c", superviseScript, "sh", signal, litter, "/usr/bin/env"}, env...)
+	// The server must outlive ctx: only Stop, Crash or the program's exit may stop it. Pass env
+	// through /usr/bin/env, because a library that is preloaded into the server may break the
+	// shell.
+	args := append([]string{"-c", superviseScript, "sh", signal, tempDir, "/usr/bin/env"}, env...)
 	cmd := acct.command(context.WithoutCancel(ctx), "/bin/sh", append(args,
 		filepath.Join(bin.Dir, "postgres"), "-D", l.data,
 		"-c", "port="+strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=")...)
-	// A session of its own: a Ctrl-C in the terminal goes to the whole process group, and would end
-	// the server before the program has stopped using it.
+	// Start a new session. Otherwise a Ctrl-C would reach the whole process group and stop the
+	// server while the program still uses it.
 	cmd.SysProcAttr.Setsid = true
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = hear, log, log
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, log, log
 	if err := cmd.Start(); err != nil {
-		_ = lifeline.Close() // nobody listens
+		_ = lifeline.Close() // it has no reader
 		return nil, fmt.Errorf("start server: %w", err)
 	}
 	s := &server{lifeline: lifeline, ended: make(chan struct{})}
@@ -83,12 +83,12 @@ func launch(ctx context.Context, acct account, bin Binaries, l layout, port int,
 
 func (s *server) wait(cmd *exec.Cmd) {
 	s.err = cmd.Wait()
-	_ = s.lifeline.Close() // closed already is closed
+	_ = s.lifeline.Close() // may already be closed
 	close(s.ended)
 }
 
-// readPid returns the process id of the postmaster that owns a data directory, or 0 when none
-// claims it.
+// readPid returns the postmaster's process id from the data directory's pid file, or 0 if there is
+// none.
 func readPid(data string) int {
 	content, err := os.ReadFile(filepath.Join(data, "postmaster.pid"))
 	if err != nil {

@@ -1,12 +1,11 @@
-// Package otlp sends the spans of a process to a collector, by OTLP over HTTP.
+// Package otlp exports a process's spans to a collector with OTLP over HTTP.
 //
-// It promises that a collector which is slow or gone never delays work and delays
-// a stop by [stopLimit] at most: spans wait in memory, and are dropped and counted
-// when there are too many.
+// A slow or missing collector never delays work, and delays shutdown by at most [stopLimit]. Spans
+// are buffered in memory, and are dropped and counted when there are too many.
 //
-// It does not read where to send from the environment: one endpoint, from the
-// configuration, turns it on. Headers, certificates and time-outs are those of the
-// standard variables OTEL_EXPORTER_OTLP_…, and so is OTEL_RESOURCE_ATTRIBUTES.
+// The endpoint comes only from the configuration, and setting it enables tracing. Headers,
+// certificates and timeouts come from the standard OTEL_EXPORTER_OTLP_* variables.
+// OTEL_RESOURCE_ATTRIBUTES applies too.
 package otlp
 
 import (
@@ -31,15 +30,15 @@ import (
 // stopLimit bounds the last export.
 const stopLimit = 3 * time.Second
 
-// Options says what is sent where.
+// Options configures [Start].
 type Options struct {
-	// Endpoint is the collector's URL; without a path, that of OTLP is added.
+	// Endpoint is the collector's URL. Its path defaults to /v1/traces.
 	Endpoint string
-	// OneIn run is kept: 1 is all of them.
+	// OneIn samples one run in this many. 1 samples all runs.
 	OneIn int
 	// Service, Version and Instance name this process.
 	Service, Version, Instance string
-	// Failed hears how many spans could not be sent.
+	// Failed is called with the number of spans in a failed export.
 	Failed func(spans int)
 	Logger *slog.Logger
 }
@@ -47,7 +46,7 @@ type Options struct {
 // Provider sends spans until it is stopped.
 type Provider struct{ provider *sdk.TracerProvider }
 
-// Start begins to send. The collector need not be there.
+// Start starts exporting. The collector need not be reachable.
 func Start(ctx context.Context, o Options) (*Provider, error) {
 	endpoint, err := url.Parse(o.Endpoint)
 	if err != nil {
@@ -60,7 +59,7 @@ func Start(ctx context.Context, o Options) (*Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare export of spans: %w", err)
 	}
-	// A process without attributes of the environment's has its own.
+	// Attributes from the environment override these defaults.
 	res, err := resource.New(ctx, resource.WithAttributes(
 		attribute.String("service.namespace", "leasehold"), attribute.String("service.name", o.Service),
 		attribute.String("service.version", o.Version), attribute.String("service.instance.id", o.Instance),
@@ -76,10 +75,10 @@ func Start(ctx context.Context, o Options) (*Provider, error) {
 	)}, nil
 }
 
-// Tracer makes the spans.
+// Tracer returns a tracer whose spans p exports.
 func (p *Provider) Tracer() *tracing.Tracer { return tracing.New(p.provider) }
 
-// Stop sends what waits, for a moment.
+// Stop flushes buffered spans, for at most [stopLimit].
 func (p *Provider) Stop(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(ctx, stopLimit)
 	defer stop()
@@ -89,9 +88,8 @@ func (p *Provider) Stop(ctx context.Context) error {
 	return nil
 }
 
-// byRun decides by the trace id alone: whoever works on a run decides the same
-// without having been told. The SDK's own ratio would compare bits that are not
-// random in a UUID, and keep none or all.
+// byRun samples by trace id alone, so all processes agree on a run without coordination. The SDK's
+// ratio sampler compares bits that are not random in a UUID, and would keep all runs or none.
 type byRun int
 
 func (n byRun) ShouldSample(p sdk.SamplingParameters) sdk.SamplingResult {
@@ -107,8 +105,8 @@ func (n byRun) ShouldSample(p sdk.SamplingParameters) sdk.SamplingResult {
 
 func (n byRun) Description() string { return fmt.Sprintf("one run in %d", int(n)) }
 
-// reporting tells of exports that failed, in our log. What it swallows would be
-// printed by a handler that is global to the process.
+// reporting logs and counts failed exports. It returns nil for them, because the SDK would pass the
+// error to a process-wide handler.
 type reporting struct {
 	sdk.SpanExporter
 

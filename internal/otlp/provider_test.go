@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What a healthy collector gets is in test/e2e/observability.
-func TestSpansThatACollectorDoesNotTakeAreCountedAndTold(t *testing.T) {
+// test/e2e/observability covers a healthy collector.
+func TestRejectedSpansAreCountedAndLogged(t *testing.T) {
 	t.Parallel()
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no", http.StatusBadRequest)

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
-// Each with a server process or several already there, as others have left them.
-func TestAPoolerIsFoundOutByWhatItDoes(t *testing.T) {
+// Each mode is tested with an empty pool, and with several idle server connections.
+func TestLentDetectsTransactionAndStatementPooling(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		settings []string
@@ -43,12 +43,11 @@ func TestAPoolerIsFoundOutByWhatItDoes(t *testing.T) {
 	}
 }
 
-// leaveServers has a pooler open several server connections at once, where it may,
-// and lets go of them.
+// leaveServers makes the pooler open several server connections, if it can, and leaves them idle.
 func leaveServers(t *testing.T, dsn string) {
 	t.Helper()
 	for range 4 {
-		ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond) // there may be one server only
+		ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond) // the pool may have only one server connection
 		defer stop()
 		conn, err := pgx.Connect(ctx, dsn)
 		if err != nil {

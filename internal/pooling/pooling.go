@@ -1,11 +1,9 @@
-// Package pooling finds out what stands between a client and PostgreSQL: whether a
-// connection has a server process of its own, or is lent one for each transaction
-// (PgBouncer and others in transaction or statement mode). It asks no product for
-// its name: two connections that one server process has served at the same time are
-// proof for any of them.
+// Package pooling detects a connection pooler in transaction or statement mode, such as PgBouncer.
+// Detection is independent of the product: it looks for a backend that serves two open connections,
+// or a connection that changes backends.
 //
-// What a session keeps is lost through such a pooler, or met by strangers: prepared
-// statements, LISTEN, advisory locks of the session, SET.
+// Such a pooler loses session state or passes it to other clients. This affects prepared
+// statements, LISTEN, session advisory locks and SET.
 package pooling
 
 import (
@@ -15,21 +13,20 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// rounds is how often two connections are compared. A pooler that lends the server
-// process which became free last is found out in the first; one that takes turns
-// over a handful, or is used by others meanwhile, a few later.
+// rounds is the number of times that two connections are compared. A pooler that reuses the most
+// recently freed backend is detected in the first round. One that rotates through its backends, or
+// has other clients, takes a few more.
 const rounds = 8
 
-// Lent reports whether conn is lent server processes for single transactions. A
-// connection that leads to PostgreSQL itself costs one short query. For another, dial
-// opens a second one to the same place, which is closed again.
+// Lent reports whether conn shares backends with other connections between transactions. A direct
+// connection costs one short query. Otherwise Lent opens a second connection with dial, and closes
+// it afterwards.
 //
-// A false beside a pooler means only that nothing was noticed, for example in session
-// mode.
+// A false result does not rule out a pooler, such as one in session mode.
 func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.Conn, error)) (bool, error) {
 	first, err := server(ctx, conn)
 	if err != nil || first == conn.PgConn().PID() {
-		return false, err // PostgreSQL names the process at login; a pooler has to invent a name
+		return false, err // PostgreSQL sends its real pid at login; a pooler has to invent one
 	}
 	other, err := dial(ctx)
 	if err != nil {
@@ -41,7 +38,8 @@ func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.
 		if err != nil || mine != first {
 			return err == nil, err
 		}
-		// Once, then twice, so that no rhythm of a pooler's keeps the two apart.
+		// Alternate between one and two queries, so that a round-robin pooler cannot keep the
+		// connections apart.
 		for range 1 + round%2 {
 			theirs, err := server(ctx, other)
 			if err != nil || theirs == mine {
@@ -55,8 +53,8 @@ func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.
 // -- name: ServerProcess
 const serverSQL = `SELECT pg_backend_pid()`
 
-// server names the process that serves one transaction of conn. Nothing is prepared
-// for it: that may be what does not work.
+// server returns the pid of the backend that serves one transaction of conn. It avoids prepared
+// statements, which may not work through a pooler.
 func server(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
 	if err := conn.QueryRow(ctx, serverSQL, pgx.QueryExecModeExec).Scan(&pid); err != nil {
 		return 0, fmt.Errorf("read backend pid: %w", err)

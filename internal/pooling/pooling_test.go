@@ -33,7 +33,7 @@ func lent(t *testing.T, dsn string) (bool, int) {
 	return got, dialled
 }
 
-func TestPostgreSQLItselfLendsNothing(t *testing.T) {
+func TestLentIsFalseForADirectConnection(t *testing.T) {
 	t.Parallel()
 	if got, dialled := lent(t, pgtest.New(t).DSN("worker")); got || dialled != 0 {
 		t.Errorf("lent: %v, after %d more connections", got, dialled)

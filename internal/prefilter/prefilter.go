@@ -1,14 +1,12 @@
-// Package prefilter has workers ask the queue one after another, by a token in Redis.
+// Package prefilter uses a Redis lock to reduce concurrent queue polling.
 //
-// It saves questions and promises nothing. Redis may be stopped, emptied, restored from
-// a copy, or may answer whatever it likes: a run is taken under the database's lease
-// only, and a worker that has been held back for a poll interval asks all the same. So
-// the worst that a Redis can do is to make each worker as slow as one that hears no
-// hints (all refused), or to save nothing (all let through).
+// It is only an optimization. Redis may be stopped, flushed, restored or wrong without affecting
+// safety, because a run still needs its database lease. A worker that is denied the lock for a
+// whole poll interval polls anyway. At worst, workers are as slow as without notifications (lock
+// always denied), or no poll is saved (lock always granted).
 //
-// A turn is a key that holds a random token and dies by itself. Its worker renews and
-// gives it back only while it still holds that token: see the specification's section
-// on Redis locks, and "Distributed Locks with Redis" in Redis's documentation.
+// The lock is a key with a random token and a TTL. A worker renews or releases it only while the
+// key still holds its token. See "Distributed Locks with Redis" in the Redis documentation.
 package prefilter
 
 import (
@@ -29,33 +27,32 @@ import (
 	"github.com/leasehold/leasehold/pkg/worker"
 )
 
-// Policies for a Redis that does not answer.
+// Policies for when Redis is unavailable.
 const (
-	Acquire = "acquire" // ask the queue as though there were no prefilter
-	Wait    = "wait"    // leave it to the next poll interval
+	Acquire = "acquire" // poll the queue as if there were no prefilter
+	Wait    = "wait"    // wait for the next poll interval
 )
 
-// Config says where the token is.
+// Config configures a [Filter].
 type Config struct {
-	URL       string // of redis, rediss or unix
+	URL       string // scheme redis, rediss or unix
 	KeyPrefix string
-	// Workflows and Queues tell workers apart that take different runs: those are no
-	// contention.
+	// Workflows and Queues select the lock. Workers that take different runs do not contend.
 	Workflows, Queues []string
-	TTL               time.Duration // of a turn whose worker has died
-	Timeout           time.Duration // of one call
+	TTL               time.Duration // lifetime of the lock after its worker dies
+	Timeout           time.Duration // limit for one Redis call
 	WhenUnavailable   string        // Acquire or Wait
 	Hooks             Hooks
 	Logger            *slog.Logger
 }
 
-// Hooks hear what happens; each may be nil.
+// Hooks are callbacks for metrics. Any of them may be nil.
 type Hooks struct {
-	// Asked: one attempt to enter ended with "taken", "busy", "drained" or "unavailable".
+	// Asked is called after each lock attempt, with "taken", "busy", "drained" or "unavailable".
 	Asked func(outcome string, took time.Duration)
-	// Overruled: a worker asked the queue without a turn.
+	// Overruled is called when a worker polls the queue without the lock.
 	Overruled func()
-	// Lost: a turn was not its worker's any more when it was renewed or given back.
+	// Lost is called when a renewal or release finds that the worker no longer holds the lock.
 	Lost func()
 }
 
@@ -69,15 +66,16 @@ type Filter struct {
 	down bool // guarded by mu: the last call failed
 }
 
-// rest is how long the news lasts that the queue has been drained: as long as one hint
-// takes to wake everybody.
-const rest = 10 * time.Millisecond
+// drainedTTL is how long the key marks the queue as empty. It covers the time that one notification
+// takes to wake all workers.
+const drainedTTL = 10 * time.Millisecond
 
-// drained is what the key holds then; no token is that short.
+// drained is the key's value while the queue is marked empty. Tokens are longer, so it cannot match
+// one.
 const drained = "drained"
 
-// The token is compared where it is changed, in one step: between a look and a change
-// it may have died, and be another's.
+// The scripts compare and change the token atomically. Between two commands, the lock could expire
+// and pass to another worker.
 var (
 	renewScript = redis.NewScript(`
 if redis.call('GET', KEYS[1]) == ARGV[1] then
@@ -96,16 +94,15 @@ end
 return 1`)
 )
 
-// New returns a filter. It does not connect: a Redis that is down is no reason not to
-// start.
+// New returns a filter. It does not connect, so a worker can start while Redis is down.
 func New(cfg Config) (*Filter, error) {
 	o, err := redis.ParseURL(cfg.URL)
 	if err != nil {
-		return nil, errors.New("worker.prefilter.url: must be a URL of redis, rediss or unix") // the reason may show the password
+		return nil, errors.New("worker.prefilter.url: must be a URL of redis, rediss or unix") // the cause may contain the password
 	}
 	o.DialTimeout, o.ReadTimeout, o.WriteTimeout, o.PoolTimeout = cfg.Timeout, cfg.Timeout, cfg.Timeout, cfg.Timeout
 	o.ContextTimeoutEnabled = true
-	o.MaxRetries = -1 // an answer that comes late is worth nothing
+	o.MaxRetries = -1 // a late response is useless
 	o.DisableIdentity = true
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -131,7 +128,7 @@ func (f *Filter) Enter(ctx context.Context) (worker.Turn, func(bool)) {
 	token := rand.Text()
 	outcome, err := f.enter(ctx, token)
 	f.cfg.Hooks.asked(outcome, time.Since(began))
-	f.tell(ctx, err)
+	f.logAvailability(ctx, err)
 	switch outcome {
 	case "taken":
 		return worker.TurnTaken, f.hold(ctx, token)
@@ -140,7 +137,7 @@ func (f *Filter) Enter(ctx context.Context) (worker.Turn, func(bool)) {
 	case "busy":
 		return worker.TurnBusy, nil
 	}
-	// Perhaps it was set, and only the answer is missing: it dies by itself.
+	// The lock may have been set although the response was lost. It then expires by itself.
 	if f.cfg.WhenUnavailable == Wait {
 		return worker.TurnDrained, nil
 	}
@@ -159,7 +156,7 @@ func (f *Filter) enter(ctx context.Context, token string) (outcome string, err e
 	}
 	held, err := f.client.Get(ctx, f.key).Result()
 	switch {
-	case errors.Is(err, redis.Nil): // it has ended meanwhile
+	case errors.Is(err, redis.Nil): // released in the meantime
 		return "busy", nil
 	case err != nil:
 		return "unavailable", fmt.Errorf("look whose turn it is: %w", err)
@@ -169,7 +166,7 @@ func (f *Filter) enter(ctx context.Context, token string) (outcome string, err e
 	return "busy", nil
 }
 
-// hold renews a turn until the returned function gives it back.
+// hold renews the lock until the returned function releases it.
 func (f *Filter) hold(ctx context.Context, token string) func(bool) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var work sync.WaitGroup
@@ -193,7 +190,7 @@ func (f *Filter) hold(ctx context.Context, token string) func(bool) {
 		work.Wait()
 		lasts := time.Duration(0)
 		if empty {
-			lasts = rest
+			lasts = drainedTTL
 		}
 		if held, err := f.run(context.WithoutCancel(ctx), releaseScript, token, lasts); err == nil && !held {
 			f.cfg.Hooks.lost()
@@ -201,12 +198,12 @@ func (f *Filter) hold(ctx context.Context, token string) func(bool) {
 	}
 }
 
-// run runs a script on the token and reports whether it was still there.
+// run runs a script and reports whether the key still held the token.
 func (f *Filter) run(ctx context.Context, script *redis.Script, token string, d time.Duration) (bool, error) {
 	ctx, stop := context.WithTimeout(ctx, 2*f.cfg.Timeout)
 	defer stop()
 	n, err := script.Run(ctx, f.client, []string{f.key}, token, d.Milliseconds()).Int()
-	f.tell(ctx, err)
+	f.logAvailability(ctx, err)
 	return n == 1, err
 }
 
@@ -217,8 +214,8 @@ func (f *Filter) Overruled() {
 	}
 }
 
-// tell logs when Redis goes and when it comes back.
-func (f *Filter) tell(ctx context.Context, err error) {
+// logAvailability logs when Redis becomes unavailable and when it recovers.
+func (f *Filter) logAvailability(ctx context.Context, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}

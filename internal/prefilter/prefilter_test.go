@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/worker"
 )
 
-func TestAURLThatIsNoneIsRefusedWithoutShowingIt(t *testing.T) {
+func TestNewRejectsAnInvalidURLWithoutPrintingIt(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{"http://host", "redis://:secret@host:port", "", "secret"} {
 		_, err := prefilter.New(prefilter.Config{URL: url})

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestOneHasTheTurnAndTheNextHearsWhatCameOfIt(t *testing.T) {
+func TestLockIsExclusivePerQueueUntilReleased(t *testing.T) {
 	t.Parallel()
 	r := startRedis(t)
 	a, _ := filter(t, r.url(), nil)
@@ -42,7 +42,7 @@ func TestOneHasTheTurnAndTheNextHearsWhatCameOfIt(t *testing.T) {
 		t.Errorf("after it was given back, the second got %v", turn)
 	}
 	done(true)
-	// The news is short-lived; it may be over before it is asked for.
+	// The drained marker is too short-lived to assert on, so only wait for it to expire.
 	until(t, "a turn can be had again", func() bool {
 		turn, done := a.Enter(t.Context())
 		if turn == worker.TurnTaken {
@@ -52,7 +52,7 @@ func TestOneHasTheTurnAndTheNextHearsWhatCameOfIt(t *testing.T) {
 	})
 }
 
-func TestALivingWorkerKeepsItsTurnAndADeadOnesEnds(t *testing.T) {
+func TestLockIsRenewedWhileHeldAndExpiresAfterACrash(t *testing.T) {
 	t.Parallel()
 	r := startRedis(t)
 	const ttl = 600 * time.Millisecond
@@ -91,7 +91,7 @@ func TestALivingWorkerKeepsItsTurnAndADeadOnesEnds(t *testing.T) {
 	})
 }
 
-// keyOf is the key of the filters' turn.
+// keyOf returns the Redis key of the filters' lock.
 func keyOf(t *testing.T, r *redisServer) string {
 	t.Helper()
 	f, _ := filter(t, r.url(), nil)
@@ -107,9 +107,9 @@ func keyOf(t *testing.T, r *redisServer) string {
 	return key
 }
 
-// Redis forgot the token, and gave the turn to another: the first must neither renew
-// nor end what is the other's.
-func TestATurnIsGivenBackOnlyByWhoHoldsIt(t *testing.T) {
+// Redis loses the token and grants the lock to a second worker. The first must not renew or release
+// it.
+func TestOnlyTheHolderCanReleaseTheLock(t *testing.T) {
 	t.Parallel()
 	r := startRedis(t)
 	key := keyOf(t, r)
@@ -136,7 +136,7 @@ func TestATurnIsGivenBackOnlyByWhoHoldsIt(t *testing.T) {
 	}
 }
 
-func TestWithoutRedisAWorkerDoesWhatThePolicySays(t *testing.T) {
+func TestRedisOutageFollowsThePolicyAndRecovers(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]worker.Turn{prefilter.Acquire: worker.TurnTaken, prefilter.Wait: worker.TurnDrained} {
 		r := startRedis(t)
@@ -171,7 +171,7 @@ func TestWithoutRedisAWorkerDoesWhatThePolicySays(t *testing.T) {
 	}
 }
 
-// fleet is workers on one database, each with a prefilter of its own.
+// fleet is a set of workers on one database, each with its own prefilter.
 type fleet struct {
 	t        *testing.T
 	db       *pgtest.DB
@@ -267,7 +267,7 @@ func (f *fleet) work(n int, during func()) (took time.Duration) {
 	return took
 }
 
-// sum is what all filters of the fleet heard of something.
+// sum adds up one hook count over all filters.
 func (f *fleet) sum(what string) (n int) {
 	for _, c := range f.heard {
 		n += c.get(what)
@@ -275,10 +275,10 @@ func (f *fleet) sum(what string) (n int) {
 	return n
 }
 
-func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
+func TestFaultyRedisNeitherDuplicatesNorStallsRuns(t *testing.T) {
 	t.Parallel()
 	const runs = 60
-	t.Run("an honest one", func(t *testing.T) {
+	t.Run("healthy", func(t *testing.T) {
 		t.Parallel()
 		f := newFleet(t, 3, startRedis(t).url())
 		f.work(runs, nil)
@@ -286,7 +286,7 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 			t.Errorf("it was not used: %d taken, %d unavailable", f.sum("taken"), f.sum("unavailable"))
 		}
 	})
-	t.Run("one that is stopped", func(t *testing.T) {
+	t.Run("stopped", func(t *testing.T) {
 		t.Parallel()
 		r := startRedis(t)
 		f := newFleet(t, 3, r.url())
@@ -294,7 +294,7 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 		f.work(runs, r.stop)
 		f.work(runs, func() { r.start() })
 	})
-	t.Run("one that forgets", func(t *testing.T) {
+	t.Run("flushed", func(t *testing.T) {
 		t.Parallel()
 		r := startRedis(t)
 		f := newFleet(t, 3, r.url())
@@ -304,9 +304,9 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 			}
 		})
 	})
-	t.Run("one that gives everybody the turn", func(t *testing.T) {
+	t.Run("always grants the lock", func(t *testing.T) {
 		t.Parallel()
-		f := newFleet(t, 3, liar(t, func(c []string) string {
+		f := newFleet(t, 3, fakeRedis(t, func(c []string) string {
 			if strings.EqualFold(c[0], "SET") {
 				return "+OK\r\n"
 			}
@@ -317,10 +317,10 @@ func TestNoRedisMakesARunTwiceOrHoldsItBackForLong(t *testing.T) {
 			t.Error("no worker acquired the lock, so the case was not exercised")
 		}
 	})
-	for name, held := range map[string]string{"one that gives nobody the turn": "somebody", "one that says there is nothing": "drained"} {
+	for name, held := range map[string]string{"never grants the lock": "somebody", "always reports drained": "drained"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, 3, liar(t, func(c []string) string {
+			f := newFleet(t, 3, fakeRedis(t, func(c []string) string {
 				switch strings.ToUpper(c[0]) {
 				case "SET":
 					return "$-1\r\n"

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { pgtest.Main(m) }
 // patience bounds every wait.
 const patience = time.Minute
 
-// redisServer is a real redis-server of one test.
+// redisServer is a redis-server process for one test.
 type redisServer struct {
 	t    *testing.T
 	addr string
@@ -58,7 +58,7 @@ func (r *redisServer) start() {
 	until(r.t, "redis answers", func() bool { return r.command("PING") == "PONG" })
 }
 
-// stop kills it; what it knew is gone.
+// stop kills the server, which loses its data.
 func (r *redisServer) stop() {
 	if r.cmd == nil {
 		return
@@ -68,8 +68,7 @@ func (r *redisServer) stop() {
 	r.cmd = nil
 }
 
-// command says something to it in its inline form and returns the first line of the
-// answer.
+// command sends an inline command and returns the first line of the reply.
 func (r *redisServer) command(text string) string {
 	c, err := net.DialTimeout("tcp", r.addr, time.Second)
 	if err != nil {
@@ -101,9 +100,9 @@ func until(t *testing.T, what string, met func() bool) {
 	}
 }
 
-// liar speaks the protocol and means nothing by it: it answers every command with
-// what say returns.
-func liar(t *testing.T, say func(command []string) string) string {
+// fakeRedis serves the Redis protocol and replies to each command with the result of say. It
+// returns its URL.
+func fakeRedis(t *testing.T, say func(command []string) string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -121,7 +120,7 @@ func liar(t *testing.T, say func(command []string) string) string {
 				defer c.Close()
 				stop := make(chan struct{})
 				defer close(stop)
-				work.Go(func() { // ends with the test, whoever is still connected
+				work.Go(func() { // close open connections when the test ends
 					select {
 					case <-stop:
 					case <-t.Context().Done():
@@ -180,7 +179,7 @@ func readCommand(b *bufio.Reader) ([]string, error) {
 
 func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 
-// counts has what a filter's hooks heard.
+// counts records the calls of a filter's hooks.
 type counts struct {
 	mu sync.Mutex
 	of map[string]int
@@ -198,7 +197,7 @@ func (c *counts) get(what string) int {
 	return c.of[what]
 }
 
-// filter makes one; change may be nil.
+// filter creates a filter with counting hooks. change may be nil.
 func filter(t *testing.T, url string, change func(*prefilter.Config)) (*prefilter.Filter, *counts) {
 	t.Helper()
 	heard := &counts{of: map[string]int{}}

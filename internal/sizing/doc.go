@@ -1,13 +1,10 @@
-// Package sizing computes settings and numbers of processes from what was measured
-// and what is wanted: how slow the database is at its worst, for how long a process
-// may be paused, how soon work must go on after a worker has died.
+// Package sizing computes timeouts and process counts from a workload. Its inputs include the
+// database's worst latency, the longest process pause and the required takeover time.
 //
-// It promises that what it proposes is a legal configuration, that a lease rides out
-// the given pause together with the given number of renewals that failed, and that
-// a run whose worker has died is taken over within the given time. It refuses what
-// cannot be had together and says which time would do.
+// Every result is a valid configuration. A lease survives the given pause plus the given number of
+// failed renewals, and a dead worker's runs are taken over within the given time. If the
+// requirements conflict, the error gives the shortest feasible takeover time.
 //
-// It does not measure anything, and it does not know how fast a database is: the
-// load that it computes is to be compared with what `make bench` says about a
-// machine like yours (docs/operations/scaling.md).
+// The package measures nothing. Compare the computed load with the results of `make bench` on
+// similar hardware (docs/operations/scaling.md).
 package sizing

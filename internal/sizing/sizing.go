@@ -8,32 +8,32 @@ import (
 	"time"
 )
 
-// Load is what is given. Durations are wall-clock times.
+// Load is the input of [Compute]. Durations are wall-clock times.
 type Load struct {
 	// DatabaseP99 is the 99th percentile of one protected call as a worker sees it,
 	// network and commit included.
 	DatabaseP99 time.Duration
-	// Pause is the longest time for which a worker's process or machine stands still
-	// without being dead: garbage collection, CPU throttling, a migrated VM.
+	// Pause is the longest stall of a live worker, such as from garbage collection, CPU throttling
+	// or VM migration.
 	Pause time.Duration
-	// Takeover is how long after a worker's death another must have taken up its
+	// Takeover is the longest acceptable time from a worker's death until another continues its
 	// runs.
 	Takeover time.Duration
-	// Missed is how many renewals in a row may fail, beside the pause, before a
-	// worker gives up its runs although it is well.
+	// Missed is the number of consecutive renewals that may fail, in addition to the pause, before
+	// a healthy worker abandons its runs.
 	Missed int
-	// Runs is how many are executed at the same moment; parked ones do not count.
+	// Runs is the number of concurrently executing runs, excluding parked ones.
 	Runs int
-	// Slots is how many of them one worker executes.
+	// Slots is the number of concurrent runs per worker.
 	Slots int
-	// Operations is how many tool calls begin each second, at the busiest time.
+	// Operations is the peak number of tool calls per second.
 	Operations float64
 	// ToolLatency is the mean duration of a tool call, and ToolTimeout the longest
 	// timeout of any tool.
 	ToolLatency, ToolTimeout time.Duration
-	// InFlight is how many calls one dispatcher has in flight at most.
+	// InFlight is the maximum number of concurrent calls per dispatcher.
 	InFlight int
-	// Connections is how many connections the pool of each process may hold.
+	// Connections is the size of each process's connection pool.
 	Connections int
 }
 
@@ -47,34 +47,33 @@ func Default() Load {
 	}
 }
 
-// Plan is what follows from a Load.
+// Plan is the result of [Compute].
 type Plan struct {
 	Settings Settings `json:"settings"`
 
 	Workers     int `json:"workers"`
 	Dispatchers int `json:"dispatchers"`
 	Reconcilers int `json:"reconcilers"`
-	// Connections is how many the database must allow, over all processes.
+	// Connections is the total number of connections that the database must allow.
 	Connections int `json:"connections"`
-	// InFlight is how many tool calls are in flight on average at the busiest time.
+	// InFlight is the mean number of concurrent tool calls at peak load.
 	InFlight float64 `json:"calls_in_flight"`
-	// Renewals is how many leases are renewed each second at most; a write of a run
-	// renews its lease too, so busy runs need fewer.
+	// Renewals is the maximum number of lease renewals per second. Busy runs need fewer, because a
+	// write also renews the lease.
 	Renewals float64 `json:"renewals_per_second"`
-	// RenewalBytes is the write-ahead log of these, each second.
+	// RenewalBytes is the WAL that renewals write per second.
 	RenewalBytes float64 `json:"renewal_wal_bytes_per_second"`
 }
 
-// Settings are values of the configuration; see there for what each means.
+// Settings holds configuration values. The configuration reference describes them.
 type Settings struct {
 	LeaseTTL, HeartbeatInterval, HeartbeatTimeout, TrustMargin time.Duration
 	SendMargin                                                 time.Duration
-	// ClaimTTL and DrainTimeout are the dispatcher's and the reconciler's.
+	// ClaimTTL and DrainTimeout apply to both the dispatcher and the reconciler.
 	ClaimTTL, DrainTimeout time.Duration
 }
 
-// MarshalJSON writes the keys of the configuration with their values as they stand
-// in its file.
+// MarshalJSON encodes the settings with the keys and value format of the configuration file.
 func (s Settings) MarshalJSON() ([]byte, error) {
 	values := make(map[string]string)
 	for _, x := range s.List() {
@@ -90,7 +89,7 @@ type Setting struct {
 	Why   string
 }
 
-// List names each key once, in the order of the configuration's documentation.
+// List returns the settings in the order of the configuration reference.
 func (s Settings) List() []Setting {
 	return []Setting{
 		{"worker.lease_ttl", s.LeaseTTL, "takeover, less the time to notice and to take up"},
@@ -106,21 +105,20 @@ func (s Settings) List() []Setting {
 }
 
 const (
-	// sweep is how long it takes at most until a reconciler looks for leases that
-	// ran out: its interval, by default.
+	// sweep is the reconciler's default interval between scans for expired leases.
 	sweep = 2 * time.Second
-	// renewalBytes is the log of one renewal in a batch, at most.
+	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
-	// beside are connections of a process outside its pool: renewals, confirmations
-	// and two that listen.
-	beside = 4
-	// calls is how many times the p99 a call is given before it counts as failed: it
-	// may wait for a connection and be repeated.
-	calls = 10
+	// extraConns counts a process's connections outside its pool: one for renewals, one for
+	// confirmations and two for LISTEN.
+	extraConns = 4
+	// timeoutFactor is a call's timeout as a multiple of the p99. The call may wait for a
+	// connection and be retried.
+	timeoutFactor = 10
 )
 
-// Compute derives a plan. Its error names the field that is out of range, or what
-// cannot be had together.
+// Compute derives a plan. The error names the field that is out of range, or the conflicting
+// requirements.
 func Compute(l Load) (Plan, error) {
 	if err := l.check(); err != nil {
 		return Plan{}, err
@@ -131,32 +129,32 @@ func Compute(l Load) (Plan, error) {
 	}
 	claims(l, &s)
 	p := Plan{Settings: s, Reconcilers: 2}
-	// One more than needed: the loss of one must not be the loss of capacity.
+	// Add a spare, so that losing one worker leaves enough capacity.
 	p.Workers = ceil(float64(l.Runs)/float64(l.Slots)) + 1
 	p.InFlight = l.Operations * l.ToolLatency.Seconds() // Little's law
-	// Twice the mean, so that a slow minute does not become a queue.
+	// Allow for twice the mean, so that a slow minute does not build a backlog.
 	p.Dispatchers = max(1, ceil(2*p.InFlight/float64(l.InFlight))) + 1
-	p.Connections = (p.Workers + p.Dispatchers + p.Reconcilers) * (l.Connections + beside)
+	p.Connections = (p.Workers + p.Dispatchers + p.Reconcilers) * (l.Connections + extraConns)
 	p.Renewals = float64(l.Runs) / s.HeartbeatInterval.Seconds()
 	p.RenewalBytes = p.Renewals * renewalBytes
 	return p, nil
 }
 
-// leases computes the worker's times. The worst that a lease must outlive: it was
-// renewed, then Missed renewals failed, then the process stood still just before
-// the next one, which then takes as long as it may.
+// leases computes the worker's timing. A lease must survive this worst case: after a renewal,
+// Missed renewals fail, the process pauses just before the next one, and that one takes its full
+// timeout.
 func leases(l Load) (Settings, error) {
 	var s Settings
-	s.HeartbeatTimeout = up(max(calls*l.DatabaseP99, 100*time.Millisecond))
-	s.TrustMargin = up(max(calls*l.DatabaseP99, 500*time.Millisecond))
-	// After a death: the lease runs out, a sweep finds it, and somebody acquires the
+	s.HeartbeatTimeout = up(max(timeoutFactor*l.DatabaseP99, 100*time.Millisecond))
+	s.TrustMargin = up(max(timeoutFactor*l.DatabaseP99, 500*time.Millisecond))
+	// After a worker dies, its lease expires and a sweep finds it. Another worker then acquires the
 	// run, reads it and writes.
 	found := sweep + 4*l.DatabaseP99
 	renewals := time.Duration(l.Missed + 1)
 	room := func(ttl time.Duration) time.Duration {
 		return (ttl - l.Pause - s.HeartbeatTimeout - s.TrustMargin) / renewals
 	}
-	least := 2 * s.HeartbeatTimeout // a renewal is judged well before the next is due
+	least := 2 * s.HeartbeatTimeout // a renewal must time out well before the next is due
 	s.LeaseTTL = down(l.Takeover - found)
 	s.HeartbeatInterval = down(min(room(s.LeaseTTL), s.LeaseTTL/3, 10*time.Second))
 	if s.HeartbeatInterval < least {
@@ -168,10 +166,10 @@ func leases(l Load) (Settings, error) {
 	return s, nil
 }
 
-// claims computes the dispatcher's times: a request must be over, and its answer
-// stored, before its claim is.
+// claims computes the dispatcher's timing. A request must finish, and its response be stored,
+// before its claim expires.
 func claims(l Load, s *Settings) {
-	s.SendMargin = up(max(2*calls*l.DatabaseP99, time.Second))
+	s.SendMargin = up(max(2*timeoutFactor*l.DatabaseP99, time.Second))
 	s.ClaimTTL = up(l.ToolTimeout + 2*s.SendMargin)
 	s.DrainTimeout = up(l.ToolTimeout + s.SendMargin)
 }

@@ -35,7 +35,7 @@ func loads() *rapid.Generator[sizing.Load] {
 	})
 }
 
-func TestWhatIsProposedIsALegalConfigurationThatKeepsItsPromises(t *testing.T) {
+func TestPlanIsAValidConfigurationThatMeetsTheRequirements(t *testing.T) {
 	t.Parallel()
 	planned := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -75,7 +75,7 @@ func TestWhatIsProposedIsALegalConfigurationThatKeepsItsPromises(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeHadTogetherIsRefusedWithWhatCan(t *testing.T) {
+func TestInfeasibleTakeoverErrorSuggestsAFeasibleOne(t *testing.T) {
 	t.Parallel()
 	l := sizing.Default()
 	l.Takeover = 3 * time.Second
@@ -93,7 +93,7 @@ func TestWhatCannotBeHadTogetherIsRefusedWithWhatCan(t *testing.T) {
 	}
 }
 
-func TestEachValueOutOfRangeIsRefusedByItsName(t *testing.T) {
+func TestComputeNamesTheValueThatIsOutOfRange(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(l *sizing.Load){
 		"database-p99": func(l *sizing.Load) { l.DatabaseP99 = 0 },

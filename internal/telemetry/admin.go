@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// maxBody is for bodies that no request here needs.
+	// maxBody is small, because no request here needs a body.
 	maxBody         = 1 << 10
 	shutdownTimeout = 2 * time.Second
-	// profileTimeout lets a CPU profile of a minute be taken.
+	// profileTimeout allows a one-minute CPU profile.
 	profileTimeout = 90 * time.Second
 )
 
-// AdminOptions says what an admin server shows.
+// AdminOptions configures [ListenAdmin].
 type AdminOptions struct {
 	Address  string
 	Health   *Health
@@ -31,7 +31,7 @@ type AdminOptions struct {
 	Logger   *slog.Logger
 }
 
-// ListenAdmin takes the port; Run answers on it.
+// ListenAdmin binds the port. Call Run on the result to serve probes and metrics.
 func ListenAdmin(ctx context.Context, o AdminOptions) (*httpserver.Server, error) {
 	s, err := httpserver.Listen(ctx, httpserver.Options{
 		Name: "probes and metrics (http.listen)", Address: o.Address, ShutdownTimeout: shutdownTimeout, Logger: o.Logger,
@@ -39,15 +39,15 @@ func ListenAdmin(ctx context.Context, o AdminOptions) (*httpserver.Server, error
 	if err != nil {
 		return nil, err
 	}
-	s.HTTP.Handler = guarded(http.MaxBytesHandler(routes(o, httpserver.IsLoopback(s.Address())), maxBody))
+	s.HTTP.Handler = withSecurityHeaders(http.MaxBytesHandler(routes(o, httpserver.IsLoopback(s.Address())), maxBody))
 	if o.Pprof {
 		s.HTTP.WriteTimeout = profileTimeout
 	}
 	return s, nil
 }
 
-// guarded says that no browser should make anything of what is answered here.
-func guarded(next http.Handler) http.Handler {
+// withSecurityHeaders stops browsers from caching, sniffing, framing or executing responses.
+func withSecurityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Cache-Control", "no-store")
@@ -57,10 +57,9 @@ func guarded(next http.Handler) http.Handler {
 	})
 }
 
-// local answers only what was addressed to this machine by a name of its own. A site
-// can have its name resolve to 127.0.0.1, and would read profiles through the
-// browser of whoever looks at it.
-func local(next http.HandlerFunc) http.HandlerFunc {
+// loopbackHostOnly rejects requests whose Host is not a loopback name. This stops DNS rebinding: a
+// site could resolve its name to 127.0.0.1 and read profiles through a visitor's browser.
+func loopbackHostOnly(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !httpserver.IsLoopback(r.Host) {
 			http.Error(w, "profiles are at 127.0.0.1 and localhost only", http.StatusMisdirectedRequest)
@@ -73,14 +72,14 @@ func local(next http.HandlerFunc) http.HandlerFunc {
 func routes(o AdminOptions, loopback bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, o.Health.Live())
+		writeReport(w, o.Health.Live())
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		answer(w, o.Health.Ready(r.Context()))
+		writeReport(w, o.Health.Ready(r.Context()))
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(o.Gatherer, promhttp.HandlerOpts{
 		EnableOpenMetrics: true,
-		// One collector in trouble must not hide all others.
+		// A failing collector must not hide the other metrics.
 		ErrorHandling:       promhttp.ContinueOnError,
 		ErrorLog:            slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn),
 		MaxRequestsInFlight: 4,
@@ -89,7 +88,7 @@ func routes(o AdminOptions, loopback bool) http.Handler {
 	if o.Pprof {
 		profile := func(path string, h http.HandlerFunc) {
 			if loopback {
-				h = local(h)
+				h = loopbackHostOnly(h)
 			}
 			mux.HandleFunc("GET /debug/pprof/"+path, h)
 		}
@@ -97,17 +96,17 @@ func routes(o AdminOptions, loopback bool) http.Handler {
 		profile("profile", pprof.Profile)
 		profile("symbol", pprof.Symbol)
 		profile("trace", pprof.Trace)
-		// No profile needs it, and a secret may have been given by --set.
+		// The command line may contain a secret from --set, and no profile needs it.
 		profile("cmdline", http.NotFound)
 	}
 	return mux
 }
 
-func answer(w http.ResponseWriter, r Report) {
+func writeReport(w http.ResponseWriter, r Report) {
 	w.Header().Set("Content-Type", "application/json")
 	if !r.OK {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	// Nothing to do about a prober that has gone.
+	// Ignore a write error from a client that has disconnected.
 	_ = json.NewEncoder(w).Encode(r)
 }

@@ -69,7 +69,7 @@ func do(t *testing.T, method, url string, header http.Header) (int, string, http
 	return resp.StatusCode, string(b), resp.Header
 }
 
-func TestProbesAnswerWithTheReason(t *testing.T) {
+func TestProbesReportTheReasonForAFailure(t *testing.T) {
 	t.Parallel()
 	h := NewHealth()
 	url := serve(t, AdminOptions{Health: h})
@@ -108,7 +108,7 @@ func TestMetricsAreServedInBothFormats(t *testing.T) {
 	}
 }
 
-func TestNothingButReadingIsAnswered(t *testing.T) {
+func TestAdminServerServesOnlyGETOnKnownPaths(t *testing.T) {
 	t.Parallel()
 	url := serve(t, AdminOptions{Health: NewHealth()})
 	for _, c := range []struct {
@@ -134,8 +134,8 @@ func TestNothingButReadingIsAnswered(t *testing.T) {
 	}
 }
 
-// A site can have its name resolve to 127.0.0.1.
-func TestProfilesOfALoopbackListenerAreNotForAnotherName(t *testing.T) {
+// This guards against DNS rebinding.
+func TestLoopbackProfilesRejectOtherHostNames(t *testing.T) {
 	t.Parallel()
 	url := serve(t, AdminOptions{Health: NewHealth(), Pprof: true})
 	port := url[strings.LastIndex(url, ":"):]
@@ -151,7 +151,7 @@ func TestProfilesOfALoopbackListenerAreNotForAnotherName(t *testing.T) {
 	}
 }
 
-func TestTheAdminServerCutsOffWhoIsSlowOrLong(t *testing.T) {
+func TestAdminServerDisconnectsSlowAndOversizedRequests(t *testing.T) {
 	t.Parallel()
 	a, err := ListenAdmin(t.Context(), AdminOptions{
 		Address: "127.0.0.1:0", Health: NewHealth(), Gatherer: NewRegistry(Build{Version: "v1", Role: "worker"}),
@@ -165,7 +165,7 @@ func TestTheAdminServerCutsOffWhoIsSlowOrLong(t *testing.T) {
 	listenertest.CutsOff(t, listenertest.Listener{Address: a.Address(), Get: "/livez", Post: "/readyz"})
 }
 
-func TestEveryAnswerTellsABrowserToLeaveItAlone(t *testing.T) {
+func TestEveryResponseHasSecurityHeaders(t *testing.T) {
 	t.Parallel()
 	url := serve(t, AdminOptions{Health: NewHealth(), Pprof: true})
 	for _, path := range []string{"/livez", "/readyz", "/metrics", "/debug/pprof/", "/nothing"} {

@@ -6,14 +6,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Callbacks has the metrics of a listener for callbacks.
+// Callbacks has the metrics of the callback listener.
 type Callbacks struct {
 	received *prometheus.CounterVec
 	took     prometheus.Histogram
 }
 
-// NewCallbacks registers the metrics of a listener at which these tools call
-// back, with these outcomes.
+// NewCallbacks registers the callback metrics. Each pair of tool and outcome starts at zero.
 func NewCallbacks(r prometheus.Registerer, outcomes []string, toolNames ...string) *Callbacks {
 	c := &Callbacks{
 		received: counters(r, prefix+"callbacks_total",
@@ -31,7 +30,7 @@ func NewCallbacks(r prometheus.Registerer, outcomes []string, toolNames ...strin
 	return c
 }
 
-// Received observes one request. tool is "" if it names none that is configured.
+// Received observes one request. tool is "" unless the request names a configured tool.
 func (c *Callbacks) Received(tool, outcome string, took time.Duration) {
 	if tool == "" {
 		tool = OtherTool

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Contract has the metrics of what a process sees of the database as a server.
+// Contract has the metrics of the database contract, as this process sees it.
 type Contract struct {
 	broken      *prometheus.GaugeVec
 	gate        *prometheus.GaugeVec
@@ -17,8 +17,7 @@ type Contract struct {
 	reasons     []string
 }
 
-// NewContract registers them; reasons are all the ways in which a contract can be
-// broken.
+// NewContract registers the contract metrics. reasons lists every kind of violation.
 func NewContract(r prometheus.Registerer, reasons ...string) *Contract {
 	c := &Contract{
 		broken: gauges(r, prefix+"contract_broken",
@@ -56,8 +55,8 @@ func (c *Contract) gateIs(state string) {
 	}
 }
 
-// Looked sets what one look came to. gate and incarnation are "" and 0 if they were
-// not seen: then no state of the gate is 1.
+// Looked records the result of one contract poll. If the poll failed, gate is "" and incarnation is
+// 0, and every gate state is set to 0.
 func (c *Contract) Looked(broken map[string]string, gate string, incarnation int64, at time.Time) {
 	c.gateIs(gate)
 	for _, reason := range c.reasons {
@@ -73,7 +72,7 @@ func (c *Contract) Looked(broken map[string]string, gate string, incarnation int
 	c.looked.Set(float64(at.UnixMilli()) / 1000)
 }
 
-// Beaten notes an acknowledged beat.
+// Beaten records an acknowledged database heartbeat.
 func (c *Contract) Beaten(lsn int64, at time.Time) {
 	c.lsn.Set(float64(lsn))
 	c.beat.Set(float64(at.UnixMilli()) / 1000)

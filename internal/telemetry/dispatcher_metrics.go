@@ -60,12 +60,12 @@ func (d *Dispatcher) Called(tool, outcome string, took time.Duration, trace stri
 	observe(d.calls.WithLabelValues(tool, outcome), took, trace)
 }
 
-// Waited observes how long an operation was prepared.
+// Waited observes how long an operation waited to be claimed.
 func (d *Dispatcher) Waited(tool string, waited time.Duration) {
 	d.waited.WithLabelValues(tool).Observe(waited.Seconds())
 }
 
-// Late counts an answer whose claim was lost.
+// Late counts a response that arrived after its claim was lost.
 func (d *Dispatcher) Late(tool string) { d.late.WithLabelValues(tool).Inc() }
 
 // Paused counts a pause of a tool.
@@ -74,17 +74,17 @@ func (d *Dispatcher) Paused(tool string, pause time.Duration) {
 	d.pause.WithLabelValues(tool).Add(pause.Seconds())
 }
 
-// Held counts how long a tool's rate held it back.
+// Held adds time spent waiting for a tool's rate limit.
 func (d *Dispatcher) Held(tool string, waited time.Duration) {
 	d.held.WithLabelValues(tool).Add(waited.Seconds())
 }
 
-// Limited counts how long a limit held a tool back.
+// Limited adds time during which a limit blocked a tool's calls.
 func (d *Dispatcher) Limited(tool, limit string, waited time.Duration) {
 	d.limited.WithLabelValues(tool, limit).Add(waited.Seconds())
 }
 
-// Backlog sets how much waits to be written.
+// Backlog sets the number and size of the results that are waiting to be stored.
 func (d *Dispatcher) Backlog(results, bytes int) {
 	d.results.Set(float64(results))
 	d.bytes.Set(float64(bytes))

@@ -1,12 +1,10 @@
-// Package telemetry is what a process tells about itself: its log, its metrics,
-// and the admin server with /livez, /readyz and /metrics.
+// Package telemetry provides a process's logger, metrics and admin server (/livez, /readyz and
+// /metrics).
 //
-// It promises that the metrics of the protocol keep their names, that no
-// identity (task, run, operation, owner) ever becomes a label, that a record of the
-// log that names a run or an operation has the trace_id of the run, and that
-// /livez is about this process's own loops: an outage of the database makes a
-// process not ready and never dead.
+// The protocol's metrics keep their names. No task, run, operation or owner id ever becomes a
+// label. A log record that names a run or operation also has the run's trace_id. /livez covers only
+// the process's own loops, so a database outage fails readiness but never liveness.
 //
-// It does not promise that a scrape is cheap enough to be public: the admin
-// server has no login, and is for the pod's own network.
+// The admin server has no authentication, and scrapes are not cheap. Expose it only on the pod's
+// own network.
 package telemetry

@@ -10,17 +10,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Health knows whether this process is alive and whether it is ready.
+// Health tracks a process's liveness and readiness.
 //
-// Alive means that its loops make progress. Ready means that it can do its
-// work now: the database answers, its schema fits, the gate is open. The two
-// are kept apart because a restart helps the first and never the second: if an
-// outage of the database made processes look dead, they would all be restarted
-// at the moment when it comes back.
+// A process is live if its loops make progress. It is ready if the database responds, the schema is
+// compatible and the gate is open. A restart can fix only the former. If a database outage failed
+// liveness, every process would be restarting when the database came back.
 type Health struct {
 	now func() time.Time
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards all below
 	loops    map[string]*loop
 	checks   []namedCheck
 	draining bool
@@ -41,7 +39,7 @@ type namedCheck struct {
 	check Check
 }
 
-// Report is the answer of a probe.
+// Report is the result of a probe.
 type Report struct {
 	OK     bool              `json:"-"`
 	Status string            `json:"status"`
@@ -49,29 +47,27 @@ type Report struct {
 }
 
 const (
-	// checkTimeout bounds all checks of one probe, below a prober's patience.
+	// checkTimeout bounds all checks of one probe. It is below a prober's own timeout.
 	checkTimeout = 2 * time.Second
-	// checkEvery is how long an answer is good for: probes come from several
-	// sides, and must not become a load on a database that is in trouble.
+	// checkEvery is how long a readiness result is cached, so that several probers do not add load
+	// to a struggling database.
 	checkEvery = time.Second
 )
 
-// NewHealth returns a Health that is alive, since it has no loops yet, and not
-// ready, since it has no checks yet.
+// NewHealth returns a Health without loops or checks. It is live but not ready.
 func NewHealth() *Health {
 	return &Health{now: time.Now, loops: make(map[string]*loop)}
 }
 
-// Loop says that Beat is going to be called with this name at least every
-// limit, from now on.
+// Loop registers a loop. From now on, liveness fails unless Beat is called with name at least once
+// per limit.
 func (h *Health) Loop(name string, limit time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.loops[name] = &loop{limit: limit, beat: h.now()}
 }
 
-// Beat says that the loop of that name has made progress. A name that Loop has
-// not announced is ignored: its silence says nothing.
+// Beat records progress of a loop. It ignores names that Loop has not registered.
 func (h *Health) Beat(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -88,9 +84,8 @@ func (h *Health) Require(name string, check Check) {
 	h.lastAt = time.Time{}
 }
 
-// Drain says that this process is stopping: it is not ready any more, and its
-// loops may fall silent. It stays alive, or a prober would kill it in the
-// middle of the work it is finishing.
+// Drain marks the process as stopping. It is no longer ready. It stays live even if its loops stop,
+// so that a prober does not kill it while it finishes its work.
 func (h *Health) Drain() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -114,8 +109,8 @@ func (h *Health) Live() Report {
 	return r
 }
 
-// Ready reports whether this process can do its work. Checks run one after the
-// other, and not at all if they were run a moment ago.
+// Ready reports whether this process can do its work. It runs the checks in order, unless it has a
+// recent result.
 func (h *Health) Ready(ctx context.Context) Report {
 	h.mu.Lock()
 	checks, draining := h.checks, h.draining
@@ -146,7 +141,7 @@ func (h *Health) Ready(ctx context.Context) Report {
 	return r
 }
 
-// Register adds the age of each loop's last beat to the metrics.
+// Register exports the time since each loop last made progress.
 func (h *Health) Register(r prometheus.Registerer) { r.MustRegister(beats{h, beatDesc()}) }
 
 type beats struct {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestALoopThatFallsSilentMakesTheProcessDeadUntilItBeatsAgain(t *testing.T) {
+func TestStalledLoopFailsLivenessUntilItProgresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := NewHealth()
@@ -83,7 +83,7 @@ func TestReadinessSaysWhatIsMissing(t *testing.T) {
 	})
 }
 
-func TestACheckThatHangsIsGivenUp(t *testing.T) {
+func TestHangingReadinessCheckTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := NewHealth()

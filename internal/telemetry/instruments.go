@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// prefix begins the name of every metric that the specification does not name.
+// prefix starts the name of every metric except the protocol's own. See [Metrics].
 const prefix = "leasehold_"
 
 func counters(r prometheus.Registerer, name, help string, labels ...string) *prometheus.CounterVec {
@@ -45,8 +45,8 @@ func histograms(r prometheus.Registerer, name, help string, buckets []float64, l
 	return h
 }
 
-// histogramOpts asks for native histograms beside the classic buckets: a server
-// that takes them gets the exact shape, every other gets these buckets.
+// histogramOpts enables native histograms in addition to the classic buckets. Servers without
+// native support use the buckets.
 func histogramOpts(name, help string, buckets []float64) prometheus.HistogramOpts {
 	return prometheus.HistogramOpts{
 		Name: name, Help: help, Buckets: buckets,
@@ -56,9 +56,8 @@ func histogramOpts(name, help string, buckets []float64) prometheus.HistogramOpt
 	}
 }
 
-// observe observes what took so long in a trace, "" if there is none that is kept.
-// The newest trace of each bucket is shown with it, in the OpenMetrics format: from a
-// slow bucket one gets to a run that was slow.
+// observe records a duration, with trace as its exemplar unless it is "". OpenMetrics shows the
+// newest exemplar of each bucket, which links a slow bucket to a slow run.
 func observe(o prometheus.Observer, took time.Duration, trace string) {
 	if e, ok := o.(prometheus.ExemplarObserver); ok && trace != "" {
 		e.ObserveWithExemplar(took.Seconds(), prometheus.Labels{KeyTraceID: trace})
@@ -67,26 +66,24 @@ func observe(o prometheus.Observer, took time.Duration, trace string) {
 	o.Observe(took.Seconds())
 }
 
-// start makes the children of v for these values of its only label appear at
-// zero.
+// start creates a series at zero for each value of v's only label.
 func start(v *prometheus.CounterVec, values ...string) {
 	for _, value := range values {
 		v.WithLabelValues(value)
 	}
 }
 
-// lockBuckets reach from a lock nobody holds to the default TTL of a lease.
+// lockBuckets range from an uncontended lock to the default lease TTL.
 func lockBuckets() []float64 {
 	return []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2, 5, 10, 30}
 }
 
-// callBuckets reach from a local call to the longest request that a default
-// claim allows.
+// callBuckets range from a local call to the longest request that a default claim allows.
 func callBuckets() []float64 {
 	return []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
 }
 
-// spanBuckets are for what takes seconds when all is well and minutes when not.
+// spanBuckets suit delays that normally take seconds, and minutes during an incident.
 func spanBuckets() []float64 {
 	return []float64{.05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300, 900, 3600}
 }

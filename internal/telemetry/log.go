@@ -6,9 +6,8 @@ import (
 	"log/slog"
 )
 
-// The fixed keys of log records. Everything that is said about a run or an
-// operation is said under these names, so that one search finds it in the logs
-// of all processes.
+// Fixed keys of log records. All processes use them, so that one search finds every record of a run
+// or operation.
 const (
 	KeyRunID       = "run_id"
 	KeyOwner       = "owner"
@@ -19,8 +18,8 @@ const (
 	KeyTraceID = "trace_id"
 )
 
-// NewLogger returns a logger that writes one record a line. level is one of
-// debug, info, warn and error; format is json or text.
+// NewLogger returns a logger that writes one record per line. level is debug, info, warn or error.
+// format is json or text.
 func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	var least slog.Level
 	if err := least.UnmarshalText([]byte(level)); err != nil {

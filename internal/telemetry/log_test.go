@@ -24,7 +24,7 @@ func parseLines(t *testing.T, b []byte) []map[string]any {
 	return out
 }
 
-func TestTheHandlerKeepsTheContractOfSlog(t *testing.T) {
+func TestTraceHandlerPassesSlogtest(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	slogtest.Run(t, func(t *testing.T) slog.Handler {
@@ -37,7 +37,7 @@ func TestTheHandlerKeepsTheContractOfSlog(t *testing.T) {
 	})
 }
 
-func TestARecordOfARunHasItsTraceAtTheTopWhateverTheLoggerIsMadeOf(t *testing.T) {
+func TestRecordOfARunGetsATopLevelTraceID(t *testing.T) {
 	t.Parallel()
 	const text, trace = "0199a3c1-7b2e-7c55-9d3e-5a4f0c2b1a90", "0199a3c17b2e7c559d3e5a4f0c2b1a90"
 	run, err := protocol.ParseRunID(text)
@@ -73,11 +73,11 @@ func TestARecordOfARunHasItsTraceAtTheTopWhateverTheLoggerIsMadeOf(t *testing.T)
 	}
 }
 
-func TestTwoLoggersMadeOfOneDoNotShareTheirAttributes(t *testing.T) {
+func TestDerivedLoggersDoNotShareAttributes(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	base := slog.New(WithTrace(slog.NewJSONHandler(&b, nil))).With("a", 1)
-	more := make([]any, 0, 8) // room behind it, for whoever appends
+	more := make([]any, 0, 8) // spare capacity exposes an append that aliases the slice
 	more = append(more, "run_id", "0199a3c1-7b2e-7c55-9d3e-5a4f0c2b1a90")
 	base.With(append(more, "who", "first")...).Info("x")
 	base.With(append(more, "who", "second")...).Info("x")
@@ -88,7 +88,7 @@ func TestTwoLoggersMadeOfOneDoNotShareTheirAttributes(t *testing.T) {
 	}
 }
 
-func TestALoggerHasTheLevelAndFormatItWasAskedFor(t *testing.T) {
+func TestNewLoggerAppliesLevelAndFormat(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	log, err := NewLogger(&b, "warn", "text")

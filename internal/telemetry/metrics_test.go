@@ -74,8 +74,8 @@ func names(t *testing.T, g prometheus.Gatherer) []string {
 	return out
 }
 
-// reconciler is registered apart: it shares the names of intake and writer with
-// the dispatcher, and one process is never both.
+// reconciler uses a separate registry, because its Intake and Writer metrics have the same names as
+// the dispatcher's.
 func reconciler() (*prometheus.Registry, *Reconciler) {
 	r := prometheus.NewRegistry()
 	called := NewCallbacks(r, []string{"recorded", "bad_signature"}, "charge")
@@ -107,7 +107,7 @@ func reconcilerNames(t *testing.T) []string {
 	return names(t, r)
 }
 
-func TestTheMetricsOfTheSpecificationHaveItsNames(t *testing.T) {
+func TestProtocolMetricsKeepTheirNames(t *testing.T) {
 	t.Parallel()
 	_, have := everything(t)
 	for _, want := range []string{
@@ -121,7 +121,7 @@ func TestTheMetricsOfTheSpecificationHaveItsNames(t *testing.T) {
 	}
 }
 
-func TestEveryProcessShowsTheMetricsOfTheSpecificationBeforeAnythingHappened(t *testing.T) {
+func TestProtocolMetricsExistAtStartup(t *testing.T) {
 	t.Parallel()
 	r := prometheus.NewRegistry()
 	NewMetrics(r)
@@ -145,7 +145,7 @@ func TestMetricsFollowTheConventionsOfPrometheus(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range problems {
-			// The library of the pool's statistics chose its own names.
+			// The pool collector's library chooses its own names.
 			if !strings.HasPrefix(p.Metric, "pgxpool_") {
 				t.Errorf("%s: %s", p.Metric, p.Text)
 			}
@@ -153,7 +153,7 @@ func TestMetricsFollowTheConventionsOfPrometheus(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSpecificationsMetricsHaveNoPrefix(t *testing.T) {
+func TestOnlyProtocolMetricsLackThePrefix(t *testing.T) {
 	t.Parallel()
 	_, have := everything(t)
 	known := []string{"leasehold_", "go_", "process_", "pgxpool_", "lease_", "protected_write_", "tool_operation_", "workflow_takeover_"}
@@ -164,9 +164,8 @@ func TestOnlyTheSpecificationsMetricsHaveNoPrefix(t *testing.T) {
 	}
 }
 
-// A label with as many values as there are runs makes a metrics server fall
-// over, days after the deployment.
-func TestNoIdentityIsALabel(t *testing.T) {
+// A label with one value per run would overload the metrics server within days.
+func TestNoMetricHasAnIDAsALabel(t *testing.T) {
 	t.Parallel()
 	allowed := []string{
 		"outcome", "reason", "tool", "kind", "call", "status", "by", "next", "loop", "direction", "state", // fixed lists and configured names
@@ -209,7 +208,7 @@ func TestTheHelpOfOurMetricsIsASentence(t *testing.T) {
 	}
 }
 
-func TestAToolThatNobodyConfiguredIsNoLabel(t *testing.T) {
+func TestUnconfiguredToolIsCountedAsOther(t *testing.T) {
 	t.Parallel()
 	m := NewMetrics(prometheus.NewRegistry(), "charge")
 	for _, tool := range []string{"charge", "invented-1", "invented-2"} {
@@ -239,7 +238,7 @@ leasehold_callbacks_total{outcome="recorded",tool="other"} 0
 	}
 }
 
-func TestFailedCallsAreCountedAndNotMeasured(t *testing.T) {
+func TestFailedCallsAreCountedButLeftOutOfHistograms(t *testing.T) {
 	t.Parallel()
 	base, _ := everything(t)
 	want := `
@@ -265,7 +264,7 @@ leasehold_claim_errors_total 1
 	}
 }
 
-func TestAToolThatIsMeasuredNoMoreIsShownNoMore(t *testing.T) {
+func TestMeasuredDropsStaleSeries(t *testing.T) {
 	t.Parallel()
 	r, c := reconciler()
 	if n := testutil.CollectAndCount(c.unknown); n != 2 {

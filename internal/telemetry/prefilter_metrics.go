@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Prefilter has the metrics of a worker that asks a Redis for its turn.
+// Prefilter has the metrics of a worker's Redis prefilter.
 type Prefilter struct {
 	turns     *prometheus.CounterVec
 	took      prometheus.Histogram
@@ -14,7 +14,7 @@ type Prefilter struct {
 	lost      prometheus.Counter
 }
 
-// NewPrefilter registers them.
+// NewPrefilter registers the prefilter metrics.
 func NewPrefilter(r prometheus.Registerer) *Prefilter {
 	p := &Prefilter{
 		turns: counters(r, prefix+"prefilter_turns_total",
@@ -31,14 +31,14 @@ func NewPrefilter(r prometheus.Registerer) *Prefilter {
 	return p
 }
 
-// Asked observes one question.
+// Asked observes one lock attempt.
 func (p *Prefilter) Asked(outcome string, took time.Duration) {
 	p.turns.WithLabelValues(outcome).Inc()
 	p.took.Observe(took.Seconds())
 }
 
-// Overruled counts a question to the queue without a turn.
+// Overruled counts a queue poll without the lock.
 func (p *Prefilter) Overruled() { p.overruled.Inc() }
 
-// Lost counts a turn that was not there any more.
+// Lost counts a lock that was lost before its release.
 func (p *Prefilter) Lost() { p.lost.Inc() }

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics are those of the protocol. They have no prefix: their names are the
-// specification's, letter by letter, and every process has all of them.
+// Metrics holds the protocol's metrics, which every process exports. Their names are fixed and have
+// no prefix.
 type Metrics struct {
 	acquired  *prometheus.CounterVec
 	renewed   *prometheus.CounterVec
@@ -18,9 +18,8 @@ type Metrics struct {
 	tools     map[string]bool
 }
 
-// OtherTool is the tool label of what cannot be put down to a tool of this
-// process. A name that only the database knows must not become a label, since
-// anyone who plans an operation can invent one.
+// OtherTool is the label for tools that this process has not configured. A workflow can invent any
+// tool name, so names from the database must not become labels.
 const OtherTool = "other"
 
 // NewMetrics registers the metrics of the protocol. The outcomes and reasons
@@ -63,10 +62,10 @@ func (m *Metrics) LeaseAcquired(outcome string) { m.acquired.WithLabelValues(out
 // LeaseRenewed counts a renewal.
 func (m *Metrics) LeaseRenewed(outcome string) { m.renewed.WithLabelValues(outcome).Inc() }
 
-// WriteRejected counts a refused write.
+// WriteRejected counts a rejected protected write.
 func (m *Metrics) WriteRejected(reason string) { m.rejected.WithLabelValues(reason).Inc() }
 
-// LockWait observes how long a lease's row was waited for.
+// LockWait observes a wait for a lease's row lock.
 func (m *Metrics) LockWait(d time.Duration) { m.lockWait.Observe(d.Seconds()) }
 
 // BecameUnknown counts an operation that became unknown. A tool that the

@@ -6,9 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Reconciler has the metrics of a reconciler, and those of the ledger itself,
-// which only reconcilers export: every one of them measures the same ledger, so
-// take the maximum over them and not the sum.
+// Reconciler has a reconciler's metrics and the ledger's gauges. Every reconciler measures the same
+// ledger, so aggregate those gauges with max, not sum.
 type Reconciler struct {
 	Intake
 	Writer
@@ -127,16 +126,17 @@ func (c *Reconciler) Called(tool, call, outcome string, took time.Duration, trac
 	observe(c.calls.WithLabelValues(tool, call, outcome), took, trace)
 }
 
-// Refused counts a re-send that the database did not allow.
+// Refused counts a resend that the database rejected.
 func (c *Reconciler) Refused(tool string) { c.refused.WithLabelValues(tool).Inc() }
 
-// Resolved counts a doubt that ended.
+// Resolved counts an unknown operation that was resolved.
 func (c *Reconciler) Resolved(tool, status, by string, age time.Duration) {
 	c.resolved.WithLabelValues(tool, status, by).Inc()
 	c.age.Observe(age.Seconds())
 }
 
-// PutBack counts a doubt that stays one; person says who is next.
+// PutBack counts an attempt that left an operation unknown. person is true if it needs manual
+// review.
 func (c *Reconciler) PutBack(tool string, person bool) {
 	next := "attempt"
 	if person {
@@ -145,16 +145,16 @@ func (c *Reconciler) PutBack(tool string, person bool) {
 	c.putBack.WithLabelValues(tool, next).Inc()
 }
 
-// Expired counts a claim that ran out.
+// Expired counts an expired claim.
 func (c *Reconciler) Expired() { c.expired.Inc() }
 
-// Requeued observes a run whose lease ran out that long ago.
+// Requeued observes the delay between a lease's expiry and the requeuing of its run.
 func (c *Reconciler) Requeued(sinceExpiry time.Duration) { c.requeued.Observe(sinceExpiry.Seconds()) }
 
-// Terminated counts silent clients that were disconnected.
+// Terminated counts sessions that the watchdog terminated.
 func (c *Reconciler) Terminated(n int) { c.terminated.Add(float64(n)) }
 
-// ClockStepped counts that the database's clock was set.
+// ClockStepped counts a jump of the database clock.
 func (c *Reconciler) ClockStepped(by time.Duration) {
 	direction := "forward"
 	if by < 0 {
@@ -175,8 +175,8 @@ func (c *Reconciler) Archived(tasks int, rows int64) {
 	c.rows.Add(float64(rows))
 }
 
-// Ledger is one measurement of the ledger. The maps have only tools of this
-// process; OtherTool stands for the rest.
+// Ledger is one measurement of the ledger. The maps have this process's tools, and OtherTool for
+// all others.
 type Ledger struct {
 	Unknown, Prepared             map[string]int64
 	OldestUnknown, OldestPrepared time.Duration
@@ -188,7 +188,7 @@ type Ledger struct {
 	Contradictions                int64
 	BlockedRuns                   int64
 	ExpiredButLocked              int64
-	// PausedQueues and PausedTools are what people have paused.
+	// PausedQueues and PausedTools list pauses by operators.
 	PausedQueues, PausedTools []string
 	At                        time.Time
 	Ready                     []ReadyRuns
@@ -202,8 +202,7 @@ type ReadyRuns struct {
 
 // Measured sets the gauges of the ledger.
 func (c *Reconciler) Measured(l Ledger) {
-	// A tool that is not in the measurement any more must not keep its last
-	// value.
+	// Drop series that are missing from this measurement, or they would keep their last value.
 	c.unknown.Reset()
 	c.prepared.Reset()
 	c.pausedQueues.Reset()

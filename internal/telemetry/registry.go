@@ -8,15 +8,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Build says which program this is.
+// Build identifies the running program.
 type Build struct {
 	Version   string
 	GoVersion string
 	Role      string
 }
 
-// NewRegistry returns a registry with what every process tells: which build it
-// is, and the usual metrics of the Go runtime and the process.
+// NewRegistry returns a registry with the build, Go runtime and process metrics.
 func NewRegistry(b Build) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(
@@ -39,8 +38,8 @@ func registerBuild(r prometheus.Registerer, b Build) {
 		WithLabelValues(b.Version, b.GoVersion).Set(1)
 }
 
-// RegisterPool adds the statistics of a connection pool. Waits that grow mean
-// too few connections or too slow a database.
+// RegisterPool exports a connection pool's statistics. Growing waits indicate too few connections
+// or a slow database.
 func RegisterPool(r prometheus.Registerer, pool pgxpoolprometheus.Stater) error {
 	if err := r.Register(pgxpoolprometheus.NewCollector(pool, nil)); err != nil {
 		return fmt.Errorf("register pool statistics: %w", err)

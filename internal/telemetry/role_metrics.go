@@ -37,17 +37,16 @@ func NewWorker(r prometheus.Registerer, slots int) *Worker {
 	return w
 }
 
-// NewCommitBatches registers the size of the calls by which a worker's protected
-// writes are made, and returns what observes one. The store is opened before its
-// worker is made, so this is apart.
+// NewCommitBatches registers the batch size of protected writes and returns a function that
+// observes it. It is separate from NewWorker, because the store is opened before the worker exists.
 func NewCommitBatches(r prometheus.Registerer) func(writes int) {
 	h := histogram(r, prefix+"commit_batch_size",
 		"Run writes per database call. Batches grow with load and with commit latency.", sizeBuckets())
 	return func(writes int) { h.Observe(float64(writes)) }
 }
 
-// NewHintsHeard registers whether hints come through, for each channel that a process
-// listens to, and returns what sets it.
+// NewHintsHeard registers a gauge of whether notifications arrive on each channel, and returns a
+// function that sets it.
 func NewHintsHeard(r prometheus.Registerer) func(channel string, heard bool) {
 	g := gauges(r, prefix+"hints_heard",
 		"1 if notifications arrive on the channel. 0 if they do not, as with a pooler in transaction mode; the "+
@@ -82,7 +81,7 @@ func (w *Worker) Committed(kind string, took time.Duration) {
 	w.commit.WithLabelValues(kind).Observe(took.Seconds())
 }
 
-// Writer has the metrics of what a dispatcher or reconciler writes back.
+// Writer has the metrics of storing results, for a dispatcher or reconciler.
 type Writer struct {
 	size   prometheus.Histogram
 	took   prometheus.Histogram
@@ -110,7 +109,7 @@ func (w Writer) Flushed(n int, took time.Duration, err error) {
 	w.took.Observe(took.Seconds())
 }
 
-// Intake has the metrics of how a dispatcher or reconciler takes up work.
+// Intake has the metrics of claiming operations, for a dispatcher or reconciler.
 type Intake struct {
 	size   prometheus.Histogram
 	took   prometheus.Histogram
@@ -128,7 +127,7 @@ func newIntake(r prometheus.Registerer) Intake {
 	}
 }
 
-// Claimed observes one call that took up n.
+// Claimed observes one call that claimed n operations.
 func (i Intake) Claimed(n int, took time.Duration, err error) {
 	if err != nil {
 		i.failed.Inc()

@@ -8,20 +8,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// traceHandler adds trace_id to each record that has run_id or operation_id, at
-// the top level: a run's trace is known from either, so no caller has to carry a
-// context to where something is logged.
+// traceHandler adds a top-level trace_id to each record that has run_id or operation_id. The trace
+// id derives from either, so logging needs no context.
 type traceHandler struct {
 	slog.Handler
 
-	// known: a trace_id has been added for all records.
+	// known is true if WithAttrs has already added a trace_id.
 	known bool
-	// grouped: what comes now is below a group. An id in there is not the fixed
-	// key that a search looks for, and gets no trace.
+	// grouped is true inside a group. An id there is not a top-level key, so it gets no trace_id.
 	grouped bool
 }
 
-// WithTrace returns h with the trace_id of their runs added to records.
+// WithTrace wraps h so that records about a run get its trace_id.
 func WithTrace(h slog.Handler) slog.Handler { return traceHandler{Handler: h} }
 
 func (h traceHandler) Handle(ctx context.Context, r slog.Record) error {
@@ -29,7 +27,7 @@ func (h traceHandler) Handle(ctx context.Context, r slog.Record) error {
 		return h.Handler.Handle(ctx, r)
 	}
 	var of traced
-	r.Attrs(func(a slog.Attr) bool { return of.look(a) })
+	r.Attrs(func(a slog.Attr) bool { return of.visit(a) })
 	if id := of.trace(); id != "" {
 		r = r.Clone()
 		r.AddAttrs(slog.String(KeyTraceID, id))
@@ -44,7 +42,7 @@ func (h traceHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	if !h.known && !h.grouped {
 		var of traced
 		for _, a := range attrs {
-			of.look(a)
+			of.visit(a)
 		}
 		if id := of.trace(); id != "" {
 			attrs = append(slices.Clip(attrs), slog.String(KeyTraceID, id))
@@ -63,15 +61,15 @@ func (h traceHandler) WithGroup(name string) slog.Handler {
 	return h
 }
 
-// traced is what attributes say about the run that they are about.
+// traced collects the ids in a record's attributes.
 type traced struct {
 	run       protocol.RunID
 	operation protocol.OperationID
 	given     bool
 }
 
-// look reports whether there may be more to see.
-func (t *traced) look(a slog.Attr) bool {
+// visit reads one attribute and reports whether to continue.
+func (t *traced) visit(a slog.Attr) bool {
 	switch a.Key {
 	case KeyTraceID:
 		t.given = true
@@ -88,7 +86,7 @@ func (t *traced) look(a slog.Attr) bool {
 	return true
 }
 
-// trace prefers the run to the run that the operation belongs to.
+// trace returns the trace id to add, or "". run_id takes precedence over operation_id.
 func (t *traced) trace() string {
 	if t.given {
 		return ""

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Blocked creates a run and parks it as a worker does whose code has renamed a step.
+// Blocked creates a run that is blocked because its code has renamed a step.
 func (s *Scene) Blocked() protocol.RunID {
 	s.t.Helper()
 	ctx := s.t.Context()

@@ -1,8 +1,7 @@
-// Package ledgertest sets the scene for tests of the roles that call tools: a
-// database with the real stores of all roles (Scene), operations planned
-// through the worker's own protected writes, and a remote service on loopback
-// that keeps a ledger of its own (Remote).
+// Package ledgertest provides fixtures for tests of the roles that call tools. A [Scene] is a
+// database with a store for each role, and plans operations with real protected writes. A [Remote]
+// is a service on loopback that records its effects.
 //
-// Nothing here stands in for anything: the database is PostgreSQL, the remote
-// answers HTTP. Only test binaries import it.
+// Nothing is mocked: the database is PostgreSQL, and the remote serves HTTP. Only tests may import
+// this package.
 package ledgertest

@@ -6,9 +6,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// CutOff takes the database away from everybody: connections end and none can
-// be made until giveBack is called.
-func (s *Scene) CutOff() (giveBack func()) {
+// CutOff simulates a database outage. It terminates all connections and refuses new ones until
+// restore is called.
+func (s *Scene) CutOff() (restore func()) {
 	s.t.Helper()
 	cfg, err := pgx.ParseConfig(s.DB.DSN("superuser"))
 	if err != nil {

@@ -16,8 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// Remote is a service with effects. It counts what arrives, what it did and
-// what it was asked, by the operation id on the wire.
+// Remote is an HTTP service that counts requests, effects and queries by operation id.
 type Remote struct {
 	URL string
 
@@ -27,19 +26,19 @@ type Remote struct {
 	arrivals map[protocol.OperationID]int
 	effects  map[protocol.OperationID]int
 	queries  map[protocol.OperationID]int
-	// asked is when queries came, for all operations together.
+	// asked holds the times of all queries.
 	asked []time.Time
-	// before and after run on each arrival, before and after its effect;
-	// before may answer and return false, and there is no effect then.
-	before func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
-	after  func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
-	query  func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
-	flying int
-	peak   int
+	// before and after run around each request's effect. If before returns false, there is no
+	// effect.
+	before   func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
+	after    func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
+	query    func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
+	inFlight int
+	peak     int
 }
 
-// Handler may answer a request and return false, or return true to have it
-// answered as usual.
+// Handler intercepts a request. It returns false if it has responded, and true to continue as
+// usual.
 type Handler = func(w http.ResponseWriter, r *http.Request, id protocol.OperationID) bool
 
 // NewRemote starts a remote that ends with the test.
@@ -59,13 +58,13 @@ func NewRemote(t testing.TB) *Remote {
 	return r
 }
 
-// Before, After and Query set what happens on the way; nil is as usual.
+// Before sets a handler that runs before each effect. nil removes it.
 func (r *Remote) Before(h Handler) { r.mu.Lock(); defer r.mu.Unlock(); r.before = h }
 
-// After runs when the effect is there and the answer is not.
+// After sets a handler that runs between the effect and the response.
 func (r *Remote) After(h Handler) { r.mu.Lock(); defer r.mu.Unlock(); r.after = h }
 
-// Query runs when the remote is asked for an effect.
+// Query sets a handler that runs for each query.
 func (r *Remote) Query(h Handler) { r.mu.Lock(); defer r.mu.Unlock(); r.query = h }
 
 func (r *Remote) create(w http.ResponseWriter, req *http.Request) {
@@ -73,17 +72,17 @@ func (r *Remote) create(w http.ResponseWriter, req *http.Request) {
 	_, _ = io.Copy(io.Discard, req.Body)
 	r.mu.Lock()
 	r.arrivals[id]++
-	r.flying++
-	r.peak = max(r.peak, r.flying)
+	r.inFlight++
+	r.peak = max(r.peak, r.inFlight)
 	before := r.before
 	r.mu.Unlock()
-	defer func() { r.mu.Lock(); r.flying--; r.mu.Unlock() }()
+	defer func() { r.mu.Lock(); r.inFlight--; r.mu.Unlock() }()
 
 	if before != nil && !before(w, req, id) {
 		return
 	}
 	r.mu.Lock()
-	// A key that was seen is answered from memory.
+	// A repeated idempotency key causes no second effect.
 	if key := req.Header.Get("Idempotency-Key"); key == "" || r.effects[id] == 0 {
 		r.effects[id]++
 	}
@@ -92,7 +91,7 @@ func (r *Remote) create(w http.ResponseWriter, req *http.Request) {
 	if after != nil && !after(w, req, id) {
 		return
 	}
-	answer(w, id)
+	respond(w, id)
 }
 
 func (r *Remote) find(w http.ResponseWriter, req *http.Request) {
@@ -109,35 +108,34 @@ func (r *Remote) find(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, `{"error":"no such effect"}`, http.StatusNotFound)
 		return
 	}
-	answer(w, id)
+	respond(w, id)
 }
 
-func answer(w http.ResponseWriter, id protocol.OperationID) {
+func respond(w http.ResponseWriter, id protocol.OperationID) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{"id": "r-" + string(id), "state": "done"})
 }
 
-// Arrivals is how many requests for an effect came; Effects how many had one;
-// Queries how often it was asked for.
+// Arrivals returns the number of requests for an operation.
 func (r *Remote) Arrivals(id protocol.OperationID) int { return r.count(r.arrivals, id) }
 
-// Effects is how many requests had an effect.
+// Effects returns the number of requests that had an effect.
 func (r *Remote) Effects(id protocol.OperationID) int { return r.count(r.effects, id) }
 
-// Queries is how often the effect was asked for.
+// Queries returns the number of queries for an operation.
 func (r *Remote) Queries(id protocol.OperationID) int { return r.count(r.queries, id) }
 
-// Peak is how many requests were there at once.
+// Peak returns the highest number of concurrent requests.
 func (r *Remote) Peak() int { r.mu.Lock(); defer r.mu.Unlock(); return r.peak }
 
-// Asked is when queries came.
+// Asked returns the times of all queries.
 func (r *Remote) Asked() []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]time.Time(nil), r.asked...)
 }
 
-// AllEffects is a copy of the remote's own ledger.
+// AllEffects returns the number of effects of each operation.
 func (r *Remote) AllEffects() map[protocol.OperationID]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,14 +148,14 @@ func (r *Remote) count(m map[protocol.OperationID]int, id protocol.OperationID) 
 	return m[id]
 }
 
-// Tool makes an HTTP tool of the remote with what c promises; change may alter
-// its settings.
+// Tool returns an HTTP tool for r with the capabilities c. change, if not nil, adjusts its
+// configuration.
 func (r *Remote) Tool(t testing.TB, name string, c tools.Capabilities, slots int, change func(*httptool.Config)) tools.Tool {
 	t.Helper()
 	return Tool(t, r.URL, name, c, slots, change)
 }
 
-// Tool makes an HTTP tool of the remote at url.
+// Tool is like [Remote.Tool], for the remote at url.
 func Tool(t testing.TB, url, name string, c tools.Capabilities, slots int, change func(*httptool.Config)) tools.Tool {
 	t.Helper()
 	cfg, ok := httptool.Factory().Config().(*httptool.Config)
@@ -191,7 +189,7 @@ func Tool(t testing.TB, url, name string, c tools.Capabilities, slots int, chang
 	return tools.Tool{Name: name, Kind: httptool.Kind, Adapter: adapter, Capabilities: caps, Slots: slots}
 }
 
-// Registry makes a registry or fails the test.
+// Registry builds a registry or fails the test.
 func Registry(t testing.TB, list ...tools.Tool) *tools.Registry {
 	t.Helper()
 	reg, err := tools.NewRegistry(list...)
@@ -201,7 +199,7 @@ func Registry(t testing.TB, list ...tools.Tool) *tools.Registry {
 	return reg
 }
 
-// Seed makes an effect exist of which nobody was told.
+// Seed records an effect whose response was never sent.
 func (r *Remote) Seed(id protocol.OperationID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

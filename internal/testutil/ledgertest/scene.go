@@ -43,8 +43,7 @@ func New(t testing.TB) *Scene {
 	return s
 }
 
-// Open opens one more store for a role, with a configuration that change may
-// alter.
+// Open opens another store for a role. change, if not nil, adjusts its configuration.
 func (s *Scene) Open(role string, change func(*store.Config)) *store.Store {
 	s.t.Helper()
 	cfg := store.Config{DSN: s.DB.DSN(role), AppName: "test " + role, Logger: slog.New(slog.DiscardHandler)}
@@ -59,8 +58,7 @@ func (s *Scene) Open(role string, change func(*store.Config)) *store.Store {
 	return st
 }
 
-// Plan makes a run with one operation for each body, all of the given tool and
-// capabilities, and returns their ids in order.
+// Plan creates a run with one operation of tool for each body, and returns their ids in order.
 func (s *Scene) Plan(tool string, c tools.Capabilities, bodies ...string) []protocol.OperationID {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -119,7 +117,7 @@ func (s *Scene) Cancel(id protocol.OperationID) {
 	}
 }
 
-// Text reads one value from outside, as text; "null" if there is none.
+// Text queries one value as a superuser. It returns "null" for NULL.
 func (s *Scene) Text(sql string, args ...any) string {
 	s.t.Helper()
 	var v *string
@@ -132,7 +130,7 @@ func (s *Scene) Text(sql string, args ...any) string {
 	return *v
 }
 
-// Exec changes the database from outside.
+// Exec runs a statement as a superuser.
 func (s *Scene) Exec(sql string, args ...any) {
 	s.t.Helper()
 	if _, err := s.probe.Exec(s.t.Context(), sql, args...); err != nil {
@@ -140,29 +138,29 @@ func (s *Scene) Exec(sql string, args ...any) {
 	}
 }
 
-// Probe is a pool that sees everything.
+// Probe returns the superuser's pool.
 func (s *Scene) Probe() *pgxpool.Pool { return s.probe }
 
-// Status is an operation's status.
+// Status returns an operation's status.
 func (s *Scene) Status(id protocol.OperationID) protocol.OperationStatus {
 	s.t.Helper()
 	return protocol.OperationStatus(
 		s.Text(`SELECT status FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)))
 }
 
-// Column is one column of an operation, as text.
+// Column returns one column of an operation as text.
 func (s *Scene) Column(id protocol.OperationID, name string) string {
 	s.t.Helper()
 	return s.Text(`SELECT to_jsonb(o) ->> $2 FROM leasehold.tool_operations o WHERE operation_id = $1`, string(id), name)
 }
 
-// Until waits for a condition, with a limit.
+// Until waits up to 30 seconds for a condition.
 func (s *Scene) Until(what string, met func() bool) {
 	s.t.Helper()
 	Until(s.t, what, met)
 }
 
-// Until waits for a condition, with a limit.
+// Until waits up to 30 seconds for a condition.
 func Until(t testing.TB, what string, met func() bool) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
@@ -173,13 +171,13 @@ func Until(t testing.TB, what string, met func() bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// Run starts a role and returns a stop that ends it and waits for it. The test
-// ends it, too, if nobody did.
+// Run starts a role. The returned function stops it and waits for it, and is also called when the
+// test ends.
 func Run(t testing.TB, role interface{ Run(context.Context) error }) (stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))

@@ -14,36 +14,35 @@ import (
 )
 
 const (
-	// Limit is how long a listener may take to cut off a connection. [Hurry] brings
-	// its own limits well below.
+	// Limit is how long a listener may take to close a connection. [Hurry] lowers the server's
+	// timeouts well below it.
 	Limit = 15 * time.Second
-	// drip is the pause between two bytes of somebody who is slow on purpose. It is
-	// far below each time limit, so a limit on silence alone would never end it.
+	// drip is the pause between the bytes of a slow client. It is far below every timeout, so an
+	// idle timeout alone would never fire.
 	drip = 20 * time.Millisecond
-	// flood is more than any listener may take in before it answers.
+	// flood is more data than any listener may read before it responds.
 	flood = 64 << 20
 )
 
-// Hurry makes the time limits of a server that does not run yet ten times shorter, so
-// that a test need not wait for them. One that is not set stays so.
+// Hurry divides a server's timeouts by ten to speed up a test. Call it before the server runs.
+// Unset timeouts stay unset.
 func Hurry(s *http.Server) {
 	for _, limit := range []*time.Duration{&s.ReadHeaderTimeout, &s.ReadTimeout, &s.WriteTimeout, &s.IdleTimeout} {
 		*limit /= 10
 	}
 }
 
-// Listener is what is abused.
+// Listener describes the server under test.
 type Listener struct {
 	Address string
-	// TLS, if not nil, is how it is spoken to.
+	// TLS, if not nil, is the client's TLS configuration.
 	TLS *tls.Config
-	// Get is a path that answers, and Post one that takes a body, with Header.
+	// Get is a path for GET requests. Post is a path that accepts a body when Header is sent.
 	Get, Post string
 	Header    http.Header
 }
 
-// CutsOff checks that everything that takes too long, or is too long, ends the
-// connection.
+// CutsOff checks that the server closes the connections of slow, idle and oversized requests.
 func CutsOff(t *testing.T, l Listener) {
 	t.Run("a handshake or request that never begins", func(t *testing.T) {
 		t.Parallel()
@@ -60,27 +59,26 @@ func CutsOff(t *testing.T, l Listener) {
 		t.Parallel()
 		l.drips(t, l.post(1000))
 	})
-	t.Run("a connection that nobody uses any more", func(t *testing.T) {
+	t.Run("an idle connection", func(t *testing.T) {
 		t.Parallel()
 		conn := l.secure(t)
 		send(t, conn, "GET "+l.Get+" HTTP/1.1\r\nHost: "+l.Address+"\r\n\r\n")
-		answers := bufio.NewReader(conn)
-		if closes := answer(t, answers); closes {
+		responses := bufio.NewReader(conn)
+		if closes := readResponse(t, responses); closes {
 			t.Error("it was closed at once")
 		}
-		if _, err := answers.ReadByte(); err == nil || timedOut(err) {
+		if _, err := responses.ReadByte(); err == nil || timedOut(err) {
 			t.Errorf("it stays open: %v", err)
 		}
 	})
 	t.Run("a header that is too long", func(t *testing.T) {
 		t.Parallel()
 		conn := l.secure(t)
-		// The answer may come before all is written.
+		// The server may respond before the write finishes.
 		_, _ = io.WriteString(conn, "GET "+l.Get+" HTTP/1.1\r\nHost: "+l.Address+"\r\nX-Long: "+strings.Repeat("x", 1<<20)+"\r\n\r\n")
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
-			// Closed with bytes unread, the connection may be reset before its answer
-			// is seen.
+			// Closing a connection with unread data can reset it before the response is read.
 			if timedOut(err) {
 				t.Error(err)
 			}
@@ -103,14 +101,14 @@ func CutsOff(t *testing.T, l Listener) {
 				break
 			}
 		}
-		// What the kernels on both sides hold is counted as well.
+		// written includes the data in both kernels' buffers.
 		if written > flood/2 {
 			t.Errorf("it took in %d bytes", written)
 		}
 	})
 }
 
-// dial opens a connection and says nothing.
+// dial opens a TCP connection without sending anything.
 func (l Listener) dial(t *testing.T) net.Conn {
 	t.Helper()
 	conn, err := (&net.Dialer{Timeout: Limit}).DialContext(t.Context(), "tcp", l.Address)
@@ -124,7 +122,7 @@ func (l Listener) dial(t *testing.T) net.Conn {
 	return conn
 }
 
-// secure opens a connection that is ready for a request.
+// secure opens a connection and completes the TLS handshake, if there is one.
 func (l Listener) secure(t *testing.T) net.Conn {
 	t.Helper()
 	conn := l.dial(t)
@@ -138,7 +136,7 @@ func (l Listener) secure(t *testing.T) net.Conn {
 	return secured
 }
 
-// post is the head of a request with a body of length bytes.
+// post returns the header of a POST request with a body of length bytes.
 func (l Listener) post(length int) string {
 	var head strings.Builder
 	fmt.Fprintf(&head, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n", l.Post, l.Address, length)
@@ -148,14 +146,14 @@ func (l Listener) post(length int) string {
 	return head.String() + "\r\n"
 }
 
-// drips begins to send, and goes on byte by byte until it is cut off.
+// drips sends begin, then one byte at a time until the server closes the connection.
 func (l Listener) drips(t *testing.T, begin string) {
 	t.Helper()
 	conn := l.secure(t)
 	send(t, conn, begin)
 	gone := make(chan error, 1)
 	go func() {
-		_, err := io.Copy(io.Discard, conn) // an answer may come first
+		_, err := io.Copy(io.Discard, conn) // discard a response that precedes the close
 		gone <- err
 	}()
 	tick := time.NewTicker(drip)
@@ -168,7 +166,7 @@ func (l Listener) drips(t *testing.T, begin string) {
 			}
 			return
 		case <-tick.C:
-			// Refused is as good as closed; the reader will tell.
+			// Ignore a write error. The reader reports the closed connection.
 			_, _ = io.WriteString(conn, "x")
 		}
 	}
@@ -181,8 +179,8 @@ func send(t *testing.T, conn net.Conn, text string) {
 	}
 }
 
-// answer reads an answer, and reports whether the connection ends with it.
-func answer(t *testing.T, r *bufio.Reader) bool {
+// readResponse reads a response and reports whether it closes the connection.
+func readResponse(t *testing.T, r *bufio.Reader) bool {
 	t.Helper()
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {

@@ -1,6 +1,5 @@
-// Package listenertest abuses a listener as strangers do: with headers and bodies
-// that never end or are too long, and with connections that nobody uses.
+// Package listenertest checks an HTTP server's limits with idle connections and with endless or
+// oversized headers and bodies.
 //
-// It promises that each connection it opens is closed when the test ends, and that
-// no wait is longer than [Limit].
+// It closes each of its connections when the test ends, and never waits longer than [Limit].
 package listenertest

@@ -75,7 +75,7 @@ func (r Request) Turn() int {
 // Last returns the content of the last message.
 func (r Request) Last() string { return r.Messages[len(r.Messages)-1].Content }
 
-// Reply is what a script responds. If Body is set, it is sent in place of a completion.
+// Reply is a script's response. If Body is set, it is sent in place of a completion.
 type Reply struct {
 	Text, Reasoning string
 	Calls           []ToolCall
@@ -105,7 +105,7 @@ func Start(script func(Request) Reply) *Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/chat/completions", func(w http.ResponseWriter, r *http.Request) {
 		req := Request{Header: r.Header}
-		req.Body, _ = io.ReadAll(r.Body) // a cut body does not decode
+		req.Body, _ = io.ReadAll(r.Body) // a truncated body fails to decode
 		if err := json.Unmarshal(req.Body, &req); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return

@@ -15,15 +15,15 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// DB is a database of one test.
+// DB is one test's database.
 type DB struct {
 	Name string
-	// Cluster is the server, when it belongs to this test alone; nil for [New].
+	// Cluster is the private server from [NewPrivate]. It is nil for [New].
 	Cluster *localpg.Cluster
 	site    site
 }
 
-// New makes a migrated database and drops it when the test ends, whoever is still connected.
+// New creates a migrated database. It is dropped when the test ends, even if clients are connected.
 func New(t testing.TB) *DB {
 	t.Helper()
 	s, err := binary.open()
@@ -33,8 +33,8 @@ func New(t testing.TB) *DB {
 	return s.clone(t)
 }
 
-// NewPrivate makes a migrated database on a server of the test's own, which the test may configure,
-// crash and restart. env is added to the server's environment. It costs about two seconds.
+// NewPrivate creates a migrated database on a private server, which the test may configure, crash
+// and restart. env is added to the server's environment. It takes about two seconds.
 func NewPrivate(t testing.TB, settings map[string]string, env ...string) *DB {
 	t.Helper()
 	opts, err := ServerOptions(settings)
@@ -72,7 +72,7 @@ func (s site) clone(t testing.TB) *DB {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		if db.Cluster != nil {
-			return // the whole server goes, and the test may have crashed it
+			return // the whole server is removed, and the test may have crashed it
 		}
 		if err := s.asAdmin(ctx, "DROP DATABASE IF EXISTS "+quote(name)+" WITH (FORCE)"); err != nil {
 			t.Errorf("drop test database: %v", err)
@@ -95,8 +95,8 @@ func (s site) asAdmin(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// DSN connects to the database with the login role of a group role, see [Roles]. Empty or
-// "superuser" is for looking at the database from outside; code under test never connects that way.
+// DSN returns a connection string for the login of one of [Roles]. "" and "superuser" are for
+// inspecting the database; code under test never uses them.
 func (db *DB) DSN(role string) string {
 	if role != "" && role != "superuser" && !slices.Contains(Roles(), role) {
 		panic("pgtest: no role " + role)
@@ -127,6 +127,6 @@ func (db *DB) Conn(t testing.TB, role string) *pgx.Conn {
 	if err != nil {
 		t.Fatalf("connect as %s: %v", role, err)
 	}
-	t.Cleanup(func() { _ = conn.Close(context.Background()) }) // a test may have ended its backend
+	t.Cleanup(func() { _ = conn.Close(context.Background()) }) // the test may have terminated its backend
 	return conn
 }

@@ -13,20 +13,19 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// binary is what the tests of one binary share. It is a package variable because TestMain and the
-// tests have no other way to meet; nothing outside a test binary imports this package.
+// binary is the server that the tests of one binary share. It is a package variable because
+// TestMain cannot pass values to tests. Only tests import this package.
 var binary shared
 
 type shared struct {
 	mu      sync.Mutex // guards the first use
 	opened  bool
-	cluster *localpg.Cluster // nil when the server was given by the environment
+	cluster *localpg.Cluster // nil if the environment names the server
 	site    site
 	err     error
 }
 
-// open prepares the server once. A failure is remembered: trying again in each test would only
-// repeat the wait.
+// open prepares the server once. It caches a failure, so that each test does not repeat the wait.
 func (s *shared) open() (site, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,7 +33,7 @@ func (s *shared) open() (site, error) {
 		return s.site, s.err
 	}
 	s.opened = true
-	// Not a test's context: the server outlives the test that happens to come first.
+	// Do not use a test's context, because the server outlives the first test.
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	dsn := os.Getenv(EnvClusterDSN)
@@ -57,7 +56,7 @@ func (s *shared) close() error {
 	return s.cluster.Stop(context.Background())
 }
 
-// Main is a whole TestMain: it runs the tests, stops the server if one was started, and fails on
+// Main implements TestMain. It runs the tests, stops the server if one was started, and fails on
 // leaked goroutines.
 func Main(m *testing.M) {
 	code := m.Run()

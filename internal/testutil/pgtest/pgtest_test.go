@@ -24,7 +24,7 @@ func query[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) T {
 	return value
 }
 
-func TestEachRoleConnectsAsAMemberOfItsGroupAlone(t *testing.T) {
+func TestEachLoginBelongsOnlyToItsGroup(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	for _, role := range pgtest.Roles() {
@@ -65,8 +65,8 @@ func TestADatabaseIsDroppedAfterItsTestEvenWhileInUse(t *testing.T) {
 func TestACloneHasThePrivilegesOfItsTemplate(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
-	// Privileges on a database are not copied with it, so a new one in roles.sql has to be repeated
-	// by the clone.
+	// Cloning does not copy database-level privileges, so clone must repeat any that roles.sql
+	// adds.
 	differ := query[int](t, db.Conn(t, ""), `SELECT count(DISTINCT coalesce(datacl, acldefault('d', datdba))::text) FROM pg_database
 		WHERE datname = current_database() OR datname LIKE 'leasehold_template_%'`)
 	if differ != 1 {
@@ -95,7 +95,7 @@ func TestAPrivateServerMayBeCrashedAndStartedAgain(t *testing.T) {
 	}
 }
 
-// envInner marks the test below as one of the binaries that it starts itself.
+// envInner is set in the child processes of the test below.
 const envInner = "PGTEST_TEST_INNER"
 
 func TestBinariesThatStartTogetherShareOneTemplate(t *testing.T) {

@@ -13,37 +13,37 @@ import (
 	"time"
 )
 
-// Pooler is a real PgBouncer in transaction mode before one database, with the
-// configuration of deploy/pgbouncer. It serves the roles that [DB.DSN] knows.
+// Pooler is a PgBouncer in transaction mode in front of one database, configured from
+// deploy/pgbouncer. It serves the same roles as [DB.DSN].
 type Pooler struct {
 	db     *DB
 	at     string
 	mode   string
-	server string   // host:port that it leads to
-	more   []string // lines of its configuration
+	server string   // host:port of PostgreSQL
+	more   []string // extra configuration lines
 }
 
 // PoolerOption changes a Pooler before it starts.
 type PoolerOption func(*Pooler)
 
-// PoolerSetting adds a line to its configuration, which outranks the example's.
+// PoolerSetting adds a configuration line, which overrides the example file.
 func PoolerSetting(line string) PoolerOption {
 	return func(p *Pooler) { p.more = append(p.more, line) }
 }
 
-// PoolerTo leads to host:port in place of the database's own server.
+// PoolerTo makes the pooler connect to host:port instead of the database's own server.
 func PoolerTo(server string) PoolerOption { return func(p *Pooler) { p.server = server } }
 
-// pooled is the name by which a Pooler knows its database.
+// pooled is the database's name in the pooler.
 const pooled = "leasehold"
 
-// NewPooler starts a PgBouncer before db and ends it with the test. mode is the pgx
-// query-exec mode of its connection strings; "" leaves it to pgx.
+// NewPooler starts a PgBouncer in front of db and stops it when the test ends. mode is the pgx
+// query execution mode in its connection strings, or "" for pgx's default.
 func NewPooler(t testing.TB, db *DB, mode string, options ...PoolerOption) *Pooler {
 	t.Helper()
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/pgbouncer") // not everybody's PATH has that
+		program, err = exec.LookPath("/usr/sbin/pgbouncer") // /usr/sbin may not be in PATH
 	}
 	if err != nil {
 		t.Fatalf("this test needs pgbouncer (.ci/setup.sh test installs it): %v", err)
@@ -59,28 +59,28 @@ func NewPooler(t testing.TB, db *DB, mode string, options ...PoolerOption) *Pool
 	_ = free.Close()
 	args := []string{p.configure(t)}
 	if os.Geteuid() == 0 {
-		args = append([]string{"-u", "nobody"}, args...) // it refuses to be root
+		args = append([]string{"-u", "nobody"}, args...) // PgBouncer refuses to run as root
 	}
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // at once
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // immediate shutdown
 	cmd.WaitDelay = 10 * time.Second
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start pooler: %v", err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context ends it
+	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context stops it
 	p.await(t)
 	return p
 }
 
-// configure writes the files that PgBouncer reads, and returns the first one's name.
+// configure writes PgBouncer's files and returns the path of pgbouncer.ini.
 func (p *Pooler) configure(t testing.TB) string {
 	t.Helper()
 	example, err := os.ReadFile(filepath.Join(root(t), "deploy", "pgbouncer", "pgbouncer.ini"))
 	if err != nil {
 		t.Fatalf("read the pooler's configuration: %v", err)
 	}
-	dir, err := os.MkdirTemp("", "leasehold-pooler-") // readable by whom it runs as
+	dir, err := os.MkdirTemp("", "leasehold-pooler-") // unlike t.TempDir, accessible to the pooler's user
 	if err != nil {
 		t.Fatalf("make the pooler's folder: %v", err)
 	}
@@ -120,7 +120,7 @@ func (p *Pooler) configure(t testing.TB) string {
 	return config
 }
 
-// root is the module's folder.
+// root returns the module's root directory.
 func root(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
@@ -153,8 +153,8 @@ func (p *Pooler) await(t testing.TB) {
 	}
 }
 
-// DSN connects through the pooler with the login role of a group role. A superuser
-// ("" or "superuser") looks at the database past it.
+// DSN is like [DB.DSN], but connects through the pooler. A superuser ("" or "superuser") connects
+// directly.
 func (p *Pooler) DSN(role string) string {
 	direct := p.db.DSN(role)
 	if role == "" || role == "superuser" {
@@ -162,7 +162,7 @@ func (p *Pooler) DSN(role string) string {
 	}
 	at, err := url.Parse(direct)
 	if err != nil {
-		panic("pgtest: " + err.Error()) // site makes it from a URL
+		panic("pgtest: " + err.Error()) // unreachable: site builds the DSN from a URL
 	}
 	at.Host, at.Path, at.RawQuery = p.at, "/"+pooled, "sslmode=disable"
 	if p.mode != "" {

@@ -19,12 +19,11 @@ const (
 	EnvSettings   = "LEASEHOLD_TEST_PG_SETTINGS"
 )
 
-// ServerOptions describes a throw-away server as the environment wants it, with settings laid over
-// the usual ones.
+// ServerOptions returns the options for a temporary server. settings override the environment,
+// which overrides the defaults.
 func ServerOptions(settings map[string]string) (localpg.Options, error) {
 	all := map[string]string{
-		// Nobody reads the data after a power cut; a test of durability lays its own settings over
-		// these.
+		// Test data need not survive a power failure. Durability tests override these settings.
 		"fsync":            "off",
 		"full_page_writes": "off",
 		// Parallel tests of several binaries share the server. Each has a pool for every role.
@@ -45,7 +44,7 @@ func ServerOptions(settings map[string]string) (localpg.Options, error) {
 	return opts, nil
 }
 
-// StartServer starts what [ServerOptions] describes.
+// StartServer starts a server with [ServerOptions].
 func StartServer(ctx context.Context, settings map[string]string) (*localpg.Cluster, error) {
 	opts, err := ServerOptions(settings)
 	if err != nil {

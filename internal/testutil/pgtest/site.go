@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// Roles are the group roles that [DB.DSN] knows, without the prefix that the database has.
+// Roles lists the group roles that [DB.DSN] accepts, without their leasehold_ prefix.
 func Roles() []string { return migrations.Logins() }
 
 const loginPrefix = "test_"
@@ -34,13 +34,13 @@ func (s site) dsn(database, role string) string {
 	return at.String()
 }
 
-// prepareLock is an advisory lock in the database "postgres": test binaries of one run share the
-// template, and the first one makes it while the others wait.
+// prepareLock is an advisory lock in the database "postgres". The first test binary holds it while
+// it creates the shared template.
 const prepareLock = 0x7067746573740001
 
-// prepareSite makes the template and the login roles unless they exist. The template is named after
-// the content of the migrations and the start of the server, so that a server may serve several
-// versions of the schema, and is renamed into place when it is complete.
+// prepareSite creates the template and the logins unless they exist. The template's name is a hash
+// of the migrations and the server's start time, so one server can host several schema versions.
+// The template gets that name only when it is complete.
 func prepareSite(ctx context.Context, dsn string) (site, error) {
 	admin, err := url.Parse(dsn)
 	if err != nil || admin.User == nil {
@@ -56,7 +56,8 @@ func prepareSite(ctx context.Context, dsn string) (site, error) {
 		return site{}, fmt.Errorf("connect to the test server: %w", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	// A ledger's gate knows the start of its server: a template from before a restart is closed.
+	// The gate records the server's start time, so a template from before a restart would be
+	// closed.
 	var name string
 	err = conn.QueryRow(ctx, `SELECT left(encode(sha256(convert_to($1 || pg_postmaster_start_time(), 'UTF8')), 'hex'), 16)`,
 		digest).Scan(&name)
@@ -81,7 +82,7 @@ func prepareSite(ctx context.Context, dsn string) (site, error) {
 func (s site) makeTemplate(ctx context.Context, conn *pgx.Conn) error {
 	draft := s.template + "_draft"
 	for _, sql := range []string{
-		"DROP DATABASE IF EXISTS " + quote(draft) + " WITH (FORCE)", // a killed binary's
+		"DROP DATABASE IF EXISTS " + quote(draft) + " WITH (FORCE)", // left by a killed binary
 		"CREATE DATABASE " + quote(draft),
 	} {
 		if _, err := conn.Exec(ctx, sql); err != nil {
@@ -95,7 +96,7 @@ func (s site) makeTemplate(ctx context.Context, conn *pgx.Conn) error {
 	if err := migrations.CreateLogins(ctx, s.dsn(draft, ""), loginPrefix, password); err != nil {
 		return err
 	}
-	// Without connections nothing can hold a clone up.
+	// A connection to the template would block cloning.
 	if _, err := conn.Exec(ctx, "ALTER DATABASE "+quote(draft)+" ALLOW_CONNECTIONS false"); err != nil {
 		return fmt.Errorf("close template: %w", err)
 	}
@@ -105,7 +106,7 @@ func (s site) makeTemplate(ctx context.Context, conn *pgx.Conn) error {
 	})
 }
 
-// retryInUse repeats what fails while a connection that was just closed still has a backend.
+// retryInUse retries do while the backend of a recently closed connection still uses the database.
 func retryInUse(ctx context.Context, do func() error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

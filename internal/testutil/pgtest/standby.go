@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// Replicated are settings for [NewPrivate] of a server that [DB.Standby] can follow.
+// Replicated returns the settings for [NewPrivate] that [DB.Standby] needs.
 func Replicated() map[string]string {
 	return map[string]string{
 		"wal_level": "replica", "max_wal_senders": "4", "hot_standby": "on", "wal_keep_size": "256MB",
@@ -23,8 +23,8 @@ func Replicated() map[string]string {
 	}
 }
 
-// Standby makes a hot standby of db's server with pg_basebackup, which has to be a private one with
-// the settings of [Replicated], and returns once it can be asked. It ends with the test.
+// Standby creates a hot standby with pg_basebackup and returns when it accepts queries. db must be
+// a private server with the [Replicated] settings. The standby stops when the test ends.
 func (db *DB) Standby(t testing.TB) *localpg.Cluster {
 	t.Helper()
 	return db.backup(t, "--write-recovery-conf").Start(t)
@@ -36,7 +36,7 @@ type Backup struct {
 	root string
 }
 
-// Backup takes a base backup of db's server as it is now, to be restored later.
+// Backup takes a base backup of db's server, to be restored later.
 func (db *DB) Backup(t testing.TB) Backup {
 	t.Helper()
 	return db.backup(t)
@@ -49,7 +49,7 @@ func (db *DB) backup(t testing.TB, more ...string) Backup {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(root) }) // a folder below /tmp that is left over harms nobody
+	t.Cleanup(func() { _ = os.RemoveAll(root) }) // a leftover temporary directory is harmless
 	if err := os.Chmod(root, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -67,15 +67,15 @@ func (db *DB) backup(t testing.TB, more ...string) Backup {
 			t.Fatal(err)
 		}
 	}
-	if err := handOver(root, filepath.Join(db.Cluster.Dir(), "data")); err != nil {
+	if err := chownLike(root, filepath.Join(db.Cluster.Dir(), "data")); err != nil {
 		t.Fatalf("hand the standby's files over: %v", err)
 	}
 	return Backup{bin, root}
 }
 
-// handOver gives the files below root to whom those at like belong: as root, that is
-// an unprivileged user.
-func handOver(root, like string) error {
+// chownLike gives the files below root the same owner as like. If the test runs as root, that is an
+// unprivileged user.
+func chownLike(root, like string) error {
 	info, err := os.Stat(like)
 	if err != nil {
 		return fmt.Errorf("look at the owner: %w", err)
@@ -89,7 +89,7 @@ func handOver(root, like string) error {
 	})
 }
 
-// Start starts a server on the files. It ends with the test.
+// Start starts a server from the backup and stops it when the test ends.
 func (b Backup) Start(t testing.TB) *localpg.Cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -106,9 +106,8 @@ func (b Backup) Start(t testing.TB) *localpg.Cluster {
 	return cluster
 }
 
-// Recover starts a server on the files that goes on from there as settings of recovery
-// say (restore_command, recovery_target_name and so on). It ends with the test; whether
-// it has reached its target is the caller's to ask.
+// Recover is like Start, but recovers with the given settings, such as restore_command and
+// recovery_target_name. The caller must check whether recovery has reached its target.
 func (b Backup) Recover(t testing.TB, recovery map[string]string) *localpg.Cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -116,7 +115,7 @@ func (b Backup) Recover(t testing.TB, recovery map[string]string) *localpg.Clust
 	if err := os.WriteFile(filepath.Join(b.root, "data", "recovery.signal"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := handOver(b.root, filepath.Join(b.root, "data")); err != nil {
+	if err := chownLike(b.root, filepath.Join(b.root, "data")); err != nil {
 		t.Fatalf("hand the server's files over: %v", err)
 	}
 	cluster, err := b.open(ctx, 0, recovery)
@@ -131,7 +130,7 @@ func (b Backup) Recover(t testing.TB, recovery map[string]string) *localpg.Clust
 	return cluster
 }
 
-// Open starts a server on the files at a port, 0 for a free one. The caller stops it.
+// Open starts a server from the backup on port, or on a free port if it is 0. The caller stops it.
 func (b Backup) Open(ctx context.Context, port int) (*localpg.Cluster, error) {
 	return b.open(ctx, port, nil)
 }

@@ -44,7 +44,7 @@ func start(t testing.TB, s *ledgertest.Scene, input []byte, workflows ...workflo
 	return created[0].RunID
 }
 
-// Await answers calls to "pay" until the run's status or activity contains text.
+// Await completes calls to "pay" until the run's status or activity contains text.
 func Await(t testing.TB, s *ledgertest.Scene, id protocol.RunID, text string) {
 	t.Helper()
 	ledgertest.Until(t, text, func() bool {

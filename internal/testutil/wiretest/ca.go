@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// CA is a certificate authority that nobody else trusts.
+// CA is a private certificate authority for one test.
 type CA struct {
-	// PEM is its own certificate; Pool holds it alone.
+	// PEM is the CA's certificate, and Pool contains only that certificate.
 	PEM  []byte
 	Pool *x509.CertPool
 
@@ -51,8 +51,7 @@ func NewCA(t testing.TB) *CA {
 // Pair is a certificate and its key.
 type Pair struct{ Cert, Key []byte } // in PEM
 
-// Issue makes a certificate that lasts until notAfter, for a server or a client of
-// this name; 127.0.0.1 is one too.
+// Issue issues a server and client certificate for name and 127.0.0.1 that expires at notAfter.
 func (ca *CA) Issue(t testing.TB, name string, notAfter time.Time) Pair {
 	t.Helper()
 	key := newKey(t)
@@ -77,7 +76,7 @@ func (ca *CA) Issue(t testing.TB, name string, notAfter time.Time) Pair {
 	}
 }
 
-// Server is the TLS configuration of a server of this name.
+// Server returns a TLS configuration for a server with this name.
 func (ca *CA) Server(t testing.TB, name string) *tls.Config {
 	t.Helper()
 	return &tls.Config{
@@ -86,7 +85,7 @@ func (ca *CA) Server(t testing.TB, name string) *tls.Config {
 	}
 }
 
-// TLS is the pair as the standard library has it.
+// TLS converts the pair to a tls.Certificate.
 func (p Pair) TLS(t testing.TB) tls.Certificate {
 	t.Helper()
 	made, err := tls.X509KeyPair(p.Cert, p.Key)
@@ -104,8 +103,7 @@ func File(t testing.TB, name string, content []byte) string {
 	return path
 }
 
-// Replace puts content in the place of a file, at once, as a mounted secret is
-// rotated.
+// Replace replaces a file atomically, like the rotation of a mounted secret.
 func Replace(t testing.TB, path string, content []byte) {
 	t.Helper()
 	if err := os.WriteFile(path+".new", content, 0o600); err != nil {

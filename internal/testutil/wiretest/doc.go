@@ -1,4 +1,3 @@
-// Package wiretest has what stands between a tool's client and its remote, for
-// tests: an authority that issues certificates, and a proxy. Both are real and
-// listen on loopback; the proxy can be told to misbehave.
+// Package wiretest provides a certificate authority and an HTTP proxy for tests of tool clients.
+// The proxy listens on loopback and can inject faults.
 package wiretest

@@ -12,24 +12,23 @@ import (
 	"testing"
 )
 
-// Ask is what somebody wanted of a proxy.
+// Ask is a request that the proxy received.
 type Ask struct {
 	Method, Target string
 	Header         http.Header
 }
 
-// Manners say how a proxy behaves; by default, well.
+// Manners configures a proxy. The zero value is a well-behaved one.
 type Manners struct {
-	// TLS makes it a proxy of scheme https.
+	// TLS, if set, makes the proxy's scheme https.
 	TLS *tls.Config
-	// Hosts say where names lead (host:port to host:port); others as they are.
+	// Hosts redirects connections from one host:port to another.
 	Hosts map[string]string
-	// Refuse answers with this status instead, if it is not 0.
+	// Refuse returns the status with which to reject a request, or 0 to accept it.
 	Refuse func(Ask) int
-	// Ahead is sent right after the answer to CONNECT, before anything was asked
-	// for inside the tunnel.
+	// Ahead is sent immediately after the CONNECT response, before the client has used the tunnel.
 	Ahead string
-	// Tunnel passes bytes on in both directions until one side ends.
+	// Tunnel replaces [Copy] for CONNECT tunnels.
 	Tunnel func(client, remote net.Conn)
 }
 
@@ -41,11 +40,11 @@ type Proxy struct {
 
 	mu    sync.Mutex // guards all below
 	asked []Ask
-	// open are the connections to clients.
+	// open holds the client connections.
 	open map[net.Conn]bool
 }
 
-// NewProxy starts one.
+// NewProxy starts a proxy on loopback.
 func NewProxy(t testing.TB, m Manners) *Proxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -85,14 +84,14 @@ func NewProxy(t testing.TB, m Manners) *Proxy {
 	return p
 }
 
-// Asked is everything that was asked for.
+// Asked returns all requests so far.
 func (p *Proxy) Asked() []Ask {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return append([]Ask(nil), p.asked...)
 }
 
-// Die closes every connection, in the middle of whatever it carries.
+// Die closes every client connection, even in the middle of a request.
 func (p *Proxy) Die() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +120,7 @@ func (p *Proxy) serve(c net.Conn) {
 		p.mu.Unlock()
 		if p.manners.Refuse != nil {
 			if status := p.manners.Refuse(ask); status != 0 {
-				// It has read all of the request, as a proxy that judges it does.
+				// Read the whole request first, as a filtering proxy does.
 				_, _ = io.Copy(io.Discard, req.Body)
 				_, _ = fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Length: 2\r\nContent-Type: application/json\r\n\r\n{}", status, http.StatusText(status))
 				continue
@@ -161,7 +160,7 @@ func (p *Proxy) connect(c net.Conn, addr string) {
 	Copy(c, remote)
 }
 
-// Copy passes bytes on in both directions until one side ends.
+// Copy copies bytes in both directions until one side closes.
 func Copy(client, remote net.Conn) {
 	var both sync.WaitGroup
 	both.Go(func() { _, _ = io.Copy(remote, client); _ = remote.Close(); _ = client.Close() })

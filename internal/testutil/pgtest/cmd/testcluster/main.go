@@ -36,7 +36,7 @@ func run(args []string, stdout, stderr io.Writer) (code int, err error) {
 	flags.SetOutput(stderr)
 	version := flags.Int("version", 0, "major version of PostgreSQL, fetched when it is not installed; 0 is "+pgtest.EnvVersion+" or any")
 	if err := flags.Parse(args); err != nil {
-		return 2, nil // flag has said why
+		return 2, nil // flag has printed the error
 	}
 	if flags.NArg() == 0 {
 		return 2, errors.New("no command given")
@@ -48,8 +48,8 @@ func run(args []string, stdout, stderr io.Writer) (code int, err error) {
 	if *version != 0 {
 		opts.Find.Major = *version
 	}
-	// A Ctrl-C in the terminal reaches the command too. It ends first and reports; this program
-	// then stops the server.
+	// A Ctrl-C also reaches the command. Ignore it here, so that the command can finish and report
+	// before the server stops.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
@@ -65,14 +65,14 @@ func run(args []string, stdout, stderr io.Writer) (code int, err error) {
 	cmd := exec.CommandContext(ctx, flags.Arg(0), flags.Args()[1:]...)
 	cmd.Env = append(os.Environ(),
 		pgtest.EnvClusterDSN+"="+cluster.DSN("postgres", localpg.Superuser),
-		// Tests that start servers of their own stay with the version.
+		// Tests that start their own servers use the same version.
 		pgtest.EnvVersion+"="+strconv.Itoa(cluster.Binaries().Major))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, stdout, stderr
 	return runCommand(cmd, signals)
 }
 
-// runCommand waits for the command and passes SIGTERM on, which unlike a Ctrl-C reaches this
-// process alone.
+// runCommand waits for the command and forwards SIGTERM, which unlike a Ctrl-C reaches only this
+// process.
 func runCommand(cmd *exec.Cmd, signals <-chan os.Signal) (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 127, fmt.Errorf("start command: %w", err)
@@ -83,7 +83,7 @@ func runCommand(cmd *exec.Cmd, signals <-chan os.Signal) (int, error) {
 		select {
 		case sig := <-signals:
 			if sig == syscall.SIGTERM {
-				_ = cmd.Process.Signal(sig) // an ended command needs no signal
+				_ = cmd.Process.Signal(sig) // fails only if the command has exited
 			}
 		case err := <-ended:
 			var exit *exec.ExitError

@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestTheCommandGetsAServerThatIsGoneAfterwards(t *testing.T) {
+func TestServerRunsOnlyAsLongAsTheCommand(t *testing.T) {
 	t.Parallel()
 	var out, complaints strings.Builder
 	code, err := run([]string{"--", "sh", "-c", `echo "$LEASEHOLD_TEST_CLUSTER_DSN"; exit 7`}, &out, &complaints)
@@ -29,7 +29,7 @@ func TestTheCommandGetsAServerThatIsGoneAfterwards(t *testing.T) {
 	}
 }
 
-func TestTheExitCodeIsTheCommands(t *testing.T) {
+func TestCommandsExitCodeIsPassedOn(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, script string

@@ -10,23 +10,23 @@ import (
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
-// Exposed reports what somebody between this machine and the database could do with
-// a connection string: "" if nothing, or if the database is on this machine. It
-// looks at what the driver makes of the string, its own defaults and the variables
-// PG… included: "prefer", the default, goes on in the clear when the server, or
-// somebody in between, says that it has no TLS.
+// Exposed describes how a connection with dsn could be intercepted. It returns "" if the connection
+// is secure or the database is local.
+//
+// It inspects the driver's parsed configuration, including defaults and PG* variables. The default
+// sslmode, "prefer", falls back to plain text if the server or an attacker refuses TLS.
 func Exposed(dsn string) string {
 	c, err := dbconn.Parse(dsn)
 	if err != nil {
-		return "" // whoever connects says it better
+		return "" // connecting reports the error
 	}
 	unverified := ""
-	for _, way := range append([]*pgconn.FallbackConfig{{Host: c.Host, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+	for _, target := range append([]*pgconn.FallbackConfig{{Host: c.Host, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
 		switch {
-		case onThisMachine(way.Host):
-		case way.TLSConfig == nil:
+		case onThisMachine(target.Host):
+		case target.TLSConfig == nil:
 			return "connections may be unencrypted (set sslmode=verify-full)"
-		case way.TLSConfig.InsecureSkipVerify && way.TLSConfig.VerifyPeerCertificate == nil:
+		case target.TLSConfig.InsecureSkipVerify && target.TLSConfig.VerifyPeerCertificate == nil:
 			unverified = "connections are encrypted, but the server's identity is not verified (set sslmode=verify-full)"
 		}
 	}
@@ -38,11 +38,11 @@ func onThisMachine(host string) bool {
 	return strings.HasPrefix(host, "/") || strings.HasPrefix(host, "@") || host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// warnOfExposure says once, at start, what the connection string exposes.
+// warnOfExposure logs a warning at start-up if the connection is insecure.
 func (d *database) warnOfExposure(ctx context.Context) {
 	dsn, err := d.cfg.ResolveDSN(d.role)
 	if err != nil {
-		return // it may come yet; connecting says what is wrong
+		return // the secret may appear later; connect reports the error
 	}
 	if why := Exposed(dsn.Reveal()); why != "" {
 		d.log.WarnContext(ctx, "database connection is insecure", "role", d.role, "reason", why)

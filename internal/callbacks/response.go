@@ -10,8 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The codes of what is refused before the ledger is asked. Those of the ledger
-// are the names of its outcomes.
+// Codes for requests that the store does not judge. The other codes are the store's outcomes.
 const (
 	codeInvalid     = "invalid"
 	codeSignature   = "bad_signature"
@@ -22,16 +21,16 @@ const (
 	codeUnavailable = "unavailable"
 )
 
-// answer is what a sender is told.
-type answer struct {
+// response is the reply to a callback.
+type response struct {
 	code   string
 	status int
 	detail string
 }
 
-// answers is every answer there is; docs/guides/callbacks.md lists them.
-func answers() map[string]answer {
-	return map[string]answer{
+// responses returns every response by its code. docs/guides/callbacks.md lists them.
+func responses() map[string]response {
+	return map[string]response{
 		string(store.CallbackRecorded):      {status: http.StatusAccepted, detail: "kept as evidence"},
 		string(store.CallbackAgreed):        {status: http.StatusOK, detail: "the operation had ended so already"},
 		string(store.CallbackDuplicate):     {status: http.StatusOK, detail: "this message was kept before"},
@@ -52,19 +51,19 @@ func answers() map[string]answer {
 	}
 }
 
-// Outcomes lists the codes of all answers, sorted.
-func Outcomes() []string { return slices.Sorted(maps.Keys(answers())) }
+// Outcomes returns the sorted codes of all responses.
+func Outcomes() []string { return slices.Sorted(maps.Keys(responses())) }
 
-func answerOf(code string) answer {
-	a := answers()[code]
+func responseFor(code string) response {
+	a := responses()[code]
 	a.code = code
 	return a
 }
 
-func (a answer) because(detail string) answer { a.detail = detail; return a }
+func (a response) because(detail string) response { a.detail = detail; return a }
 
-// write sends the answer. What is refused is a problem document (RFC 9457).
-func (a answer) write(w http.ResponseWriter, s said) {
+// write sends the response. An error is a problem document (RFC 9457).
+func (a response) write(w http.ResponseWriter, s request) {
 	type fields struct {
 		Type   string `json:"type,omitempty"`
 		Title  string `json:"title,omitempty"`
@@ -78,7 +77,7 @@ func (a answer) write(w http.ResponseWriter, s said) {
 	}
 	f := fields{
 		Code: a.code, Detail: a.detail, OperationID: s.operation,
-		Operation: s.answer.Status, Revision: s.answer.Revision,
+		Operation: s.stored.Status, Revision: s.stored.Revision,
 	}
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
@@ -98,6 +97,6 @@ func (a answer) write(w http.ResponseWriter, s said) {
 		h.Set("Retry-After", "5")
 	}
 	w.WriteHeader(a.status)
-	// Nothing to do about a sender that has gone: it sends again.
+	// Ignore a write error: a disconnected sender will retry.
 	_ = json.NewEncoder(w).Encode(f)
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Doubt plants an operation that was sent, of which nobody has heard, and that a
-// reconciler has left to a person.
+// Doubt creates an unknown operation that got no response and needs manual review.
 func (s *Scene) Doubt(tool string, c tools.Capabilities, body string) protocol.OperationID {
 	s.t.Helper()
 	id := s.Plan(tool, c, body)[0]
@@ -42,7 +41,7 @@ func (s *Scene) Doubt(tool string, c tools.Capabilities, body string) protocol.O
 	return id
 }
 
-// Succeed sends what is prepared of a tool.
+// Succeed claims a tool's prepared operations and records them as succeeded.
 func (s *Scene) Succeed(tool string) {
 	s.t.Helper()
 	ctx := s.t.Context()
