@@ -81,10 +81,10 @@ func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 	b.scene()
 	undone := b.undone()
 	b.settled()
-	h := b.acquire(protocol.RunID(parse(t, b.undoer(undone.run))), ttl)
+	h := b.acquire(protocol.RunID(parse(t, b.compensationRun(undone.run))), ttl)
 	h.must(store.WriteComplete, nil)
 	b.age("100 hours")
-	before, sick := b.history(true, true), b.found()
+	before, findings := b.history(true, true), b.found()
 
 	moved := b.archive(afterAnHour)
 	if moved.Tasks < 8 || moved.Runs < 8 || moved.Entries < 50 {
@@ -110,8 +110,8 @@ func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 			t.Errorf("%s: %s, want %s", sql, got, want)
 		}
 	}
-	if now := b.found(); !slices.Equal(now, sick) {
-		t.Errorf("the doctor finds %v, and found %v", now, sick)
+	if now := b.found(); !slices.Equal(now, findings) {
+		t.Errorf("the doctor finds %v, and found %v", now, findings)
 	}
 
 	check := func() []store.ArchiveFault {
@@ -130,8 +130,8 @@ func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 	}
 }
 
-// undoer returns the run that compensates run.
-func (b *bundle) undoer(run string) string {
+// compensationRun returns the run that compensates run.
+func (b *bundle) compensationRun(run string) string {
 	return b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, run)
 }
 
@@ -168,14 +168,14 @@ func TestArchiveKeepsUnfinishedTasksAndGivesTheReason(t *testing.T) {
 		{"a run of it ended too short a time ago", over, `UPDATE leasehold.agent_runs SET finished_at = NULL WHERE run_id = @run`},
 		{"its effects were to be undone, and were not", func() spot {
 			s := b.undone()
-			b.cancel(parse(t, b.undoer(s.run)))
+			b.cancel(parse(t, b.compensationRun(s.run)))
 			return s
 		}, ""},
 		{"a run of another task reads its journal", over, `UPDATE leasehold.agent_runs SET resumed_from = @run WHERE run_id = (SELECT min(run_id::text)::uuid FROM leasehold.agent_runs WHERE status = 'running')`},
 		{"a run of it still has a lease, a wait or a place in the queue", over, `INSERT INTO leasehold.run_queue VALUES (@run, 'other', 'default', 0, clock_timestamp(), true)`},
 		{"a run of it still has a lease, a wait or a place in the queue", over, `INSERT INTO leasehold.run_waits VALUES (@run, '{x}', 1)`},
 		{"an operation of it is open or in doubt", func() spot { h, _, s := b.claimed(promiseless, ttl); b.cancel(h.lease.RunID); return s }, ""},
-		{"an operation of it is open or in doubt", func() spot { h, _, s := b.doubted(promiseless); b.cancel(h.lease.RunID); return s }, ""},
+		{"an operation of it is open or in doubt", func() spot { h, _, s := b.expiredClaim(promiseless); b.cancel(h.lease.RunID); return s }, ""},
 		{"an operation of it is open or in doubt", func() spot { _, _, s := b.forPerson(promiseless, false); return s }, ""},
 		{"an operation of it is open or in doubt", func() spot {
 			s := b.settled()
@@ -281,14 +281,14 @@ func TestArchivedTaskStaysReadableAndAcceptsLateEvidence(t *testing.T) {
 	late := result(c, protocol.OperationSucceeded)
 	for range 2 {
 		if o := b.complete(late); !errors.Is(o.Err, protocol.ErrClaimLost) {
-			t.Errorf("a late answer: %v", o.Err)
+			t.Errorf("a late response: %v", o.Err)
 		}
 	}
-	said := b.said(c, protocol.OperationSucceeded)
-	if a := b.receive(said); a.Outcome != store.CallbackContradiction {
+	message := b.callbackFor(c, protocol.OperationSucceeded)
+	if a := b.receive(message); a.Outcome != store.CallbackContradiction {
 		t.Errorf("a late callback: %+v", a)
 	}
-	if a := b.receive(said); a.Outcome != store.CallbackDuplicate {
+	if a := b.receive(message); a.Outcome != store.CallbackDuplicate {
 		t.Errorf("and once more: %+v", a)
 	}
 	events, err := b.operator.OperationEvents(b.ctx, c.Claim.OperationID)
@@ -373,7 +373,7 @@ func TestDeletingHistoryRequiresAnArchiveCopyInTheSameTransaction(t *testing.T) 
 			" SELECT * FROM "+table+" WHERE "+where+"; DELETE FROM "+table+" WHERE "+where+"; COMMIT")
 		var pg *pgconn.PgError
 		if !errors.As(err, &pg) || pg.Code != "LH004" {
-			t.Errorf("what is not over left %s with its copy: %v", table, err)
+			t.Errorf("an unfinished row was deleted from %s: %v", table, err)
 		}
 	}
 }

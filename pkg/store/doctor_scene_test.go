@@ -15,7 +15,7 @@ func (b *bundle) scene() {
 	b.task(nil)
 	b.prepared()
 	b.claimed(keyed, ttl)
-	_, _, _ = b.doubted(keyed)
+	_, _, _ = b.expiredClaim(keyed)
 	b.ended(protocol.OperationSucceeded)
 	b.ended(protocol.OperationFailedFinal)
 	b.resent()
@@ -24,20 +24,20 @@ func (b *bundle) scene() {
 	b.cancel(b.task(nil))
 	b.retried()
 	b.takenOver()
-	b.handedOn()
+	b.threeEpochs()
 	b.parked()
 	b.asleep()
-	b.sceneOfDoubts()
+	b.sceneOfUnknowns()
 	b.sceneOfRuns()
 	b.sceneOfRetries()
 	b.sceneOfWaits()
 }
 
-func (b *bundle) sceneOfDoubts() {
+func (b *bundle) sceneOfUnknowns() {
 	b.t.Helper()
 	// Create one in manual review, one still in progress, and one that an operator decides
 	// succeeded.
-	_, c, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
+	_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 	d := b.take(c.Tool)
 	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
 		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown,
@@ -46,10 +46,10 @@ func (b *bundle) sceneOfDoubts() {
 	if err != nil || out[0].Err != nil {
 		b.t.Fatal(err, out)
 	}
-	_, c, _ = b.doubted(keyed)
+	_, c, _ = b.expiredClaim(keyed)
 	d = b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "in_progress")
-	_, c, _ = b.doubted(`{"class":"none","max_request_ms":0}`)
+	_, c, _ = b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
 		OperationID: c.Claim.OperationID, Revision: 2, Status: protocol.OperationSucceeded,
 		Actor: store.Actor{Name: "ann", Reason: "seen there"},
@@ -57,12 +57,12 @@ func (b *bundle) sceneOfDoubts() {
 		b.t.Fatal(err)
 	}
 	// A query reports a rejection.
-	_, c, _ = b.doubted(keyed)
+	_, c, _ = b.expiredClaim(keyed)
 	d = b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationFailedFinal, "query", "rejected")
 	// Resends to a tool with deterministic ids and to a read-only tool.
 	for _, capabilities := range []string{`{"class":"deterministic_id","max_request_ms":0}`, `{"class":"none","read_only":true,"max_request_ms":0}`} {
-		_, c, _ = b.doubted(capabilities)
+		_, c, _ = b.expiredClaim(capabilities)
 		d = b.take(c.Tool)
 		claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
 		if err != nil {
@@ -71,7 +71,7 @@ func (b *bundle) sceneOfDoubts() {
 		b.resolve(d, claim, protocol.OperationSucceeded, "retry", "succeeded")
 	}
 	// A late response resolves the operation.
-	_, c, _ = b.doubted(keyed)
+	_, c, _ = b.expiredClaim(keyed)
 	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
 		b.t.Fatal(o.Err)
 	}
@@ -80,7 +80,7 @@ func (b *bundle) sceneOfDoubts() {
 	// One callback resolves an operation, and another arrives during the call.
 	b.calledBack()
 	_, c, _ = b.claimed(keyed, ttl)
-	b.receive(b.said(c, protocol.OperationUnknown))
+	b.receive(b.callbackFor(c, protocol.OperationUnknown))
 }
 
 // refused creates an operation of class none with three attempts that had no effect. It fails after
@@ -210,7 +210,7 @@ func (b *bundle) sceneOfWaits() {
 	b.t.Helper()
 	h, c, _ := b.claimed(keyed, ttl)
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{c.Claim.OperationID} })
-	h, c, _ = b.doubted(keyed)
+	h, c, _ = b.expiredClaim(keyed)
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{c.Claim.OperationID} })
 }
 

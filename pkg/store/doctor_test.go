@@ -53,20 +53,20 @@ func TestDoctorReadsOneSnapshotUnderConcurrentWrites(t *testing.T) {
 			}
 		})
 	}
-	looks := 0
-	for ; ctx.Err() == nil; looks++ {
+	passes := 0
+	for ; ctx.Err() == nil; passes++ {
 		found, err := auditor.Doctor(b.ctx, store.DoctorOptions{})
 		if err != nil {
-			t.Errorf("look %d: %v", looks, err)
+			t.Errorf("pass %d: %v", passes, err)
 			break
 		}
 		for _, f := range found {
-			t.Errorf("look %d: %s %s: %v", looks, f.Severity, f.Code, f.Rows)
+			t.Errorf("pass %d: %s %s: %v", passes, f.Severity, f.Code, f.Rows)
 		}
 	}
 	traffic.Wait()
-	if looks < 3 {
-		t.Errorf("looked %d times", looks)
+	if passes < 3 {
+		t.Errorf("only %d passes", passes)
 	}
 }
 
@@ -164,10 +164,10 @@ func TestDoctorReportsALostConnection(t *testing.T) {
 		  WHERE datname = current_database() AND usename = 'test_auditor' AND wait_event_type = 'Lock'`) == "1"
 	})
 	if err := <-done; err == nil {
-		t.Error("an examination that was broken off had no error")
+		t.Error("Doctor returned no error after its backend was terminated")
 	}
 	if _, err := auditor.Doctor(b.ctx, store.DoctorOptions{Quick: true, StatementTimeout: time.Millisecond}); err == nil {
-		t.Error("the table is locked, and nothing was said")
+		t.Error("Doctor returned no error although the table is locked")
 	}
 }
 
@@ -191,7 +191,7 @@ func TestDoctorOptionsSelectChecksAndSamples(t *testing.T) {
 		_, s := b.ended(protocol.OperationSucceeded)
 		b.plant(s, `UPDATE leasehold.tool_operations SET attempts = 7 WHERE operation_id = @op`)
 	}
-	_, _, s := b.doubted(keyed)
+	_, _, s := b.expiredClaim(keyed)
 	b.plant(s, `UPDATE leasehold.tool_operations SET unknown_since = now() - interval '10 minutes' WHERE operation_id = @op`)
 	for _, c := range []struct {
 		name string
@@ -200,7 +200,7 @@ func TestDoctorOptionsSelectChecksAndSamples(t *testing.T) {
 	}{
 		{"all", store.DoctorOptions{}, "send-count 5 of 5"},
 		{"two samples", store.DoctorOptions{Samples: 2}, "send-count 2 of 5"},
-		{"an older doubt", store.DoctorOptions{DoubtAge: 5 * time.Minute}, "send-count 5 of 5, doubt-old 1 of 1"},
+		{"a lower age limit", store.DoctorOptions{DoubtAge: 5 * time.Minute}, "send-count 5 of 5, doubt-old 1 of 1"},
 		{"quick", store.DoctorOptions{Quick: true, DoubtAge: 5 * time.Minute}, "doubt-old 1 of 1"},
 		{"the catalogue", store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorPrivileges}}, ""},
 		{"the ledger", store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorLedger}}, "send-count 5 of 5"},

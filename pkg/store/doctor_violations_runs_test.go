@@ -40,7 +40,7 @@ func runViolations() []violation {
 		{code: "row-without-run", name: "a wait", make: onNothing, subject: "01a22fc4-1dcf-706b-967d-6e75ee0e4e1f", sql: []string{
 			`INSERT INTO leasehold.run_waits (run_id, operations, remaining) VALUES ('01a22fc4-1dcf-706b-967d-6e75ee0e4e1f', '{x}', 0)`,
 		}},
-		{code: "row-without-run", name: "a term and a write", make: onNothing, subject: "01a22fc4-1dcf-706b-967d-6e75ee0e4e20", sql: []string{
+		{code: "row-without-run", name: "an epoch and a write", make: onNothing, subject: "01a22fc4-1dcf-706b-967d-6e75ee0e4e20", sql: []string{
 			`INSERT INTO leasehold.lease_journal (run_id, epoch, owner) VALUES ('01a22fc4-1dcf-706b-967d-6e75ee0e4e20', 1, 'a')`,
 			`INSERT INTO leasehold.run_journal (run_id, revision, kind, owner, epoch, call_id)
 			 VALUES ('01a22fc4-1dcf-706b-967d-6e75ee0e4e20', 1, 'start', 'a', 1, gen_random_uuid())`,
@@ -79,7 +79,7 @@ func runViolations() []violation {
 			sql: []string{`UPDATE leasehold.lease_journal SET previous_expires_at = created_at + interval '1 microsecond'` + ofRun + ` AND epoch = 2`},
 		},
 		{
-			code: "lease-term-gap", subject: "run", make: func(b *bundle) spot { return b.handedOn().spot("") },
+			code: "lease-term-gap", subject: "run", make: func(b *bundle) spot { return b.threeEpochs().spot("") },
 			sql: []string{`DELETE FROM leasehold.lease_journal` + ofRun + ` AND epoch = 2`},
 		},
 		{code: "person-unaudited", name: "a cancellation", make: onCancelled, subject: "run", sql: []string{`DELETE FROM leasehold.audit_log` + ofRun + ` AND action = 'cancel'`}},
@@ -126,8 +126,8 @@ func leaseViolations() []violation {
 		{code: "row-from-future", name: "a lease", make: onRunning, subject: "run", sql: []string{setLease(`updated_at = now() + interval '10 minutes'`)}},
 		{code: "row-from-future", name: "an operation", make: onSucceeded, subject: "op", sql: []string{setOp(`updated_at = now() + interval '10 minutes'`)}},
 		{code: "row-from-future", name: "a write", make: onSucceeded, subject: "run", sql: []string{`UPDATE leasehold.run_journal SET created_at = now() + interval '10 minutes'` + ofRun + ` AND revision = 2`}},
-		{code: "row-from-future", name: "a term", make: onSucceeded, subject: "run", sql: []string{`UPDATE leasehold.lease_journal SET created_at = now() + interval '10 minutes'` + ofRun}},
-		{code: "row-from-future", name: "an answer", make: onSucceeded, subject: "op", sql: []string{setEntry("result", `created_at = now() + interval '10 minutes'`)}},
+		{code: "row-from-future", name: "an epoch", make: onSucceeded, subject: "run", sql: []string{`UPDATE leasehold.lease_journal SET created_at = now() + interval '10 minutes'` + ofRun}},
+		{code: "row-from-future", name: "a result", make: onSucceeded, subject: "op", sql: []string{setEntry("result", `created_at = now() + interval '10 minutes'`)}},
 		{code: "failover-hold", make: onPrepared, subject: "op", sql: []string{setOp(`hold = 'failover'`)}},
 		{code: "standby-missing", make: onNothing, subject: "database_gate", sql: []string{`UPDATE leasehold.database_gate SET durability = 'synchronous'`}},
 		{code: "gate-other-server", name: "restarted", make: onNothing, subject: "database_gate", sql: []string{`UPDATE leasehold.database_gate SET postmaster_start = 'epoch'`}},

@@ -16,8 +16,8 @@ import (
 // session, which PgBouncer 1.18 in transaction mode does not provide.
 var execModes = []string{"cache_statement", "cache_describe", "describe_exec", "exec", "simple_protocol"}
 
-// way returns a copy of b whose stores connect with dsn.
-func way(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
+// withDSN returns a copy of b whose stores connect with dsn.
+func withDSN(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
 	t.Helper()
 	w := &bundle{t: t, ctx: b.ctx, db: b.db, probe: b.probe}
 	open := func(role string) *store.Store {
@@ -27,7 +27,7 @@ func way(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
 	return w
 }
 
-func bare(t *testing.T) *bundle {
+func setupWithoutStores(t *testing.T) *bundle {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(stop)
@@ -41,21 +41,21 @@ func TestEveryCallWorksInEveryExecMode(t *testing.T) {
 	for _, mode := range execModes {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			b := bare(t)
-			way(t, b, func(role string) string {
+			b := setupWithoutStores(t)
+			withDSN(t, b, func(role string) string {
 				sep := "?"
 				if strings.Contains(b.db.DSN(role), "?") {
 					sep = "&"
 				}
 				return b.db.DSN(role) + sep + "default_query_exec_mode=" + mode
-			}).wholeLife()
+			}).exerciseAllCalls()
 		})
 	}
 }
 
-// wholeLife takes one run to its end, using each kind of call of the worker, dispatcher, reconciler
+// exerciseAllCalls takes one run to its end, using each kind of call of the worker, dispatcher, reconciler
 // and operator.
-func (b *bundle) wholeLife() {
+func (b *bundle) exerciseAllCalls() {
 	t := b.t
 	t.Helper()
 	run := b.task(nil)
@@ -71,7 +71,7 @@ func (b *bundle) wholeLife() {
 		w.StepID = "s1"
 		w.Payload = json.RawMessage(`{"n":9007199254740993,"s":"a'b\\c"}`)
 	})
-	sure, doubtful := h.plan("charge", "pay", keyed), h.plan("ship", "parcel", keyed)
+	sure, uncertain := h.plan("charge", "pay", keyed), h.plan("ship", "parcel", keyed)
 	beats, err := b.worker.RenewLeases(b.ctx, []protocol.Lease{h.lease}, ttl)
 	if err != nil || len(beats) != 1 || beats[0].Err != nil {
 		t.Fatalf("renewed %+v, %v", beats, err)
@@ -91,19 +91,19 @@ func (b *bundle) wholeLife() {
 	if _, err := b.reconciler.ExpireClaims(b.ctx, 10); err != nil {
 		t.Fatalf("expire claims: %v", err)
 	}
-	shown, err := b.operator.GetOperation(b.ctx, doubtful.ID)
+	shown, err := b.operator.GetOperation(b.ctx, uncertain.ID)
 	if err != nil || shown.Status != protocol.OperationUnknown {
 		t.Fatalf("operation %+v, %v", shown, err)
 	}
 	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: doubtful.ID, Revision: shown.Revision, Status: protocol.OperationSucceeded,
+		OperationID: uncertain.ID, Revision: shown.Revision, Status: protocol.OperationSucceeded,
 		Actor: store.Actor{Name: "ann", Reason: "seen at the provider"},
 	}); err != nil {
 		t.Fatalf("decide: %v", err)
 	}
 	st, err := b.worker.ReadRun(b.ctx, h.lease)
 	if err != nil || st.Operations[sure.ID].Status != protocol.OperationSucceeded ||
-		st.Operations[doubtful.ID].Status != protocol.OperationSucceeded ||
+		st.Operations[uncertain.ID].Status != protocol.OperationSucceeded ||
 		string(st.Journal[1].Payload) != `{"n": 9007199254740993, "s": "a'b\\c"}` {
 		t.Fatalf("read %+v, %v", st, err)
 	}

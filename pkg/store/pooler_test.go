@@ -19,8 +19,8 @@ func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 	for _, mode := range []string{"cache_describe", "exec", "simple_protocol"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			b := bare(t)
-			way(t, b, pgtest.NewPooler(t, b.db, mode).DSN).wholeLife()
+			b := setupWithoutStores(t)
+			withDSN(t, b, pgtest.NewPooler(t, b.db, mode).DSN).exerciseAllCalls()
 		})
 	}
 }
@@ -29,7 +29,7 @@ func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 // there. The resulting errors would be intermittent.
 func TestAnExecModeThatNeedsASessionIsRefusedBehindATransactionPooler(t *testing.T) {
 	t.Parallel()
-	b := bare(t)
+	b := setupWithoutStores(t)
 	for _, mode := range []string{"", "cache_statement", "describe_exec"} {
 		dsn := pgtest.NewPooler(t, b.db, mode).DSN("worker")
 		for range 2 { // the second attempt meets the statements that the first left behind
@@ -47,16 +47,16 @@ func TestAnExecModeThatNeedsASessionIsRefusedBehindATransactionPooler(t *testing
 
 func TestListenReportsThatAPoolerDropsNotifications(t *testing.T) {
 	t.Parallel()
-	type word struct {
+	type report struct {
 		channel string
 		heard   bool
 	}
-	listen := func(t *testing.T, b *bundle, dsn string) (word, string, error) {
+	listen := func(t *testing.T, b *bundle, dsn string) (report, string, error) {
 		t.Helper()
 		var log strings.Builder
-		told := make(chan word, 4)
+		reports := make(chan report, 4)
 		st, err := store.Open(b.ctx, store.Config{
-			DSN: dsn, HintsHeard: func(channel string, heard bool) { told <- word{channel, heard} },
+			DSN: dsn, HintsHeard: func(channel string, heard bool) { reports <- report{channel, heard} },
 			Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		if err != nil {
@@ -68,23 +68,23 @@ func TestListenReportsThatAPoolerDropsNotifications(t *testing.T) {
 		for range 2 {
 			err = st.Listen(ctx, store.ChannelRuns, func(store.Hint) { stop() })
 		}
-		return <-told, log.String(), err
+		return <-reports, log.String(), err
 	}
-	t.Run("itself", func(t *testing.T) {
+	t.Run("direct", func(t *testing.T) {
 		t.Parallel()
-		b := bare(t)
+		b := setupWithoutStores(t)
 		got, log, err := listen(t, b, b.db.DSN("worker"))
-		if got != (word{store.ChannelRuns, true}) || err != nil || strings.Contains(log, "hints") {
+		if got != (report{store.ChannelRuns, true}) || err != nil || strings.Contains(log, "hints") {
 			t.Errorf("told %+v, logged %q, %v", got, log, err)
 		}
 	})
 	for _, size := range []string{"1", "10"} {
 		t.Run("a pooler with "+size, func(t *testing.T) {
 			t.Parallel()
-			b := bare(t)
+			b := setupWithoutStores(t)
 			p := pgtest.NewPooler(t, b.db, "exec", pgtest.PoolerSetting("default_pool_size = "+size))
 			got, log, err := listen(t, b, p.DSN("worker"))
-			if got != (word{store.ChannelRuns, false}) || !errors.Is(err, store.ErrNoHints) ||
+			if got != (report{store.ChannelRuns, false}) || !errors.Is(err, store.ErrNoHints) ||
 				strings.Count(log, "notifications are unavailable") != 1 {
 				t.Errorf("told %+v, logged %q, %v", got, log, err)
 			}

@@ -51,7 +51,7 @@ func TestRetryResumesInheritedChildren(t *testing.T) {
 					t.Errorf("the child is %+v", v)
 				}
 			}
-			b.sound()
+			b.requireHealthy()
 		})
 	}
 }
@@ -217,7 +217,7 @@ func TestRetryKeepsSignalsInOrderWithTheirKeys(t *testing.T) {
 			}
 			h.must(store.WriteEvent, receiving(got[0]))
 		}
-		b.sound()
+		b.requireHealthy()
 	}
 }
 

@@ -100,7 +100,7 @@ func TestRepeatWaitsForTheHolderAndGetsItsResult(t *testing.T) {
 	}
 	second.held = b.acquire(second.lease.RunID, ttl)
 	second.wantStopped(first)
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestHolderWithoutAnEffectFreesItsIntent(t *testing.T) {
@@ -124,7 +124,7 @@ func TestHolderWithoutAnEffectFreesItsIntent(t *testing.T) {
 			if n := b.text(`SELECT count(*) FROM leasehold.operation_intents WHERE turn IS NULL AND repeats IS NULL`); n != "0" {
 				t.Errorf("%s rows are still waiting", n)
 			}
-			b.sound()
+			b.requireHealthy()
 		})
 	}
 }
@@ -232,7 +232,7 @@ func TestOperationAllowsOnlyOneDeliberateRepeat(t *testing.T) {
 		t.Errorf("%+v, %v", o, err)
 	}
 	b.refunded(following(second))
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestOperatorAllowsOneRepeat(t *testing.T) {
@@ -263,7 +263,7 @@ func TestOperatorAllowsOneRepeat(t *testing.T) {
 	allow(guarded.send(protocol.OperationSucceeded), operatorAnn, protocol.ErrSecondPerson)
 	allow(guarded, operatorAnn, protocol.ErrSecondPerson)
 	allow(guarded, store.Actor{Name: "bob", Reason: "test"}, nil)
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
@@ -296,7 +296,7 @@ func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
 					undo.must(map[bool]store.WriteKind{true: store.WriteComplete, false: store.WriteFail}[by == "workflow"], nil)
 					second.wantStopped(first)
 				}
-				b.sound()
+				b.requireHealthy()
 			})
 		}
 	}
@@ -335,7 +335,7 @@ func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {
 	if b.decideRepeats(); b.holdOf(second.NewOperation) != "approval" {
 		t.Errorf("in its turn it is %s", b.holdOf(second.NewOperation))
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestReplacementOfAHolderKeepsItsIntent(t *testing.T) {
@@ -360,7 +360,7 @@ func TestReplacementOfAHolderKeepsItsIntent(t *testing.T) {
 			replace(&holder)
 			repeat.wantWaiting(holder)
 			repeat.wantStopped(holder.send(protocol.OperationSucceeded))
-			b.sound()
+			b.requireHealthy()
 		})
 	}
 }

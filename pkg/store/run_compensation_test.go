@@ -81,7 +81,7 @@ func TestCompensationListsEffectsInReverseOrder(t *testing.T) {
 			if got := b.undoing(h.lease.RunID); got != want {
 				t.Errorf("to undo: %s, want %s (%s was refused)", got, want, refused.ID)
 			}
-			b.sound()
+			b.requireHealthy()
 		})
 	}
 }

@@ -39,7 +39,7 @@ func (b *bundle) unknown(h *held, step, capabilities, basis string) protocol.Ope
 func (b *bundle) take(tool string) store.Doubt {
 	b.t.Helper()
 	var list []store.Doubt
-	b.until("a due doubt of "+tool, func() bool {
+	b.until("a due unknown operation of "+tool, func() bool {
 		var err error
 		if list, err = b.reconciler.TakeDoubts(b.ctx, protocol.NewOwner(), map[string]int{tool: 1}, ttl); err != nil {
 			b.t.Fatal(err)
@@ -61,14 +61,14 @@ func TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect(t *testing.T) {
 		{"a key whose retention is unknown", `{"class":"idempotency_key","max_request_ms":0}`, "unknown", false, false},
 		{"a key past its retention", `{"class":"idempotency_key","retention_ms":1,"max_request_ms":0}`, "unknown", false, false},
 		{"a key in use for another intent", keyed, "key_conflict", false, false},
-		{"a chosen id", `{"class":"deterministic_id","max_request_ms":0}`, "unknown", false, true},
+		{"a deterministic id", `{"class":"deterministic_id","max_request_ms":0}`, "unknown", false, true},
 		{"a query only", `{"class":"operation_query","query":true,"max_request_ms":0}`, "unknown", false, false},
 		{"a query only, proven not sent", `{"class":"operation_query","query":true,"max_request_ms":0}`, "not_sent", false, true},
-		{"no promise", none, "unknown", false, false},
-		{"no promise, proven not sent", none, "not_sent", false, true},
-		{"no promise, not executed by contract", none, "not_executed", false, true},
-		{"no promise, but no effect", `{"class":"none","read_only":true,"max_request_ms":0}`, "unknown", false, true},
-		{"a sender that may be alive", `{"class":"deterministic_id","max_request_ms":60000}`, "unknown", false, false},
+		{"class none", none, "unknown", false, false},
+		{"class none, proven not sent", none, "not_sent", false, true},
+		{"class none, not executed by contract", none, "not_executed", false, true},
+		{"class none, read-only", `{"class":"none","read_only":true,"max_request_ms":0}`, "unknown", false, true},
+		{"a request that may be in flight", `{"class":"deterministic_id","max_request_ms":60000}`, "unknown", false, false},
 		{"a key of a cancelled run", keyed, "unknown", true, false},
 		{"not sent, of a cancelled run", none, "not_sent", true, false},
 		{"a key of a cancelled run that stays authorized", `{"class":"deterministic_id","on_cancel":"complete","max_request_ms":0}`, "unknown", true, true},
@@ -127,7 +127,7 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d = b.take("pay"); d.NoneExecuted || d.LastBasis != "not_executed" {
-		t.Fatalf("doubt: %+v", d)
+		t.Fatalf("unknown operation: %+v", d)
 	}
 	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
 		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationFailedFinal,
@@ -142,7 +142,7 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	id = b.unknown(h, "mail", `{"class":"none","max_request_ms":0}`, "not_executed")
 	d = b.take("mail")
 	if !d.NoneExecuted {
-		t.Fatalf("doubt: %+v", d)
+		t.Fatalf("unknown operation: %+v", d)
 	}
 	if claim, err = b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 20*time.Millisecond); err != nil {
 		t.Fatal(err)
@@ -150,11 +150,11 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	putBack(claim, "not_executed")
 	// A throttled query in a later round is not an attempt and changes nothing.
 	if d = b.take("mail"); !d.NoneExecuted {
-		t.Fatalf("doubt: %+v", d)
+		t.Fatalf("unknown operation: %+v", d)
 	}
 	putBack(d.Claim, "unknown")
 	if d = b.take("mail"); !d.NoneExecuted {
-		t.Fatalf("doubt: %+v", d)
+		t.Fatalf("unknown operation: %+v", d)
 	}
 	if err := b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}); err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled(t *testing.T) {
 		{"absence is proof", `{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":0}`, true},
 		{"absence is not declared proof", `{"class":"operation_query","query":true,"max_request_ms":0}`, false},
 		{"the settle window is open", `{"class":"operation_query","query":true,"absence_is_proof":true,"settle_ms":60000,"max_request_ms":0}`, false},
-		{"a sender may be alive", `{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":60000}`, false},
+		{"a request may be in flight", `{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":60000}`, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := b.running()
@@ -215,7 +215,7 @@ func TestLateResponseAgainstAFinalStatusIsAContradiction(t *testing.T) {
 		Actor: store.Actor{Name: "ann", Reason: "nothing at the provider"},
 	}
 	if _, err := b.operator.DecideOperation(b.ctx, d); !errors.Is(err, protocol.ErrConflict) {
-		t.Fatalf("a decision on a stale card: %v", err)
+		t.Fatalf("a decision at a stale revision: %v", err)
 	}
 	d.Revision = revision
 	if _, err := b.operator.DecideOperation(b.ctx, d); err != nil {
@@ -226,7 +226,7 @@ func TestLateResponseAgainstAFinalStatusIsAContradiction(t *testing.T) {
 	}
 	late := result(c, protocol.OperationSucceeded)
 	if o := b.complete(late); !errors.Is(o.Err, protocol.ErrClaimLost) {
-		t.Fatalf("late answer: %v", o.Err)
+		t.Fatalf("late response: %v", o.Err)
 	}
 	if s := b.text(`SELECT o.status || ' ' || j.kind || ' ' || j.trusted FROM leasehold.tool_operations o
 	    JOIN leasehold.operation_journal j USING (operation_id) WHERE j.entry > 0`); s != "failed_final contradiction true" {

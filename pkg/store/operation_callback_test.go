@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// said builds a callback that reports status for an operation.
-func (b *bundle) said(c store.ClaimedOperation, status protocol.OperationStatus) store.Callback {
+// callbackFor builds a callback that reports status for an operation.
+func (b *bundle) callbackFor(c store.ClaimedOperation, status protocol.OperationStatus) store.Callback {
 	return store.Callback{
 		OperationID: c.Claim.OperationID, RunID: c.RunID, Tool: c.Tool, Digest: c.Digest, Status: status,
 		RemoteID: "r-9", Result: json.RawMessage(`{"called":"back"}`), Evidence: json.RawMessage(`{"tool":"a test's"}`),
@@ -49,7 +49,7 @@ func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 		protocol.OperationSucceeded: "succeeded", protocol.OperationFailedFinal: "rejected",
 	} {
 		t.Run(string(status), func(t *testing.T) {
-			_, c, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
+			_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 			d := b.take(c.Tool)
 			out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
 				Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown,
@@ -58,16 +58,16 @@ func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 			if err != nil || out[0].Err != nil {
 				t.Fatal(err, out)
 			}
-			a := b.receive(b.said(c, status))
+			a := b.receive(b.callbackFor(c, status))
 			if a.Outcome != store.CallbackRecorded || a.Status != protocol.OperationUnknown || a.Revision != 2 {
-				t.Errorf("answered %+v", a)
+				t.Errorf("response %+v", a)
 			}
 			if s := b.status(c.Claim.OperationID); s != "unknown" {
 				t.Fatalf("the callback's role made it %s", s)
 			}
 			d = b.take(c.Tool) // due again, although it was in manual review
 			if d.Late == nil || !d.Late.CalledBack || d.Late.Status != status || d.Late.RemoteID != "r-9" {
-				t.Fatalf("taken up with %+v", d.Late)
+				t.Fatalf("late evidence %+v", d.Late)
 			}
 			b.resolve(d, d.Claim, status, "callback", basis)
 			if got := b.text(`SELECT status || ' by ' || resolved_by FROM leasehold.tool_operations WHERE operation_id = $1`, string(c.Claim.OperationID)); got != string(status)+" by callback" {
@@ -80,7 +80,7 @@ func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 func TestCallbackIsTrustedOnlyIfToolRunAndDigestMatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, other, _ := b.doubted(keyed)
+	_, other, _ := b.expiredClaim(keyed)
 	for _, c := range []struct {
 		name    string
 		spoil   func(*store.Callback)
@@ -91,19 +91,19 @@ func TestCallbackIsTrustedOnlyIfToolRunAndDigestMatch(t *testing.T) {
 		{"another run", func(m *store.Callback) { m.RunID = other.RunID }, store.CallbackWrongRun, true},
 		{"no run", func(m *store.Callback) { m.RunID = protocol.RunID{} }, store.CallbackWrongRun, true},
 		{"another request", func(m *store.Callback) { m.Digest = "00" }, store.CallbackWrongDigest, true},
-		{"an id that nobody planned", func(m *store.Callback) {
+		{"an unregistered operation", func(m *store.Callback) {
 			m.OperationID, _ = protocol.NewOperationID("default", m.RunID, "unplanned", 1)
 		}, store.CallbackUnknownOperation, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, op, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
+			_, op, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 			before := b.row(op.Claim.OperationID)
-			m := b.said(op, protocol.OperationSucceeded)
+			m := b.callbackFor(op, protocol.OperationSucceeded)
 			c.spoil(&m)
 			for range 2 { // a repeated message gets the same response and is stored once
 				a := b.receive(m)
 				if a.Outcome != c.want || (a.Status != "") != c.visible {
-					t.Errorf("answered %+v", a)
+					t.Errorf("response %+v", a)
 				}
 			}
 			if got := b.evidence(m.OperationID); !slices.Equal(got, []string{"evidence succeeded untrusted"}) {
@@ -113,7 +113,7 @@ func TestCallbackIsTrustedOnlyIfToolRunAndDigestMatch(t *testing.T) {
 				t.Errorf("the operation was\n%s\nand is\n%s", before, after)
 			}
 			if d := b.take(op.Tool); d.Late != nil {
-				t.Errorf("taken up with %+v", d.Late)
+				t.Errorf("late evidence %+v", d.Late)
 			}
 		})
 	}
@@ -122,8 +122,8 @@ func TestCallbackIsTrustedOnlyIfToolRunAndDigestMatch(t *testing.T) {
 func TestDuplicateCallbackIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
-	m := b.said(c, protocol.OperationSucceeded)
+	_, c, _ := b.expiredClaim(keyed)
+	m := b.callbackFor(c, protocol.OperationSucceeded)
 	for i, want := range []store.CallbackOutcome{store.CallbackRecorded, store.CallbackDuplicate, store.CallbackDuplicate} {
 		if a := b.receive(m); a.Outcome != want {
 			t.Errorf("message %d: %+v", i, a)
@@ -135,8 +135,8 @@ func TestDuplicateCallbackIsStoredOnce(t *testing.T) {
 	if a := b.receive(m); a.Outcome != store.CallbackDuplicate || a.Status != protocol.OperationSucceeded {
 		t.Errorf("after the end: %+v", a)
 	}
-	if a := b.receive(b.said(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackAgreed {
-		t.Errorf("the same in other words: %+v", a)
+	if a := b.receive(b.callbackFor(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackAgreed {
+		t.Errorf("another message with the same outcome: %+v", a)
 	}
 	if got := b.evidence(c.Claim.OperationID); !slices.Equal(got, []string{"evidence succeeded trusted", "evidence succeeded trusted"}) {
 		t.Errorf("kept %v", got)
@@ -166,22 +166,22 @@ func TestContradictingCallbackIsReportedAndChangesNothing(t *testing.T) {
 		want store.CallbackOutcome
 		kind string
 	}{
-		{"an effect of what was never sent", onPrepared, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
-		{"a refusal of what was never sent", onPrepared, protocol.OperationFailedFinal, store.CallbackRecorded, "evidence"},
-		{"an effect of what was cancelled", onCancelled, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
-		{"an effect of what was refused", onRejected, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
-		{"an effect of what a person had denied", onDecided, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
-		{"a refusal of what succeeded", onSucceeded, protocol.OperationFailedFinal, store.CallbackContradiction, "contradiction"},
-		{"a refusal of what was refused", onRejected, protocol.OperationFailedFinal, store.CallbackAgreed, "evidence"},
-		{"work on what is in doubt", onUnknown, protocol.OperationUnknown, store.CallbackRecorded, "evidence"},
-		{"work on what succeeded", onSucceeded, protocol.OperationUnknown, store.CallbackRecorded, "evidence"},
+		{"success of a prepared operation", onPrepared, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
+		{"rejection of a prepared operation", onPrepared, protocol.OperationFailedFinal, store.CallbackRecorded, "evidence"},
+		{"success of a cancelled operation", onCancelled, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
+		{"success of a rejected operation", onRejected, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
+		{"success of an operation decided as failed", onDecided, protocol.OperationSucceeded, store.CallbackContradiction, "contradiction"},
+		{"rejection of a succeeded operation", onSucceeded, protocol.OperationFailedFinal, store.CallbackContradiction, "contradiction"},
+		{"rejection of a rejected operation", onRejected, protocol.OperationFailedFinal, store.CallbackAgreed, "evidence"},
+		{"progress of an unknown operation", onUnknown, protocol.OperationUnknown, store.CallbackRecorded, "evidence"},
+		{"progress of a succeeded operation", onSucceeded, protocol.OperationUnknown, store.CallbackRecorded, "evidence"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := c.make(b)
 			before := b.row(protocol.OperationID(s.op))
-			a := b.receive(b.said(operation(s), c.says))
+			a := b.receive(b.callbackFor(operation(s), c.says))
 			if a.Outcome != c.want {
-				t.Errorf("answered %+v", a)
+				t.Errorf("response %+v", a)
 			}
 			if got := b.evidence(protocol.OperationID(s.op)); !slices.Equal(got, []string{c.kind + " " + string(c.says) + " trusted"}) {
 				t.Errorf("kept %v", got)
@@ -198,8 +198,8 @@ func TestEarlyCallbackIsUsedOnceTheOperationIsUnknown(t *testing.T) {
 	b := setup(t)
 	_, c, _ := b.claimed(`{"class":"none","max_request_ms":0}`, ttl)
 	before := b.row(c.Claim.OperationID)
-	if a := b.receive(b.said(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackRecorded || a.Status != protocol.OperationDispatching {
-		t.Errorf("answered %+v", a)
+	if a := b.receive(b.callbackFor(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackRecorded || a.Status != protocol.OperationDispatching {
+		t.Errorf("response %+v", a)
 	}
 	if after := b.row(c.Claim.OperationID); after != before {
 		t.Fatalf("the claimed operation was\n%s\nand is\n%s", before, after)
@@ -211,7 +211,7 @@ func TestEarlyCallbackIsUsedOnceTheOperationIsUnknown(t *testing.T) {
 	}
 	d := b.take(c.Tool) // due, although the dispatcher requested manual review
 	if d.Late == nil || !d.Late.CalledBack {
-		t.Errorf("taken up with %+v", d.Late)
+		t.Errorf("late evidence %+v", d.Late)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestRejectionAfterASuccessCallbackNeedsManualReview(t *testing.T) {
 	b := setup(t)
 	_, c, _ := b.claimed(keyed, ttl)
 	_, other, _ := b.claimed(keyed, ttl)
-	b.receive(b.said(c, protocol.OperationSucceeded))
+	b.receive(b.callbackFor(c, protocol.OperationSucceeded))
 	out, err := b.dispatcher.CompleteOperations(b.ctx, []store.OperationResult{
 		result(other, protocol.OperationFailedFinal), result(c, protocol.OperationFailedFinal),
 	})
@@ -239,12 +239,12 @@ func TestRejectionAfterASuccessCallbackNeedsManualReview(t *testing.T) {
 func TestCallbackIsStoredWhileTheGateIsClosed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
+	_, c, _ := b.expiredClaim(keyed)
 	if _, err := b.db.Pool(t, "operator").Exec(b.ctx, `SELECT leasehold.set_gate('closed', 'test', 'a failover')`); err != nil {
 		t.Fatal(err)
 	}
-	if a := b.receive(b.said(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackRecorded {
-		t.Errorf("answered %+v", a)
+	if a := b.receive(b.callbackFor(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackRecorded {
+		t.Errorf("response %+v", a)
 	}
 	if s := b.status(c.Claim.OperationID); s != "unknown" {
 		t.Errorf("it became %s", s)
@@ -256,16 +256,16 @@ func TestOrphanCallbackIsTrustedWhenRepeatedAfterRegistration(t *testing.T) {
 	b := setup(t)
 	h, tool := b.stepped(), b.tool()
 	op := h.operation("charge", tool, keyed, `{"amount":1}`)
-	m := b.said(store.ClaimedOperation{
+	m := b.callbackFor(store.ClaimedOperation{
 		Claim: protocol.Claim{OperationID: op.ID}, RunID: h.lease.RunID, Tool: tool, Digest: op.Digest,
 	}, protocol.OperationSucceeded)
 	if a := b.receive(m); a.Outcome != store.CallbackUnknownOperation {
-		t.Errorf("answered %+v", a)
+		t.Errorf("response %+v", a)
 	}
 	h.plan("charge", tool, keyed)
 	b.claim(tool, 1, ttl)
 	if a := b.receive(m); a.Outcome != store.CallbackRecorded {
-		t.Errorf("answered %+v", a)
+		t.Errorf("response %+v", a)
 	}
 	if got := b.evidence(op.ID); !slices.Equal(got, []string{"evidence succeeded untrusted", "evidence succeeded trusted"}) {
 		t.Errorf("kept %v", got)
@@ -275,25 +275,25 @@ func TestOrphanCallbackIsTrustedWhenRepeatedAfterRegistration(t *testing.T) {
 func TestCallbackDoesNotRevokeAReconcilersClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
+	_, c, _ := b.expiredClaim(keyed)
 	d := b.take(c.Tool)
 	before := b.row(c.Claim.OperationID)
-	b.receive(b.said(c, protocol.OperationFailedFinal))
+	b.receive(b.callbackFor(c, protocol.OperationFailedFinal))
 	if after := b.row(c.Claim.OperationID); after != before {
 		t.Fatalf("the operation was\n%s\nand is\n%s", before, after)
 	}
 	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "unknown")
 	if d = b.take(c.Tool); d.Late == nil || !d.Late.CalledBack {
-		t.Errorf("taken up with %+v", d.Late)
+		t.Errorf("late evidence %+v", d.Late)
 	}
 }
 
 func TestResendIsRejectedAfterASuccessCallback(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
+	_, c, _ := b.expiredClaim(keyed)
 	d := b.take(c.Tool)
-	b.receive(b.said(c, protocol.OperationSucceeded))
+	b.receive(b.callbackFor(c, protocol.OperationSucceeded))
 	if _, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), ttl); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("granted: %v", err)
 	}
@@ -302,14 +302,14 @@ func TestResendIsRejectedAfterASuccessCallback(t *testing.T) {
 func TestResolveByCallbackRequiresARecordedCallback(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
+	_, c, _ := b.expiredClaim(keyed)
 	// Record a late response, but no callback.
 	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
 		t.Fatal(o.Err)
 	}
 	d := b.take(c.Tool)
 	if d.Late == nil || d.Late.CalledBack {
-		t.Errorf("taken up with %+v", d.Late)
+		t.Errorf("late evidence %+v", d.Late)
 	}
 	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
 		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationSucceeded,
@@ -323,7 +323,7 @@ func TestResolveByCallbackRequiresARecordedCallback(t *testing.T) {
 func TestCallbackFailsOnALockedRowOrAnInvalidStatus(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(keyed)
+	_, c, _ := b.expiredClaim(keyed)
 	tx, err := b.probe.Begin(b.ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -332,10 +332,10 @@ func TestCallbackFailsOnALockedRowOrAnInvalidStatus(t *testing.T) {
 	if _, err := tx.Exec(b.ctx, `SELECT FROM leasehold.tool_operations WHERE operation_id = $1 FOR UPDATE`, string(c.Claim.OperationID)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.callback.ReceiveCallback(b.ctx, b.said(c, protocol.OperationSucceeded)); !errors.Is(err, protocol.ErrBusy) {
+	if _, err := b.callback.ReceiveCallback(b.ctx, b.callbackFor(c, protocol.OperationSucceeded)); !errors.Is(err, protocol.ErrBusy) {
 		t.Errorf("got %v", err)
 	}
-	m := b.said(c, protocol.OperationPrepared)
+	m := b.callbackFor(c, protocol.OperationPrepared)
 	if _, err := b.callback.ReceiveCallback(b.ctx, m); !errors.Is(err, protocol.ErrInvalid) {
 		t.Errorf("got %v", err)
 	}

@@ -68,7 +68,7 @@ func TestDuplicateOfAnOpenIntentIsHeldUnderAnyStepID(t *testing.T) {
 			}
 			events, err := b.operator.OperationEvents(b.ctx, again.ID)
 			if err != nil || len(events) != 1 || !strings.Contains(string(events[0].Evidence), string(first.ID)) {
-				t.Errorf("a person sees %+v, %v", events, err)
+				t.Errorf("events: %+v, %v", events, err)
 			}
 		})
 	}
@@ -87,10 +87,10 @@ func TestOperatorApprovesOrDeniesADuplicateIntent(t *testing.T) {
 	if got := b.claim("pay", 10, time.Minute); len(got) != 1 {
 		t.Fatalf("claimed %d, want the first only", len(got))
 	}
-	if err := b.operator.DenyOperation(b.ctx, verdict(third)); err != nil {
+	if err := b.operator.DenyOperation(b.ctx, approvalOf(third)); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, verdict(second)); err != nil {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(second)); err != nil {
 		t.Fatal(err)
 	}
 	// Repeating the plan does not restore the hold on an approved operation.
@@ -98,7 +98,7 @@ func TestOperatorApprovesOrDeniesADuplicateIntent(t *testing.T) {
 	if got := b.claim("pay", 10, time.Minute); len(got) != 1 || got[0].Claim.OperationID != second.ID {
 		t.Fatalf("claimed %v", got)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestDuplicateIntentsInOnePlanAreHeldExceptTheFirst(t *testing.T) {
@@ -138,10 +138,10 @@ func TestApproveAndDenyRejectAnOperationWithoutAHold(t *testing.T) {
 	h.must(store.WritePlan, func(w *store.Write) {
 		w.StepID, w.Payload, w.Operations = "pay", json.RawMessage(`{}`), []store.NewOperation{op}
 	})
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrNotAllowed) {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("approved: %v", err)
 	}
-	if err := b.operator.DenyOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrNotAllowed) {
+	if err := b.operator.DenyOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("denied: %v", err)
 	}
 }

@@ -5,28 +5,28 @@ import (
 	"strings"
 )
 
-// movable lists the columns that an UPDATE may change on their own, with the reason. All other
+// mutableColumns lists the columns that an UPDATE may change on their own, with the reason. All other
 // columns must be immutable, including any new one.
-var movable = map[string]map[string]string{
-	"agent_tasks": {"updated_at": "a date"},
+var mutableColumns = map[string]map[string]string{
+	"agent_tasks": {"updated_at": "a timestamp"},
 	"agent_runs": {
-		"attempts": "charged and given back by acquisitions", "updated_at": "a date", "finished_at": "set with the end, and final with it",
+		"attempts": "charged and given back by acquisitions", "updated_at": "a timestamp", "finished_at": "set with the end, and final with it",
 		"revision": "by one, in a live state", "journal_format": "only upwards",
 	},
 	"worker_leases": {"expires_at": "a renewal", "updated_at": "a renewal"},
 	"tool_operations": {
-		"revision": "by one, in doubt: a re-send", "updated_at": "a date", "hold": "an approval", "approved_until": "an approval",
-		"remote_id": "a query finds it", "next_attempt_at": "the next look", "rounds": "looks", "reconcile_owner": "who looks",
-		"reconcile_until": "who looks", "attention": "asks for a person", "settled_at": "once, of a doubt",
+		"revision": "by one, for a resend", "updated_at": "a timestamp", "hold": "an approval", "approved_until": "an approval",
+		"remote_id": "a query finds it", "next_attempt_at": "reconciliation", "rounds": "reconciliation", "reconcile_owner": "a reconciler's claim",
+		"reconcile_until": "a reconciler's claim", "attention": "manual review", "settled_at": "once, while unknown",
 	},
 	"operation_intents": {"repeat_allowed": "audited"},
-	"operation_desk":    {"assigned_to": "a person", "snoozed_until": "a person", "updated_at": "a date"},
+	"operation_desk":    {"assigned_to": "an operator", "snoozed_until": "an operator", "updated_at": "a timestamp"},
 	"database_gate": {
 		"state": "audited", "reason": "audited", "incarnation": "forward", "durability": "audited",
-		"postmaster_start": "a restart", "updated_at": "a date",
+		"postmaster_start": "a restart", "updated_at": "a timestamp",
 	},
 	"contract_beat":    {"beat": "forward"},
-	"failover_tasks":   {"incarnation": "forward", "created_at": "a date"},
+	"failover_tasks":   {"incarnation": "forward", "created_at": "a timestamp"},
 	"run_events":       {"run_id": "continue-as-new", "key": "a fresh retry", "received": "once"},
 	"child_tasks":      {"parent_run_id": "the parent's next run"},
 	"child_updates":    {"*": "no history: an outbox"},
@@ -44,8 +44,8 @@ var movable = map[string]map[string]string{
 	"tool_bottlenecks": {"*": "no history: a report"},
 }
 
-// other returns an SQL expression for a different value of the column.
-func other(table, column, kind string) string {
+// otherValue returns an SQL expression for a different value of the column.
+func otherValue(table, column, kind string) string {
 	switch table + "." + column {
 	case "worker_leases.run_id": // use an existing run without a lease, or a foreign key would reject the update first
 		return "(SELECT r.run_id FROM leasehold.agent_runs r WHERE r.status = 'cancelled' LIMIT 1)"
@@ -92,7 +92,7 @@ var final = map[string]string{
 	"agent_runs": "status IN ('succeeded','failed','cancelled')", "tool_operations": "status IN ('succeeded','failed_final','cancelled')",
 }
 
-func columns(b *bundle) {
+func checkImmutableColumns(b *bundle) {
 	tried := 0
 	for _, line := range b.column(`SELECT c.relname || ' ' || a.attname || ' ' || t.typname || ' ' || (a.attidentity <> '')
 	    FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_type t ON t.oid = a.atttypid
@@ -100,11 +100,11 @@ func columns(b *bundle) {
 	    ORDER BY 1`) {
 		part := strings.Fields(line)
 		table, column, value := part[0], part[1], "DEFAULT"
-		if _, ok := movable[table]["*"]; ok {
+		if _, ok := mutableColumns[table]["*"]; ok {
 			continue
 		}
 		if part[3] == "false" {
-			value = other(table, column, part[2])
+			value = otherValue(table, column, part[2])
 		}
 		try := func(where string) error {
 			tried++
@@ -119,7 +119,7 @@ func columns(b *bundle) {
 		moved := false
 		for name, where := range rowsOf(table) {
 			err := try(where)
-			_, may := movable[table][column]
+			_, may := mutableColumns[table][column]
 			if !may && !refused(err) {
 				b.t.Errorf("%s.%s (%s) changes by itself: %v", table, column, name, err)
 			}
@@ -128,14 +128,14 @@ func columns(b *bundle) {
 			}
 			moved = moved || err == nil
 		}
-		if _, may := movable[table][column]; may && !moved {
+		if _, may := mutableColumns[table][column]; may && !moved {
 			b.t.Errorf("%s.%s is named as movable and never moves", table, column)
 		}
 	}
 	if tried < 150 {
 		b.t.Errorf("only %d changes were tried", tried)
 	}
-	for table, columns := range movable {
+	for table, columns := range mutableColumns {
 		for column := range columns {
 			if column != "*" && b.text(`SELECT count(*)::text FROM information_schema.columns
 			  WHERE table_schema = 'leasehold' AND table_name = $1 AND column_name = $2`, table, column) != "1" {

@@ -70,8 +70,8 @@ func (b *bundle) ended(status protocol.OperationStatus) (*held, spot) {
 	return h, s
 }
 
-// doubted creates a live run whose operation is unknown because its claim expired.
-func (b *bundle) doubted(capabilities string) (*held, store.ClaimedOperation, spot) {
+// expiredClaim creates a live run whose operation is unknown because its claim expired.
+func (b *bundle) expiredClaim(capabilities string) (*held, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(capabilities, 10*time.Millisecond)
 	b.until("the claim's expiry", func() bool {
@@ -103,7 +103,7 @@ func (b *bundle) resolve(d store.Doubt, claim protocol.Claim, status protocol.Op
 // resent creates an operation that succeeded on a resend.
 func (b *bundle) resent() spot {
 	b.t.Helper()
-	_, c, s := b.doubted(keyed)
+	_, c, s := b.expiredClaim(keyed)
 	d := b.take(c.Tool)
 	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
 	if err != nil {
@@ -116,8 +116,8 @@ func (b *bundle) resent() spot {
 // calledBack creates an operation that a callback resolved as succeeded.
 func (b *bundle) calledBack() spot {
 	b.t.Helper()
-	_, c, s := b.doubted(keyed)
-	b.receive(b.said(c, protocol.OperationSucceeded))
+	_, c, s := b.expiredClaim(keyed)
+	b.receive(b.callbackFor(c, protocol.OperationSucceeded))
 	d := b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationSucceeded, "callback", "succeeded")
 	return s
@@ -126,7 +126,7 @@ func (b *bundle) calledBack() spot {
 // absent creates an operation that failed because a query proved its absence.
 func (b *bundle) absent() spot {
 	b.t.Helper()
-	_, c, s := b.doubted(`{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":0}`)
+	_, c, s := b.expiredClaim(`{"class":"operation_query","query":true,"absence_is_proof":true,"max_request_ms":0}`)
 	d := b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationFailedFinal, "query", "absent")
 	return s
@@ -135,7 +135,7 @@ func (b *bundle) absent() spot {
 // decided creates an operation that an operator resolved as failed.
 func (b *bundle) decided() (store.ClaimedOperation, spot) {
 	b.t.Helper()
-	_, c, s := b.doubted(`{"class":"none","max_request_ms":0}`)
+	_, c, s := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
 		OperationID: c.Claim.OperationID, Revision: 2, Status: protocol.OperationFailedFinal,
 		Actor: store.Actor{Name: "ann", Reason: "not at the remote"},
@@ -186,8 +186,8 @@ func (b *bundle) takenOver() *held {
 	return h
 }
 
-// handedOn creates a finished run with three epochs, the second of which wrote nothing.
-func (b *bundle) handedOn() *held {
+// threeEpochs creates a finished run with three epochs, the second of which wrote nothing.
+func (b *bundle) threeEpochs() *held {
 	b.t.Helper()
 	run := b.task(nil)
 	for range 2 {

@@ -11,7 +11,7 @@ import (
 
 const approved = `{"class":"none","max_request_ms":0,"approval":true}`
 
-func verdict(op store.NewOperation) store.Approval {
+func approvalOf(op store.NewOperation) store.Approval {
 	return store.Approval{
 		OperationID: op.ID, Digest: op.Digest, ValidFor: time.Hour, Actor: store.Actor{Name: "ann", Reason: "looked at it"},
 	}
@@ -29,27 +29,27 @@ func TestOperationIsNotClaimedBeforeItsApproval(t *testing.T) {
 	if err != nil || len(waiting) != 1 || waiting[0].OperationID != op.ID || waiting[0].Digest != op.Digest {
 		t.Fatalf("waiting: %+v, %v", waiting, err)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); err != nil {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrNotAllowed) {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("approved twice: %v", err)
 	}
 	got := b.claim("pay", 1, time.Minute)
 	if len(got) != 1 {
 		t.Fatalf("claimed %v", got)
 	}
-	if err := b.operator.DenyOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrNotAllowed) {
+	if err := b.operator.DenyOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("denied while it was being sent: %v", err)
 	}
 	b.complete(result(got[0], protocol.OperationSucceeded))
-	if err := b.operator.DenyOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrTerminal) {
+	if err := b.operator.DenyOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("denied after its end: %v", err)
 	}
 	if who := b.text(`SELECT actor || ' ' || action || ' ' || reason FROM leasehold.audit_log WHERE operation_id = $1`, string(op.ID)); who != "ann approve looked at it" {
 		t.Errorf("audit log: %q", who)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 // The tool's capability is sufficient, so a worker cannot skip the hold by omitting it.
@@ -71,7 +71,7 @@ func TestApproveAndDenyRejectAWrongDigest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.running().plan("pay", "pay", approved)
-	other := verdict(op)
+	other := approvalOf(op)
 	other.Digest = "sha256:00"
 	for name, judge := range map[string]func() error{
 		"approve": func() error { return b.operator.ApproveOperation(b.ctx, other) },
@@ -98,7 +98,7 @@ func TestUnusedApprovalExpires(t *testing.T) {
 		}
 	}
 	owed(1)
-	short := verdict(op)
+	short := approvalOf(op)
 	short.ValidFor = 50 * time.Millisecond
 	if err := b.operator.ApproveOperation(b.ctx, short); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestUnusedApprovalExpires(t *testing.T) {
 		t.Fatalf("waiting: %+v, %v", waiting, err)
 	}
 	owed(1)
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); err != nil {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
 		t.Fatal(err)
 	}
 	owed(0)
@@ -129,7 +129,7 @@ func TestDenyCancelsTheOperationAndWakesItsRun(t *testing.T) {
 	h := b.running()
 	op := h.plan("pay", "pay", approved)
 	h.must(store.WritePark, func(w *store.Write) { w.Wait = store.Wait{Operations: []protocol.OperationID{op.ID}} })
-	if err := b.operator.DenyOperation(b.ctx, verdict(op)); err != nil {
+	if err := b.operator.DenyOperation(b.ctx, approvalOf(op)); err != nil {
 		t.Fatal(err)
 	}
 	if s := b.status(op.ID); s != "cancelled" {
@@ -138,10 +138,10 @@ func TestDenyCancelsTheOperationAndWakesItsRun(t *testing.T) {
 	if n := b.text(`SELECT count(*)::text FROM leasehold.run_queue WHERE ready AND available_at <= clock_timestamp()`); n != "1" {
 		t.Errorf("%s runs are ready", n)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); !errors.Is(err, protocol.ErrTerminal) {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("approved after the denial: %v", err)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestApprovalRequiresAReasonAndABoundedValidity(t *testing.T) {
@@ -153,7 +153,7 @@ func TestApprovalRequiresAReasonAndABoundedValidity(t *testing.T) {
 		"no time":      func(a *store.Approval) { a.ValidFor = 0 },
 		"over a month": func(a *store.Approval) { a.ValidFor = 31 * 24 * time.Hour },
 	} {
-		a := verdict(op)
+		a := approvalOf(op)
 		change(&a)
 		if err := b.operator.ApproveOperation(b.ctx, a); !errors.Is(err, protocol.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
@@ -161,8 +161,8 @@ func TestApprovalRequiresAReasonAndABoundedValidity(t *testing.T) {
 	}
 }
 
-// sound fails the test if doctor reports an error.
-func (b *bundle) sound() {
+// requireHealthy fails the test if doctor reports an error.
+func (b *bundle) requireHealthy() {
 	b.t.Helper()
 	found, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-const chosen = `{"class":"deterministic_id","max_request_ms":0}`
+const deterministicID = `{"class":"deterministic_id","max_request_ms":0}`
 
 func (b *bundle) conclude(r store.Resolution) error {
 	b.t.Helper()
@@ -24,7 +24,7 @@ func (b *bundle) conclude(r store.Resolution) error {
 func TestResendAndResolveRequireTheReconcilersClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.unknown(b.running(), "pay", chosen, "unknown")
+	id := b.unknown(b.running(), "pay", deterministicID, "unknown")
 	d := b.take("pay")
 	for name, change := range map[string]func(*protocol.Claim){
 		"another owner":    func(c *protocol.Claim) { c.Owner = protocol.NewOwner() },
@@ -58,16 +58,16 @@ func TestResendAndResolveRequireTheReconcilersClaim(t *testing.T) {
 func TestGrantResendRejectsAnExpiredReconcilerClaim(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.unknown(b.running(), "pay", chosen, "unknown")
+	b.unknown(b.running(), "pay", deterministicID, "unknown")
 	var list []store.Doubt
-	b.until("a due doubt", func() bool {
+	b.until("a due unknown operation", func() bool {
 		var err error
 		if list, err = b.reconciler.TakeDoubts(b.ctx, protocol.NewOwner(), map[string]int{"pay": 1}, time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
 		return len(list) == 1
 	})
-	b.until("the end of its turn", func() bool {
+	b.until("the expiry of the reconciler's claim", func() bool {
 		return b.text(`SELECT (reconcile_until <= clock_timestamp())::text FROM leasehold.tool_operations`) == "true"
 	})
 	if got, err := b.reconciler.GrantResend(b.ctx, list[0].Claim, protocol.NewCallID(), time.Second); !errors.Is(err, protocol.ErrClaimLost) {
@@ -78,7 +78,7 @@ func TestGrantResendRejectsAnExpiredReconcilerClaim(t *testing.T) {
 func TestAPausedToolGetsNoResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.unknown(b.running(), "pay", chosen, "unknown")
+	b.unknown(b.running(), "pay", deterministicID, "unknown")
 	if err := b.dispatcher.PauseTool(b.ctx, "pay", time.Hour, "throttled"); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestAPausedToolGetsNoResend(t *testing.T) {
 func TestNoDispatchGateRejectsGrantResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.unknown(b.running(), "pay", chosen, "unknown")
+	b.unknown(b.running(), "pay", deterministicID, "unknown")
 	b.asSuperuser(`UPDATE leasehold.database_gate SET state = 'no_dispatch'`)
 	if got, err := b.reconciler.GrantResend(b.ctx, b.take("pay").Claim, protocol.NewCallID(), time.Second); !errors.Is(err, protocol.ErrGateClosed) {
 		t.Errorf("grant: %+v, %v", got, err)
@@ -109,8 +109,8 @@ func TestResolveRejectsAVerdictWithoutEvidence(t *testing.T) {
 	}{
 		{"success without evidence", "unknown", "query", "unknown", protocol.OperationSucceeded},
 		{"failure without evidence", "unknown", "query", "unknown", protocol.OperationFailedFinal},
-		{"success by a late answer that nobody recorded", "succeeded", "late_response", "unknown", protocol.OperationSucceeded},
-		{"failure of what a live run may send again", "not_executed", "retry", "not_executed", protocol.OperationFailedFinal},
+		{"success by an unrecorded late response", "succeeded", "late_response", "unknown", protocol.OperationSucceeded},
+		{"failure of an operation that a live run may resend", "not_executed", "retry", "not_executed", protocol.OperationFailedFinal},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tool := string(c.status) + "-" + c.basis // unique for each case
@@ -122,7 +122,7 @@ func TestResolveRejectsAVerdictWithoutEvidence(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a person's no while a sender may be alive", func(t *testing.T) {
+	t.Run("an operator's failure verdict while a request may be in flight", func(t *testing.T) {
 		id := b.unknown(h, "slow", `{"class":"none","max_request_ms":60000}`, "unknown")
 		_, err := b.operator.DecideOperation(b.ctx, store.Decision{
 			OperationID: id, Revision: 2, Status: protocol.OperationFailedFinal, Actor: store.Actor{Name: "ann", Reason: "nothing there"},

@@ -15,7 +15,7 @@ import (
 // authorized. second holds the grant.
 func (b *bundle) twoAttempts(capabilities string) (first store.ClaimedOperation, second store.Doubt, s spot) {
 	b.t.Helper()
-	_, first, s = b.doubted(capabilities)
+	_, first, s = b.expiredClaim(capabilities)
 	err := b.operator.AuthorizeResend(b.ctx, first.Claim.OperationID, 2, true, store.Actor{Name: "ann", Reason: "test"})
 	if err != nil {
 		b.t.Fatal(err)
@@ -72,7 +72,7 @@ func TestRejectionMustCoverEveryAttempt(t *testing.T) {
 			b.rejectLate([]store.ClaimedOperation{first, d.ClaimedOperation}[n-1])
 		}
 		if tc.by == "callback" {
-			b.receive(b.said(first, protocol.OperationFailedFinal))
+			b.receive(b.callbackFor(first, protocol.OperationFailedFinal))
 		}
 		if tc.second != "" {
 			b.resolve(d, d.Claim, protocol.OperationUnknown, "", tc.second)
@@ -191,7 +191,7 @@ func TestLateSuccessOutranksLaterRejection(t *testing.T) {
 func TestNothingIsClaimedOrResentAfterRunDeadline(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h, c, s := b.doubted(keyed)
+	h, c, s := b.expiredClaim(keyed)
 	h.plan("next", "next", keyed)
 	b.plant(s, `UPDATE leasehold.agent_runs SET deadline = now()`+ofRun)
 	claims, err := b.dispatcher.ClaimOperations(b.ctx, store.ClaimRequest{Owner: protocol.NewOwner(), Slots: map[string]int{"next": 1}, TTL: ttl})

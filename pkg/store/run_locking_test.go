@@ -193,9 +193,9 @@ func TestBlockedConfirmationsDoNotStarveRenewals(t *testing.T) {
 	var confirming sync.WaitGroup
 	defer func() { stop(); confirming.Wait() }()
 	for range 4 {
-		doubted := b.acquire(b.task(nil), long)
-		b.hold(lockLease, doubted.lease.RunID.String())
-		confirming.Go(func() { _ = b.worker.ConfirmLease(ctx, doubted.lease, long) })
+		unconfirmed := b.acquire(b.task(nil), long)
+		b.hold(lockLease, unconfirmed.lease.RunID.String())
+		confirming.Go(func() { _ = b.worker.ConfirmLease(ctx, unconfirmed.lease, long) })
 	}
 	b.until("a confirmation's wait", func() bool { return b.waits("renew_leases") })
 	for range 3 {

@@ -15,26 +15,26 @@ const cancellable = `{"class":"none","cancel":true,"on_cancel":"cancel","max_req
 // the original one.
 func (b *bundle) abandoned(capabilities string) (store.Doubt, store.ClaimedOperation, spot) {
 	b.t.Helper()
-	h, c, s := b.doubted(capabilities)
+	h, c, s := b.expiredClaim(capabilities)
 	b.cancel(h.lease.RunID)
 	return b.take(c.Tool), c, s
 }
 
-// answerLate records a response under an expired claim.
-func (b *bundle) answerLate(c store.ClaimedOperation, status protocol.OperationStatus) {
+// respondLate records a response under an expired claim.
+func (b *bundle) respondLate(c store.ClaimedOperation, status protocol.OperationStatus) {
 	b.t.Helper()
 	if o := b.complete(result(c, status)); !errors.Is(o.Err, protocol.ErrClaimLost) {
-		b.t.Fatalf("late answer: %v", o.Err)
+		b.t.Fatalf("late response: %v", o.Err)
 	}
 }
 
-// ending builds a resolution of an unknown operation.
-func ending(d store.Doubt, c protocol.Claim, status protocol.OperationStatus, by, basis string) store.Resolution {
+// resolutionOf builds a resolution of an unknown operation.
+func resolutionOf(d store.Doubt, c protocol.Claim, status protocol.OperationStatus, by, basis string) store.Resolution {
 	return store.Resolution{Claim: c, Digest: d.Digest, Status: status, ResolvedBy: by, Basis: basis}
 }
 
-// givenUp creates an operation that was cancelled at its remote service.
-func (b *bundle) givenUp() spot {
+// cancelledRemotely creates an operation that was cancelled at its remote service.
+func (b *bundle) cancelledRemotely() spot {
 	b.t.Helper()
 	d, _, s := b.abandoned(cancellable)
 	claim, err := b.reconciler.GrantCancel(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
@@ -57,13 +57,13 @@ func TestGrantCancelRequiresAnEndedRunAndNoRequestInFlight(t *testing.T) {
 		{name: "of a cancelled run", capabilities: cancellable, allowed: true},
 		{name: "of a live run", capabilities: cancellable, live: true},
 		{name: "not declared", capabilities: `{"class":"none","cancel":true,"on_cancel":"person","max_request_ms":0}`},
-		{name: "while a sender may be alive", capabilities: `{"class":"none","cancel":true,"on_cancel":"cancel","max_request_ms":60000}`},
+		{name: "while a request may be in flight", capabilities: `{"class":"none","cancel":true,"on_cancel":"cancel","max_request_ms":60000}`},
 		{name: "of a paused tool", capabilities: cancellable, paused: true},
-		{name: "of what is known to exist", capabilities: cancellable, evidence: protocol.OperationSucceeded},
-		{name: "of what was refused too late", capabilities: cancellable, evidence: protocol.OperationFailedFinal, allowed: true},
+		{name: "after a late success", capabilities: cancellable, evidence: protocol.OperationSucceeded},
+		{name: "after a late rejection", capabilities: cancellable, evidence: protocol.OperationFailedFinal, allowed: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h, sent, _ := b.doubted(c.capabilities)
+			h, sent, _ := b.expiredClaim(c.capabilities)
 			if !c.live {
 				b.cancel(h.lease.RunID)
 			}
@@ -74,7 +74,7 @@ func TestGrantCancelRequiresAnEndedRunAndNoRequestInFlight(t *testing.T) {
 				}
 			}
 			if c.evidence != "" {
-				b.answerLate(sent, c.evidence)
+				b.respondLate(sent, c.evidence)
 			}
 			call := protocol.NewCallID()
 			claim, err := b.reconciler.GrantCancel(b.ctx, d.Claim, call, time.Second)
@@ -116,7 +116,7 @@ func TestResolveByCancelRequiresAGrant(t *testing.T) {
 	id := d.Claim.OperationID
 	for _, status := range []protocol.OperationStatus{protocol.OperationFailedFinal, protocol.OperationSucceeded} {
 		basis := map[protocol.OperationStatus]string{protocol.OperationFailedFinal: "rejected", protocol.OperationSucceeded: "succeeded"}[status]
-		if err := b.conclude(ending(d, d.Claim, status, "cancel", basis)); !errors.Is(err, protocol.ErrNotAllowed) {
+		if err := b.conclude(resolutionOf(d, d.Claim, status, "cancel", basis)); !errors.Is(err, protocol.ErrNotAllowed) {
 			t.Errorf("%s without a grant: %v", status, err)
 		}
 	}
@@ -124,10 +124,10 @@ func TestResolveByCancelRequiresAGrant(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.conclude(ending(d, claim, protocol.OperationFailedFinal, "cancel", "rejected")); err != nil || b.status(id) != "failed_final" {
+	if err := b.conclude(resolutionOf(d, claim, protocol.OperationFailedFinal, "cancel", "rejected")); err != nil || b.status(id) != "failed_final" {
 		t.Fatalf("%s after %v", b.status(id), err)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestCancelRequestInvalidatesEarlierEvidenceOfSuccess(t *testing.T) {
@@ -140,24 +140,24 @@ func TestCancelRequestInvalidatesEarlierEvidenceOfSuccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The first attempt's response arrives now.
-	b.answerLate(sent, protocol.OperationSucceeded)
-	if err := b.conclude(ending(d, claim, protocol.OperationSucceeded, "query", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
+	b.respondLate(sent, protocol.OperationSucceeded)
+	if err := b.conclude(resolutionOf(d, claim, protocol.OperationSucceeded, "query", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("by a query while the cancellation may be under way: %v", err)
 	}
-	if err := b.conclude(ending(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
+	if err := b.conclude(resolutionOf(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
 		t.Fatal(err)
 	}
 	b.until("the end of the canceller", func() bool {
 		return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)) == "true"
 	})
 	if d = b.take(sent.Tool); !d.Cancelling || d.Late == nil {
-		t.Fatalf("doubt %+v", d)
+		t.Fatalf("unknown operation %+v", d)
 	}
-	if err := b.conclude(ending(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
-		t.Errorf("by the late answer: %v", err)
+	if err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("by the late response: %v", err)
 	}
-	if err := b.conclude(ending(d, d.Claim, protocol.OperationSucceeded, "query", "succeeded")); err != nil || b.status(id) != "succeeded" {
+	if err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationSucceeded, "query", "succeeded")); err != nil || b.status(id) != "succeeded" {
 		t.Fatalf("by a query that came after it: %s, %v", b.status(id), err)
 	}
-	b.sound()
+	b.requireHealthy()
 }

@@ -55,7 +55,7 @@ func TestLaterEffectVersionReplacesAnUnclaimedOperation(t *testing.T) {
 	if r := h.register(first); r.Err != nil || b.status(third.ID) != "prepared" {
 		t.Errorf("the first again: %v, the third is %s", r.Err, b.status(third.ID))
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown(t *testing.T) {
@@ -67,7 +67,7 @@ func TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
 			h := b.running()
-			first := h.plan("pay", "pay", chosen)
+			first := h.plan("pay", "pay", deterministicID)
 			c := b.claim("pay", 1, time.Minute)[0]
 			if state != protocol.OperationDispatching {
 				if o := b.complete(result(c, state)); o.Err != nil {
@@ -122,11 +122,11 @@ func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 		change func(*store.Amendment)
 		want   error
 	}{
-		"another request was seen": {func(a *store.Amendment) { a.Digest = "00" }, protocol.ErrConflict},
-		"no reason":                {func(a *store.Amendment) { a.Actor.Reason = "" }, protocol.ErrInvalid},
-		"the same request":         {func(a *store.Amendment) { a.Request = json.RawMessage(`{"amount":1e2}`) }, protocol.ErrInvalid},
-		"no JSON":                  {func(a *store.Amendment) { a.Request = json.RawMessage(`{`) }, protocol.ErrInvalid},
-		"no such operation":        {func(a *store.Amendment) { a.OperationID += "0" }, protocol.ErrNotFound},
+		"wrong digest":      {func(a *store.Amendment) { a.Digest = "00" }, protocol.ErrConflict},
+		"no reason":         {func(a *store.Amendment) { a.Actor.Reason = "" }, protocol.ErrInvalid},
+		"the same request":  {func(a *store.Amendment) { a.Request = json.RawMessage(`{"amount":1e2}`) }, protocol.ErrInvalid},
+		"no JSON":           {func(a *store.Amendment) { a.Request = json.RawMessage(`{`) }, protocol.ErrInvalid},
+		"no such operation": {func(a *store.Amendment) { a.OperationID += "0" }, protocol.ErrNotFound},
 	} {
 		a := seen
 		c.change(&a)
@@ -134,7 +134,7 @@ func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 			t.Errorf("%s: %s, %v", name, id, err)
 		}
 	}
-	if err := b.operator.ApproveOperation(b.ctx, verdict(op)); err != nil {
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
 		t.Fatal(err)
 	}
 	id, err := b.operator.AmendOperation(b.ctx, seen)
@@ -167,26 +167,26 @@ func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 		t.Fatal(o.Err)
 	}
 	if !b.queued(h.lease.RunID) {
-		t.Error("the run sleeps on although what it waits for has ended")
+		t.Error("the run was not woken after the amended operation finished")
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestAmendRejectsDispatchingOperationsAndFinishedRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
-	sent := h.plan("pay", "pay", chosen)
+	sent := h.plan("pay", "pay", deterministicID)
 	b.claim("pay", 1, time.Minute)
 	if id, err := b.operator.AmendOperation(b.ctx, amendment(sent, `{"n":2}`)); !errors.Is(err, protocol.ErrNotAllowed) {
-		t.Errorf("on its way: %s, %v", id, err)
+		t.Errorf("dispatching: %s, %v", id, err)
 	}
-	left := h.plan("mail", "mail", chosen)
+	left := h.plan("mail", "mail", deterministicID)
 	b.cancel(h.lease.RunID)
 	if id, err := b.operator.AmendOperation(b.ctx, amendment(left, `{"n":2}`)); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("of a run that has ended: %s, %v", id, err)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 // The effect exists under the amended version, so the resumed run must not register version 1.
@@ -195,7 +195,7 @@ func TestResumedRunCannotRepeatAnAmendedOperation(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	op := h.version("pay", "pay", 1, `{"amount":100}`)
-	op.Capabilities = json.RawMessage(chosen)
+	op.Capabilities = json.RawMessage(deterministicID)
 	if r := h.register(op); r.Err != nil {
 		t.Fatal(r.Err)
 	}

@@ -15,10 +15,10 @@ import (
 
 var ada = store.Actor{Name: "ada", Reason: "looked at the provider"}
 
-// rest releases a reconciler's claim and sends the operation to manual review.
-func (b *bundle) rest(d store.Doubt) {
+// sendToReview releases a reconciler's claim and sends the operation to manual review.
+func (b *bundle) sendToReview(d store.Doubt) {
 	b.t.Helper()
-	r := ending(d, d.Claim, protocol.OperationUnknown, "", "unknown")
+	r := resolutionOf(d, d.Claim, protocol.OperationUnknown, "", "unknown")
 	r.Attention = "nobody can say"
 	if err := b.conclude(r); err != nil {
 		b.t.Fatal(err)
@@ -29,12 +29,12 @@ func (b *bundle) rest(d store.Doubt) {
 // true.
 func (b *bundle) forPerson(capabilities string, live bool) (store.Doubt, store.ClaimedOperation, spot) {
 	b.t.Helper()
-	h, c, s := b.doubted(capabilities)
+	h, c, s := b.expiredClaim(capabilities)
 	if !live {
 		b.cancel(h.lease.RunID)
 	}
 	d := b.take(c.Tool)
-	b.rest(d)
+	b.sendToReview(d)
 	return d, c, s
 }
 
@@ -62,11 +62,11 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 		authorized         bool
 	}{
 		{"a key, of a run that has ended", keyed, false, false, true},
-		{"no promise, and no second effect accepted", promiseless, true, false, false},
-		{"no promise, and a second effect accepted", promiseless, true, true, true},
-		{"no promise, of a run that has ended", promiseless, false, true, true},
+		{"class none, duplicate not accepted", promiseless, true, false, false},
+		{"class none, duplicate accepted", promiseless, true, true, true},
+		{"class none, of a run that has ended", promiseless, false, true, true},
 		{"a key past its retention", `{"class":"idempotency_key","retention_ms":1,"max_request_ms":0}`, true, false, false},
-		{"a key past its retention, and a second effect accepted", `{"class":"idempotency_key","retention_ms":1,"max_request_ms":0}`, true, true, true},
+		{"a key past its retention, duplicate accepted", `{"class":"idempotency_key","retention_ms":1,"max_request_ms":0}`, true, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, sent, s := b.forPerson(c.capabilities, c.live)
@@ -79,30 +79,30 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 				return
 			}
 			if d = b.take(sent.Tool); !d.Authorized {
-				t.Fatalf("doubt %+v", d)
+				t.Fatalf("unknown operation %+v", d)
 			}
 			claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 10*time.Millisecond)
 			if err != nil {
 				t.Fatalf("grant: %v", err)
 			}
-			if err := b.conclude(ending(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
+			if err := b.conclude(resolutionOf(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
 				t.Fatal(err)
 			}
 			b.until("the end of that sender", func() bool {
 				return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, s.op) == "true"
 			})
 			if d = b.take(sent.Tool); d.Authorized {
-				t.Error("the word counts for a second send")
+				t.Error("the authorization allows a second resend")
 			}
 			if !c.live || c.duplicate {
 				if _, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second); !errors.Is(err, protocol.ErrNotAllowed) {
 					t.Errorf("a second grant: %v", err)
 				}
 			}
-			b.rest(d)
+			b.sendToReview(d)
 		})
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestAuthorizeResendRejectsUnsafeOrInvalidRequests(t *testing.T) {
@@ -118,28 +118,28 @@ func TestAuthorizeResendRejectsUnsafeOrInvalidRequests(t *testing.T) {
 	d, _, _ := b.forPerson(promiseless, true)
 	refused("seen at another revision", d.Claim.OperationID, d.Claim.Revision+1, ada, protocol.ErrConflict, "")
 	refused("no reason", d.Claim.OperationID, d.Claim.Revision, store.Actor{Name: "ada"}, protocol.ErrInvalid, "reason")
-	refused("unknown to us", "default/x/y/1", 0, ada, protocol.ErrNotFound, "")
+	refused("missing operation", "default/x/y/1", 0, ada, protocol.ErrNotFound, "")
 
-	_, c, _ := b.doubted(promiseless)
+	_, c, _ := b.expiredClaim(promiseless)
 	inHand := b.take(c.Tool)
-	refused("in a reconciler's hands", inHand.Claim.OperationID, inHand.Claim.Revision, ada, protocol.ErrNotAllowed, "is processing it")
+	refused("claimed by a reconciler", inHand.Claim.OperationID, inHand.Claim.Revision, ada, protocol.ErrNotAllowed, "is processing it")
 
 	known, c, _ := b.forPerson(promiseless, true)
-	b.answerLate(c, protocol.OperationSucceeded)
+	b.respondLate(c, protocol.OperationSucceeded)
 	refused("known to exist", known.Claim.OperationID, known.Claim.Revision, ada, protocol.ErrNotAllowed, "known to exist")
 
 	_, sent, _ := b.claimed(promiseless, ttl)
-	refused("on its way", sent.Claim.OperationID, sent.Claim.Revision, ada, protocol.ErrNotAllowed, "not unknown")
+	refused("dispatching", sent.Claim.OperationID, sent.Claim.Revision, ada, protocol.ErrNotAllowed, "not unknown")
 
-	h, _, s := b.doubted(keyed)
+	h, _, s := b.expiredClaim(keyed)
 	_ = h
 	taken := b.take(b.text(`SELECT tool_name FROM leasehold.tool_operations WHERE operation_id = $1`, s.op))
-	r := ending(taken, taken.Claim, protocol.OperationUnknown, "", "key_conflict")
+	r := resolutionOf(taken, taken.Claim, protocol.OperationUnknown, "", "key_conflict")
 	r.Attention = "another's"
 	if err := b.conclude(r); err != nil {
 		t.Fatal(err)
 	}
-	refused("of another's key", taken.Claim.OperationID, taken.Claim.Revision, ada, protocol.ErrNotAllowed, "another request")
+	refused("key conflict", taken.Claim.OperationID, taken.Claim.Revision, ada, protocol.ErrNotAllowed, "another request")
 }
 
 func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
@@ -157,14 +157,14 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 		change func(*store.Settlement)
 		want   error
 	}{
-		"by nothing":             {func(q *store.Settlement) { q.CompensatedBy = "" }, protocol.ErrInvalid},
-		"by two things":          {func(q *store.Settlement) { q.External = "ticket 7" }, protocol.ErrInvalid},
-		"by itself":              {func(q *store.Settlement) { q.CompensatedBy = id }, protocol.ErrNotAllowed},
-		"by what is on its way":  {func(q *store.Settlement) { q.CompensatedBy = open.Claim.OperationID }, protocol.ErrNotAllowed},
-		"by what there is not":   {func(q *store.Settlement) { q.CompensatedBy = "default/x/y/1" }, protocol.ErrNotAllowed},
-		"as it was":              {func(q *store.Settlement) { q.Revision-- }, protocol.ErrConflict},
-		"without a reason":       {func(q *store.Settlement) { q.Actor.Reason = "" }, protocol.ErrInvalid},
-		"an operation not there": {func(q *store.Settlement) { q.OperationID = "default/x/y/1" }, protocol.ErrNotFound},
+		"by nothing":                 {func(q *store.Settlement) { q.CompensatedBy = "" }, protocol.ErrInvalid},
+		"by two things":              {func(q *store.Settlement) { q.External = "ticket 7" }, protocol.ErrInvalid},
+		"by itself":                  {func(q *store.Settlement) { q.CompensatedBy = id }, protocol.ErrNotAllowed},
+		"by a dispatching operation": {func(q *store.Settlement) { q.CompensatedBy = open.Claim.OperationID }, protocol.ErrNotAllowed},
+		"by a missing operation":     {func(q *store.Settlement) { q.CompensatedBy = "default/x/y/1" }, protocol.ErrNotAllowed},
+		"stale revision":             {func(q *store.Settlement) { q.Revision-- }, protocol.ErrConflict},
+		"without a reason":           {func(q *store.Settlement) { q.Actor.Reason = "" }, protocol.ErrInvalid},
+		"missing operation":          {func(q *store.Settlement) { q.OperationID = "default/x/y/1" }, protocol.ErrNotFound},
 	} {
 		q := by
 		c.change(&q)
@@ -189,7 +189,7 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 		return strings.Contains(fmt.Sprintf("%+v", st), c.Tool)
 	}
 	if !stats() || listed(store.OperationFilter{NeedsPerson: true}) != 1 {
-		t.Fatal("before it is settled nobody hears of it")
+		t.Fatal("the unsettled operation is missing from the metrics or the inbox")
 	}
 	if err := b.operator.SettleOperation(b.ctx, by); err != nil {
 		t.Fatal(err)
@@ -205,12 +205,12 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 		t.Errorf("sent again after it was settled: %v", err)
 	}
 	// A late response still resolves it.
-	b.answerLate(c, protocol.OperationSucceeded)
+	b.respondLate(c, protocol.OperationSucceeded)
 	d = b.take(c.Tool)
-	if err := b.conclude(ending(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); err != nil || b.status(id) != "succeeded" {
+	if err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); err != nil || b.status(id) != "succeeded" {
 		t.Errorf("%s after an answer: %v", b.status(id), err)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestBulkQuerySchedulesOnlyUnclaimedQueryableOperations(t *testing.T) {
@@ -220,12 +220,12 @@ func TestBulkQuerySchedulesOnlyUnclaimedQueryableOperations(t *testing.T) {
 	var ids []protocol.OperationID
 	var inHand store.Doubt
 	for i, capabilities := range []string{asked, asked, promiseless} {
-		_, c, _ := b.doubted(capabilities)
+		_, c, _ := b.expiredClaim(capabilities)
 		d := b.take(c.Tool)
 		if i == 1 {
 			inHand = d
 		} else {
-			b.rest(d)
+			b.sendToReview(d)
 		}
 		ids = append(ids, d.Claim.OperationID)
 	}
@@ -240,16 +240,16 @@ func TestBulkQuerySchedulesOnlyUnclaimedQueryableOperations(t *testing.T) {
 		t.Errorf("due: %s", s)
 	}
 	// A bulk query skips operations that are already due.
-	_, c, _ := b.doubted(asked)
-	b.rest(b.take(c.Tool))
+	_, c, _ := b.expiredClaim(asked)
+	b.sendToReview(b.take(c.Tool))
 	if got, err = b.operator.QueryDoubts(b.ctx, nil, "", ada); err != nil || got.Brought != 1 || got.InHand != 1 || got.CannotBeAsked != 1 || got.Left != 0 {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if _, err := b.operator.QueryDoubts(b.ctx, nil, "", store.Actor{Name: "ada"}); !errors.Is(err, protocol.ErrInvalid) {
 		t.Errorf("without a reason: %v", err)
 	}
-	if err := b.conclude(ending(inHand, inHand.Claim, protocol.OperationSucceeded, "query", "succeeded")); err != nil {
-		t.Errorf("it was taken out of the reconciler's hands: %v", err)
+	if err := b.conclude(resolutionOf(inHand, inHand.Claim, protocol.OperationSucceeded, "query", "succeeded")); err != nil {
+		t.Errorf("the reconciler lost its claim: %v", err)
 	}
 }
 
@@ -281,7 +281,7 @@ func TestConcurrentDecisionsHaveOneWinner(t *testing.T) {
 	if decided.Load() != 1 {
 		t.Errorf("%d decisions were taken", decided.Load())
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestTwoPersonRuleAppliesToResendAndSettle(t *testing.T) {
@@ -311,5 +311,5 @@ func TestTwoPersonRuleAppliesToResendAndSettle(t *testing.T) {
 			t.Errorf("%s by another: %v, done %s", name, err, done())
 		}
 	}
-	b.sound()
+	b.requireHealthy()
 }

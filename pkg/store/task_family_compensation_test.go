@@ -63,14 +63,14 @@ func TestDischargedAndUndoneCallsAreNotCompensated(t *testing.T) {
 	first := h
 	h = b.failAndRetry(h, "t", false)
 	b.wantUndoing(first)
-	b.sound()
+	b.requireHealthy()
 
 	rejected, unsent := h.effect("rejected", compensated), h.effect("unsent", compensated)
 	h.call("undo-rejected", `"undoes": "rejected"`, protocol.OperationFailedFinal)
 	h.call("undo-unsent", `"undoes": "unsent"`, protocol.OperationPrepared)
 	h.must(store.WriteFail, nil)
 	b.wantUndoing(h, unsent, rejected)
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestDischargeDoesNotApplyAfterContinueAsNew(t *testing.T) {
@@ -107,7 +107,7 @@ func TestCompensationWaitsForTheWorkflowsOwnUndo(t *testing.T) {
 			if got := append(before, b.originals(compensation)...); !slices.Equal(got, []string{"unknown", want}) {
 				t.Errorf("the original is %q", got)
 			}
-			b.sound()
+			b.requireHealthy()
 		})
 	}
 }
@@ -152,7 +152,7 @@ func TestFailedRunUndoesInheritedCallsAndReportsTheOthers(t *testing.T) {
 // wantInfo checks that doctor reports no error, and this many rows of one check as information.
 func (b *bundle) wantInfo(code string, total int64) {
 	b.t.Helper()
-	b.sound()
+	b.requireHealthy()
 	found, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{})
 	b.noError(err)
 	if !slices.ContainsFunc(found, func(f store.Finding) bool {

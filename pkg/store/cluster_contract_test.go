@@ -68,7 +68,7 @@ func TestOnlyAnOperatorCanLowerDurability(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := durability(); got != store.DurabilityAsynchronous {
-		t.Errorf("taken back, and it is %s", got)
+		t.Errorf("after SetDurability: %s", got)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestAcknowledgeFailoverHasALongTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p.left < 10*time.Minute {
-		t.Errorf("it is given up after %s", p.left)
+		t.Errorf("the timeout is %s", p.left)
 	}
 }
 

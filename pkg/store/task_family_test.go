@@ -162,7 +162,7 @@ func TestEventOfAChildWaitsForTheCancellationOfItsDescendants(t *testing.T) {
 	unlock()
 	b.relay()
 	b.wantEffects(parent, task)
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestRelayNotifiesTheParent(t *testing.T) {
@@ -213,7 +213,7 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 		t.Errorf("why is %q", why)
 	}
 	for _, ended := range []*held{child, grandchild} {
-		b.sound()
+		b.requireHealthy()
 		b.compensation(ended).must(store.WriteComplete, nil)
 		if b.relay(); b.isQueued(parent.lease.RunID) != (ended == grandchild) {
 			t.Fatalf("the last compensation: %t, but the parent is %q", ended == grandchild, b.view(parent.lease.RunID).Why)
@@ -229,7 +229,7 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 	if got := b.events(b.running(), name); len(got) > 0 {
 		t.Errorf("another run reads %+v", got)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestEndOfAChildWithoutCompensationEndsTheWaitForIt(t *testing.T) {

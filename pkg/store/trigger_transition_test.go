@@ -41,8 +41,8 @@ func refused(err error) bool {
 	return errors.As(err, &pg) && (pg.Code == "LH004" || pg.Code == "23505" || pg.Code == "23514" || pg.Code == "428C9")
 }
 
-// edge checks that the table accepts a transition if and only if it is legal.
-func (b *bundle) edge(what string, legal bool, sql string, args ...any) {
+// checkTransition checks that the table accepts a transition if and only if it is legal.
+func (b *bundle) checkTransition(what string, legal bool, sql string, args ...any) {
 	b.t.Helper()
 	err := b.asOwner(sql, args...)
 	if legal && err != nil {
@@ -54,12 +54,12 @@ func (b *bundle) edge(what string, legal bool, sql string, args ...any) {
 	}
 }
 
-// everything returns a database with every kind of row in every state, including archived rows.
-func everything(t *testing.T) *bundle {
+// setupAllStates returns a database with every kind of row in every state, including archived rows.
+func setupAllStates(t *testing.T) *bundle {
 	t.Helper()
 	b := setup(t)
 	_, old := b.ended(protocol.OperationSucceeded)
-	_, _, doubted := b.doubted(keyed)
+	_, _, unknown := b.expiredClaim(keyed)
 	signalled := b.running()
 	b.signal(signalled.lease.RunID, "go")
 	signalled.must(store.WriteComplete, nil)
@@ -73,7 +73,7 @@ func everything(t *testing.T) *bundle {
 	b.refunded("")
 	b.withEndedChild()
 	if err := b.operator.AssignOperation(b.ctx, store.Assignment{
-		OperationID: protocol.OperationID(doubted.op), Revision: 2, To: "ann", Actor: store.Actor{Name: "ann", Reason: "mine"},
+		OperationID: protocol.OperationID(unknown.op), Revision: 2, To: "ann", Actor: store.Actor{Name: "ann", Reason: "mine"},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -90,14 +90,14 @@ func everything(t *testing.T) *bundle {
 // The subtests share one database, because each attempt is rolled back.
 func TestTriggersRejectIllegalWritesByTheOwner(t *testing.T) {
 	t.Parallel()
-	b := everything(t)
+	b := setupAllStates(t)
 	for name, try := range map[string]func(*bundle){
-		"a run's edges are the protocol's":          runEdges,
-		"an operation's edges are the protocol's":   operationEdges,
-		"what counts never goes back":               backwards,
-		"nobody removes history":                    removals,
-		"every column is frozen unless it is named": columns,
-		"no row holds what makes no sense":          values,
+		"run transitions match the protocol":       checkRunTransitions,
+		"operation transitions match the protocol": checkOperationTransitions,
+		"counters never decrease":                  checkMonotonic,
+		"history cannot be deleted":                checkDeletes,
+		"columns are immutable unless listed":      checkImmutableColumns,
+		"invalid values are rejected":              checkValues,
 	} {
 		t.Run(name, func(t *testing.T) {
 			b.t = t
@@ -106,29 +106,29 @@ func TestTriggersRejectIllegalWritesByTheOwner(t *testing.T) {
 	}
 }
 
-func runEdges(b *bundle) {
+func checkRunTransitions(b *bundle) {
 	const set = `UPDATE leasehold.agent_runs SET status = $2, revision = revision + $3, finished_at = CASE WHEN $2 IN ('succeeded','failed','cancelled') THEN now() END
 	  WHERE run_id = (SELECT r.run_id FROM leasehold.agent_runs r WHERE r.status = $1 AND NOT EXISTS (
 	    SELECT FROM leasehold.tool_operations o WHERE o.run_id = r.run_id AND o.status = 'prepared') LIMIT 1)`
 	for _, from := range protocol.RunStatuses() {
 		for _, to := range protocol.RunStatuses() {
-			b.edge(fmt.Sprintf("run: %s to %s", from, to), from.CanBecome(to), set, from, to, 1)
-			b.edge(fmt.Sprintf("run: %s to %s at the same revision", from, to), from == to && !from.Terminal(), set, from, to, 0)
+			b.checkTransition(fmt.Sprintf("run: %s to %s", from, to), from.CanBecome(to), set, from, to, 1)
+			b.checkTransition(fmt.Sprintf("run: %s to %s at the same revision", from, to), from == to && !from.Terminal(), set, from, to, 0)
 			for _, by := range []int{-1, 2} {
-				b.edge(fmt.Sprintf("run: %s to %s, revision by %d", from, to, by), false, set, from, to, by)
+				b.checkTransition(fmt.Sprintf("run: %s to %s, revision by %d", from, to, by), false, set, from, to, by)
 			}
 		}
-		b.edge(fmt.Sprintf("run: born %s", from), from == protocol.RunPending,
+		b.checkTransition(fmt.Sprintf("run: inserted as %s", from), from == protocol.RunPending,
 			`INSERT INTO leasehold.agent_runs (run_id, task_id, status, tenant_id, workflow)
 			 SELECT gen_random_uuid(), r.task_id, $1, 'default', 'wf' FROM leasehold.agent_runs r
 			 WHERE NOT EXISTS (SELECT FROM leasehold.agent_runs x WHERE x.task_id = r.task_id AND x.status IN ('pending','running')) LIMIT 1`, from)
 	}
-	b.edge("run: born at revision 1", false, `INSERT INTO leasehold.agent_runs (run_id, task_id, status, revision, tenant_id, workflow)
+	b.checkTransition("run: inserted at revision 1", false, `INSERT INTO leasehold.agent_runs (run_id, task_id, status, revision, tenant_id, workflow)
 	  SELECT gen_random_uuid(), r.task_id, 'pending', 1, 'default', 'wf' FROM leasehold.agent_runs r
 	  WHERE NOT EXISTS (SELECT FROM leasehold.agent_runs x WHERE x.task_id = r.task_id AND x.status IN ('pending','running')) LIMIT 1`)
 	for _, end := range protocol.RunStatuses() {
 		if end.Terminal() {
-			b.edge(fmt.Sprintf("run: %s with a prepared operation", end), false,
+			b.checkTransition(fmt.Sprintf("run: %s with a prepared operation", end), false,
 				`UPDATE leasehold.agent_runs r SET status = $1, revision = revision + 1 WHERE run_id = (SELECT o.run_id
 				 FROM leasehold.tool_operations o JOIN leasehold.agent_runs x USING (run_id)
 				 WHERE o.status = 'prepared' AND x.status = 'running' LIMIT 1)`, end)
@@ -136,7 +136,7 @@ func runEdges(b *bundle) {
 	}
 }
 
-func operationEdges(b *bundle) {
+func checkOperationTransitions(b *bundle) {
 	// Set the other columns to fit the new state, so that only the transition can be invalid.
 	const set = `UPDATE leasehold.tool_operations SET status = $2, revision = revision + $3, hold = NULL, result = NULL,
 	    dispatch_owner = CASE $2 WHEN 'dispatching' THEN coalesce(dispatch_owner, 'd') ELSE dispatch_owner END,
@@ -146,65 +146,65 @@ func operationEdges(b *bundle) {
 	  WHERE operation_id = (SELECT o.operation_id FROM leasehold.tool_operations o WHERE o.status = $1 LIMIT 1)`
 	for _, from := range protocol.OperationStatuses() {
 		for _, to := range protocol.OperationStatuses() {
-			b.edge(fmt.Sprintf("operation: %s to %s", from, to), from.CanBecome(to), set, from, to, 1)
-			b.edge(fmt.Sprintf("operation: %s to %s at the same revision", from, to), from == to && !from.Final(), set, from, to, 0)
+			b.checkTransition(fmt.Sprintf("operation: %s to %s", from, to), from.CanBecome(to), set, from, to, 1)
+			b.checkTransition(fmt.Sprintf("operation: %s to %s at the same revision", from, to), from == to && !from.Final(), set, from, to, 0)
 			for _, by := range []int{-1, 2} {
-				b.edge(fmt.Sprintf("operation: %s to %s, revision by %d", from, to, by), false, set, from, to, by)
+				b.checkTransition(fmt.Sprintf("operation: %s to %s, revision by %d", from, to, by), false, set, from, to, by)
 			}
-			b.edge(fmt.Sprintf("journal: %s to %s", from, to), from.CanBecome(to),
+			b.checkTransition(fmt.Sprintf("journal: %s to %s", from, to), from.CanBecome(to),
 				`INSERT INTO leasehold.operation_journal (operation_id, revision, kind, from_status, to_status)
 				 SELECT operation_id, 99, 'resolve', $1, $2 FROM leasehold.tool_operations LIMIT 1`, from, to)
 		}
-		b.edge(fmt.Sprintf("operation: born %s", from), from == protocol.OperationPrepared,
+		b.checkTransition(fmt.Sprintf("operation: inserted as %s", from), from == protocol.OperationPrepared,
 			`INSERT INTO leasehold.tool_operations SELECT (jsonb_populate_record(o, jsonb_build_object(
 			   'operation_id', 'default/' || run_id || '/x/1', 'step_id', 'x', 'status', $1::text))).*
 			 FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL LIMIT 1`, from)
-		b.edge(fmt.Sprintf("journal: %s from nothing", from), false,
+		b.checkTransition(fmt.Sprintf("journal: %s from nothing", from), false,
 			`INSERT INTO leasehold.operation_journal (operation_id, revision, kind, to_status)
 			 SELECT operation_id, 99, 'resolve', $1 FROM leasehold.tool_operations LIMIT 1`, from)
 	}
-	b.edge("operation: born at revision 1", false, `INSERT INTO leasehold.tool_operations SELECT (jsonb_populate_record(o,
+	b.checkTransition("operation: inserted at revision 1", false, `INSERT INTO leasehold.tool_operations SELECT (jsonb_populate_record(o,
 	  jsonb_build_object('operation_id', 'default/' || run_id || '/x/1', 'step_id', 'x', 'revision', 1))).*
 	  FROM leasehold.tool_operations o WHERE o.status = 'prepared' LIMIT 1`)
 }
 
-// backwards checks that counters never decrease and that each epoch has one owner.
-func backwards(b *bundle) {
+// checkMonotonic checks that counters never decrease and that each epoch has one owner.
+func checkMonotonic(b *bundle) {
 	for what, sql := range map[string]string{
-		"an epoch":                        `UPDATE leasehold.worker_leases SET epoch = epoch - 1 WHERE epoch > 0`,
-		"an epoch, with a new owner":      `UPDATE leasehold.worker_leases SET epoch = epoch - 1, owner = 'other' WHERE epoch > 0`,
-		"an owner, in the same term":      `UPDATE leasehold.worker_leases SET owner = 'other'`,
-		"an owner, in a new term":         `UPDATE leasehold.worker_leases SET epoch = epoch + 1 WHERE owner IS NOT NULL`,
-		"a lease, to another run":         `UPDATE leasehold.worker_leases SET run_id = (SELECT r.run_id FROM leasehold.agent_runs r WHERE r.status = 'cancelled' LIMIT 1) WHERE run_id = (SELECT min(l.run_id::text)::uuid FROM leasehold.worker_leases l)`,
-		"a lease, born owned":             `INSERT INTO leasehold.worker_leases (run_id, owner) SELECT gen_random_uuid(), 'x'`,
-		"a lease, born late":              `INSERT INTO leasehold.worker_leases (run_id, epoch) SELECT gen_random_uuid(), 1`,
-		"an ended run's lease":            `INSERT INTO leasehold.worker_leases (run_id) SELECT run_id FROM leasehold.agent_runs WHERE status = 'cancelled' LIMIT 1`,
-		"a pending run's lease, deleted":  `DELETE FROM leasehold.worker_leases WHERE epoch = 0`,
-		"sends, fewer":                    `UPDATE leasehold.tool_operations SET attempts = attempts - 1, revision = revision + 1 WHERE status = 'unknown'`,
-		"sends, two at once":              `UPDATE leasehold.tool_operations SET attempts = attempts + 2, revision = revision + 1 WHERE status = 'unknown'`,
-		"a sender's end, earlier":         `UPDATE leasehold.tool_operations SET last_send_until = last_send_until - interval '1 ms', revision = revision + 1 WHERE status = 'unknown'`,
-		"a sender's end, forgotten":       `UPDATE leasehold.tool_operations SET last_send_until = NULL, revision = revision + 1 WHERE status = 'unknown'`,
-		"a doubt, made younger":           `UPDATE leasehold.tool_operations SET unknown_since = now() + interval '1 s', revision = revision + 1 WHERE status = 'unknown'`,
-		"a doubt, settled beforehand":     `UPDATE leasehold.tool_operations SET settled_at = now() WHERE status = 'dispatching'`,
-		"a successor, by itself":          `UPDATE leasehold.tool_operations SET amended_version = effect_version + 1 WHERE status = 'prepared'`,
-		"an incarnation":                  `UPDATE leasehold.database_gate SET incarnation = incarnation - 1`,
-		"an incarnation, skipped":         `UPDATE leasehold.database_gate SET timeline = '0000000F'`,
-		"a beat":                          `UPDATE leasehold.contract_beat SET beat = beat - 1`,
-		"a beat, without counting":        `UPDATE leasehold.contract_beat SET at = now()`,
-		"the top epoch":                   `UPDATE leasehold.contract_beat SET beat = beat + 1, top_epoch = top_epoch - 1`,
-		"a held task's incarnation":       `UPDATE leasehold.failover_tasks SET incarnation = incarnation - 1`,
-		"a task's run, to another task's": `UPDATE leasehold.agent_tasks t SET active_run_id = (SELECT r.run_id FROM leasehold.agent_runs r WHERE r.task_id <> t.task_id LIMIT 1)`,
-		"a task's run, to none":           `UPDATE leasehold.agent_tasks SET active_run_id = NULL`,
+		"an epoch":                               `UPDATE leasehold.worker_leases SET epoch = epoch - 1 WHERE epoch > 0`,
+		"an epoch, with a new owner":             `UPDATE leasehold.worker_leases SET epoch = epoch - 1, owner = 'other' WHERE epoch > 0`,
+		"a new owner, in the same epoch":         `UPDATE leasehold.worker_leases SET owner = 'other'`,
+		"the same owner, in a new epoch":         `UPDATE leasehold.worker_leases SET epoch = epoch + 1 WHERE owner IS NOT NULL`,
+		"a lease, to another run":                `UPDATE leasehold.worker_leases SET run_id = (SELECT r.run_id FROM leasehold.agent_runs r WHERE r.status = 'cancelled' LIMIT 1) WHERE run_id = (SELECT min(l.run_id::text)::uuid FROM leasehold.worker_leases l)`,
+		"a lease, inserted with an owner":        `INSERT INTO leasehold.worker_leases (run_id, owner) SELECT gen_random_uuid(), 'x'`,
+		"a lease, inserted with an epoch":        `INSERT INTO leasehold.worker_leases (run_id, epoch) SELECT gen_random_uuid(), 1`,
+		"an ended run's lease":                   `INSERT INTO leasehold.worker_leases (run_id) SELECT run_id FROM leasehold.agent_runs WHERE status = 'cancelled' LIMIT 1`,
+		"a pending run's lease, deleted":         `DELETE FROM leasehold.worker_leases WHERE epoch = 0`,
+		"sends, fewer":                           `UPDATE leasehold.tool_operations SET attempts = attempts - 1, revision = revision + 1 WHERE status = 'unknown'`,
+		"sends, two at once":                     `UPDATE leasehold.tool_operations SET attempts = attempts + 2, revision = revision + 1 WHERE status = 'unknown'`,
+		"last_send_until, earlier":               `UPDATE leasehold.tool_operations SET last_send_until = last_send_until - interval '1 ms', revision = revision + 1 WHERE status = 'unknown'`,
+		"last_send_until, cleared":               `UPDATE leasehold.tool_operations SET last_send_until = NULL, revision = revision + 1 WHERE status = 'unknown'`,
+		"unknown_since, later":                   `UPDATE leasehold.tool_operations SET unknown_since = now() + interval '1 s', revision = revision + 1 WHERE status = 'unknown'`,
+		"settled while dispatching":              `UPDATE leasehold.tool_operations SET settled_at = now() WHERE status = 'dispatching'`,
+		"a successor, by itself":                 `UPDATE leasehold.tool_operations SET amended_version = effect_version + 1 WHERE status = 'prepared'`,
+		"an incarnation":                         `UPDATE leasehold.database_gate SET incarnation = incarnation - 1`,
+		"an incarnation, skipped":                `UPDATE leasehold.database_gate SET timeline = '0000000F'`,
+		"a heartbeat":                            `UPDATE leasehold.contract_beat SET beat = beat - 1`,
+		"a heartbeat's time, without its number": `UPDATE leasehold.contract_beat SET at = now()`,
+		"the top epoch":                          `UPDATE leasehold.contract_beat SET beat = beat + 1, top_epoch = top_epoch - 1`,
+		"a held task's incarnation":              `UPDATE leasehold.failover_tasks SET incarnation = incarnation - 1`,
+		"a task's run, to another task's":        `UPDATE leasehold.agent_tasks t SET active_run_id = (SELECT r.run_id FROM leasehold.agent_runs r WHERE r.task_id <> t.task_id LIMIT 1)`,
+		"a task's run, to none":                  `UPDATE leasehold.agent_tasks SET active_run_id = NULL`,
 	} {
-		b.edge(what, false, sql)
+		b.checkTransition(what, false, sql)
 	}
 	for what, sql := range map[string]string{
-		"an epoch, raised for nobody": `UPDATE leasehold.worker_leases SET epoch = epoch + 5, owner = NULL`,
-		"a send, granted":             `UPDATE leasehold.tool_operations SET attempts = attempts + 1, last_send_until = now() + interval '1 h', revision = revision + 1 WHERE status = 'unknown'`,
-		"an incarnation":              `UPDATE leasehold.database_gate SET incarnation = incarnation + 1, timeline = '0000000F'`,
-		"a beat":                      `UPDATE leasehold.contract_beat SET beat = beat + 1, top_epoch = top_epoch + 1`,
+		"an epoch, raised without an owner": `UPDATE leasehold.worker_leases SET epoch = epoch + 5, owner = NULL`,
+		"a send, granted":                   `UPDATE leasehold.tool_operations SET attempts = attempts + 1, last_send_until = now() + interval '1 h', revision = revision + 1 WHERE status = 'unknown'`,
+		"an incarnation":                    `UPDATE leasehold.database_gate SET incarnation = incarnation + 1, timeline = '0000000F'`,
+		"a heartbeat":                       `UPDATE leasehold.contract_beat SET beat = beat + 1, top_epoch = top_epoch + 1`,
 	} {
-		b.edge(what, true, sql)
+		b.checkTransition(what, true, sql)
 	}
 }
 
@@ -220,13 +220,13 @@ var deletable = map[string]string{
 	"tool_state":       "a pause is an advice to dispatchers; it is no history",
 	"run_blocks":       "the sweep removes finished runs; the journal has the history",
 	"queue_canaries":   "a canary ends, and moves no task; the audit log says so",
-	"queue_pauses":     "somebody resumes the queue; the audit log says so",
+	"queue_pauses":     "an operator resumes the queue; the audit log says so",
 	"failover_tasks":   "leasehold failover release ends the hold; the audit log says so",
 	"tool_usage":       "without its row, a tool has a full token bucket",
 	"tool_bottlenecks": "only the console reads it",
 }
 
-func removals(b *bundle) {
+func checkDeletes(b *bundle) {
 	b.schedule("")
 	b.task(withKey("k", 0, 0))
 	b.signalIn(b.db.Conn(b.t, "submitter"), store.Signal{Start: &store.NewTask{TaskID: "signalled", Workflow: "wf"}, Name: "go"})

@@ -60,8 +60,8 @@ const (
 	ofOp  = ` WHERE operation_id = @op`
 	// copied is the rest of a SELECT that copies the fixture's operation.
 	copied = `tool_name, request_digest, request_body, status, capabilities, registered_incarnation, registered_epoch, created_at, updated_at FROM leasehold.tool_operations` + ofOp
-	// answer inserts evidence of success. The caller appends the owner and the FROM clause.
-	answer = `INSERT INTO leasehold.operation_journal (operation_id, revision, entry, kind, from_status, to_status, basis, trusted, claim_revision, owner)
+	// insertEvidence inserts evidence of success. The caller appends the owner and the FROM clause.
+	insertEvidence = `INSERT INTO leasehold.operation_journal (operation_id, revision, entry, kind, from_status, to_status, basis, trusted, claim_revision, owner)
 	  SELECT operation_id, revision + 1, 7, 'evidence', to_status, 'succeeded', 'succeeded', true, revision, `
 )
 
@@ -71,7 +71,7 @@ func onPending(b *bundle) spot {
 }
 func onPrepared(b *bundle) spot    { _, s := b.prepared(); return s }
 func onDispatching(b *bundle) spot { _, _, s := b.claimed(keyed, ttl); return s }
-func onUnknown(b *bundle) spot     { _, _, s := b.doubted(keyed); return s }
+func onUnknown(b *bundle) spot     { _, _, s := b.expiredClaim(keyed); return s }
 func onSucceeded(b *bundle) spot   { _, s := b.ended(protocol.OperationSucceeded); return s }
 func onRejected(b *bundle) spot    { _, s := b.ended(protocol.OperationFailedFinal); return s }
 func onDecided(b *bundle) spot     { _, s := b.decided(); return s }
@@ -105,7 +105,7 @@ func violations() map[string][]violation {
 		"leases":     leaseViolations(),
 		"operations": operationViolations(),
 		"sends":      sendViolations(),
-		"facts":      factViolations(),
+		"facts":      evidenceViolations(),
 		"catalogue":  catalogueViolations(),
 		"roles":      roleViolations(),
 		"repeats":    repeatViolations(),

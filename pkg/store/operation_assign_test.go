@@ -41,7 +41,7 @@ func TestAssignIsValidatedListedAndAudited(t *testing.T) {
 	b := setup(t)
 	o := b.waiting()
 	if b.listed(store.OperationFilter{Unassigned: true}) != 1 || b.listed(store.OperationFilter{AssignedTo: "bob"}) != 0 {
-		t.Fatal("it is not listed as nobody's")
+		t.Fatal("it is not listed as unassigned")
 	}
 	to := store.Assignment{OperationID: o.OperationID, Revision: o.Revision, To: "bob", Actor: ann}
 	if err := b.operator.AssignOperation(b.ctx, to); err != nil {
@@ -51,16 +51,16 @@ func TestAssignIsValidatedListedAndAudited(t *testing.T) {
 		t.Error("it is not listed as bob's")
 	}
 	for name, change := range map[string]func(*store.Assignment){
-		"as nobody's":            func(a *store.Assignment) { a.From = "" },
-		"as another person's":    func(a *store.Assignment) { a.From = "eve" },
-		"as it is not":           func(a *store.Assignment) { a.Revision++ },
-		"without a reason":       func(a *store.Assignment) { a.Actor.Reason = "" },
-		"an operation not there": func(a *store.Assignment) { a.OperationID = "default/x/y/1" },
-		"to too long a name":     func(a *store.Assignment) { a.To = strings.Repeat("x", 201) },
+		"wrong empty assignee": func(a *store.Assignment) { a.From = "" },
+		"wrong assignee":       func(a *store.Assignment) { a.From = "eve" },
+		"wrong revision":       func(a *store.Assignment) { a.Revision++ },
+		"without a reason":     func(a *store.Assignment) { a.Actor.Reason = "" },
+		"missing operation":    func(a *store.Assignment) { a.OperationID = "default/x/y/1" },
+		"to too long a name":   func(a *store.Assignment) { a.To = strings.Repeat("x", 201) },
 	} {
 		want := map[string]error{
 			"without a reason": protocol.ErrInvalid, "to too long a name": protocol.ErrInvalid,
-			"an operation not there": protocol.ErrNotFound,
+			"missing operation": protocol.ErrNotFound,
 		}[name]
 		if want == nil {
 			want = protocol.ErrConflict
@@ -81,7 +81,7 @@ func TestAssignIsValidatedListedAndAudited(t *testing.T) {
 	    AND a.detail ->> 'assigned_to' IS NOT DISTINCT FROM j.evidence ->> 'assigned_to'`); n != "2" {
 		t.Errorf("%s assignments are in audit log and journal", n)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestConcurrentAssignmentsHaveOneWinner(t *testing.T) {
@@ -105,14 +105,14 @@ func TestConcurrentAssignmentsHaveOneWinner(t *testing.T) {
 	}
 	all.Wait()
 	if taken.Load() != 1 {
-		t.Errorf("%d people have it", taken.Load())
+		t.Errorf("%d assignments succeeded", taken.Load())
 	}
 }
 
 func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(`{"class":"none","max_request_ms":0}`)
+	_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
 	o, err := b.operator.GetOperation(b.ctx, c.Claim.OperationID)
 	if err != nil {
 		t.Fatal(err)
@@ -130,13 +130,13 @@ func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 		change func(*store.Snooze)
 		want   error
 	}{
-		"for longer than is remembered": {func(z *store.Snooze) { z.For = 169 * time.Hour }, protocol.ErrInvalid},
-		"until long after":              {func(z *store.Snooze) { z.For, z.Until = 0, time.Now().Add(200*time.Hour) }, protocol.ErrInvalid},
-		"until before now":              {func(z *store.Snooze) { z.For, z.Until = 0, time.Now().Add(-time.Hour) }, protocol.ErrInvalid},
-		"for no time":                   {func(z *store.Snooze) { z.For = -time.Hour }, protocol.ErrInvalid},
-		"at no time":                    {func(z *store.Snooze) { z.For = 0 }, protocol.ErrInvalid},
-		"without a reason":              {func(z *store.Snooze) { z.Actor.Reason = "" }, protocol.ErrInvalid},
-		"as it is not":                  {func(z *store.Snooze) { z.Revision++ }, protocol.ErrConflict},
+		"for over a week":            {func(z *store.Snooze) { z.For = 169 * time.Hour }, protocol.ErrInvalid},
+		"until over a week from now": {func(z *store.Snooze) { z.For, z.Until = 0, time.Now().Add(200*time.Hour) }, protocol.ErrInvalid},
+		"until before now":           {func(z *store.Snooze) { z.For, z.Until = 0, time.Now().Add(-time.Hour) }, protocol.ErrInvalid},
+		"negative duration":          {func(z *store.Snooze) { z.For = -time.Hour }, protocol.ErrInvalid},
+		"no duration or time":        {func(z *store.Snooze) { z.For = 0 }, protocol.ErrInvalid},
+		"without a reason":           {func(z *store.Snooze) { z.Actor.Reason = "" }, protocol.ErrInvalid},
+		"wrong revision":             {func(z *store.Snooze) { z.Revision++ }, protocol.ErrConflict},
 	} {
 		bad := z
 		c.change(&bad)
@@ -157,7 +157,7 @@ func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.until("its return to the list", func() bool { return b.listed(store.OperationFilter{Awake: true}) == 1 })
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestAssignAndSnoozeRejectDispatchingAndResolvedOperations(t *testing.T) {
@@ -174,7 +174,7 @@ func TestAssignAndSnoozeRejectDispatchingAndResolvedOperations(t *testing.T) {
 			t.Errorf("assigned while %s: %v", o.Status, err)
 		}
 		if _, err := b.operator.SnoozeOperation(b.ctx, store.Snooze{OperationID: o.OperationID, Revision: o.Revision, For: time.Hour, Actor: ann}); !errors.Is(err, want) {
-			t.Errorf("put off while %s: %v", o.Status, err)
+			t.Errorf("snoozed while %s: %v", o.Status, err)
 		}
 	}
 	act(protocol.ErrNotAllowed)

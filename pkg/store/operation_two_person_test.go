@@ -11,12 +11,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-const forTwo = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0,"second_person":true}`
+const twoPerson = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0,"second_person":true}`
 
-// onSeconded creates an operation that two operators have decided.
-func onSeconded(b *bundle) spot {
+// onDecidedByTwo creates an operation that two operators have decided.
+func onDecidedByTwo(b *bundle) spot {
 	b.t.Helper()
-	_, c, s := b.doubted(forTwo)
+	_, c, s := b.expiredClaim(twoPerson)
 	d := store.Decision{OperationID: c.Claim.OperationID, Revision: 2, Status: protocol.OperationSucceeded, Actor: ann}
 	if err := b.decide(d); !errors.Is(err, protocol.ErrSecondPerson) {
 		b.t.Fatal(err)
@@ -36,7 +36,7 @@ func (b *bundle) decide(d store.Decision) error {
 func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, s := b.doubted(forTwo)
+	_, c, s := b.expiredClaim(twoPerson)
 	id := c.Claim.OperationID
 	by := func(name string, status protocol.OperationStatus, revision protocol.Revision) error {
 		return b.decide(store.Decision{
@@ -82,13 +82,13 @@ func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 		"propose ann, propose bob, propose ann, propose bob, propose ann, resolve bob" {
 		t.Errorf("audit log: %s", who)
 	}
-	b.sound()
+	b.requireHealthy()
 }
 
 func TestConcurrentTwoPersonDecisionsYieldOneProposalAndOneConfirmation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	_, c, _ := b.doubted(forTwo)
+	_, c, _ := b.expiredClaim(twoPerson)
 	var decided, waiting atomic.Int64
 	var all sync.WaitGroup
 	for i := range 10 {
@@ -111,5 +111,5 @@ func TestConcurrentTwoPersonDecisionsYieldOneProposalAndOneConfirmation(t *testi
 	if decided.Load() != 1 || waiting.Load() != 1 {
 		t.Errorf("%d decided, %d proposed", decided.Load(), waiting.Load())
 	}
-	b.sound()
+	b.requireHealthy()
 }

@@ -83,7 +83,7 @@ func TestOperationCannotFinishWhileAParkIsInProgress(t *testing.T) {
 	}()
 	b.until("the park's wait", func() bool { return b.waits("commit_runs") })
 	if out, err := b.dispatcher.CompleteOperations(b.ctx, []store.OperationResult{r}); !errors.Is(err, protocol.ErrBusy) {
-		t.Errorf("a result between the look and the park: %+v, %v", out, err)
+		t.Errorf("a result during the park: %+v, %v", out, err)
 	}
 	release()
 	if p := <-park; p.Err != nil || p.Ready {
@@ -163,9 +163,9 @@ func TestFunctionsForceSynchronousCommitAndRequireReadCommitted(t *testing.T) {
 		sql  string
 		args []any
 	}{
-		"a renewal":       {conn, renew, args},
-		"evidence":        {b.db.Conn(t, "dispatcher"), `SELECT leasehold.record_evidence('{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}')::text`, nil},
-		"a person's word": {b.db.Conn(t, "operator"), `SELECT leasehold.set_gate('open', 'ann', '')::text`, nil},
+		"a renewal":            {conn, renew, args},
+		"evidence":             {b.db.Conn(t, "dispatcher"), `SELECT leasehold.record_evidence('{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}')::text`, nil},
+		"an operator's action": {b.db.Conn(t, "operator"), `SELECT leasehold.set_gate('open', 'ann', '')::text`, nil},
 	} {
 		for _, weak := range []string{"off", "local"} {
 			if _, err := c.conn.Exec(b.ctx, `SET synchronous_commit = `+weak); err != nil {
@@ -221,16 +221,16 @@ func TestWriteIsRetriedAfterItsConnectionIsTerminated(t *testing.T) {
 }
 
 // errorTracer records the errors of a store's queries, including those that the store retries.
-type refusals struct {
+type errorTracer struct {
 	mu   sync.Mutex // guards seen
 	seen []error
 }
 
-func (r *refusals) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+func (r *errorTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
 	return ctx
 }
 
-func (r *refusals) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.TraceQueryEndData) {
+func (r *errorTracer) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.TraceQueryEndData) {
 	if data.Err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -243,7 +243,7 @@ func (r *refusals) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.TraceQ
 func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	var r refusals
+	var r errorTracer
 	traced := func(c *store.Config) { c.Tracer = &r }
 	b.worker, b.dispatcher = b.open("worker", traced), b.open("dispatcher", traced)
 	h := b.running()
@@ -269,7 +269,7 @@ func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	}
 	answered := make(chan store.OperationOutcome, 1)
 	go func() { answered <- b.complete(result(claim, protocol.OperationSucceeded)) }()
-	b.until("the answer is being written", func() bool {
+	b.until("the result's write", func() bool {
 		return b.text(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`) != "0"
 	})
 	got := b.taken("default")
@@ -282,6 +282,6 @@ func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.seen) > 0 {
-		t.Errorf("refused on the way: %v", r.seen)
+		t.Errorf("query errors: %v", r.seen)
 	}
 }
