@@ -28,12 +28,9 @@ func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.Opera
 	if err != nil {
 		return "", fmt.Errorf("%s: request: %w", verb, err)
 	}
-	// Not repeated after a lost answer: what it came to can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return amendOperationSQL, []any{
-			string(a.OperationID), a.Digest, jsonText(body), digest, a.Actor.Name, a.Actor.Reason,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(verb, amendOperationSQL,
+		string(a.OperationID), a.Digest, jsonText(body), digest, a.Actor.Name, a.Actor.Reason,
+	), pgx.RowToStructByPos[row])
 	if err != nil {
 		return "", err
 	}

@@ -33,12 +33,9 @@ func (s *Store) judgeApproval(ctx context.Context, verb string, approve bool, a 
 		Revision *int64
 	}
 	verb = fmt.Sprintf("%s operation %s", verb, a.OperationID)
-	// Not repeated after a lost answer: what it came to can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return judgeApprovalSQL, []any{
-			string(a.OperationID), a.Digest, approve, a.ValidFor.Milliseconds(), a.Actor.Name, a.Actor.Reason,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(verb, judgeApprovalSQL,
+		string(a.OperationID), a.Digest, approve, a.ValidFor.Milliseconds(), a.Actor.Name, a.Actor.Reason,
+	), pgx.RowToStructByPos[row])
 	if err != nil {
 		return err
 	}

@@ -72,12 +72,11 @@ func (s *Store) ArchiveTasks(
 		next  *uuid.UUID
 		moved Archived
 	}
-	rows, err := query(ctx, s.pool, true, "archive tasks", func(int) (string, []any) {
-		return archiveTasksSQL, []any{uuid.UUID(after), limit, tenants, workflows, queues, ages, by}
-	}, func(r pgx.CollectableRow) (got row, err error) {
-		err = r.Scan(&got.next, &got.moved.Tasks, &got.moved.Runs, &got.moved.Entries)
-		return got, err
-	})
+	rows, err := query(ctx, s, retried("archive tasks", archiveTasksSQL, uuid.UUID(after), limit, tenants, workflows, queues, ages, by),
+		func(r pgx.CollectableRow) (got row, err error) {
+			err = r.Scan(&got.next, &got.moved.Tasks, &got.moved.Runs, &got.moved.Entries)
+			return got, err
+		})
 	if err != nil {
 		return Archived{}, protocol.RunID{}, err
 	}
@@ -105,13 +104,7 @@ const archiveStateSQL = `SELECT a.tasks, a.oldest, a.newest,
 
 // ArchiveState measures the archive.
 func (s *Store) ArchiveState(ctx context.Context) (ArchiveState, error) {
-	rows, err := query(ctx, s.pool, true, "measure the archive", func(int) (string, []any) {
-		return archiveStateSQL, nil
-	}, pgx.RowToStructByPos[ArchiveState])
-	if err != nil {
-		return ArchiveState{}, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried("measure the archive", archiveStateSQL), pgx.RowToStructByPos[ArchiveState])
 }
 
 // ArchiveFault is an archived task that is not what was archived.
@@ -142,9 +135,7 @@ func (s *Store) CheckArchive(
 		Task  string
 		Fault *string
 	}
-	rows, err := query(ctx, s.pool, true, "check the archive", func(int) (string, []any) {
-		return checkArchiveSQL, []any{string(after), limit}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried("check the archive", checkArchiveSQL, string(after), limit), pgx.RowToStructByPos[row])
 	if err != nil {
 		return 0, "", nil, err
 	}
@@ -175,8 +166,7 @@ const archivePlaceSQL = `SELECT t.task_id, a.archived_at, coalesce(a.digest, '')
 // ArchivePlace looks at one task under these rules. The error wraps ErrNotFound.
 func (s *Store) ArchivePlace(ctx context.Context, id protocol.TaskID, r Retention) (ArchivePlace, error) {
 	tenants, workflows, queues, ages := r.columns()
-	list, err := query(ctx, s.pool, true, "find task", func(int) (string, []any) {
-		return archivePlaceSQL, []any{string(id), tenants, workflows, queues, ages}
-	}, pgx.RowToStructByPos[ArchivePlace])
+	list, err := query(ctx, s, retried("find task", archivePlaceSQL, string(id), tenants, workflows, queues, ages),
+		pgx.RowToStructByPos[ArchivePlace])
 	return one(fmt.Sprintf("task %q", id), list, err)
 }

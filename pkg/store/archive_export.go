@@ -26,9 +26,8 @@ const archivedTasksSQL = `SELECT a.task_id, a.archived_at, a.digest FROM leaseho
 // they were archived; the zero task is before all. Those archived less than settled
 // ago are left for another time: one that began earlier may still be committed.
 func (s *Store) ArchivedTasks(ctx context.Context, after ArchivedTask, settled time.Duration, limit int) ([]ArchivedTask, error) {
-	return query(ctx, s.pool, true, "list archived tasks", func(int) (string, []any) {
-		return archivedTasksSQL, []any{after.ArchivedAt, string(after.TaskID), settled.Milliseconds(), limit}
-	}, pgx.RowToStructByPos[ArchivedTask])
+	return query(ctx, s, retried("list archived tasks", archivedTasksSQL, after.ArchivedAt, string(after.TaskID), settled.Milliseconds(), limit),
+		pgx.RowToStructByPos[ArchivedTask])
 }
 
 // -- name: FindArchivedTasks
@@ -42,9 +41,7 @@ func (s *Store) FindArchivedTasks(ctx context.Context, ids []protocol.TaskID) ([
 	for i, id := range ids {
 		names[i] = string(id)
 	}
-	return query(ctx, s.pool, true, "find archived tasks", func(int) (string, []any) {
-		return findArchivedTasksSQL, []any{names}
-	}, pgx.RowToStructByPos[ArchivedTask])
+	return query(ctx, s, retried("find archived tasks", findArchivedTasksSQL, names), pgx.RowToStructByPos[ArchivedTask])
 }
 
 // ArchivedRow is one row of an archived task, as it was when the task was archived.
@@ -59,7 +56,5 @@ const archivedRowsSQL = `SELECT kind, sha256, content FROM leasehold.archive_row
 
 // ArchivedRows reads all rows of an archived task.
 func (s *Store) ArchivedRows(ctx context.Context, id protocol.TaskID) ([]ArchivedRow, error) {
-	return query(ctx, s.pool, true, "read an archived task", func(int) (string, []any) {
-		return archivedRowsSQL, []any{string(id)}
-	}, pgx.RowToStructByPos[ArchivedRow])
+	return query(ctx, s, retried("read an archived task", archivedRowsSQL, string(id)), pgx.RowToStructByPos[ArchivedRow])
 }

@@ -69,12 +69,9 @@ const assignOperationSQL = `SELECT outcome, status, revision, assigned_to
 // after it), ErrNotAllowed (it waits for nobody) or ErrInvalid.
 func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 	verb := fmt.Sprintf("assign operation %s", a.OperationID)
-	// Not repeated after a lost answer: what it came to can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return assignOperationSQL, []any{
-			string(a.OperationID), int64(a.Revision), nullText(a.From), nullText(a.To), a.Actor.Name, a.Actor.Reason,
-		}
-	}, pgx.RowToStructByPos[careRow[string]])
+	rows, err := query(ctx, s, once(verb, assignOperationSQL,
+		string(a.OperationID), int64(a.Revision), nullText(a.From), nullText(a.To), a.Actor.Name, a.Actor.Reason,
+	), pgx.RowToStructByPos[careRow[string]])
 	if err != nil {
 		return err
 	}
@@ -111,11 +108,9 @@ func (s *Store) SnoozeOperation(ctx context.Context, z Snooze) (time.Time, error
 	} else {
 		until = &z.Until
 	}
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return snoozeOperationSQL, []any{
-			string(z.OperationID), int64(z.Revision), until, forMS, z.Actor.Name, z.Actor.Reason,
-		}
-	}, pgx.RowToStructByPos[careRow[time.Time]])
+	rows, err := query(ctx, s, once(verb, snoozeOperationSQL,
+		string(z.OperationID), int64(z.Revision), until, forMS, z.Actor.Name, z.Actor.Reason,
+	), pgx.RowToStructByPos[careRow[time.Time]])
 	if err != nil {
 		return time.Time{}, err
 	}

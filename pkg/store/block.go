@@ -28,9 +28,7 @@ const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, 
 
 // ListBlockedRuns lists up to 1,000 blocked runs, the longest blocked first.
 func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
-	return query(ctx, s.pool, true, "list blocked runs", func(int) (string, []any) {
-		return listBlockedRunsSQL, nil
-	}, func(row pgx.CollectableRow) (b BlockedRun, err error) {
+	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL), func(row pgx.CollectableRow) (b BlockedRun, err error) {
 		err = row.Scan((*uuid.UUID)(&b.RunID), (*string)(&b.TaskID), &b.Workflow, &b.Blocked, &b.Since)
 		return b, err
 	})
@@ -48,9 +46,7 @@ func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protoc
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	outcome, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return continueRunSQL, []any{uuid.UUID(run), string(mismatch), by.Name, by.Reason}
-	}, pgx.RowTo[string])
+	outcome, err := query(ctx, s, once(verb, continueRunSQL, uuid.UUID(run), string(mismatch), by.Name, by.Reason), pgx.RowTo[string])
 	if err != nil {
 		return err
 	}

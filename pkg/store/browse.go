@@ -10,11 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// selectRows runs a read-only query, retrying it if the connection fails.
-func selectRows[T any](ctx context.Context, s *Store, verb, sql string, args []any, scan pgx.RowToFunc[T]) ([]T, error) {
-	return query(ctx, s.pool, true, verb, func(int) (string, []any) { return sql, args }, scan)
-}
-
 // MaxCounted is where a count of the browse functions stops; it means "or more".
 const MaxCounted = 10_000
 
@@ -81,7 +76,7 @@ type Ledger struct {
 // BrowseOverview reads the overview. It costs about as much as one round of the
 // reconciler's statistics: ask it every few seconds, once for all who look.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
-	rows, err := selectRows(ctx, s, "read the overview", browse.OverviewSQL, nil, func(row pgx.CollectableRow) (Overview, error) {
+	rows, err := query(ctx, s, retried("read the overview", browse.OverviewSQL), func(row pgx.CollectableRow) (Overview, error) {
 		var (
 			o     Overview
 			next  int64
@@ -150,7 +145,7 @@ type Minute struct {
 // BrowseThroughput reads the last 60 minutes, oldest first: at most 10,000 runs of
 // each status, and the takeovers of the newest 2,000.
 func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
-	return selectRows(ctx, s, "read the throughput", browse.ThroughputSQL, nil, pgx.RowToStructByPos[Minute])
+	return query(ctx, s, retried("read the throughput", browse.ThroughputSQL), pgx.RowToStructByPos[Minute])
 }
 
 // Session is the connections of one program from one address.
@@ -179,22 +174,20 @@ type WorkerLoad struct {
 // FleetSessions lists who is connected to this database under one of our roles.
 // Two processes of one role on one machine are one line.
 func (s *Store) FleetSessions(ctx context.Context) ([]Session, error) {
-	return selectRows(ctx, s, "list sessions", browse.FleetSessionsSQL, nil,
-		pgx.RowToStructByPos[Session])
+	return query(ctx, s, retried("list sessions", browse.FleetSessionsSQL), pgx.RowToStructByPos[Session])
 }
 
 // WorkerLoads lists the workers that hold leases, of at most MaxCounted leases.
 func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
-	return selectRows(ctx, s, "list workers", browse.WorkerLoadsSQL, nil,
-		func(row pgx.CollectableRow) (WorkerLoad, error) {
-			var (
-				w    WorkerLoad
-				next int64
-			)
-			err := row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, &next, &w.NewestTerm)
-			w.NextExpiry = millis(next)
-			return w, err
-		})
+	return query(ctx, s, retried("list workers", browse.WorkerLoadsSQL), func(row pgx.CollectableRow) (WorkerLoad, error) {
+		var (
+			w    WorkerLoad
+			next int64
+		)
+		err := row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, &next, &w.NewestTerm)
+		w.NextExpiry = millis(next)
+		return w, err
+	})
 }
 
 // ToolActivity is what became of a tool's operations of recent runs.
@@ -205,6 +198,5 @@ type ToolActivity struct {
 
 // ToolActivity counts the operations of the newest 500 runs, by tool.
 func (s *Store) ToolActivity(ctx context.Context) ([]ToolActivity, error) {
-	return selectRows(ctx, s, "count operations of tools", browse.ToolActivitySQL, nil,
-		pgx.RowToStructByPos[ToolActivity])
+	return query(ctx, s, retried("count operations of tools", browse.ToolActivitySQL), pgx.RowToStructByPos[ToolActivity])
 }

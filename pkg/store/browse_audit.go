@@ -66,9 +66,9 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if q.Actor != "" || q.Action != "" || q.TaskID != "" || run != nil || q.OperationID != "" {
 		walk = auditWalked
 	}
-	list, err := selectRows(ctx, s, "browse the audit log", browse.AuditSQL, []any{
-		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit + 1,
-	}, func(row pgx.CollectableRow) (AuditEntry, error) {
+	list, err := query(ctx, s, retried("browse the audit log", browse.AuditSQL,
+		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit+1,
+	), func(row pgx.CollectableRow) (AuditEntry, error) {
 		var (
 			a   AuditEntry
 			run *uuid.UUID
@@ -84,7 +84,7 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if len(list) > q.Limit {
 		return AuditPage{Entries: list[:q.Limit], Next: list[q.Limit-1].ID}, nil
 	}
-	edge, err := selectRows(ctx, s, "browse the audit log", browse.AuditEdgeSQL, []any{q.Before, walk}, pgx.RowTo[int64])
+	edge, err := query(ctx, s, retried("browse the audit log", browse.AuditEdgeSQL, q.Before, walk), pgx.RowTo[int64])
 	if len(edge) == 0 {
 		return AuditPage{Entries: list}, err
 	}

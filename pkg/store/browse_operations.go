@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -60,11 +61,12 @@ func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (Operati
 }
 
 func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage, error) {
-	list, err := selectRows(ctx, s, "browse open operations", browse.OpenSQL, []any{string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit + 1}, func(row pgx.CollectableRow) (OperationView, error) {
-		var o OperationView
-		err := row.Scan(operationTargets(&o)...)
-		return o, err
-	})
+	list, err := query(ctx, s, retried("browse open operations", browse.OpenSQL, string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit+1),
+		func(row pgx.CollectableRow) (OperationView, error) {
+			var o OperationView
+			err := row.Scan(operationTargets(&o)...)
+			return o, err
+		})
 	page := OperationPage{Operations: list}
 	if len(list) > q.Limit {
 		page.Operations = list[:q.Limit]
@@ -76,6 +78,11 @@ func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage
 
 // pageOfRuns is the size at which a page ends inside a run.
 const pageOfRuns = 1000
+
+type operationOfRun struct {
+	view         OperationView
+	runCreatedAt time.Time
+}
 
 func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPage, error) {
 	// The cursor names the last run of the previous page, or its last operation.
@@ -97,19 +104,16 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		walk = q.Limit + 2 // with the cursor's run
 	}
 	var runs []Cursor // of each operation
-	list, err := query(ctx, s.pool, true, "browse operations", func(int) (string, []any) {
-		runs = nil
-		return browse.ByRunSQL, []any{q.After.at(), after, walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID}
-	}, func(row pgx.CollectableRow) (OperationView, error) {
-		var (
-			o  OperationView
-			at Cursor
-		)
-		err := row.Scan(append(operationTargets(&o), &at.At)...)
-		at.ID = o.RunID.String()
-		runs = append(runs, at)
+	rows, err := query(ctx, s, retried("browse operations", browse.ByRunSQL,
+		q.After.at(), after, walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID,
+	), func(row pgx.CollectableRow) (o operationOfRun, err error) {
+		err = row.Scan(append(operationTargets(&o.view), &o.runCreatedAt)...)
 		return o, err
 	})
+	list := make([]OperationView, 0, len(rows))
+	for _, o := range rows {
+		list, runs = append(list, o.view), append(runs, Cursor{o.runCreatedAt, o.view.RunID.String()})
+	}
 	if err != nil {
 		return OperationPage{}, err
 	}
@@ -124,15 +128,16 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		return OperationPage{Operations: list, Next: Cursor{last.CreatedAt, string(last.OperationID)}, Partial: true}, nil
 	}
 	page := OperationPage{Operations: list}
-	edges, err := selectRows(ctx, s, "browse runs", browse.RunsEdgeSQL, []any{q.After.at(), after, walk}, func(row pgx.CollectableRow) (Cursor, error) {
-		var (
-			c  Cursor
-			id uuid.UUID
-		)
-		err := row.Scan(&c.At, &id)
-		c.ID = id.String()
-		return c, err
-	})
+	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, q.After.at(), after, walk),
+		func(row pgx.CollectableRow) (Cursor, error) {
+			var (
+				c  Cursor
+				id uuid.UUID
+			)
+			err := row.Scan(&c.At, &id)
+			c.ID = id.String()
+			return c, err
+		})
 	if len(edges) > 0 {
 		page.Next, page.Partial = edges[0], true
 	}
@@ -154,7 +159,7 @@ func operationTargets(o *OperationView) []any {
 // asleep brings those that somebody has put off, too. What is in the archive is
 // listed by [Store.ListOperations] (Contradicted).
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
-	return selectRows(ctx, s, "browse the inbox", browse.InboxSQL, []any{asleep}, func(row pgx.CollectableRow) (InboxItem, error) {
+	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
 		var i InboxItem
 		err := row.Scan(append([]any{(*string)(&i.Waiting)}, operationTargets(&i.OperationView)...)...)
 		return i, err
@@ -168,10 +173,11 @@ func (s *Store) BrowseRequests(ctx context.Context, ids []protocol.OperationID) 
 	for i, id := range ids {
 		list[i] = string(id)
 	}
-	rows, err := selectRows(ctx, s, "read the requests of a page", browse.RequestsSQL, []any{list}, func(row pgx.CollectableRow) (o OperationView, err error) {
-		err = row.Scan((*string)(&o.OperationID), (*[]byte)(&o.Request), (*[]byte)(&o.Hidden))
-		return o, err
-	})
+	rows, err := query(ctx, s, retried("read the requests of a page", browse.RequestsSQL, list),
+		func(row pgx.CollectableRow) (o OperationView, err error) {
+			err = row.Scan((*string)(&o.OperationID), (*[]byte)(&o.Request), (*[]byte)(&o.Hidden))
+			return o, err
+		})
 	out := make(map[protocol.OperationID]OperationView, len(rows))
 	for _, o := range rows {
 		out[o.OperationID] = o

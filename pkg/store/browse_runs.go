@@ -78,7 +78,7 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 		sql = browse.LabelledRunsSQL
 	}
 	var edge Cursor
-	list, err := selectRows(ctx, s, "browse runs", sql, args, func(row pgx.CollectableRow) (*RunView, error) {
+	list, err := query(ctx, s, retried("browse runs", sql, args...), func(row pgx.CollectableRow) (*RunView, error) {
 		var r RunView
 		return scanBrowsed(row, &r, &edge)
 	})
@@ -155,11 +155,12 @@ const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from
 // RunEvents reads what happened to the operations of a run,
 // oldest first.
 func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
-	return selectRows(ctx, s, "read the journals of a run's operations", runEventsSQL, []any{uuid.UUID(id), limit}, func(row pgx.CollectableRow) (RunEvent, error) {
-		var e RunEvent
-		err := row.Scan((*string)(&e.OperationID), (*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision,
-			&e.Basis, &e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
-		decode(&e.Result, &e.Evidence)
-		return e, err
-	})
+	return query(ctx, s, retried("read the journals of a run's operations", runEventsSQL, uuid.UUID(id), limit),
+		func(row pgx.CollectableRow) (RunEvent, error) {
+			var e RunEvent
+			err := row.Scan((*string)(&e.OperationID), (*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision,
+				&e.Basis, &e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
+			decode(&e.Result, &e.Evidence)
+			return e, err
+		})
 }

@@ -31,6 +31,5 @@ func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 	if u, err := uuid.Parse(text); err == nil {
 		id = &u
 	}
-	return selectRows(ctx, s, "search", browse.SearchSQL, []any{text, id},
-		pgx.RowToStructByPos[Hit])
+	return query(ctx, s, retried("search", browse.SearchSQL, text, id), pgx.RowToStructByPos[Hit])
 }

@@ -15,11 +15,12 @@ import (
 // and without outputs. It adds entries of the kinds "operation" and "lease", and ends with one of
 // the kind "now", which has the database's time. The payloads are not a stable format.
 func (s *Store) StepRecords(ctx context.Context, id protocol.RunID) ([]JournalEntry, error) {
-	return selectRows(keyed(ctx), s, "read steps", browse.StepRecordsSQL, []any{uuid.UUID(id)}, func(row pgx.CollectableRow) (e JournalEntry, err error) {
-		err = row.Scan((*uuid.UUID)(&e.RunID), (*int64)(&e.Revision), &e.Kind, (*string)(&e.StepID), (*[]byte)(&e.Payload), &e.CreatedAt)
-		decode(&e.Payload)
-		return e, err
-	})
+	return query(ctx, s, retried("read steps", browse.StepRecordsSQL, uuid.UUID(id)).byKey(),
+		func(row pgx.CollectableRow) (e JournalEntry, err error) {
+			err = row.Scan((*uuid.UUID)(&e.RunID), (*int64)(&e.Revision), &e.Kind, (*string)(&e.StepID), (*[]byte)(&e.Payload), &e.CreatedAt)
+			decode(&e.Payload)
+			return e, err
+		})
 }
 
 // StepSource names the journal entry or the operation that holds a step's output.
@@ -43,12 +44,12 @@ type StepOutput struct {
 
 // StepOutputs returns one output for each source. It omits values over maxBytes.
 func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes int) ([]StepOutput, error) {
-	return selectRows(keyed(ctx), s, "read step outputs", browse.StepOutputsSQL, []any{
+	return query(ctx, s, retried("read step outputs", browse.StepOutputsSQL,
 		mapSlice(sources, func(s StepSource) string { return s.RunID.String() }),
 		mapSlice(sources, func(s StepSource) int64 { return int64(s.Revision) }),
 		mapSlice(sources, func(s StepSource) string { return string(s.OperationID) }),
 		maxBytes,
-	}, func(row pgx.CollectableRow) (o StepOutput, err error) {
+	).byKey(), func(row pgx.CollectableRow) (o StepOutput, err error) {
 		err = row.Scan((*[]byte)(&o.Value), &o.Omitted, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), &o.Basis, (*[]byte)(&o.Evidence))
 		decode(&o.Value, &o.Evidence)
 		return o, err

@@ -83,13 +83,12 @@ func (s *Store) ReadOperationsWithin(
 	defer cancel()
 	c := columnsOf(leases)
 	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	return query(ctx, s.pool, true, "read operations", func(int) (string, []any) {
-		return finishedOperationsSQL, []any{c.runs, c.owners, c.epochs, texts}
-	}, func(row pgx.CollectableRow) (Operation, error) {
-		op, err := scanOperation(row)
-		if err == nil {
-			err = budgets[op.RunID].charge(&op, cancel)
-		}
-		return op, err
-	})
+	return query(ctx, s, retried("read operations", finishedOperationsSQL, c.runs, c.owners, c.epochs, texts),
+		func(row pgx.CollectableRow) (Operation, error) {
+			op, err := scanOperation(row)
+			if err == nil {
+				err = budgets[op.RunID].charge(&op, cancel)
+			}
+			return op, err
+		})
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,53 +75,90 @@ func name(err error) error {
 	return err
 }
 
-// callBudget bounds the repeats of one call.
-const callBudget = 4
+const (
+	// callTimeout limits one attempt of a call. It is long enough for a database under stress, and
+	// short enough to notice a silent connection within a lease.
+	callTimeout = 10 * time.Second
+	// bulkTimeout replaces callTimeout for calls that touch all live rows. Raising the epochs of
+	// 200,000 queued runs takes longer than callTimeout, and an abandoned call is rolled back.
+	bulkTimeout = 15 * time.Minute
+	// maxCallAttempts limits the attempts of one call.
+	maxCallAttempts = 4
+)
 
-// query runs one function call and collects its rows. The call is repeated
-// only while nothing can have been written; if repeatable is true (the call
-// bears a call id or a fresh owner, by which the database recognises it) also
-// after a lost reply. fn is told the number of the attempt, from 0.
-//
-// The error is a refusal by name, or ErrOutcomeUnknown.
-func query[T any](
-	ctx context.Context, pool *pgxpool.Pool, repeatable bool, verb string,
-	fn func(attempt int) (sql string, args []any), scan pgx.RowToFunc[T],
-) ([]T, error) {
+// call is one statement and the rules for running it. Build it with retried or once.
+type call struct {
+	verb string // prefixes errors
+	sql  string
+	args []any
+	// retryArgs, if not nil, replaces args after the first attempt.
+	retryArgs []any
+	// idempotent allows a retry after a lost reply.
+	idempotent bool
+	timeout    time.Duration // of each attempt
+	keyed      bool          // see byKey
+	// unconfirmed, if not nil, is shared by successive calls for the same write. query sets it when
+	// a reply is lost. From then on, a refusal does not prove that nothing was written.
+	unconfirmed *bool
+}
+
+// retried returns a call that is safe to repeat after a lost reply. It is a read, or an idempotent
+// write, or a write that the database recognises by its call id or fresh owner.
+func retried(verb, sql string, args ...any) call {
+	return call{verb: verb, sql: sql, args: args, idempotent: true, timeout: callTimeout}
+}
+
+// once returns a call that is not repeated after a lost reply. Its caller gets ErrOutcomeUnknown
+// and can read the current state.
+func once(verb, sql string, args ...any) call {
+	return call{verb: verb, sql: sql, args: args, timeout: callTimeout}
+}
+
+// within sets the timeout of each attempt.
+func (c call) within(timeout time.Duration) call {
+	c.timeout = timeout
+	return c
+}
+
+// byKey turns off JIT and sequential scans for a query that follows keys through recursion or
+// lateral joins. The planner overestimates such a query, and would spend seconds on JIT
+// compilation or scan a table per key.
+func (c call) byKey() call {
+	c.keyed = true
+	return c
+}
+
+// query runs c and collects its rows. It retries errors that prove that nothing was written, and
+// lost replies if c is idempotent. The error wraps ErrOutcomeUnknown if c may have been committed.
+func query[T any](ctx context.Context, s *Store, c call, scan pgx.RowToFunc[T]) ([]T, error) {
 	var (
-		rows    []T
-		last    error // go-retry drops the last error when ctx ends
-		attempt int
-		doubted = new(bool)
+		rows []T
+		last error // go-retry drops the last error when ctx ends
 	)
-	if before, ok := ctx.Value(doubtKey{}).(*bool); ok {
-		doubted = before
-	}
-	backoff := retry.WithMaxRetries(callBudget-1, retry.WithJitterPercent(50, retry.NewExponential(20*time.Millisecond)))
+	unconfirmed := cmp.Or(c.unconfirmed, new(bool))
+	backoff := retry.WithMaxRetries(maxCallAttempts-1, retry.WithJitterPercent(50, retry.NewExponential(20*time.Millisecond)))
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
-		sql, args := fn(attempt)
-		attempt++
-		rows = nil
-		r, err := queryOnce(ctx, pool, sql, args, scan)
-		if err == nil && *doubted {
-			err = barrier(ctx, pool)
+		rows, last = attempt(ctx, s.pool, c, scan)
+		if last == nil && *unconfirmed {
+			last = barrier(ctx, s.pool)
 		}
-		if err == nil {
-			rows, last = r, nil
+		if last == nil {
 			return nil
 		}
-		last = err
-		switch judge(err) {
+		if c.retryArgs != nil {
+			c.args = c.retryArgs
+		}
+		switch judge(last) {
 		case again:
-			return retry.RetryableError(err)
+			return retry.RetryableError(last)
 		case doubt:
-			*doubted = true
-			if repeatable {
-				return retry.RetryableError(err)
+			*unconfirmed = true
+			if c.idempotent {
+				return retry.RetryableError(last)
 			}
 		case refused:
 		}
-		return err
+		return last
 	})
 	if err == nil {
 		return rows, nil
@@ -128,21 +166,28 @@ func query[T any](
 	if last == nil {
 		last = err
 	}
-	// After a doubt only what a function answers counts: it has looked for an earlier
-	// commit by then. What it raises, a locked row or a closed gate, it may raise before
-	// it has looked. Only a call that is invalid was so the first time.
-	if refusal := name(last); !*doubted && judge(last) != doubt || errors.Is(refusal, protocol.ErrInvalid) {
-		return nil, fmt.Errorf("%s: %w", verb, refusal)
+	// After a lost reply, only a function's result is conclusive, because the function has checked
+	// for an earlier commit by then. It may raise an error, such as a lock timeout or a closed gate,
+	// before that check. ErrInvalid is the exception: the first attempt was invalid too.
+	if refusal := name(last); !*unconfirmed && judge(last) != doubt || errors.Is(refusal, protocol.ErrInvalid) {
+		return nil, fmt.Errorf("%s: %w", c.verb, refusal)
 	}
-	return nil, fmt.Errorf("%s: %w: %w", verb, protocol.ErrOutcomeUnknown, last)
+	return nil, fmt.Errorf("%s: %w: %w", c.verb, protocol.ErrOutcomeUnknown, last)
 }
 
-type doubtKey struct{}
+// queryRow is query for a statement that always returns one row.
+func queryRow[T any](ctx context.Context, s *Store, c call, scan pgx.RowToFunc[T]) (row T, err error) {
+	rows, err := query(ctx, s, c, scan)
+	if err != nil {
+		return row, err
+	}
+	return rows[0], nil
+}
 
-// doubting has calls that are about the same write share what they know: once an answer
-// was lost, doubted is true, and no later call's refusal says that nothing was written.
-func doubting(ctx context.Context, doubted *bool) context.Context {
-	return context.WithValue(ctx, doubtKey{}, doubted)
+// exec is query for a statement without a result.
+func (s *Store) exec(ctx context.Context, c call) error {
+	_, err := query(ctx, s, c, func(pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
+	return err
 }
 
 // -- name: Barrier
@@ -153,7 +198,7 @@ const barrierSQL = `SELECT leasehold.commit_barrier()::text`
 // makes visible what was waiting. A commit that is acknowledged says that all before
 // it are where it is.
 func barrier(ctx context.Context, pool *pgxpool.Pool) error {
-	if _, err := queryOnce(ctx, pool, barrierSQL, nil, pgx.RowTo[string]); err != nil {
+	if _, err := attempt(ctx, pool, call{sql: barrierSQL, timeout: callTimeout}, pgx.RowTo[string]); err != nil {
 		return fmt.Errorf("confirm durability: %w", notConfirmed{err})
 	}
 	return nil
@@ -163,20 +208,19 @@ func barrier(ctx context.Context, pool *pgxpool.Pool) error {
 // call has been made.
 type notConfirmed struct{ error }
 
-func queryOnce[T any](
-	ctx context.Context, pool *pgxpool.Pool, sql string, args []any, scan pgx.RowToFunc[T],
-) ([]T, error) {
-	ctx, stop := context.WithTimeout(ctx, limitOf(ctx))
+// attempt runs c once, without retries or error mapping.
+func attempt[T any](ctx context.Context, pool *pgxpool.Pool, c call, scan pgx.RowToFunc[T]) ([]T, error) {
+	ctx, stop := context.WithTimeout(ctx, c.timeout)
 	defer stop()
 	conn, err := dbconn.Acquire(ctx, pool)
 	if err != nil {
 		return nil, notSent{err}
 	}
 	defer conn.Release()
-	if ctx.Value(keyedKey{}) != nil {
-		return queryKeyed(ctx, conn, sql, args, scan)
+	if c.keyed {
+		return queryKeyed(ctx, conn, c, scan)
 	}
-	rows, err := conn.Query(ctx, sql, args...)
+	rows, err := conn.Query(ctx, c.sql, c.args...)
 	if err != nil {
 		return nil, err
 	}
@@ -190,22 +234,24 @@ func queryOnce[T any](
 	return list, nil
 }
 
-// largeLimit bounds a call about everything that is live: raising the terms of
-// 200,000 queued runs takes longer than callTimeout, and a call that is given up is
-// rolled back.
-const largeLimit = 15 * time.Minute
+// -- name: PlanKeyed
+const planKeyedSQL = `SELECT set_config('jit', 'off', true), set_config('enable_seqscan', 'off', true)`
 
-type largeKey struct{}
-
-// large says that a call is about everything that is live.
-func large(ctx context.Context) context.Context { return context.WithValue(ctx, largeKey{}, true) }
-
-func limitOf(ctx context.Context) time.Duration {
-	if ctx.Value(largeKey{}) != nil {
-		return largeLimit
-	}
-	return callTimeout
+// queryKeyed sends the settings and the query as one batch. That is one implicit transaction, so
+// the settings end with it, also behind a pooler.
+func queryKeyed[T any](ctx context.Context, conn *pgxpool.Conn, c call, scan pgx.RowToFunc[T]) (list []T, err error) {
+	var batch pgx.Batch
+	batch.Queue(planKeyedSQL)
+	batch.Queue(c.sql, c.args...).Query(func(rows pgx.Rows) (err error) {
+		list, err = pgx.CollectRows(rows, scan)
+		return err
+	})
+	err = conn.SendBatch(ctx, &batch).Close()
+	return list, err
 }
+
+// isUnknown reports whether err leaves the outcome open.
+func isUnknown(err error) bool { return errors.Is(err, protocol.ErrOutcomeUnknown) }
 
 // errNotReplicated: the commit is visible on this server and may be lost with
 // it.

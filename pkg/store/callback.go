@@ -80,12 +80,10 @@ func (s *Store) ReceiveCallback(ctx context.Context, c Callback) (CallbackAnswer
 		Status   *string
 		Revision *int64
 	}
-	rows, err := query(ctx, s.pool, true, fmt.Sprintf("receive callback for %s", c.OperationID), func(int) (string, []any) {
-		return receiveCallbackSQL, []any{
-			string(c.OperationID), uuid.UUID(c.RunID), c.Tool, nullText(c.Digest), string(c.Status),
-			nullText(c.RemoteID), jsonText(c.Result), jsonText(c.Evidence), c.Message,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried(fmt.Sprintf("receive callback for %s", c.OperationID), receiveCallbackSQL,
+		string(c.OperationID), uuid.UUID(c.RunID), c.Tool, nullText(c.Digest), string(c.Status),
+		nullText(c.RemoteID), jsonText(c.Result), jsonText(c.Evidence), c.Message,
+	), pgx.RowToStructByPos[row])
 	if err != nil {
 		return CallbackAnswer{}, err
 	}

@@ -23,13 +23,8 @@ const setCanarySQL = `SELECT leasehold.set_canary($1, $2, $3, $4, $5)`
 // c.To, chosen by the digest of their ids, or ends that. False: it was so already. The
 // error wraps ErrInvalid.
 func (s *Store) SetCanary(ctx context.Context, c Canary, by Actor) (changed bool, err error) {
-	rows, err := query(ctx, s.pool, true, fmt.Sprintf("set the canary of queue %q", c.Queue), func(int) (string, []any) {
-		return setCanarySQL, []any{c.Queue, c.To, c.Share, by.Name, by.Reason}
-	}, pgx.RowTo[bool])
-	if err != nil {
-		return false, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried(fmt.Sprintf("set the canary of queue %q", c.Queue), setCanarySQL, c.Queue, c.To, c.Share, by.Name, by.Reason),
+		pgx.RowTo[bool])
 }
 
 // -- name: ListCanaries
@@ -37,5 +32,5 @@ const listCanariesSQL = `SELECT queue, to_queue, share, updated_at FROM leasehol
 
 // ListCanaries lists the canaries in force.
 func (s *Store) ListCanaries(ctx context.Context) ([]Canary, error) {
-	return query(ctx, s.pool, true, "list canaries", func(int) (string, []any) { return listCanariesSQL, nil }, pgx.RowToStructByPos[Canary])
+	return query(ctx, s, retried("list canaries", listCanariesSQL), pgx.RowToStructByPos[Canary])
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // -- name: RelayChildUpdates
@@ -39,18 +38,16 @@ func (s *Store) relayOnce(ctx context.Context) (skipped int, err error) {
 	type row struct {
 		Last    *int64
 		Skipped int
-		Parents []protocol.OperationID // run ids, in the type that notifications take
+		Parents []string // run ids
 	}
 	for after := int64(0); ; {
-		rows, err := query(ctx, s.pool, true, "relay child updates", func(int) (string, []any) {
-			return relayChildUpdatesSQL, []any{after}
-		}, pgx.RowToStructByPos[row])
+		rows, err := query(ctx, s, retried("relay child updates", relayChildUpdatesSQL, after), pgx.RowToStructByPos[row])
 		if err != nil || rows[0].Last == nil {
 			return skipped, err
 		}
 		s.hints.send(ChannelRuns)
 		if len(rows[0].Parents) > 0 {
-			s.hints.send(ChannelResults, rows[0].Parents...)
+			s.hints.sendEvents(rows[0].Parents...)
 		}
 		after, skipped = *rows[0].Last, skipped+rows[0].Skipped
 	}

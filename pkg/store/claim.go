@@ -32,10 +32,9 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 	if len(c.tools) == 0 && !r.Recover {
 		return nil, nil
 	}
-	replyLost := r.Recover
-	rows, err := query(doubting(ctx, &replyLost), s.pool, true, "claim operations", func(attempt int) (string, []any) {
-		return claimOperationsSQL, c.args(r, r.Recover || attempt > 0)
-	}, scanClaimRow)
+	claim := retried("claim operations", claimOperationsSQL, c.args(r, r.Recover)...)
+	claim.retryArgs, claim.unconfirmed = c.args(r, true), new(r.Recover)
+	rows, err := query(ctx, s, claim, scanClaimRow)
 	if err != nil {
 		return nil, err
 	}
@@ -134,9 +133,7 @@ const preparedToolsSQL = `SELECT leasehold.prepared_tools()`
 
 // PreparedTools returns the tools that have operations waiting for a claim.
 func (s *Store) PreparedTools(ctx context.Context) ([]string, error) {
-	return query(ctx, s.pool, true, "list tools with prepared operations", func(int) (string, []any) {
-		return preparedToolsSQL, nil
-	}, pgx.RowTo[string])
+	return query(ctx, s, retried("list tools with prepared operations", preparedToolsSQL), pgx.RowTo[string])
 }
 
 // readBodies reads the requests that were too large to come with their claim.
@@ -155,9 +152,7 @@ func (s *Store) readBodies(ctx context.Context, owner string, list []ClaimedOper
 	if len(ids) == 0 {
 		return list, nil
 	}
-	rows, err := query(ctx, s.pool, true, "read claimed operations", func(int) (string, []any) {
-		return readClaimedSQL, []any{owner, ids}
-	}, pgx.RowToStructByPos[body])
+	rows, err := query(ctx, s, retried("read claimed operations", readClaimedSQL, owner, ids), pgx.RowToStructByPos[body])
 	if err != nil {
 		return nil, err
 	}
@@ -204,9 +199,7 @@ type outcomeRow struct {
 // Workers that wait for one of these hear of it.
 func (s *Store) CompleteOperations(ctx context.Context, results []OperationResult) ([]OperationOutcome, error) {
 	args := completeArgs(results)
-	rows, err := query(ctx, s.pool, true, "complete operations", func(int) (string, []any) {
-		return completeOperationsSQL, args
-	}, scanCompletedRow)
+	rows, err := query(ctx, s, retried("complete operations", completeOperationsSQL, args...), scanCompletedRow)
 	if err != nil {
 		return nil, err
 	}
@@ -289,12 +282,9 @@ const recordEvidenceSQL = `SELECT leasehold.record_evidence($1, $2, $3, $4, $5, 
 // works with the gate closed and for ids that the database does not know.
 func (s *Store) RecordEvidence(ctx context.Context, results []OperationResult) error {
 	c := resultColumnsOf(results)
-	_, err := query(ctx, s.pool, true, "record evidence", func(int) (string, []any) {
-		return recordEvidenceSQL, []any{
-			c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases, c.evidence,
-		}
-	}, func(row pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
-	return err
+	return s.exec(ctx, retried("record evidence", recordEvidenceSQL,
+		c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases, c.evidence,
+	))
 }
 
 type resultColumns struct {
@@ -329,8 +319,5 @@ const pauseToolSQL = `SELECT leasehold.pause_tool($1, $2, $3)`
 // PauseTool stops claims of a tool for every dispatcher for d (at most 1 h).
 func (s *Store) PauseTool(ctx context.Context, tool string, d time.Duration, reason string) error {
 	ms := min(max(d, time.Millisecond), time.Hour).Milliseconds()
-	_, err := query(ctx, s.pool, true, "pause tool "+tool, func(int) (string, []any) {
-		return pauseToolSQL, []any{tool, ms, reason}
-	}, func(row pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
-	return err
+	return s.exec(ctx, retried("pause tool "+tool, pauseToolSQL, tool, ms, reason))
 }

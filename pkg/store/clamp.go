@@ -23,9 +23,7 @@ const clampLeasesSQL = `SELECT run_id, owner, epoch, clamped_ms FROM leasehold.c
 // ClampLeases shortens leases that the database's clock, since set back, would have
 // last longer than they were given for; limit at most. It is audited.
 func (s *Store) ClampLeases(ctx context.Context, limit int) ([]ClampedLease, error) {
-	return query(ctx, s.pool, true, "clamp leases", func(int) (string, []any) {
-		return clampLeasesSQL, []any{limit}
-	}, func(row pgx.CollectableRow) (ClampedLease, error) {
+	return query(ctx, s, retried("clamp leases", clampLeasesSQL, limit), func(row pgx.CollectableRow) (ClampedLease, error) {
 		var (
 			c     ClampedLease
 			owner *string

@@ -91,9 +91,7 @@ const contractStateSQL = `SELECT state, reason, drained, difference, incarnation
 // Contract reads what the database says about itself. It works with the gate
 // closed, on a standby, and for every role.
 func (s *Store) Contract(ctx context.Context) (Contract, error) {
-	rows, err := query(ctx, s.pool, true, "read the database contract", func(int) (string, []any) {
-		return contractStateSQL, nil
-	}, scanContract)
+	rows, err := query(ctx, s, retried("read the database contract", contractStateSQL), scanContract)
 	if err != nil {
 		return Contract{}, err
 	}
@@ -137,14 +135,13 @@ func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measur
 	if !proven.IsZero() {
 		since = &proven
 	}
-	rows, err := query(ctx, s.pool, false, "beat", func(int) (string, []any) {
-		return beatContractSQL, []any{uuid.New(), since, string(d), measure}
-	}, func(row pgx.CollectableRow) (Beat, error) {
-		var b Beat
-		err := row.Scan((*int64)(&b.Incarnation), &b.System, &b.Timeline, &b.Number, &b.Nonce, &b.LSN, &b.At,
-			(*int64)(&b.TopEpoch))
-		return b, err
-	})
+	rows, err := query(ctx, s, once("beat", beatContractSQL, uuid.New(), since, string(d), measure),
+		func(row pgx.CollectableRow) (Beat, error) {
+			var b Beat
+			err := row.Scan((*int64)(&b.Incarnation), &b.System, &b.Timeline, &b.Number, &b.Nonce, &b.LSN, &b.At,
+				(*int64)(&b.TopEpoch))
+			return b, err
+		})
 	if err != nil {
 		return Beat{}, err
 	}
@@ -180,13 +177,7 @@ func (s *Store) ReopenAfterRestart(ctx context.Context, water Beat) (Reopening, 
 	if water.Number > 0 {
 		args = []any{int64(water.Incarnation), water.LSN, water.Number, water.Nonce}
 	}
-	rows, err := query(ctx, s.pool, true, "reopen after a restart", func(int) (string, []any) {
-		return reopenSQL, args
-	}, pgx.RowTo[Reopening])
-	if err != nil {
-		return "", err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried("reopen after a restart", reopenSQL, args...), pgx.RowTo[Reopening])
 }
 
 // -- name: SupersedeGate

@@ -22,10 +22,7 @@ func (s *Store) AcknowledgeContradiction(ctx context.Context, id protocol.Operat
 		Contradictions int64
 	}
 	verb := fmt.Sprintf("acknowledge contradiction of operation %s", id)
-	// Not repeated after a lost answer: the audit log can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return acknowledgeContradictionSQL, []any{string(id), by.Name, by.Reason}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(verb, acknowledgeContradictionSQL, string(id), by.Name, by.Reason), pgx.RowToStructByPos[row])
 	if err != nil {
 		return 0, err
 	}

@@ -44,8 +44,7 @@ func (s *Store) act(ctx context.Context, verb, sql string, args ...any) error {
 		Revision *int64
 		Why      *string
 	}
-	// Not repeated after a lost answer: what it came to can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) { return sql, args }, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(verb, sql, args...), pgx.RowToStructByPos[row])
 	if err != nil {
 		return err
 	}
@@ -79,13 +78,8 @@ const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, 
 // forward and changes nothing else.
 func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by Actor) (Queried, error) {
 	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	rows, err := query(ctx, s.pool, true, "query unknown operations", func(int) (string, []any) {
-		return queryDoubtsSQL, []any{texts, tool, MaxQueried, by.Name, by.Reason}
-	}, pgx.RowToStructByPos[Queried])
-	if err != nil {
-		return Queried{}, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried("query unknown operations", queryDoubtsSQL, texts, tool, MaxQueried, by.Name, by.Reason),
+		pgx.RowToStructByPos[Queried])
 }
 
 // -- name: ReadDesk
@@ -96,9 +90,7 @@ const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(l
 // ReadDesk reads what a person's choices about an operation depend on. The error
 // wraps ErrNotFound.
 func (s *Store) ReadDesk(ctx context.Context, id protocol.OperationID) (Desk, error) {
-	list, err := query(ctx, s.pool, true, "read operation state", func(int) (string, []any) {
-		return readDeskSQL, []any{string(id)}
-	}, func(row pgx.CollectableRow) (Desk, error) {
+	list, err := query(ctx, s, retried("read operation state", readDeskSQL, string(id)), func(row pgx.CollectableRow) (Desk, error) {
 		var (
 			d                                 Desk
 			resend, retention, inHand, paused int64

@@ -24,9 +24,7 @@ type ExpiredClaim struct {
 
 // ExpireClaims turns at most limit (100) expired claims into doubts.
 func (s *Store) ExpireClaims(ctx context.Context, limit int) ([]ExpiredClaim, error) {
-	return query(ctx, s.pool, true, "expire claims", func(int) (string, []any) {
-		return expireClaimsSQL, []any{limit}
-	}, func(row pgx.CollectableRow) (ExpiredClaim, error) {
+	return query(ctx, s, retried("expire claims", expireClaimsSQL, limit), func(row pgx.CollectableRow) (ExpiredClaim, error) {
 		var e ExpiredClaim
 		err := row.Scan((*string)(&e.ID), (*int64)(&e.Revision), (*uuid.UUID)(&e.RunID), &e.Tool)
 		return e, err
@@ -38,9 +36,7 @@ const dueToolsSQL = `SELECT leasehold.due_tools()`
 
 // DueTools returns the tools that have an unknown operation due for reconciliation.
 func (s *Store) DueTools(ctx context.Context) ([]string, error) {
-	return query(ctx, s.pool, true, "list tools with due operations", func(int) (string, []any) {
-		return dueToolsSQL, nil
-	}, pgx.RowTo[string])
+	return query(ctx, s, retried("list tools with due operations", dueToolsSQL), pgx.RowTo[string])
 }
 
 // -- name: TakeDoubts
@@ -74,9 +70,8 @@ func (s *Store) TakeDoubts(
 		return nil, nil
 	}
 	// Not repeated after a lost reply: what was taken is free again after ttl.
-	list, err := query(ctx, s.pool, false, "claim unknown operations", func(int) (string, []any) {
-		return takeDoubtsSQL, []any{owner.String(), tools, rooms, ttl.Milliseconds()}
-	}, func(row pgx.CollectableRow) (Doubt, error) { return scanDoubt(row, owner) })
+	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds()),
+		func(row pgx.CollectableRow) (Doubt, error) { return scanDoubt(row, owner) })
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
@@ -116,9 +111,7 @@ func (s *Store) readDoubts(ctx context.Context, owner protocol.Owner, list []Dou
 		CalledBack               bool
 	}
 	ids := mapSlice(list, func(d Doubt) string { return string(d.Claim.OperationID) })
-	rows, err := query(ctx, s.pool, true, "read unknown operations", func(int) (string, []any) {
-		return readDoubtsSQL, []any{owner.String(), ids}
-	}, pgx.RowToStructByPos[body])
+	rows, err := query(ctx, s, retried("read unknown operations", readDoubtsSQL, owner.String(), ids), pgx.RowToStructByPos[body])
 	if err != nil {
 		return nil, err
 	}
@@ -158,12 +151,10 @@ func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]Opera
 	})
 	c := resultColumnsOf(results)
 	by := mapSlice(rs, func(r Resolution) *string { return nullText(r.ResolvedBy) })
-	rows, err := query(ctx, s.pool, true, "resolve operations", func(int) (string, []any) {
-		return resolveOperationsSQL, []any{
-			c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, by, c.bases,
-			c.evidence, c.attentions, c.next, singleWait(len(rs)),
-		}
-	}, pgx.RowToStructByPos[outcomeRow])
+	rows, err := query(ctx, s, retried("resolve operations", resolveOperationsSQL,
+		c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, by, c.bases,
+		c.evidence, c.attentions, c.next, singleWait(len(rs)),
+	), pgx.RowToStructByPos[outcomeRow])
 	if err != nil {
 		return nil, err
 	}
@@ -192,12 +183,10 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 		Revision *int64
 	}
 	verb := fmt.Sprintf("decide operation %s", d.OperationID)
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return decideOperationSQL, []any{
-			string(d.OperationID), int64(d.Revision), string(d.Status), nullText(d.RemoteID), jsonText(d.Result),
-			d.Actor.Name, d.Actor.Reason,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(verb, decideOperationSQL,
+		string(d.OperationID), int64(d.Revision), string(d.Status), nullText(d.RemoteID), jsonText(d.Result),
+		d.Actor.Name, d.Actor.Reason,
+	), pgx.RowToStructByPos[row])
 	if err != nil {
 		return 0, err
 	}
@@ -229,13 +218,7 @@ const endStuckBackendsSQL = `SELECT leasehold.end_stuck_backends($1)`
 // TerminateStuck ends sessions of our roles that have sat inside a transaction
 // for longer than after, waiting for their client, and returns how many.
 func (s *Store) TerminateStuck(ctx context.Context, after time.Duration) (int, error) {
-	n, err := query(ctx, s.pool, true, "end stuck backends", func(int) (string, []any) {
-		return endStuckBackendsSQL, []any{after.Milliseconds()}
-	}, pgx.RowTo[int])
-	if err != nil {
-		return 0, err
-	}
-	return n[0], nil
+	return queryRow(ctx, s, retried("end stuck backends", endStuckBackendsSQL, after.Milliseconds()), pgx.RowTo[int])
 }
 
 // -- name: LookForWork
@@ -251,9 +234,7 @@ func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error
 		At                     time.Time
 		Schedule               *time.Time
 	}
-	rows, err := query(ctx, s.pool, true, "poll for work", func(int) (string, []any) {
-		return lookForWorkSQL, []any{append([]string{}, tools...)}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried("poll for work", lookForWorkSQL, append([]string{}, tools...)), pgx.RowToStructByPos[row])
 	if err != nil {
 		return WorkDue{}, err
 	}

@@ -17,9 +17,7 @@ const exportRunSQL = `SELECT leasehold.export_run($1)`
 // ExportRun returns a run's input, journal and results as one line of JSON, for workflowtest.Replay.
 // Nothing is masked. The error wraps ErrNotFound if the run is missing or archived.
 func (s *Store) ExportRun(ctx context.Context, run protocol.RunID) (json.RawMessage, error) {
-	rows, err := query(ctx, s.pool, true, "export run", func(int) (string, []any) {
-		return exportRunSQL, []any{uuid.UUID(run)}
-	}, pgx.RowTo[[]byte])
+	rows, err := query(ctx, s, retried("export run", exportRunSQL, uuid.UUID(run)), pgx.RowTo[[]byte])
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -17,7 +16,7 @@ const setGateSQL = `SELECT leasehold.set_gate($1, $2, $3)`
 // SetGate is the operator's switch: open, no_dispatch or closed. It waits for
 // nobody, and does not open a server that the gate does not know.
 func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
-	return s.tell(ctx, "set the gate", setGateSQL, state, by.Name, by.Reason)
+	return s.exec(ctx, retried("set the gate", setGateSQL, state, by.Name, by.Reason))
 }
 
 // -- name: SetDurability
@@ -25,14 +24,7 @@ const setDurabilitySQL = `SELECT leasehold.set_durability($1, $2, $3)`
 
 // SetDurability asks for a durability, or takes the promise back.
 func (s *Store) SetDurability(ctx context.Context, d Durability, by Actor) error {
-	return s.tell(ctx, "set the durability", setDurabilitySQL, string(d), by.Name, by.Reason)
-}
-
-// tell calls a function that returns nothing and may be repeated.
-func (s *Store) tell(ctx context.Context, verb, sql string, args ...any) error {
-	_, err := query(ctx, s.pool, true, verb, func(int) (string, []any) { return sql, args },
-		func(pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
-	return err
+	return s.exec(ctx, retried("set the durability", setDurabilitySQL, string(d), by.Name, by.Reason))
 }
 
 // -- name: CloseGate
@@ -48,22 +40,17 @@ const markDrainedSQL = `SELECT leasehold.mark_drained($1::xid8)`
 // transactions that were let in before are left, and how many; at zero, drained
 // tells that the database has noted it, and nothing is written any more but beats.
 func (s *Store) CloseGate(ctx context.Context, by Actor) (look func(context.Context) (left int64, drained bool, err error), err error) {
-	xid, err := query(ctx, s.pool, true, "close the gate", func(int) (string, []any) {
-		return closeGateSQL, []any{by.Name, by.Reason}
-	}, pgx.RowTo[string])
+	xid, err := queryRow(ctx, s, retried("close the gate", closeGateSQL, by.Name, by.Reason), pgx.RowTo[string])
 	if err != nil {
 		return nil, err
 	}
-	args := func(sql string) func(int) (string, []any) {
-		return func(int) (string, []any) { return sql, []any{xid[0]} }
-	}
 	return func(ctx context.Context) (int64, bool, error) {
-		left, err := query(ctx, s.pool, true, "count writers", args(writersBeforeSQL), pgx.RowTo[int64])
-		if err != nil || left[0] > 0 {
-			return slices.Max(append(left, 1)), false, err
+		left, err := queryRow(ctx, s, retried("count writers", writersBeforeSQL, xid), pgx.RowTo[int64])
+		if err != nil || left > 0 {
+			return max(left, 1), false, err
 		}
-		drained, err := query(ctx, s.pool, true, "mark gate as drained", args(markDrainedSQL), pgx.RowTo[bool])
-		return 0, err == nil && drained[0], err
+		drained, err := queryRow(ctx, s, retried("mark gate as drained", markDrainedSQL, xid), pgx.RowTo[bool])
+		return 0, drained, err
 	}, nil
 }
 
@@ -103,11 +90,9 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 		Incarnation          *int64
 		Doubts, Raised, Held int64
 	}
-	rows, err := query(large(ctx), s.pool, false, "acknowledge the failover", func(int) (string, []any) {
-		return acknowledgeSQL, []any{
-			int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.By.Name, a.By.Reason,
-		}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once("acknowledge the failover", acknowledgeSQL,
+		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.By.Name, a.By.Reason,
+	).within(bulkTimeout), pgx.RowToStructByPos[row])
 	if err != nil {
 		return Acknowledged{}, err
 	}
@@ -133,9 +118,7 @@ const releaseHoldsSQL = `SELECT leasehold.release_failover_holds($1, $2, $3)`
 // "" of all, and then also what the same tasks go on to plan. It returns how many
 // operations may be claimed now.
 func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
-	rows, err := query(large(ctx), s.pool, false, "release failover holds", func(int) (string, []any) {
-		return releaseHoldsSQL, []any{tool, by.Name, by.Reason}
-	}, pgx.RowTo[int64])
+	rows, err := query(ctx, s, once("release failover holds", releaseHoldsSQL, tool, by.Name, by.Reason).within(bulkTimeout), pgx.RowTo[int64])
 	if err != nil {
 		return 0, err
 	}
@@ -163,13 +146,8 @@ const failoverViewSQL = `SELECT
 
 // FailoverView reads these counts, under a role that reads all tables.
 func (s *Store) FailoverView(ctx context.Context) (FailoverView, error) {
-	rows, err := query(large(ctx), s.pool, true, "count operations affected by failover", func(int) (string, []any) {
-		return failoverViewSQL, nil
-	}, pgx.RowToStructByPos[FailoverView])
-	if err != nil {
-		return FailoverView{}, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried("count operations affected by failover", failoverViewSQL).within(bulkTimeout),
+		pgx.RowToStructByPos[FailoverView])
 }
 
 // LedgerEntry is what the ledger has of an operation, for a comparison with a
@@ -213,10 +191,9 @@ const openToolsSQL = `
 
 // OpenTools reads the names of the tools whose operations have not all ended.
 func (s *Store) OpenTools(ctx context.Context) ([]string, error) {
-	return query(ctx, s.pool, true, "read the ledger's tools", func(int) (string, []any) { return openToolsSQL, nil }, pgx.RowTo[string])
+	return query(ctx, s, retried("read the ledger's tools", openToolsSQL), pgx.RowTo[string])
 }
 
 func (s *Store) entries(ctx context.Context, sql string, arg any) ([]LedgerEntry, error) {
-	return query(ctx, s.pool, true, "read the ledger", func(int) (string, []any) { return sql, []any{arg} },
-		pgx.RowToStructByPos[LedgerEntry])
+	return query(ctx, s, retried("read the ledger", sql, arg), pgx.RowToStructByPos[LedgerEntry])
 }

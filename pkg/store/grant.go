@@ -45,11 +45,9 @@ func (s *Store) grant(
 		Why      *string
 	}
 	verb := fmt.Sprintf("grant %s of %s", what, c.OperationID)
-	rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return sql, append([]any{
-			string(c.OperationID), c.Owner.String(), int64(c.Revision), uuid.UUID(call), ttl.Milliseconds(),
-		}, more...)
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried(verb, sql, append([]any{
+		string(c.OperationID), c.Owner.String(), int64(c.Revision), uuid.UUID(call), ttl.Milliseconds(),
+	}, more...)...), pgx.RowToStructByPos[row])
 	if err != nil {
 		return protocol.Claim{}, err
 	}

@@ -7,10 +7,10 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -68,117 +68,83 @@ func hintName(subject string) string {
 const notifySQL = `SELECT set_config('synchronous_commit', 'off', true), pg_notify(h.channel, h.named)
   FROM unnest($1::text[], $2::text[]) AS h(channel, named)`
 
-// hinter sends NOTIFY. A hint is never part of a write's transaction, since
-// NOTIFY takes a cluster-wide lock through the commit. A lone hint leaves at once;
-// the more there was to say the last time, the longer the next one gathers, so
-// that a busy store sends few. A lost hint costs a poll interval.
-type hinter struct {
-	s *Store
-
-	mu      sync.Mutex // guards what follows
-	wishes  map[string]wish
-	asked   int // how much was to be said since the last hint
-	running bool
-	closed  bool
-	work    sync.WaitGroup
+// notifier sends NOTIFY in transactions of its own, because NOTIFY holds a cluster-wide lock through
+// the commit. A lone notification is sent at once. Under load, many are merged into one. A lost
+// notification costs one poll interval.
+type notifier struct {
+	batcher *batch.Batcher[notification]
 	stop    context.CancelFunc
-	ctx     context.Context // ends with the store
 }
 
-// wish is what one channel is to be told.
-type wish struct {
-	named []string
-	// any: about more than can be named, or nobody knows what.
-	any bool
+// notification is one request to notify a channel.
+type notification struct {
+	channel string
+	names   []string // of the subjects; none means any subject
+	count   int      // of the events behind it, which sets the delay before the next NOTIFY
 }
 
-// A pause of hintPause for each thing that the last hint was about, hintPauses of
-// them at most.
-const (
-	hintPause  = time.Millisecond
-	hintPauses = 15
-)
-
-func newHinter(s *Store) *hinter {
-	h := &hinter{s: s, wishes: make(map[string]wish)}
-	h.ctx, h.stop = context.WithCancel(context.Background())
-	return h
+func newNotifier(s *Store) *notifier {
+	ctx, stop := context.WithCancel(context.Background())
+	return &notifier{stop: stop, batcher: batch.New(batch.Config[notification]{
+		Flush: func(_ context.Context, list []notification, _ bool) { s.flushNotifications(ctx, list) },
+		Size:  func(notification) (items, bytes int) { return 0, 0 }, // merging bounds the payload
+	})}
 }
 
-// sendTools announces n new operations of the given tools. Without tools, it wakes
+// send queues a notification about the given operations, or about any subject if there are none.
+// It never blocks and never fails.
+func (n *notifier) send(channel string, ids ...protocol.OperationID) {
+	n.batcher.Add(notification{channel, mapSlice(ids, HintName), max(1, len(ids))})
+}
+
+// sendEvents announces that the runs with the given ids have new events.
+func (n *notifier) sendEvents(runs ...string) {
+	n.batcher.Add(notification{ChannelResults, mapSlice(runs, hintName), len(runs)})
+}
+
+// sendTools announces count new operations of the given tools. Without tools, it wakes
 // all dispatchers.
-func (h *hinter) sendTools(n int, tools []string) {
-	h.ask(ChannelOperations, n, mapSlice(tools, ToolHintName))
+func (n *notifier) sendTools(count int, tools []string) {
+	n.batcher.Add(notification{ChannelOperations, mapSlice(tools, ToolHintName), count})
 }
 
-// send asks for a hint soon, about the given operations or, without any, about
-// anything. It never blocks and never fails.
-func (h *hinter) send(channel string, ids ...protocol.OperationID) {
-	h.ask(channel, max(1, len(ids)), mapSlice(ids, HintName))
+// close drops the notifications that have not been sent.
+func (n *notifier) close() {
+	n.stop()
+	n.batcher.Close()
 }
 
-func (h *hinter) ask(channel string, n int, names []string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closed {
+func (s *Store) flushNotifications(ctx context.Context, list []notification) {
+	if ctx.Err() != nil {
 		return
 	}
-	w := h.wishes[channel]
-	w.named = append(w.named, names...)
-	if channel == ChannelOperations { // tools repeat
-		slices.Sort(w.named)
-		w.named = slices.Compact(w.named)
+	channels, payloads, count := mergeNotifications(list)
+	limited, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	if err := dbconn.Exec(limited, s.pool, notifySQL, channels, payloads); err != nil && ctx.Err() == nil {
+		s.logger.DebugContext(ctx, "failed to send notification", "channels", channels, "error", err)
 	}
-	w.any = w.any || len(names) == 0 || len(w.named) > maxHinted
-	if w.any {
-		w.named = nil
-	}
-	h.wishes[channel] = w
-	h.asked += n
-	if !h.running {
-		h.running = true
-		h.work.Go(h.run)
-	}
+	batch.Linger(ctx, batch.Notifications.Linger(count), nil, nil)
 }
 
-func (h *hinter) run() {
-	for {
-		channels, named, asked := h.take()
-		if asked == 0 {
-			return
-		}
-		ctx, stop := context.WithTimeout(h.ctx, time.Second)
-		if err := dbconn.Exec(ctx, h.s.pool, notifySQL, channels, named); err != nil && h.ctx.Err() == nil {
-			h.s.logger.DebugContext(ctx, "failed to send notification", "channels", channels, "error", err)
-		}
-		stop()
-		select {
-		case <-h.ctx.Done():
-		case <-time.After(time.Duration(min(asked, hintPauses)) * hintPause):
-		}
+// mergeNotifications returns one payload for each channel. A payload is empty if any subject may
+// be affected, or if the names do not fit.
+func mergeNotifications(list []notification) (channels, payloads []string, count int) {
+	names, unnamed := map[string][]string{}, map[string]bool{}
+	for _, n := range list {
+		names[n.channel] = append(names[n.channel], n.names...)
+		unnamed[n.channel] = unnamed[n.channel] || len(n.names) == 0
+		count += n.count
 	}
-}
-
-// take claims what is to be said; with nothing to say, the sender ends.
-func (h *hinter) take() (channels, named []string, asked int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closed || h.asked == 0 {
-		h.running = false
-		return nil, nil, 0
+	for channel, subjects := range names {
+		if channel == ChannelOperations { // tools repeat
+			slices.Sort(subjects)
+			subjects = slices.Compact(subjects)
+		}
+		if unnamed[channel] || len(subjects) > maxHinted {
+			subjects = nil
+		}
+		channels, payloads = append(channels, channel), append(payloads, strings.Join(subjects, ""))
 	}
-	for channel, w := range h.wishes {
-		channels, named = append(channels, channel), append(named, strings.Join(w.named, ""))
-	}
-	asked, h.asked = h.asked, 0
-	clear(h.wishes)
-	return channels, named, asked
-}
-
-func (h *hinter) close() {
-	h.mu.Lock()
-	h.closed = true
-	h.mu.Unlock()
-	h.stop()
-	h.work.Wait()
+	return channels, payloads, count
 }

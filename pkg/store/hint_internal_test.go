@@ -1,33 +1,22 @@
 package store
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// silent is a hinter that sends nothing by itself.
-func silent(t *testing.T) *hinter {
+// merged returns the Hint that listeners get for several notifications, each about a list of operations.
+func merged(t *testing.T, lists ...[]protocol.OperationID) Hint {
 	t.Helper()
-	h := &hinter{wishes: make(map[string]wish), running: true}
-	h.ctx, h.stop = context.WithCancel(t.Context())
-	t.Cleanup(h.stop)
-	return h
-}
-
-// said is the hint that a listener of a channel gets.
-func said(t *testing.T, h *hinter, channel string) Hint {
-	t.Helper()
-	channels, named, _ := h.take()
-	for i, c := range channels {
-		if c == channel {
-			return Hint{named[i]}
-		}
+	channels, payloads, _ := mergeNotifications(mapSlice(lists, func(ids []protocol.OperationID) notification {
+		return notification{channel: ChannelResults, names: mapSlice(ids, HintName)}
+	}))
+	if len(channels) != 1 || channels[0] != ChannelResults {
+		t.Fatalf("notified %v", channels)
 	}
-	t.Fatalf("nothing is said on %s, but on %v", channel, channels)
-	return Hint{}
+	return Hint{payloads[0]}
 }
 
 func operations(n int) []protocol.OperationID {
@@ -40,10 +29,8 @@ func operations(n int) []protocol.OperationID {
 
 func TestAHintNamesWhatItIsAboutAndConcernsNothingElse(t *testing.T) {
 	t.Parallel()
-	h, ids := silent(t), operations(maxHinted+1)
-	h.send(ChannelResults, ids[:maxHinted/2]...)
-	h.send(ChannelResults, ids[maxHinted/2:maxHinted]...)
-	hint := said(t, h, ChannelResults)
+	ids := operations(maxHinted + 1)
+	hint := merged(t, ids[:maxHinted/2], ids[maxHinted/2:maxHinted])
 	if n := len(hint.named); n == 0 || n >= 8000 {
 		t.Errorf("a notification of %d bytes", n)
 	}
@@ -60,19 +47,14 @@ func TestAHintNamesWhatItIsAboutAndConcernsNothingElse(t *testing.T) {
 func TestAHintAboutMoreThanItCanNameIsAboutAnything(t *testing.T) {
 	t.Parallel()
 	ids := operations(maxHinted + 2)
-	for name, send := range map[string]func(h *hinter){
-		"too many":               func(h *hinter) { h.send(ChannelResults, ids[:maxHinted]...); h.send(ChannelResults, ids[maxHinted]) },
-		"nobody knows":           func(h *hinter) { h.send(ChannelResults) },
-		"nobody knows, then one": func(h *hinter) { h.send(ChannelResults); h.send(ChannelResults, ids[0]) },
-		"one, then nobody knows": func(h *hinter) { h.send(ChannelResults, ids[0]); h.send(ChannelResults) },
+	for name, lists := range map[string][][]protocol.OperationID{
+		"too many":            {ids[:maxHinted], ids[maxHinted : maxHinted+1]},
+		"unnamed":             {nil},
+		"unnamed, then named": {nil, ids[:1]},
+		"named, then unnamed": {ids[:1], nil},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			h := silent(t)
-			send(h)
-			if hint := said(t, h, ChannelResults); !hint.Concerns(ids[maxHinted+1]) {
-				t.Errorf("concerns only what is in %q", hint.named)
-			}
-		})
+		if hint := merged(t, lists...); !hint.Concerns(ids[maxHinted+1]) {
+			t.Errorf("%s: concerns only the operations in %q", name, hint.named)
+		}
 	}
 }

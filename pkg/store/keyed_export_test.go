@@ -8,8 +8,9 @@ import (
 
 // PlannerSettings returns jit and enable_seqscan, as a keyed or a plain query sees them.
 func (s *Store) PlannerSettings(ctx context.Context, isKeyed bool) ([]string, error) {
+	c := retried("read settings", `SELECT current_setting(unnest($1::text[]))`, []string{"jit", "enable_seqscan"})
 	if isKeyed {
-		ctx = keyed(ctx)
+		c = c.byKey()
 	}
-	return selectRows(ctx, s, "read settings", `SELECT current_setting(unnest($1::text[]))`, []any{[]string{"jit", "enable_seqscan"}}, pgx.RowTo[string])
+	return query(ctx, s, c, pgx.RowTo[string])
 }

@@ -36,9 +36,12 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		Acquired
 		outcome string
 	}
-	list, err := query(ctx, s.pool, true, "acquire runs", func(attempt int) (string, []any) {
-		return acquireRunsSQL, []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, attempt > 0}
-	}, func(row pgx.CollectableRow) (offered, error) {
+	args := func(repeat bool) []any {
+		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat}
+	}
+	acquire := retried("acquire runs", acquireRunsSQL, args(false)...)
+	acquire.retryArgs = args(true)
+	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offered, error) {
 		var (
 			o     offered
 			keyed bool
@@ -80,14 +83,13 @@ func (s *Store) AcquireLease(
 ) (Acquired, error) {
 	s.warmBeats()
 	var outcome string
-	list, err := query(ctx, s.pool, true, "acquire lease of run "+run.String(), func(int) (string, []any) {
-		return acquireLeaseSQL, []any{uuid.UUID(run), owner.String(), ttl.Milliseconds(), worker, lockTimeout(ttl)}
-	}, func(row pgx.CollectableRow) (Acquired, error) {
-		var waitUS int64
-		a, err := scanAcquired(row, &outcome, &waitUS)
-		a.TTL, a.LockWait = ttl, micros(waitUS)
-		return a, err
-	})
+	list, err := query(ctx, s, retried("acquire lease of run "+run.String(), acquireLeaseSQL, uuid.UUID(run), owner.String(), ttl.Milliseconds(), worker, lockTimeout(ttl)),
+		func(row pgx.CollectableRow) (Acquired, error) {
+			var waitUS int64
+			a, err := scanAcquired(row, &outcome, &waitUS)
+			a.TTL, a.LockWait = ttl, micros(waitUS)
+			return a, err
+		})
 	if err != nil {
 		return Acquired{}, err
 	}
@@ -187,7 +189,7 @@ func (s *Store) renew(
 		Outcome    string
 		LockWaitUS int64
 	}
-	rows, err := queryOnce(ctx, pool, renewLeasesSQL, []any{c.runs, c.owners, c.epochs, ttl.Milliseconds(), waitMS},
+	rows, err := attempt(ctx, pool, once("renew leases", renewLeasesSQL, c.runs, c.owners, c.epochs, ttl.Milliseconds(), waitMS),
 		pgx.RowToStructByPos[row])
 	if err != nil {
 		return nil, fmt.Errorf("renew leases: %w", name(err))
@@ -230,9 +232,7 @@ const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $
 // itself. The error wraps ErrLeaseLost, or ErrBusy if the row was locked.
 func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 	c := columnsOf([]protocol.Lease{lease})
-	out, err := query(ctx, s.pool, false, "release lease of "+lease.String(), func(int) (string, []any) {
-		return releaseLeasesSQL, []any{c.runs, c.owners, c.epochs}
-	}, pgx.RowTo[string])
+	out, err := query(ctx, s, once("release lease of "+lease.String(), releaseLeasesSQL, c.runs, c.owners, c.epochs), pgx.RowTo[string])
 	if err != nil {
 		return err
 	}
@@ -278,18 +278,17 @@ func (s *Store) RequeueExpired(ctx context.Context, limit int) ([]RequeueOutcome
 }
 
 func (s *Store) requeueAfter(ctx context.Context, after uuid.UUID, limit int) ([]RequeueOutcome, error) {
-	return query(ctx, s.pool, true, "requeue expired leases", func(int) (string, []any) {
-		return requeueExpiredSQL, []any{limit, after}
-	}, func(row pgx.CollectableRow) (RequeueOutcome, error) {
-		var (
-			r     RequeueOutcome
-			owner *string
-			ms    int64
-		)
-		err := row.Scan((*uuid.UUID)(&r.RunID), &owner, (*int64)(&r.Epoch), &ms)
-		r.Owner, r.SinceExpiry = parseOwner(owner), millis(ms)
-		return r, err
-	})
+	return query(ctx, s, retried("requeue expired leases", requeueExpiredSQL, limit, after),
+		func(row pgx.CollectableRow) (RequeueOutcome, error) {
+			var (
+				r     RequeueOutcome
+				owner *string
+				ms    int64
+			)
+			err := row.Scan((*uuid.UUID)(&r.RunID), &owner, (*int64)(&r.Epoch), &ms)
+			r.Owner, r.SinceExpiry = parseOwner(owner), millis(ms)
+			return r, err
+		})
 }
 
 // sweptTo is how far sweeps of expired leases have come, in the order of the runs'
@@ -324,6 +323,3 @@ func (s *sweptTo) begin(from uuid.UUID) {
 		s.run = uuid.Nil
 	}
 }
-
-// isUnknown reports whether err leaves the outcome open.
-func isUnknown(err error) bool { return errors.Is(err, protocol.ErrOutcomeUnknown) }

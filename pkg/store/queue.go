@@ -49,21 +49,20 @@ const listQueuesSQL = `WITH waiting AS (
 // ListQueues lists the queues that have a run which waits or is executed, and those
 // that are paused. One that is empty and not paused is only a name, and not listed.
 func (s *Store) ListQueues(ctx context.Context) ([]QueueView, error) {
-	return query(ctx, s.pool, true, "list queues", func(int) (string, []any) { return listQueuesSQL, nil },
-		func(row pgx.CollectableRow) (QueueView, error) {
-			var (
-				v             QueueView
-				oldest        int64
-				since         *time.Time
-				actor, reason *string
-			)
-			err := row.Scan(&v.Queue, &v.Ready, &oldest, &v.Later, &v.Leases, &since, &actor, &reason)
-			v.OldestReady = millis(oldest)
-			if since != nil {
-				v.Pause = &QueuePause{Since: *since, Actor: deref(actor), Reason: deref(reason)}
-			}
-			return v, err
-		})
+	return query(ctx, s, retried("list queues", listQueuesSQL), func(row pgx.CollectableRow) (QueueView, error) {
+		var (
+			v             QueueView
+			oldest        int64
+			since         *time.Time
+			actor, reason *string
+		)
+		err := row.Scan(&v.Queue, &v.Ready, &oldest, &v.Later, &v.Leases, &since, &actor, &reason)
+		v.OldestReady = millis(oldest)
+		if since != nil {
+			v.Pause = &QueuePause{Since: *since, Actor: deref(actor), Reason: deref(reason)}
+		}
+		return v, err
+	})
 }
 
 // -- name: PauseQueue
@@ -73,13 +72,7 @@ const pauseQueueSQL = `SELECT leasehold.pause_queue($1, $2, $3)`
 // since when that is so. A lease that is held is not touched. Pausing a paused queue
 // changes who says why, and nothing if that is the same. The error wraps ErrInvalid.
 func (s *Store) PauseQueue(ctx context.Context, queue string, by Actor) (time.Time, error) {
-	rows, err := query(ctx, s.pool, true, fmt.Sprintf("pause queue %q", queue), func(int) (string, []any) {
-		return pauseQueueSQL, []any{queue, by.Name, by.Reason}
-	}, pgx.RowTo[time.Time])
-	if err != nil {
-		return time.Time{}, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried(fmt.Sprintf("pause queue %q", queue), pauseQueueSQL, queue, by.Name, by.Reason), pgx.RowTo[time.Time])
 }
 
 // -- name: ResumeQueue
@@ -89,10 +82,7 @@ const resumeQueueSQL = `SELECT leasehold.resume_queue($1, $2, $3)`
 // paused, or ErrInvalid.
 func (s *Store) ResumeQueue(ctx context.Context, queue string, by Actor) error {
 	verb := fmt.Sprintf("resume queue %q", queue)
-	// Not repeated after a lost answer: whether it is paused can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return resumeQueueSQL, []any{queue, by.Name, by.Reason}
-	}, pgx.RowTo[bool])
+	rows, err := query(ctx, s, once(verb, resumeQueueSQL, queue, by.Name, by.Reason), pgx.RowTo[bool])
 	if err != nil {
 		return err
 	}

@@ -191,9 +191,8 @@ const readTraceParentSQL = `SELECT traceparent FROM leasehold.read_traceparent($
 // ReadTraceParent returns the traceparent that the task of a run was created with,
 // under the run's live lease; "" if there is none.
 func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (string, error) {
-	rows, err := query(ctx, s.pool, true, "read traceparent", func(int) (string, []any) {
-		return readTraceParentSQL, []any{uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)}
-	}, pgx.RowTo[string])
+	rows, err := query(ctx, s, retried("read traceparent", readTraceParentSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
+		pgx.RowTo[string])
 	if err != nil || len(rows) == 0 {
 		return "", err
 	}
@@ -221,7 +220,6 @@ const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, 
 // undo, as they are now, under that run's live lease. Without the lease, or for
 // any other run, there are none.
 func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Operation, error) {
-	return query(ctx, s.pool, true, "read compensated operations", func(int) (string, []any) {
-		return readCompensatedSQL, []any{uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)}
-	}, scanOperation)
+	return query(ctx, s, retried("read compensated operations", readCompensatedSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
+		scanOperation)
 }

@@ -38,9 +38,7 @@ func (s *Store) cancel(ctx context.Context, verb, sql, id string, by Actor) (pro
 		Status  *string
 		Run     *uuid.UUID
 	}
-	rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return sql, []any{id, uuid.UUID(call), by.Name, by.Reason}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried(verb, sql, id, uuid.UUID(call), by.Name, by.Reason), pgx.RowToStructByPos[row])
 	if err != nil {
 		return protocol.RunID{}, err
 	}

@@ -100,13 +100,11 @@ func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) err
 	if err := cmp.Or(n.Validate(), err); err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	outcome, err := query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return createScheduleSQL, []any{
-			n.Name, n.Cron, n.TimeZone, string(n.Overlap), string(n.CatchUp), t.Tenant, t.Workflow, t.Queue, jsonText(input),
-			labelsJSON(t.Labels), t.Priority, t.MaxAttempts, n.Deadline.Milliseconds(), n.Delay.Milliseconds(), digest, by.Name, by.Reason,
-			nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
-		}
-	}, pgx.RowTo[string])
+	outcome, err := query(ctx, s, retried(verb, createScheduleSQL,
+		n.Name, n.Cron, n.TimeZone, string(n.Overlap), string(n.CatchUp), t.Tenant, t.Workflow, t.Queue, jsonText(input),
+		labelsJSON(t.Labels), t.Priority, t.MaxAttempts, n.Deadline.Milliseconds(), n.Delay.Milliseconds(), digest, by.Name, by.Reason,
+		nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
+	), pgx.RowTo[string])
 	if err == nil && outcome[0] == "conflict" {
 		return scheduleExistsError{n.Name}
 	}
@@ -151,9 +149,7 @@ func (s *Store) DeleteSchedule(ctx context.Context, name string, by Actor) error
 func (s *Store) changeSchedule(ctx context.Context, action, sql, name string, by Actor) error {
 	verb := fmt.Sprintf("%s schedule %q", action, name)
 	if scheduleName.MatchString(name) {
-		found, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-			return sql, []any{name, by.Name, by.Reason}
-		}, pgx.RowTo[bool])
+		found, err := query(ctx, s, once(verb, sql, name, by.Name, by.Reason), pgx.RowTo[bool])
 		if err != nil || found[0] {
 			return err
 		}

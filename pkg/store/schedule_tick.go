@@ -49,9 +49,7 @@ const dueSchedulesSQL = `SELECT schedule_id, name, cron, time_zone, catch_up, ha
 
 // DueSchedules returns up to 100 schedules, the longest due first. It locks nothing.
 func (s *Store) DueSchedules(ctx context.Context) ([]DueSchedule, error) {
-	return query(ctx, s.pool, true, "read due schedules", func(int) (string, []any) {
-		return dueSchedulesSQL, nil
-	}, pgx.RowToStructByPos[DueSchedule])
+	return query(ctx, s, retried("read due schedules", dueSchedulesSQL), pgx.RowToStructByPos[DueSchedule])
 }
 
 // -- name: AdvanceSchedule
@@ -60,9 +58,8 @@ const advanceScheduleSQL = `SELECT leasehold.advance_schedule($1, $2, $3, $4, $5
 // AdvanceSchedule applies a in one transaction, if the schedule is unchanged since d was read.
 // It is safe to repeat. After a lost reply it may report its own write as ScheduleStale.
 func (s *Store) AdvanceSchedule(ctx context.Context, d DueSchedule, a ScheduleAdvance) (ScheduleOutcome, error) {
-	outcome, err := query(ctx, s.pool, true, fmt.Sprintf("advance schedule %q", d.Name), func(int) (string, []any) {
-		return advanceScheduleSQL, []any{d.ID, d.HandledUntil, a.To, a.Fire, a.Next, nullText(a.Error)}
-	}, pgx.RowTo[ScheduleOutcome])
+	outcome, err := query(ctx, s, retried(fmt.Sprintf("advance schedule %q", d.Name), advanceScheduleSQL, d.ID, d.HandledUntil, a.To, a.Fire, a.Next, nullText(a.Error)),
+		pgx.RowTo[ScheduleOutcome])
 	if err != nil {
 		return "", err
 	}

@@ -75,9 +75,7 @@ const listSchedulesSQL = `SELECT ` + scheduleColumns + `, NULL::jsonb FROM lease
 // ListSchedules returns up to p.Limit schedules, newest first.
 func (s *Store) ListSchedules(ctx context.Context, p Page) ([]ScheduleView, error) {
 	end, limit := p.bounds()
-	return query(ctx, s.pool, true, "list schedules", func(int) (string, []any) {
-		return listSchedulesSQL, []any{end.At, end.ID, limit}
-	}, scanSchedule)
+	return query(ctx, s, retried("list schedules", listSchedulesSQL, end.At, end.ID, limit), scanSchedule)
 }
 
 // -- name: GetSchedule
@@ -87,7 +85,7 @@ const getScheduleSQL = `SELECT ` + scheduleColumns + `, s.input FROM leasehold.s
 func (s *Store) GetSchedule(ctx context.Context, name string) (ScheduleView, error) {
 	verb := fmt.Sprintf("get schedule %q", name)
 	if scheduleName.MatchString(name) {
-		rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) { return getScheduleSQL, []any{name} }, scanSchedule)
+		rows, err := query(ctx, s, retried(verb, getScheduleSQL, name), scanSchedule)
 		if err != nil {
 			return ScheduleView{}, err
 		}

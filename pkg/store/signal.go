@@ -116,7 +116,7 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 		Outcome string
 		Run     *uuid.UUID
 	}
-	rows, err := query(ctx, s.pool, true, verb, func(int) (string, []any) { return sql, args }, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried(verb, sql, args...), pgx.RowToStructByPos[row])
 	if err != nil {
 		return SentSignal{}, err
 	}
@@ -168,12 +168,11 @@ const listQuestionsSQL = `SELECT q.question, w.run_id, r.task_id, r.workflow, w.
 // ListQuestions lists open questions, newest first.
 func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, error) {
 	end, limit := page.bounds()
-	return query(ctx, s.pool, true, "list questions", func(int) (string, []any) {
-		return listQuestionsSQL, []any{end.At, end.ID, limit}
-	}, func(row pgx.CollectableRow) (q OpenQuestion, err error) {
-		err = row.Scan(&q.Question, (*uuid.UUID)(&q.RunID), (*string)(&q.TaskID), &q.Workflow, &q.Since)
-		return q, err
-	})
+	return query(ctx, s, retried("list questions", listQuestionsSQL, end.At, end.ID, limit),
+		func(row pgx.CollectableRow) (q OpenQuestion, err error) {
+			err = row.Scan(&q.Question, (*uuid.UUID)(&q.RunID), (*string)(&q.TaskID), &q.Workflow, &q.Since)
+			return q, err
+		})
 }
 
 // -- name: CountQuestions
@@ -182,7 +181,7 @@ const countQuestionsSQL = `SELECT coalesce(sum(jsonb_array_length(w.questions)),
 
 // CountQuestions counts the open questions of up to MaxCounted runs.
 func (s *Store) CountQuestions(ctx context.Context) (int, error) {
-	counts, err := selectRows(ctx, s, "count questions", countQuestionsSQL, []any{MaxCounted}, pgx.RowTo[int])
+	counts, err := query(ctx, s, retried("count questions", countQuestionsSQL, MaxCounted), pgx.RowTo[int])
 	return one("question count", counts, err)
 }
 
@@ -197,10 +196,9 @@ func (s *Store) ReadEvents(ctx context.Context, lease protocol.Lease, names []st
 	if err := s.deliverSignalsTo(ctx, lease.RunID, names); err != nil {
 		return nil, err
 	}
-	return query(ctx, s.pool, true, "read events", func(int) (string, []any) {
-		return readEventsSQL, []any{uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch), names}
-	}, func(row pgx.CollectableRow) (e protocol.Event, err error) {
-		err = row.Scan(&e.ID, &e.Name, (*[]byte)(&e.Data), &e.Sender, (*string)(&e.Status), &e.At, &e.Effects)
-		return e, err
-	})
+	return query(ctx, s, retried("read events", readEventsSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch), names),
+		func(row pgx.CollectableRow) (e protocol.Event, err error) {
+			err = row.Scan(&e.ID, &e.Name, (*[]byte)(&e.Data), &e.Sender, (*string)(&e.Status), &e.At, &e.Effects)
+			return e, err
+		})
 }

@@ -14,7 +14,7 @@ import (
 // its worker may be waiting in memory.
 func (s *Store) notifySignal(run protocol.RunID) {
 	s.hints.send(ChannelRuns)
-	s.hints.send(ChannelResults, protocol.OperationID(run.String()))
+	s.hints.sendEvents(run.String())
 }
 
 // -- name: DeliverSignals
@@ -22,9 +22,7 @@ const deliverSignalsSQL = `SELECT leasehold.deliver_signals()`
 
 // deliverSignals delivers one batch of the signals that applications have committed.
 func (s *Store) deliverSignals(ctx context.Context) error {
-	runs, err := query(ctx, s.pool, true, "deliver signals", func(int) (string, []any) {
-		return deliverSignalsSQL, nil
-	}, pgx.RowTo[uuid.UUID])
+	runs, err := query(ctx, s, retried("deliver signals", deliverSignalsSQL), pgx.RowTo[uuid.UUID])
 	for _, run := range runs {
 		s.notifySignal(protocol.RunID(run))
 	}
@@ -40,9 +38,7 @@ func (s *Store) deliverSignalsTo(ctx context.Context, run protocol.RunID, names 
 	if !slices.ContainsFunc(names, func(name string) bool { return !protocol.TaskID(name).IsChild() }) {
 		return nil
 	}
-	delivered, err := query(ctx, s.pool, true, "deliver signals to run "+run.String(), func(int) (string, []any) {
-		return deliverSignalsToSQL, []any{uuid.UUID(run)}
-	}, pgx.RowTo[bool])
+	delivered, err := query(ctx, s, retried("deliver signals to run "+run.String(), deliverSignalsToSQL, uuid.UUID(run)), pgx.RowTo[bool])
 	if err == nil && delivered[0] {
 		s.notifySignal(run)
 	}

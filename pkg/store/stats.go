@@ -54,9 +54,7 @@ func (s *Store) LedgerStats(ctx context.Context) (LedgerStats, error) {
 		Operations, OldestMS, Attention int64
 		Queue                           string
 	}
-	rows, err := query(ctx, s.pool, true, "read ledger statistics", func(int) (string, []any) {
-		return ledgerStatsSQL, nil
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, retried("read ledger statistics", ledgerStatsSQL), pgx.RowToStructByPos[row])
 	if err != nil {
 		return LedgerStats{}, err
 	}

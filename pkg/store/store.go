@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
 // Config says how to reach the database.
@@ -46,8 +47,8 @@ type Store struct {
 	pool   *pgxpool.Pool
 	beats  *pgxpool.Pool // one connection, for renewals
 	doubts *pgxpool.Pool // one connection, for what a renewal left open
-	writes *committer
-	hints  *hinter
+	writes *batch.Batcher[*pendingWrite]
+	hints  *notifier
 	heard  *hearing
 	probe  time.Duration // how often a silent listener is asked whether it lives
 	marks  *laneMarks
@@ -57,13 +58,9 @@ type Store struct {
 	warm   sync.Once // opens the beat connections with the first acquisition
 	work   sync.WaitGroup
 
-	creations *creator
+	creations *batch.Batcher[*creation]
+	flushed   func(writes int) // Config.Flushed
 }
-
-// callTimeout bounds one function call whose caller brought no earlier
-// deadline: long enough for a database under stress, short enough that a black
-// hole is noticed within a lease.
-const callTimeout = 10 * time.Second
 
 // Open connects. It fails if the database cannot be reached now.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
@@ -73,7 +70,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, probe: listenProbe, marks: newLaneMarks(), life: newLife()}
+	s := &Store{logger: cfg.Logger, flushed: cfg.Flushed, probe: listenProbe, marks: newLaneMarks(), life: newLife()}
 	var err error
 	if s.pool, err = s.openPool(ctx, cfg, cfg.MaxConns, cfg.AppName, nil); err != nil {
 		return nil, err
@@ -90,9 +87,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		s.pool.Close()
 		return nil, err
 	}
-	s.writes = newCommitter(s, cfg.Flushed)
-	s.creations = newCreator(s)
-	s.hints = newHinter(s)
+	s.writes = s.newWriteBatcher()
+	s.creations = s.newCreationBatcher(groupOverlap)
+	s.hints = newNotifier(s)
 	s.heard = newHearing(cfg.HintsHeard)
 	// A closed gate is no reason to stay away: whoever looks into why it is closed
 	// must get in. Readiness is Ping's.
@@ -139,8 +136,8 @@ const taintKey = "leasehold.tainted"
 
 // Close waits for the writes that were flushed and closes all connections.
 func (s *Store) Close() {
-	s.writes.close()
-	s.creations.close()
+	s.writes.Close()
+	s.creations.Close()
 	s.hints.close()
 	s.work.Wait()
 	s.beats.Close()

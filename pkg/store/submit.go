@@ -132,5 +132,5 @@ const openSubmissionsSQL = `SELECT name FROM leasehold.open_submissions() WHERE 
 // OpenSubmissions names the application transactions that have submitted or signalled a task and
 // have been open for at least age, oldest first.
 func (s *Store) OpenSubmissions(ctx context.Context, age time.Duration) ([]string, error) {
-	return selectRows(ctx, s, "list open submissions", openSubmissionsSQL, []any{age.Milliseconds()}, pgx.RowTo[string])
+	return query(ctx, s, retried("list open submissions", openSubmissionsSQL, age.Milliseconds()), pgx.RowTo[string])
 }

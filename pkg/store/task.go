@@ -39,7 +39,7 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 	if len(valid) == 0 {
 		return out, nil
 	}
-	rows, err := s.creations.create(ctx, by.Name, valid)
+	rows, err := s.createBatched(ctx, by.Name, valid)
 	if err != nil {
 		return nil, err
 	}
@@ -100,11 +100,10 @@ func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, 
 		taskColumn(tasks, func(t *taskRow) *string { return t.labels }),
 		lockTimeout.Milliseconds(), keys, limits,
 	}
-	rows, err := query(ctx, s.pool, true, "create tasks", func(int) (string, []any) { return createTasksSQL, args },
-		func(row pgx.CollectableRow) (r createdRow, err error) {
-			err = row.Scan(&r.outcome, (*[16]byte)(&r.run))
-			return r, err
-		})
+	rows, err := query(ctx, s, retried("create tasks", createTasksSQL, args...), func(row pgx.CollectableRow) (r createdRow, err error) {
+		err = row.Scan(&r.outcome, (*[16]byte)(&r.run))
+		return r, err
+	})
 	if err == nil {
 		s.hints.send(ChannelRuns)
 	}

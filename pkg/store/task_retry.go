@@ -42,9 +42,8 @@ func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, err
 	_ = s.RelayChildUpdates(ctx) // the retry is refused if a cancellation stays pending
 	// Not repeated after a lost reply: a second call would find the run that
 	// the first one made live, and say so.
-	rows, err := query(ctx, s.pool, false, fmt.Sprintf("retry task %q", r.TaskID), func(int) (string, []any) {
-		return retryTaskSQL, []any{string(r.TaskID), r.Fresh, r.RepeatEffects, r.KeepSignals, r.Actor.Name, r.Actor.Reason}
-	}, pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, once(fmt.Sprintf("retry task %q", r.TaskID), retryTaskSQL, string(r.TaskID), r.Fresh, r.RepeatEffects, r.KeepSignals, r.Actor.Name, r.Actor.Reason),
+		pgx.RowToStructByPos[row])
 	if err != nil {
 		return protocol.RunID{}, err
 	}

@@ -23,13 +23,8 @@ const holdToolSQL = `SELECT leasehold.hold_tool($1, $2, $3, $4)`
 // HoldTool has nobody claim operations of a tool, or send one again, until the time
 // that it returns. What is under way goes on. The error wraps ErrInvalid.
 func (s *Store) HoldTool(ctx context.Context, h ToolHold) (time.Time, error) {
-	rows, err := query(ctx, s.pool, true, fmt.Sprintf("hold tool %q", h.Tool), func(int) (string, []any) {
-		return holdToolSQL, []any{h.Tool, h.For.Milliseconds(), h.Actor.Name, h.Actor.Reason}
-	}, pgx.RowTo[time.Time])
-	if err != nil {
-		return time.Time{}, err
-	}
-	return rows[0], nil
+	return queryRow(ctx, s, retried(fmt.Sprintf("hold tool %q", h.Tool), holdToolSQL, h.Tool, h.For.Milliseconds(), h.Actor.Name, h.Actor.Reason),
+		pgx.RowTo[time.Time])
 }
 
 // -- name: ReleaseTool
@@ -39,10 +34,7 @@ const releaseToolSQL = `SELECT leasehold.release_tool($1, $2, $3)`
 // it is not paused, or ErrInvalid.
 func (s *Store) ReleaseTool(ctx context.Context, tool string, by Actor) error {
 	verb := fmt.Sprintf("release tool %q", tool)
-	// Not repeated after a lost answer: whether it is paused can be looked at.
-	rows, err := query(ctx, s.pool, false, verb, func(int) (string, []any) {
-		return releaseToolSQL, []any{tool, by.Name, by.Reason}
-	}, pgx.RowTo[bool])
+	rows, err := query(ctx, s, once(verb, releaseToolSQL, tool, by.Name, by.Reason), pgx.RowTo[bool])
 	if err != nil {
 		return err
 	}

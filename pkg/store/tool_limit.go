@@ -59,10 +59,7 @@ func (s *Store) ReportBottlenecks(ctx context.Context, byTool map[string]ToolLim
 	for tool, limit := range byTool {
 		tools, limits = append(tools, tool), append(limits, string(limit))
 	}
-	_, err := query(ctx, s.pool, true, "report bottlenecks", func(int) (string, []any) {
-		return reportBottlenecksSQL, []any{tools, limits, min(ttl, time.Hour).Milliseconds()}
-	}, func(pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
-	return err
+	return s.exec(ctx, retried("report bottlenecks", reportBottlenecksSQL, tools, limits, min(ttl, time.Hour).Milliseconds()))
 }
 
 // Bottleneck is a limit that keeps a tool's prepared operations waiting.
@@ -80,7 +77,5 @@ const bottlenecksSQL = `SELECT b.tool_name, b.limited_by FROM leasehold.tool_bot
 
 // Bottlenecks returns the current reports about tools that have prepared operations.
 func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {
-	return query(keyed(ctx), s.pool, true, "list bottlenecks", func(int) (string, []any) {
-		return bottlenecksSQL, nil
-	}, pgx.RowToStructByPos[Bottleneck])
+	return query(ctx, s, retried("list bottlenecks", bottlenecksSQL).byKey(), pgx.RowToStructByPos[Bottleneck])
 }

@@ -210,7 +210,7 @@ func (s *Store) tasks(ctx context.Context, verb string, before Cursor, limit int
 	if err != nil {
 		return nil, err
 	}
-	return selectRows(ctx, s, verb, listTasksSQL, args, func(row pgx.CollectableRow) (TaskView, error) {
+	return query(ctx, s, retried(verb, listTasksSQL, args...), func(row pgx.CollectableRow) (TaskView, error) {
 		var t TaskView
 		err := row.Scan((*string)(&t.TaskID), &t.Tenant, &t.Workflow, (*uuid.UUID)(&t.ActiveRunID),
 			(*string)(&t.Status), &t.Runs, &t.CreatedAt, &t.UpdatedAt, &t.ArchivedAt, &t.Labels)
@@ -318,7 +318,7 @@ func (s *Store) runs(
 	if id != nil {
 		sql = getRunSQL
 	}
-	return selectRows(ctx, s, verb, sql, args, func(row pgx.CollectableRow) (RunView, error) {
+	return query(ctx, s, retried(verb, sql, args...), func(row pgx.CollectableRow) (RunView, error) {
 		var (
 			r                        RunView
 			owner                    *string
@@ -353,9 +353,7 @@ const runJournalSQL = `SELECT run_id, revision, kind, step_id, payload, owner, e
 func (s *Store) RunJournal(
 	ctx context.Context, id protocol.RunID, after protocol.Revision, limit int,
 ) ([]JournalEntry, error) {
-	return query(ctx, s.pool, true, "read run journal", func(int) (string, []any) {
-		return runJournalSQL, []any{uuid.UUID(id), int64(after), limit}
-	}, scanEntry)
+	return query(ctx, s, retried("read run journal", runJournalSQL, uuid.UUID(id), int64(after), limit), scanEntry)
 }
 
 // -- name: LeaseTerms
@@ -366,9 +364,7 @@ const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owne
 
 // LeaseTerms reads who has owned a run, oldest term first.
 func (s *Store) LeaseTerms(ctx context.Context, id protocol.RunID) ([]LeaseTerm, error) {
-	return query(ctx, s.pool, true, "read lease terms", func(int) (string, []any) {
-		return leaseTermsSQL, []any{uuid.UUID(id)}
-	}, pgx.RowToStructByPos[LeaseTerm])
+	return query(ctx, s, retried("read lease terms", leaseTermsSQL, uuid.UUID(id)), pgx.RowToStructByPos[LeaseTerm])
 }
 
 // decode turns stored values back into what the workflow or the tool said:

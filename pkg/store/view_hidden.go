@@ -67,11 +67,12 @@ const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (
 // ReadHiddenValues returns an entry for each task family of the runs that has hidden values.
 func (s *Store) ReadHiddenValues(ctx context.Context, runs []protocol.RunID) ([]HiddenValues, error) {
 	ids := mapSlice(runs, protocol.RunID.String)
-	return selectRows(keyed(ctx), s, "read hidden values", readHiddenValuesSQL, []any{ids, maxHiddenBytes}, func(row pgx.CollectableRow) (h HiddenValues, err error) {
-		var members []uuid.UUID
-		err = row.Scan(&members, (*[]byte)(&h.Values))
-		h.Runs = mapSlice(members, func(id uuid.UUID) protocol.RunID { return protocol.RunID(id) })
-		decode(&h.Values)
-		return h, err
-	})
+	return query(ctx, s, retried("read hidden values", readHiddenValuesSQL, ids, maxHiddenBytes).byKey(),
+		func(row pgx.CollectableRow) (h HiddenValues, err error) {
+			var members []uuid.UUID
+			err = row.Scan(&members, (*[]byte)(&h.Values))
+			h.Runs = mapSlice(members, func(id uuid.UUID) protocol.RunID { return protocol.RunID(id) })
+			decode(&h.Values)
+			return h, err
+		})
 }

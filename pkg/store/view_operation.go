@@ -103,12 +103,10 @@ func (s *Store) operations(
 		u := uuid.UUID(f.RunID)
 		run = &u
 	}
-	return query(ctx, s.pool, true, verb, func(int) (string, []any) {
-		return listOperationsSQL, []any{
-			before.At, limit, string(f.Status), f.Tool, run, f.NeedsPerson, bodies, string(id), f.NeedsApproval, f.Contradicted,
-			f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted, before.ID,
-		}
-	}, func(row pgx.CollectableRow) (OperationView, error) {
+	return query(ctx, s, retried(verb, listOperationsSQL,
+		before.At, limit, string(f.Status), f.Tool, run, f.NeedsPerson, bodies, string(id), f.NeedsApproval, f.Contradicted,
+		f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted, before.ID,
+	), func(row pgx.CollectableRow) (OperationView, error) {
 		var o OperationView
 		err := row.Scan((*string)(&o.OperationID), (*uuid.UUID)(&o.RunID), (*string)(&o.TaskID), (*string)(&o.StepID),
 			&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
@@ -132,15 +130,14 @@ const operationEventsSQL = `SELECT revision, kind, coalesce(from_status, ''), co
 
 // OperationEvents reads an operation's transitions and evidence, oldest first.
 func (s *Store) OperationEvents(ctx context.Context, id protocol.OperationID) ([]OperationEvent, error) {
-	return query(ctx, s.pool, true, "read operation journal", func(int) (string, []any) {
-		return operationEventsSQL, []any{string(id)}
-	}, func(row pgx.CollectableRow) (OperationEvent, error) {
-		var e OperationEvent
-		err := row.Scan((*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision, &e.Basis,
-			&e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
-		decode(&e.Result, &e.Evidence)
-		return e, err
-	})
+	return query(ctx, s, retried("read operation journal", operationEventsSQL, string(id)),
+		func(row pgx.CollectableRow) (OperationEvent, error) {
+			var e OperationEvent
+			err := row.Scan((*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision, &e.Basis,
+				&e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
+			decode(&e.Result, &e.Evidence)
+			return e, err
+		})
 }
 
 // -- name: TasksWithHiddenFields
@@ -149,9 +146,8 @@ const tasksWithHiddenFieldsSQL = `SELECT leasehold.tasks_with_hidden_fields($1)`
 // TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
 // in their own runs or in those of a related task: a parent, child, sibling or compensated task.
 func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error) {
-	return query(ctx, s.pool, true, "find hidden fields", func(int) (string, []any) {
-		return tasksWithHiddenFieldsSQL, []any{mapSlice(ids, func(id protocol.TaskID) string { return string(id) })}
-	}, pgx.RowTo[protocol.TaskID])
+	return query(ctx, s, retried("find hidden fields", tasksWithHiddenFieldsSQL, mapSlice(ids, func(id protocol.TaskID) string { return string(id) })),
+		pgx.RowTo[protocol.TaskID])
 }
 
 // ToolPause says until when nobody claims operations of a tool.
@@ -167,7 +163,5 @@ const toolPausesSQL = `SELECT tool_name, paused_until, reason FROM leasehold.too
 
 // ToolPauses lists the tools that are paused now, by the database's clock.
 func (s *Store) ToolPauses(ctx context.Context) ([]ToolPause, error) {
-	return query(ctx, s.pool, true, "list paused tools", func(int) (string, []any) {
-		return toolPausesSQL, nil
-	}, pgx.RowToStructByPos[ToolPause])
+	return query(ctx, s, retried("list paused tools", toolPausesSQL), pgx.RowToStructByPos[ToolPause])
 }

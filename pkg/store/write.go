@@ -130,7 +130,14 @@ func (w *Write) size() int {
 	return n
 }
 
+// Two variants of a write are stored in the journal as reserved step ids. Only these methods
+// interpret them.
+
 func (w *Write) continues() bool { return w.Kind == WriteComplete && w.StepID == ContinueAsNew }
+
+func (w *Write) repeatsCheckpoint() bool {
+	return w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint
+}
 
 type writeRow struct {
 	Item       int
@@ -146,8 +153,8 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 
 // callWrites makes the writes in one call and tells dispatchers of what it registered,
 // once: each hint is a transaction.
-func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int64) ([]writeRow, error) {
-	rows, err := s.makeWrites(ctx, list, lockTimeoutMS)
+func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
+	rows, err := s.makeWrites(ctx, list, lockTimeoutMS, unconfirmed)
 	var (
 		tools      []string
 		registered int
@@ -183,11 +190,11 @@ func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int
 // makeWrites makes one call of commit_runs, or first of a function that is made for
 // what there is to write and knows no refusal. A lost reply is asked again with the
 // same call ids.
-func (s *Store) makeWrites(ctx context.Context, list []*Write, lockTimeoutMS int64) ([]writeRow, error) {
+func (s *Store) makeWrites(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
 	c := writeColumnsOf(list)
 	if lockTimeoutMS == 0 {
 		sql, args := plainCall(list, c)
-		written, err := s.callPlain(ctx, sql, args)
+		written, err := s.callPlain(ctx, sql, args, unconfirmed)
 		if isUnknown(err) {
 			return nil, err
 		}
@@ -199,10 +206,13 @@ func (s *Store) makeWrites(ctx context.Context, list []*Write, lockTimeoutMS int
 			return rows, nil
 		}
 	}
-	args := c.asRuns(lockTimeoutMS)
-	return query(ctx, s.pool, true, "commit", func(int) (string, []any) {
-		return commitRunsSQL, args
-	}, scanWriteRow)
+	return query(ctx, s, commitCall(commitRunsSQL, c.asRuns(lockTimeoutMS), unconfirmed), scanWriteRow)
+}
+
+func commitCall(sql string, args []any, unconfirmed *bool) call {
+	c := retried("commit", sql, args...)
+	c.unconfirmed = unconfirmed
+	return c
 }
 
 // plainCall is how the writes are made if nothing is in their way; "": it takes
@@ -211,7 +221,7 @@ func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	for _, w := range list {
 		switch w.Kind {
 		case WriteStep, WriteCheckpoint, WritePlan, WriteComplete:
-			if w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint || w.continues() {
+			if w.repeatsCheckpoint() || w.continues() {
 				return "", nil
 			}
 		case WriteStart, WriteNote, WriteEvent, WritePark, WriteRetry, WriteFail:
@@ -234,12 +244,11 @@ func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
 // callPlain makes all of the writes or none; false: none, and commit_runs says why. A
 // lost reply is asked for again, then answered with false as well, and commit_runs
 // knows the call ids.
-func (s *Store) callPlain(ctx context.Context, sql string, args []any) (bool, error) {
+func (s *Store) callPlain(ctx context.Context, sql string, args []any, unconfirmed *bool) (bool, error) {
 	if sql == "" {
 		return false, nil
 	}
-	rows, err := query(ctx, s.pool, true, "commit", func(int) (string, []any) { return sql, args }, pgx.RowTo[bool])
-	return err == nil && rows[0], err
+	return queryRow(ctx, s, commitCall(sql, args, unconfirmed), pgx.RowTo[bool])
 }
 
 func writeResult(w *Write, r writeRow) WriteResult {
@@ -277,16 +286,6 @@ func writeError(outcome string) error {
 	default:
 		return protocol.ErrInvalid
 	}
-}
-
-// Commit makes one protected write. Writes of other runs that are waiting at
-// the same moment share its round trip; each is judged on its own.
-//
-// If ctx ends while the write waits to be sent, nothing was written and the
-// error is ctx's. If it ends after the write was flushed, the error wraps
-// ErrOutcomeUnknown.
-func (s *Store) Commit(ctx context.Context, w Write) WriteResult {
-	return s.writes.commit(ctx, w)
 }
 
 // StartRun moves a pending run to running. Acquiring from the queue does it
