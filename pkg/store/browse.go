@@ -10,28 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// MaxCounted is where a count of the browse functions stops; it means "or more".
-const MaxCounted = 10_000
-
-// scanned is how many rows a narrowed list looks at before it gives back what it
-// has found, with the place where it stopped.
-const scanned = 5000
-
-// Cursor is where a page of a list, newest first, ended. The zero value is the
-// beginning.
-type Cursor struct {
-	At time.Time
-	ID string
-}
-
-// IsZero reports whether it is the beginning.
-func (c Cursor) IsZero() bool { return c.At.IsZero() }
-
-func (c Cursor) at() time.Time {
-	at, _ := Page{Before: c.At}.bounds()
-	return at.At
-}
-
 // Overview is how the platform is, in numbers. Counts stop at MaxCounted.
 type Overview struct {
 	At time.Time `json:"at"` // by the database's clock

@@ -51,9 +51,7 @@ const auditWalked = 20_000
 
 // BrowseAudit reads the audit log.
 func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error) {
-	if q.Limit <= 0 || q.Limit > 200 {
-		q.Limit = 50
-	}
+	q.Limit = browseLimit(q.Limit)
 	if q.Before <= 0 {
 		q.Before = 1<<63 - 1
 	}

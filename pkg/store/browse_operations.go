@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -49,9 +48,7 @@ const runsWalked = 1000
 
 // BrowseOperations lists operations that are not in the archive.
 func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (OperationPage, error) {
-	if q.Limit <= 0 || q.Limit > 200 {
-		q.Limit = 50
-	}
+	q.Limit = browseLimit(q.Limit)
 	switch q.Status {
 	case protocol.OperationUnknown, protocol.OperationDispatching, protocol.OperationPrepared:
 		return s.browseOpen(ctx, q)
@@ -80,8 +77,8 @@ func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage
 const pageOfRuns = 1000
 
 type operationOfRun struct {
-	view         OperationView
-	runCreatedAt time.Time
+	view OperationView
+	run  Cursor
 }
 
 func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPage, error) {
@@ -94,65 +91,49 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		}
 		within, q.After = q.After, Cursor{run.CreatedAt, run.RunID.String()}
 	}
-	after := uuid.Max
-	if id, err := uuid.Parse(q.After.ID); err == nil {
-		after = id
-	}
 	// As few runs as may do, if any operation fits.
 	walk := runsWalked
 	if q.Status == "" && q.Tool == "" {
 		walk = q.Limit + 2 // with the cursor's run
 	}
-	var runs []Cursor // of each operation
 	rows, err := query(ctx, s, retried("browse operations", browse.ByRunSQL,
-		q.After.at(), after, walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID,
+		q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID,
 	), func(row pgx.CollectableRow) (o operationOfRun, err error) {
-		err = row.Scan(append(operationTargets(&o.view), &o.runCreatedAt)...)
+		err = row.Scan(append(operationTargets(&o.view), &o.run.At)...)
+		o.run.ID = o.view.RunID.String()
 		return o, err
 	})
-	list := make([]OperationView, 0, len(rows))
-	for _, o := range rows {
-		list, runs = append(list, o.view), append(runs, Cursor{o.runCreatedAt, o.view.RunID.String()})
-	}
 	if err != nil {
 		return OperationPage{}, err
 	}
-	// The first end of a run past the limit.
-	for i := q.Limit; i < len(list); i++ {
-		if runs[i] != runs[i-1] {
-			return OperationPage{Operations: list[:i], Next: runs[i-1]}, nil
+	list := mapSlice(rows, func(o operationOfRun) OperationView { return o.view })
+	// End the page at the first run boundary at or after the limit.
+	for i := q.Limit; i < len(rows); i++ {
+		if rows[i].run != rows[i-1].run {
+			return OperationPage{Operations: list[:i], Next: rows[i-1].run}, nil
 		}
 	}
 	if len(list) == pageOfRuns {
 		last := list[len(list)-1]
 		return OperationPage{Operations: list, Next: Cursor{last.CreatedAt, string(last.OperationID)}, Partial: true}, nil
 	}
-	page := OperationPage{Operations: list}
-	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, q.After.at(), after, walk),
-		func(row pgx.CollectableRow) (Cursor, error) {
-			var (
-				c  Cursor
-				id uuid.UUID
-			)
-			err := row.Scan(&c.At, &id)
+	edge, err := s.lastScannedRun(ctx, q.After, walk)
+	return OperationPage{Operations: list, Next: edge, Partial: !edge.IsZero()}, err
+}
+
+// lastScannedRun returns the n-th run from a cursor, or the zero Cursor if there are fewer.
+func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor, error) {
+	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, from.at(), from.runID(), n),
+		func(row pgx.CollectableRow) (c Cursor, err error) {
+			var id uuid.UUID
+			err = row.Scan(&c.At, &id)
 			c.ID = id.String()
 			return c, err
 		})
-	if len(edges) > 0 {
-		page.Next, page.Partial = edges[0], true
+	if len(edges) == 0 {
+		return Cursor{}, err
 	}
-	return page, err
-}
-
-// operationTargets are the fields that the operation queries of package browse fill.
-func operationTargets(o *OperationView) []any {
-	return []any{
-		(*string)(&o.OperationID), (*uuid.UUID)(&o.RunID), (*string)(&o.TaskID), (*string)(&o.StepID),
-		&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
-		&o.Attention, &o.ResolvedBy, &o.RemoteID, &o.FirstSendAt, &o.UnknownSince, &o.NextAttemptAt, &o.Digest,
-		&o.CreatedAt, &o.UpdatedAt, &o.ApprovedUntil, &o.Amended, &o.SettledAt, &o.AssignedTo, &o.SnoozedUntil, &o.LastBasis,
-		&o.Repeats, &o.Follows, &o.RepeatAllowed,
-	}
+	return edges[0], nil
 }
 
 // BrowseInbox lists what needs a person, oldest first: at most 1,000 of each kind.

@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
@@ -37,39 +36,28 @@ type RunPage struct {
 	Partial bool
 }
 
-var (
-	liveStatuses = []string{"pending", "running"}
-	allStatuses  = []string{"pending", "running", "succeeded", "failed", "cancelled"}
-)
+func (q RunQuery) statuses() []string {
+	switch q.Status {
+	case "":
+		return []string{"pending", "running", "succeeded", "failed", "cancelled"}
+	case "live":
+		return []string{"pending", "running"}
+	}
+	return []string{q.Status}
+}
 
 // BrowseRuns lists runs that are not in the archive. An unknown status lists none.
 func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
-	statuses := allStatuses
-	switch q.Status {
-	case "":
-	case "live":
-		statuses = liveStatuses
-	default:
-		statuses = []string{q.Status}
-	}
-	limit := q.Limit
-	if limit <= 0 || limit > 200 {
-		limit = 50
-	}
+	limit := browseLimit(q.Limit)
 	walk := limit + 1
 	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" {
 		walk = scanned
 	}
-	after := uuid.Max
-	if id, err := uuid.Parse(q.After.ID); err == nil {
-		after = id
-	}
 	var since *int64
 	if q.Since > 0 {
-		ms := q.Since.Milliseconds()
-		since = &ms
+		since = new(q.Since.Milliseconds())
 	}
-	args, err := withLabelFilter(q.Labels, statuses, q.After.at(), after, walk, q.Workflow, q.Queue, q.Tenant, limit+1, since)
+	args, err := withLabelFilter(q.Labels, q.statuses(), q.After.at(), q.After.runID(), walk, q.Workflow, q.Queue, q.Tenant, limit+1, since)
 	if err != nil {
 		return RunPage{}, err
 	}
@@ -77,18 +65,14 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 	if strings.TrimSpace(q.Labels) != "" {
 		sql = browse.LabelledRunsSQL
 	}
-	var edge Cursor
-	list, err := query(ctx, s, retried("browse runs", sql, args...), func(row pgx.CollectableRow) (*RunView, error) {
-		var r RunView
-		return scanBrowsed(row, &r, &edge)
-	})
+	rows, err := query(ctx, s, retried("browse runs", sql, args...), scanBrowsedRun)
 	if err != nil {
 		return RunPage{}, err
 	}
 	var page RunPage
-	for _, r := range list {
-		if r != nil {
-			page.Runs = append(page.Runs, *r)
+	for _, r := range rows {
+		if r.found {
+			page.Runs = append(page.Runs, r.view)
 		}
 	}
 	switch {
@@ -96,71 +80,30 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 		page.Runs = page.Runs[:limit]
 		last := page.Runs[limit-1]
 		page.Next = Cursor{last.CreatedAt, last.RunID.String()}
-	case !edge.IsZero():
-		page.Next, page.Partial = edge, true
+	case !rows[0].edge.IsZero():
+		page.Next, page.Partial = rows[0].edge, true
 	}
 	return page, nil
 }
 
-// scanBrowsed reads one row; nil if it holds nothing but the edge.
-func scanBrowsed(row pgx.CollectableRow, r *RunView, edge *Cursor) (*RunView, error) {
+// browsedRun is a row of browse.RunsSQL. An empty page has one row, without a run.
+type browsedRun struct {
+	view  RunView
+	found bool
+	edge  Cursor // where the scan stopped; zero if it reached the end
+}
+
+func scanBrowsedRun(row pgx.CollectableRow) (r browsedRun, err error) {
+	targets := runTargets(&r.view)
+	if r.found = row.RawValues()[0] != nil; !r.found {
+		clear(targets)
+	}
 	var (
-		id, edgeID                                            *uuid.UUID
-		task, tenant, workflow, queue, status, owner, why     *string
-		priority, attempts, most                              *int
-		revision, epoch                                       *int64
-		created, updated, edgeAt, deadline, expires, finished *time.Time
+		edgeAt *time.Time
+		edgeID *uuid.UUID
 	)
-	if err := row.Scan(&id, &task, &tenant, &workflow, &queue, &priority, &status, &revision, &attempts, &most, &deadline,
-		&owner, &epoch, &expires, &why, &created, &updated, &finished, &r.Blocked, &edgeAt, &edgeID); err != nil {
-		return nil, err
+	if err = row.Scan(append(targets, &edgeAt, &edgeID)...); edgeAt != nil && edgeID != nil {
+		r.edge = Cursor{*edgeAt, edgeID.String()}
 	}
-	if edgeAt != nil && edgeID != nil {
-		*edge = Cursor{*edgeAt, edgeID.String()}
-	}
-	if id == nil {
-		return nil, nil //nolint:nilnil // no run is no fault
-	}
-	*r = RunView{
-		RunID: protocol.RunID(*id), TaskID: protocol.TaskID(deref(task)), Tenant: deref(tenant), Workflow: deref(workflow),
-		Queue: deref(queue), Priority: deref(priority), Status: protocol.RunStatus(deref(status)),
-		Revision: protocol.Revision(deref(revision)), Attempts: deref(attempts), MaxAttempts: deref(most), Deadline: deadline,
-		Owner: deref(owner), Epoch: protocol.Epoch(deref(epoch)), Why: deref(why), CreatedAt: deref(created),
-		UpdatedAt: deref(updated), FinishedAt: finished, Blocked: r.Blocked,
-	}
-	if r.Owner != "" {
-		r.ExpiresAt = expires
-	}
-	return r, nil
-}
-
-// RunEvent is an entry of the journal of one of a run's operations.
-type RunEvent struct {
-	OperationID protocol.OperationID `json:"operation_id"`
-	OperationEvent
-}
-
-// -- name: RunEvents
-const runEventsSQL = `SELECT o.operation_id, e.revision, e.kind, coalesce(e.from_status, ''), coalesce(e.to_status, ''),
-    coalesce(e.owner, ''), e.claim_revision, coalesce(e.basis, ''), e.trusted, coalesce(e.remote_id, ''), e.result, e.evidence,
-    e.created_at
-  FROM (
-    SELECT x.operation_id FROM leasehold.tool_operations x WHERE x.run_id = $1
-    UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1) o
-  CROSS JOIN LATERAL (
-    SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
-    UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
-  ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
-
-// RunEvents reads what happened to the operations of a run,
-// oldest first.
-func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
-	return query(ctx, s, retried("read the journals of a run's operations", runEventsSQL, uuid.UUID(id), limit),
-		func(row pgx.CollectableRow) (RunEvent, error) {
-			var e RunEvent
-			err := row.Scan((*string)(&e.OperationID), (*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision,
-				&e.Basis, &e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
-			decode(&e.Result, &e.Evidence)
-			return e, err
-		})
+	return r, err
 }

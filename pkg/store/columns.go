@@ -1,7 +1,5 @@
 package store
 
-import "github.com/leasehold/leasehold/pkg/store/internal/browse"
-
 // Column lists for queries that read a live table and its archive table, as x, in one UNION.
 // With x.* such a query would fail when one of the two gains a column.
 const (
@@ -20,6 +18,3 @@ const (
     x.basis, x.trusted, x.remote_id, x.result, x.evidence, x.call_id, x.message, x.created_at`
 	operationDeskRow = `x.operation_id, x.assigned_to, x.snoozed_until, x.updated_at`
 )
-
-// Fragments shared with the console's run list.
-const runActivity, lastEntry = browse.RunActivity, browse.LastEntry

@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // Page selects a part of a list that is ordered by creation time and id, newest first.
@@ -29,6 +31,44 @@ func (p Page) bounds() (Cursor, int) {
 		return end, 50
 	}
 	return end, p.Limit
+}
+
+// MaxCounted is where a count of the browse functions stops; it means "or more".
+const MaxCounted = 10_000
+
+// scanned is how many rows a narrowed list looks at before it gives back what it
+// has found, with the place where it stopped.
+const scanned = 5000
+
+// Cursor is where a page of a list, newest first, ended. The zero value is the
+// beginning.
+type Cursor struct {
+	At time.Time
+	ID string
+}
+
+// IsZero reports whether it is the beginning.
+func (c Cursor) IsZero() bool { return c.At.IsZero() }
+
+// runID returns the cursor's run, or a UUID above all others if it names none.
+func (c Cursor) runID() uuid.UUID {
+	if id, err := uuid.Parse(c.ID); err == nil {
+		return id
+	}
+	return uuid.Max
+}
+
+// browseLimit returns the page size for a requested limit.
+func browseLimit(limit int) int {
+	if limit <= 0 || limit > 200 {
+		return 50
+	}
+	return limit
+}
+
+func (c Cursor) at() time.Time {
+	at, _ := Page{Before: c.At}.bounds()
+	return at.At
 }
 
 const cursorVersion = "1"

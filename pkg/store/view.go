@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // The views are what an operator or auditor reads: plain SELECTs under those
@@ -263,16 +264,14 @@ const listRunsSQL = selectRuns + ` AND $7::uuid IS NULL ORDER BY r.created_at DE
 // -- name: GetRun
 const getRunSQL = selectRuns + ` AND r.run_id = $7 LIMIT $2`
 
-const selectRuns = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
-    r.attempts, r.max_attempts, r.deadline, r.resumed_from, l.owner, coalesce(l.epoch, j.epoch, 0), l.expires_at,
-    ` + runActivity + `,
-    CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
-    r.created_at, r.updated_at, r.finished_at, t.compensates,
+const selectRuns = `SELECT ` + browse.RunColumns + `, r.resumed_from,
+       CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
+    t.compensates,
     (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at,
     (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE $6 AND c.task_id = r.task_id),
     (SELECT x.run_id FROM ` + otherRuns + ` AND x.finished_at = r.created_at AND x.result ? 'continued_with' LIMIT 1),
     (SELECT x.run_id FROM ` + otherRuns + ` AND x.created_at = r.finished_at AND r.result ? 'continued_with' LIMIT 1),
-    e.payload -> 'blocked', CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END,
+    CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END,
     coalesce(t.concurrency_key, ''), coalesce(t.concurrency_limit, 0),
     CASE WHEN $6 AND r.finished_at IS NOT NULL THEN (` + unreceivedSignals + `) END,
     CASE WHEN $6 AND r.status IN ('failed','cancelled') THEN (` + standingEffects + `) END
@@ -282,7 +281,7 @@ const selectRuns = `SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
   LEFT JOIN leasehold.worker_leases l USING (run_id)
   LEFT JOIN leasehold.run_queue q USING (run_id)
-  LEFT JOIN leasehold.run_waits w USING (run_id)` + lastEntry + `
+  LEFT JOIN leasehold.run_waits w USING (run_id)` + browse.LastEntry + `
   LEFT JOIN LATERAL (
     SELECT max(x.epoch) AS epoch FROM (
       SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = r.run_id
@@ -318,29 +317,28 @@ func (s *Store) runs(
 	if id != nil {
 		sql = getRunSQL
 	}
-	return query(ctx, s, retried(verb, sql, args...), func(row pgx.CollectableRow) (RunView, error) {
-		var (
-			r                        RunView
-			owner                    *string
-			resumed, undoes, undoing *uuid.UUID
-			parent, previous, next   *uuid.UUID
-		)
-		err := row.Scan((*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority,
-			(*string)(&r.Status), (*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &resumed, &owner,
-			(*int64)(&r.Epoch), &r.ExpiresAt, &r.Why, (*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure),
-			(*[]byte)(&r.Checkpoint), &r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &undoes, &undoing,
-			&r.ArchivedAt, &parent, &previous, &next, &r.Blocked, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
-			&r.UnreceivedSignals, &r.StandingEffects)
-		r.Owner = deref(owner)
-		decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
-		r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
-		r.ResumedFrom = (*protocol.RunID)(resumed)
-		r.Compensates, r.CompensatedBy = (*protocol.RunID)(undoes), (*protocol.RunID)(undoing)
-		if r.Owner == "" {
-			r.ExpiresAt = nil
-		}
-		return r, err
-	})
+	return query(ctx, s, retried(verb, sql, args...), scanRunView)
+}
+
+// runTargets returns the scan targets of browse.RunColumns.
+func runTargets(r *RunView) []any {
+	return []any{
+		(*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority, (*string)(&r.Status),
+		(*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &r.Owner, (*int64)(&r.Epoch), &r.ExpiresAt, &r.Why,
+		&r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &r.Blocked,
+	}
+}
+
+func scanRunView(row pgx.CollectableRow) (r RunView, err error) {
+	var resumed, compensates, compensatedBy, parent, previous, next *uuid.UUID
+	err = row.Scan(append(runTargets(&r), &resumed,
+		(*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure), (*[]byte)(&r.Checkpoint), &compensates, &compensatedBy,
+		&r.ArchivedAt, &parent, &previous, &next, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
+		&r.UnreceivedSignals, &r.StandingEffects)...)
+	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
+	r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
+	r.ResumedFrom, r.Compensates, r.CompensatedBy = (*protocol.RunID)(resumed), (*protocol.RunID)(compensates), (*protocol.RunID)(compensatedBy)
+	return r, err
 }
 
 // -- name: RunJournal

@@ -35,13 +35,8 @@ type OperationFilter struct {
 }
 
 // -- name: ListOperations
-const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
-    o.capabilities ->> 'class', o.status, o.revision, o.attempts, coalesce(o.hold, ''), coalesce(o.attention, ''),
-    coalesce(o.resolved_by, ''), coalesce(o.remote_id, ''), o.first_send_at, o.unknown_since, o.next_attempt_at,
-    o.request_digest, CASE WHEN $7 THEN o.request_body END, CASE WHEN $7 THEN o.result END, o.created_at, o.updated_at,
-    o.approved_until, coalesce(o.amended_version, 0), o.settled_at,
-    coalesce(k.assigned_to, ''), k.snoozed_until,
-    coalesce((SELECT j.basis FROM (
+const listOperationsSQL = `SELECT ` + browse.OperationColumns + `,
+       coalesce((SELECT j.basis FROM (
                 SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
                 UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x
                 WHERE $15 AND x.operation_id = o.operation_id) j
@@ -53,7 +48,7 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
         WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'
         ORDER BY j.entry DESC LIMIT 1) p
       WHERE (p.evidence ->> 'until')::timestamptz > clock_timestamp()) END,
-    a.archived_at, o.capabilities -> 'hidden', ` + browse.IntentColumns + `
+    a.archived_at, o.capabilities -> 'hidden', CASE WHEN $7 THEN o.request_body END, CASE WHEN $7 THEN o.result END
   FROM (SELECT ` + operationRow + ` FROM leasehold.tool_operations x
         UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x WHERE $15) o
   JOIN (SELECT x.run_id, x.task_id FROM leasehold.agent_runs x
@@ -63,18 +58,17 @@ const listOperationsSQL = `SELECT o.operation_id, o.run_id, r.task_id, o.step_id
              UNION ALL SELECT ` + operationDeskRow + ` FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
   WHERE (o.created_at, o.operation_id) < ($1, $16)
     AND ($3 = '' OR o.status = $3) AND ($4 = '' OR o.tool_name = $4) AND ($5::uuid IS NULL OR o.run_id = $5)
-    AND (NOT $6 OR (o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
-      SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations))) AND o.attention IS NOT NULL))
-    AND (NOT $14 OR o.settled_at IS NOT NULL)
+    AND (NOT $6 OR (` + browse.NeedsDecision + `))
+   AND (NOT $14 OR o.settled_at IS NOT NULL)
     AND ($8 = '' OR o.operation_id = $8)
-    AND (NOT $9 OR (o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())))
+    AND (NOT $9 OR (` + browse.NeedsApproval + `))
     AND (NOT $10 OR o.operation_id IN (
       SELECT c.operation_id FROM leasehold.operation_journal c
       WHERE c.kind = 'contradiction' AND NOT EXISTS (
         SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)))
     AND ($11 = '' OR (k.assigned_to = $11 AND o.status IN ('prepared','unknown')))
     AND (NOT $12 OR (k.assigned_to IS NULL AND ((o.status = 'unknown' AND o.attention IS NOT NULL)
-      OR (o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())))))
+      OR (` + browse.NeedsApproval + `))))
     AND (NOT $13 OR o.status NOT IN ('prepared','unknown') OR k.snoozed_until IS NULL
       OR k.snoozed_until <= clock_timestamp())
   ORDER BY o.created_at DESC, o.operation_id DESC LIMIT $2`
@@ -108,34 +102,73 @@ func (s *Store) operations(
 		f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted, before.ID,
 	), func(row pgx.CollectableRow) (OperationView, error) {
 		var o OperationView
-		err := row.Scan((*string)(&o.OperationID), (*uuid.UUID)(&o.RunID), (*string)(&o.TaskID), (*string)(&o.StepID),
-			&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
-			&o.Attention, &o.ResolvedBy, &o.RemoteID, &o.FirstSendAt, &o.UnknownSince, &o.NextAttemptAt, &o.Digest,
-			(*[]byte)(&o.Request), (*[]byte)(&o.Result), &o.CreatedAt, &o.UpdatedAt,
-			&o.ApprovedUntil, &o.Amended, &o.SettledAt,
-			&o.AssignedTo, &o.SnoozedUntil, &o.LastBasis, &o.Proposal, &o.ArchivedAt, (*[]byte)(&o.Hidden),
-			&o.Repeats, &o.Follows, &o.RepeatAllowed)
+		err := row.Scan(append(operationTargets(&o),
+			&o.Proposal, &o.ArchivedAt, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), (*[]byte)(&o.Result))...)
 		decode(&o.Result)
 		return o, err
 	})
 }
 
+// operationTargets returns the scan targets of browse.OperationColumns, followed by LastBasis.
+func operationTargets(o *OperationView) []any {
+	return []any{
+		(*string)(&o.OperationID), (*uuid.UUID)(&o.RunID), (*string)(&o.TaskID), (*string)(&o.StepID),
+		&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
+		&o.Attention, &o.ResolvedBy, &o.RemoteID, &o.FirstSendAt, &o.UnknownSince, &o.NextAttemptAt, &o.Digest,
+		&o.CreatedAt, &o.UpdatedAt, &o.ApprovedUntil, &o.Amended, &o.SettledAt, &o.AssignedTo, &o.SnoozedUntil,
+		&o.Repeats, &o.Follows, &o.RepeatAllowed, &o.LastBasis,
+	}
+}
+
+// eventColumns are the columns of an OperationEvent, from a journal row e.
+const eventColumns = `e.revision, e.kind, coalesce(e.from_status, ''), coalesce(e.to_status, ''), coalesce(e.owner, ''),
+       e.claim_revision, coalesce(e.basis, ''), e.trusted, coalesce(e.remote_id, ''), e.result, e.evidence, e.created_at`
+
+// scan reads eventColumns, after the columns for before.
+func (e *OperationEvent) scan(row pgx.CollectableRow, before ...any) error {
+	err := row.Scan(append(before, (*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision, &e.Basis,
+		&e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)...)
+	decode(&e.Result, &e.Evidence)
+	return err
+}
+
 // -- name: OperationEvents
-const operationEventsSQL = `SELECT revision, kind, coalesce(from_status, ''), coalesce(to_status, ''),
-    coalesce(owner, ''), claim_revision, coalesce(basis, ''), trusted, coalesce(remote_id, ''), result, evidence,
-    created_at
+const operationEventsSQL = `SELECT ` + eventColumns + `
   FROM (SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = $1
-        UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = $1) j
+        UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = $1) e
   ORDER BY revision, entry`
 
 // OperationEvents reads an operation's transitions and evidence, oldest first.
 func (s *Store) OperationEvents(ctx context.Context, id protocol.OperationID) ([]OperationEvent, error) {
 	return query(ctx, s, retried("read operation journal", operationEventsSQL, string(id)),
-		func(row pgx.CollectableRow) (OperationEvent, error) {
-			var e OperationEvent
-			err := row.Scan((*int64)(&e.Revision), &e.Kind, &e.From, &e.To, &e.Owner, &e.ClaimRevision, &e.Basis,
-				&e.Trusted, &e.RemoteID, (*[]byte)(&e.Result), (*[]byte)(&e.Evidence), &e.CreatedAt)
-			decode(&e.Result, &e.Evidence)
+		func(row pgx.CollectableRow) (e OperationEvent, err error) {
+			err = e.scan(row)
+			return e, err
+		})
+}
+
+// RunEvent is an entry of the journal of one of a run's operations.
+type RunEvent struct {
+	OperationID protocol.OperationID `json:"operation_id"`
+	OperationEvent
+}
+
+// -- name: RunEvents
+const runEventsSQL = `SELECT o.operation_id, ` + eventColumns + `
+  FROM (
+    SELECT x.operation_id FROM leasehold.tool_operations x WHERE x.run_id = $1
+    UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1) o
+  CROSS JOIN LATERAL (
+    SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
+    UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
+  ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
+
+// RunEvents reads what happened to the operations of a run,
+// oldest first.
+func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
+	return query(ctx, s, retried("read the journals of a run's operations", runEventsSQL, uuid.UUID(id), limit),
+		func(row pgx.CollectableRow) (e RunEvent, err error) {
+			err = e.scan(row, (*string)(&e.OperationID))
 			return e, err
 		})
 }

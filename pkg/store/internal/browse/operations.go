@@ -1,19 +1,29 @@
 package browse
 
-// The columns of all lists of operations, of o and what stands beside it.
-const browsedOperation = `o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
-    coalesce(o.capabilities ->> 'class', ''), o.status, o.revision, o.attempts, coalesce(o.hold, ''), coalesce(o.attention, ''),
-    coalesce(o.resolved_by, ''), coalesce(o.remote_id, ''), o.first_send_at, o.unknown_since, o.next_attempt_at,
-    o.request_digest, o.created_at, o.updated_at, o.approved_until, coalesce(o.amended_version, 0), o.settled_at,
-    coalesce(k.assigned_to, ''), k.snoozed_until,
-    coalesce((SELECT j.basis FROM leasehold.operation_journal j
-              WHERE j.operation_id = o.operation_id AND j.trusted AND j.basis IS NOT NULL
-              ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''), ` + IntentColumns
+// OperationColumns are the columns that all operation lists share, from an operation o, its run r
+// and its inbox row k.
+const OperationColumns = `o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
+       coalesce(o.capabilities ->> 'class', ''), o.status, o.revision, o.attempts, coalesce(o.hold, ''), coalesce(o.attention, ''),
+       coalesce(o.resolved_by, ''), coalesce(o.remote_id, ''), o.first_send_at, o.unknown_since, o.next_attempt_at,
+       o.request_digest, o.created_at, o.updated_at, o.approved_until, coalesce(o.amended_version, 0), o.settled_at,
+       coalesce(k.assigned_to, ''), k.snoozed_until,
+       coalesce(CASE WHEN o.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(o.operation_id) END, ''),
+       coalesce((SELECT i.follows FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), ''),
+       coalesce((SELECT i.repeat_allowed FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), false)`
 
-// IntentColumns link the operation o to the others of its intent: repeats, follows and repeat_allowed.
-const IntentColumns = `coalesce(CASE WHEN o.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(o.operation_id) END, ''),
-    coalesce((SELECT i.follows FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), ''),
-    coalesce((SELECT i.repeat_allowed FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), false)`
+// NeedsDecision and NeedsApproval say why an operation o waits for an operator. A settled operation
+// needs a decision only while its run waits for it.
+const (
+	NeedsDecision = `o.status = 'unknown' AND o.attention IS NOT NULL AND (o.settled_at IS NULL OR EXISTS (
+         SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))`
+	NeedsApproval = `o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())`
+)
+
+// browsedOperation adds the latest trusted basis, without reading the archive.
+const browsedOperation = OperationColumns + `,
+       coalesce((SELECT j.basis FROM leasehold.operation_journal j
+                  WHERE j.operation_id = o.operation_id AND j.trusted AND j.basis IS NOT NULL
+                  ORDER BY j.revision DESC, j.entry DESC LIMIT 1), '')`
 
 const besideOperation = `
   CROSS JOIN LATERAL (SELECT x.task_id FROM leasehold.agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
@@ -55,16 +65,19 @@ const OpenSQL = `WITH found AS MATERIALIZED (
 	besideOperation + `
   ORDER BY o.created_at DESC, o.operation_id DESC`
 
-// ByRunSQL reads a page of operations, grouped by run. It continues in run ($1, $2), after
-// operation ($7, $8).
-//
-// -- name: BrowseOperationsByRun
-const ByRunSQL = `WITH walked AS MATERIALIZED (
+// newestRuns selects up to $3 runs of each status, from the run ($1, $2) backwards.
+const newestRuns = `
     SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
       WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) <= ($1, $2::uuid)
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s
+      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s`
+
+// ByRunSQL reads a page of operations, grouped by run. It continues in run ($1, $2), after
+// operation ($7, $8).
+//
+// -- name: BrowseOperationsByRun
+const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
     ORDER BY s.created_at DESC, s.run_id DESC LIMIT $3),
   fitting AS MATERIALIZED (
     SELECT w.created_at AS run_at, x.operation_id, x.created_at FROM walked w
@@ -83,12 +96,7 @@ const ByRunSQL = `WITH walked AS MATERIALIZED (
 // RunsEdgeSQL finds the last run that ByRunSQL scans.
 //
 // -- name: BrowseRunsEdge
-const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (
-    SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
-    CROSS JOIN LATERAL (
-      SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) <= ($1, $2::uuid)
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s) w
+const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
   ORDER BY w.created_at DESC, w.run_id DESC OFFSET $3 - 1 LIMIT 1`
 
 // InboxSQL lists the operations that need an operator.
@@ -97,15 +105,13 @@ const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (
 //
 // -- name: BrowseInbox
 const InboxSQL = `WITH doubts AS MATERIALIZED (
-    SELECT x.operation_id, x.unknown_since AS since FROM leasehold.tool_operations x
-    WHERE x.status = 'unknown' AND x.attention IS NOT NULL AND (x.settled_at IS NULL OR EXISTS (
-      SELECT FROM leasehold.run_waits w WHERE w.run_id = x.run_id AND x.operation_id = ANY (w.operations)))
-    ORDER BY x.unknown_since LIMIT 1000),
+    SELECT o.operation_id, o.unknown_since AS since FROM leasehold.tool_operations o
+     WHERE ` + NeedsDecision + `
+     ORDER BY o.unknown_since LIMIT 1000),
   approvals AS MATERIALIZED (
-    SELECT x.operation_id, x.created_at AS since FROM leasehold.tool_operations x
-    WHERE x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL)
-      AND (x.hold IN ('approval','intent','failover') OR x.approved_until <= clock_timestamp())
-    ORDER BY x.created_at LIMIT 1000),
+    SELECT o.operation_id, o.created_at AS since FROM leasehold.tool_operations o
+     WHERE (o.hold IS NOT NULL OR o.approved_until IS NOT NULL) AND ` + NeedsApproval + `
+     ORDER BY o.created_at LIMIT 1000),
   contradictions AS MATERIALIZED (
     SELECT c.operation_id, min(c.created_at) AS since FROM (
       SELECT y.operation_id, y.created_at FROM leasehold.operation_journal y

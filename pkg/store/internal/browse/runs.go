@@ -1,7 +1,14 @@
 package browse
 
-// RunActivity is RunView.Why, from a run r, its lease l, wait w, queue row q and LastEntry e.
-const RunActivity = `CASE
+// RunColumns are the columns that all run lists share, from a run r, its lease l, latest lease
+// journal entry j, wait w, queue row q and LastEntry e.
+const RunColumns = `r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
+       r.attempts, r.max_attempts, r.deadline, coalesce(l.owner, '') AS owner, coalesce(l.epoch, j.epoch, 0) AS epoch,
+       CASE WHEN l.owner <> '' THEN l.expires_at END AS expires_at, coalesce(` + runActivity + `, '') AS why,
+       r.created_at, r.updated_at, r.finished_at, e.payload -> 'blocked' AS blocked`
+
+// runActivity is RunView.Why.
+const runActivity = `CASE
       WHEN r.status NOT IN ('pending','running') THEN ''
       WHEN e.payload ? 'blocked' THEN format('blocked: %s (recorded: %s; requested: %s)',
         e.payload #>> '{blocked,reason}', e.payload #>> '{blocked,recorded}', e.payload #>> '{blocked,requested}')
@@ -71,14 +78,11 @@ const runsPage = `
     WHERE ($5 = '' OR w.workflow = $5) AND ($6 = '' OR w.queue = $6) AND ($7 = '' OR w.tenant_id = $7)
       AND NOT EXISTS (SELECT FROM edge e WHERE (w.created_at, w.run_id) < (e.created_at, e.run_id))
     ORDER BY w.created_at DESC, w.run_id DESC LIMIT $8)
-  SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision, r.attempts, r.max_attempts,
-    r.deadline, r.owner, r.epoch, r.expires_at, r.why, r.created_at, r.updated_at, r.finished_at, r.blocked,
-    (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
+  SELECT r.*, (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
   FROM (VALUES (true)) always(row)
   LEFT JOIN (
-    SELECT r.*, f.created_at AS listed_at, l.owner, coalesce(l.epoch, j.epoch, 0) AS epoch, l.expires_at,
-      ` + RunActivity + ` AS why, e.payload -> 'blocked' AS blocked
-    FROM fitting f
+    SELECT ` + RunColumns + `
+        FROM fitting f
     CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + LastEntry + `
     LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
     LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
@@ -86,4 +90,4 @@ const runsPage = `
     LEFT JOIN LATERAL (SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = f.run_id
                        ORDER BY y.epoch DESC LIMIT 1) j ON true
   ) r ON true
-  ORDER BY r.listed_at DESC, r.run_id DESC`
+  ORDER BY r.created_at DESC, r.run_id DESC`
