@@ -52,7 +52,7 @@ func (c *claimColumns) args(r ClaimRequest, repeat bool) []any {
 func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([]ClaimedOperation, error) {
 	list := make([]ClaimedOperation, 0, len(rows))
 	for _, row := range rows {
-		if row.op.Claim.OperationID == "" {
+		if row.limited {
 			if r.Limited != nil {
 				r.Limited(row.op.Tool, ToolLimit(row.limit.String), millis(row.retryMS.Int64))
 			}
@@ -99,8 +99,9 @@ func (s *Store) claimColumnsOf(r ClaimRequest) (c claimColumns) {
 	return c
 }
 
-// claimRow is a claimed operation or, without an operation ID, a limit on op.Tool.
+// claimRow is a claimed operation or, if limited is set, a limit on op.Tool.
 type claimRow struct {
+	limited     bool
 	op          ClaimedOperation
 	lane, limit pgtype.Text
 	head        pgtype.Timestamptz
@@ -116,7 +117,7 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 		remote   pgtype.Text
 		waitedMS int64
 	)
-	if row.RawValues()[0] == nil {
+	if r.limited = row.RawValues()[0] == nil; r.limited {
 		err := row.Scan(nil, nil, nil, nil, nil, &op.Tool, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, &r.limit, &r.retryMS)
 		return r, err
 	}

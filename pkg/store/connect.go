@@ -14,25 +14,7 @@ import (
 func (s *Store) openPool(
 	ctx context.Context, cfg Config, size int32, name string, afterConnect func(context.Context, *pgx.Conn) error,
 ) (*pgxpool.Pool, error) {
-	parse := func(dsn string) (*pgxpool.Config, error) {
-		pc, err := dbconn.ParsePool(dsn)
-		if err != nil {
-			return nil, err
-		}
-		pc.ConnConfig.RuntimeParams["application_name"] = name
-		pc.ConnConfig.Tracer = cfg.Tracer
-		s.guard(pc, afterConnect)
-		pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
-			// The wait for the standby was broken off: the commit is visible here
-			// and may be nowhere else. Nothing this connection says about
-			// durability can be believed any more.
-			if n.Routine == "SyncRepWaitForLSN" {
-				c.CustomData()[taintKey] = true
-				cfg.Logger.WarnContext(ctx, "synchronous replication wait was cancelled", "notice", n.Message)
-			}
-		}
-		return pc, nil
-	}
+	parse := func(dsn string) (*pgxpool.Config, error) { return s.parsePool(ctx, cfg, dsn, name, afterConnect) }
 	pc, err := parse(cfg.DSN)
 	if err != nil {
 		return nil, err
@@ -63,6 +45,28 @@ func (s *Store) openPool(
 		return nil, fmt.Errorf("open database pool: %w", err)
 	}
 	return pool, nil
+}
+
+// parsePool parses dsn and installs the store's hooks.
+func (s *Store) parsePool(
+	ctx context.Context, cfg Config, dsn, name string, afterConnect func(context.Context, *pgx.Conn) error,
+) (*pgxpool.Config, error) {
+	pc, err := dbconn.ParsePool(dsn)
+	if err != nil {
+		return nil, err
+	}
+	pc.ConnConfig.RuntimeParams["application_name"] = name
+	pc.ConnConfig.Tracer = cfg.Tracer
+	s.guard(pc, afterConnect)
+	pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
+		// The wait for the standby was cancelled, so the commit is visible here but may not be
+		// replicated. This connection's acknowledgements no longer prove durability.
+		if n.Routine == "SyncRepWaitForLSN" {
+			c.CustomData()[taintKey] = true
+			cfg.Logger.WarnContext(ctx, "synchronous replication wait was cancelled", "notice", n.Message)
+		}
+	}
+	return pc, nil
 }
 
 func (c Config) currentDSN() (string, error) {

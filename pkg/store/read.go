@@ -72,12 +72,24 @@ func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.Run
 	if len(all) == 0 {
 		return states, nil
 	}
+	batch := readRunsBatch(states, all, begun, func(run protocol.RunID, op *Operation) error { return budgets[run].charge(op, stop) })
+	if err := dbconn.With(ctx, s.pool, func(c *pgxpool.Conn) error { return c.SendBatch(ctx, batch).Close() }); err != nil {
+		return nil, fmt.Errorf("read %d runs: %w", len(runs), err)
+	}
+	return states, nil
+}
+
+// readRunsBatch returns the queries that fill states. Only the runs in begun have a journal and
+// operations to read. charge is called for each operation.
+func readRunsBatch(
+	states map[protocol.RunID]*RunState, all, begun []protocol.Lease, charge func(protocol.RunID, *Operation) error,
+) *pgx.Batch {
 	var batch pgx.Batch
-	ask := func(sql string, leases []protocol.Lease, read func(pgx.Rows) error) {
+	queue := func(sql string, leases []protocol.Lease, read func(pgx.Rows) error) {
 		c := columnsOf(leases)
 		batch.Queue(sql, c.runs, c.owners, c.epochs).Query(read)
 	}
-	ask(readRunsSQL, all, func(rows pgx.Rows) error {
+	queue(readRunsSQL, all, func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, scanState)
 		for _, st := range found {
 			states[st.RunID] = st
@@ -85,24 +97,21 @@ func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.Run
 		return err
 	})
 	if len(begun) > 0 {
-		ask(readJournalsSQL, begun, func(rows pgx.Rows) error {
+		queue(readJournalsSQL, begun, func(rows pgx.Rows) error {
 			return eachOf(rows, states, scanEntry, func(st *RunState, e JournalEntry) error {
 				st.Journal = append(st.Journal, e)
 				return nil
 			})
 		})
-		ask(readRunsOperationsSQL, begun, func(rows pgx.Rows) error {
+		queue(readRunsOperationsSQL, begun, func(rows pgx.Rows) error {
 			return eachOf(rows, states, scanOperation, func(st *RunState, op Operation) error {
-				err := budgets[st.RunID].charge(&op, stop)
+				err := charge(st.RunID, &op)
 				st.Operations[op.ID] = op
 				return err
 			})
 		})
 	}
-	if err := dbconn.With(ctx, s.pool, func(c *pgxpool.Conn) error { return c.SendBatch(ctx, &batch).Close() }); err != nil {
-		return nil, fmt.Errorf("read %d runs: %w", len(runs), err)
-	}
-	return states, nil
+	return &batch
 }
 
 // eachOf gives each row to the run that it is for, which its first column names.

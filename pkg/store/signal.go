@@ -93,30 +93,15 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	if err != nil {
 		return SentSignal{}, err
 	}
-	verb, run := fmt.Sprintf("signal task %q", g.TaskID), (*uuid.UUID)(nil)
-	if !g.RunID.IsZero() {
-		verb, run = "signal run "+g.RunID.String(), (*uuid.UUID)(&g.RunID)
-	}
-	// Every signal has a key, so that the call can be repeated after a lost reply.
-	key := cmp.Or(g.Key, uuid.NewString())
-	sql, args := sendSignalSQL, []any{run, string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason}
-	if g.Start != nil {
-		t := *g.Start
-		input, digest, err := t.normalise()
-		if err != nil {
-			return SentSignal{}, startError(err)
-		}
-		sql, args = signalWithStartSQL, []any{
-			string(t.TaskID), t.Tenant, t.Workflow, t.Queue, jsonText(input), digest, t.Priority, t.MaxAttempts, nullTime(t.Deadline),
-			nullTime(t.AvailableAt), nullText(t.TraceParent), labelsJSON(t.Labels), nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
-			g.Name, string(data), key, by.Name, by.Reason,
-		}
+	c, err := g.operatorCall(data, by)
+	if err != nil {
+		return SentSignal{}, err
 	}
 	type row struct {
 		Outcome string
 		Run     *uuid.UUID
 	}
-	rows, err := query(ctx, s, retried(verb, sql, args...), pgx.RowToStructByPos[row])
+	rows, err := query(ctx, s, c, pgx.RowToStructByPos[row])
 	if err != nil {
 		return SentSignal{}, err
 	}
@@ -140,7 +125,30 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	default:
 		err = fmt.Errorf("%w: the run has 10,000 unreceived signals named %q", protocol.ErrNotAllowed, g.Name)
 	}
-	return SentSignal{}, fmt.Errorf("%s: %w", verb, err)
+	return SentSignal{}, fmt.Errorf("%s: %w", c.verb, err)
+}
+
+// operatorCall returns the call that sends a checked signal.
+func (g *Signal) operatorCall(data []byte, by Actor) (call, error) {
+	verb, run := fmt.Sprintf("signal task %q", g.TaskID), (*uuid.UUID)(nil)
+	if !g.RunID.IsZero() {
+		verb, run = "signal run "+g.RunID.String(), (*uuid.UUID)(&g.RunID)
+	}
+	// Every signal has a key, so that the call can be repeated after a lost reply.
+	key := cmp.Or(g.Key, uuid.NewString())
+	if g.Start == nil {
+		return retried(verb, sendSignalSQL,
+			run, string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason), nil
+	}
+	t := *g.Start
+	input, digest, err := t.normalise()
+	if err != nil {
+		return call{}, startError(err)
+	}
+	return retried(verb, signalWithStartSQL,
+		string(t.TaskID), t.Tenant, t.Workflow, t.Queue, jsonText(input), digest, t.Priority, t.MaxAttempts, nullTime(t.Deadline),
+		nullTime(t.AvailableAt), nullText(t.TraceParent), labelsJSON(t.Labels), nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
+		g.Name, string(data), key, by.Name, by.Reason), nil
 }
 
 // OpenQuestion is a question that a parked run waits on.
