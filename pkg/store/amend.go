@@ -12,11 +12,12 @@ import (
 // -- name: AmendOperation
 const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.amend_operation($1, $2, $3, $4, $5, $6)`
 
-// AmendOperation replaces a prepared operation by one with another request,
-// under the next effect version, and returns the new one's id. The run that
-// waits for the old one waits for the new one. The error wraps ErrNotFound,
-// ErrTerminal (already final), ErrConflict (another request than the one that
-// was seen), ErrNotAllowed (on its way, or in doubt) or ErrInvalid.
+// AmendOperation replaces a prepared operation with one that has a new request and the next effect
+// version. It returns the new operation's id. A run that waited for the old operation now waits for
+// the new one.
+//
+// The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does
+// not match), ErrNotAllowed (the operation is dispatching or unknown) or ErrInvalid.
 func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.OperationID, error) {
 	type row struct {
 		Outcome string
@@ -36,8 +37,8 @@ func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.Opera
 	}
 	switch r := rows[0]; r.Outcome {
 	case "ok":
-		s.hints.send(ChannelResults)
-		s.hints.send(ChannelOperations)
+		s.notifier.send(ChannelResults)
+		s.notifier.send(ChannelOperations)
 		return protocol.OperationID(deref(r.ID)), nil
 	case "missing":
 		return "", fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)

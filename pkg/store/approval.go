@@ -12,21 +12,20 @@ import (
 // -- name: JudgeApproval
 const judgeApprovalSQL = `SELECT outcome, status, revision FROM leasehold.judge_approval($1, $2, $3, $4, $5, $6)`
 
-// ApproveOperation allows an operation that waits for it to be sent, for
-// a.ValidFor. The error wraps ErrNotFound, ErrTerminal (already final),
-// ErrConflict (another request than the one that was seen), ErrNotAllowed (it
-// waits for no approval) or ErrInvalid.
+// ApproveOperation allows an operation that needs approval to be sent within a.ValidFor. The error
+// wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does not match),
+// ErrNotAllowed (no approval is needed) or ErrInvalid.
 func (s *Store) ApproveOperation(ctx context.Context, a Approval) error {
-	return s.judgeApproval(ctx, "approve", true, a)
+	return s.decideApproval(ctx, "approve", true, a)
 }
 
-// DenyOperation cancels an operation that waits for an approval: it will never be
-// sent. Errors are those of ApproveOperation; a.ValidFor does not matter.
+// DenyOperation cancels an operation that needs approval, so it is never sent. It ignores
+// a.ValidFor and returns the same errors as ApproveOperation.
 func (s *Store) DenyOperation(ctx context.Context, a Approval) error {
-	return s.judgeApproval(ctx, "deny", false, a)
+	return s.decideApproval(ctx, "deny", false, a)
 }
 
-func (s *Store) judgeApproval(ctx context.Context, verb string, approve bool, a Approval) error {
+func (s *Store) decideApproval(ctx context.Context, verb string, approve bool, a Approval) error {
 	type row struct {
 		Outcome  string
 		Status   *string
@@ -42,10 +41,10 @@ func (s *Store) judgeApproval(ctx context.Context, verb string, approve bool, a 
 	switch r := rows[0]; r.Outcome {
 	case "ok":
 		if approve {
-			s.hints.send(ChannelOperations)
+			s.notifier.send(ChannelOperations)
 		} else {
-			s.hints.send(ChannelResults)
-			s.hints.send(ChannelRuns)
+			s.notifier.send(ChannelResults)
+			s.notifier.send(ChannelRuns)
 		}
 		return nil
 	case "missing":

@@ -11,15 +11,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Retention says how long tasks are kept where they are after their last run has
-// ended. Of several rules the first that fits a task is its own; one that none
-// fits is kept for ever.
+// Retention sets how long tasks stay in the live tables after their last run has ended. The first
+// matching rule applies. A task that matches no rule is never archived.
 type Retention []RetentionRule
 
-// RetentionRule is for the tasks of a tenant, a workflow and a queue; "" is any.
+// RetentionRule matches tasks by tenant, workflow and queue. An empty field matches any value.
 type RetentionRule struct {
 	Tenant, Workflow, Queue string
-	// After is how long; zero is for ever.
+	// After is the retention period. Zero means forever.
 	After time.Duration
 }
 
@@ -33,7 +32,7 @@ func (r Retention) Ends() bool {
 	return false
 }
 
-// columns are the rules as the functions take them.
+// columns returns the rules as array arguments.
 func (r Retention) columns() (tenants, workflows, queues []string, ages []int64) {
 	tenants, workflows, queues = make([]string, 0, len(r)), make([]string, 0, len(r)), make([]string, 0, len(r))
 	ages = make([]int64, 0, len(r))
@@ -44,14 +43,14 @@ func (r Retention) columns() (tenants, workflows, queues []string, ages []int64)
 	return tenants, workflows, queues, ages
 }
 
-// Archived says what one step of a pass has moved.
+// Archived counts what ArchiveTasks has moved.
 type Archived struct {
 	Tasks   int   `json:"tasks"`
 	Runs    int   `json:"runs"`
-	Entries int64 `json:"rows"` // of all tables
+	Entries int64 `json:"rows"` // rows of all tables
 }
 
-// Add counts another step.
+// Add adds the counts of b to a.
 func (a *Archived) Add(b Archived) {
 	a.Tasks, a.Runs, a.Entries = a.Tasks+b.Tasks, a.Runs+b.Runs, a.Entries+b.Entries
 }
@@ -59,11 +58,11 @@ func (a *Archived) Add(b Archived) {
 // -- name: ArchiveTasks
 const archiveTasksSQL = `SELECT next, tasks, runs, entries FROM leasehold.archive_tasks($1, $2, $3, $4, $5, $6, $7)`
 
-// ArchiveTasks makes one step of a pass over all runs: it looks at limit of them,
-// 100 at most, from after on, and moves the tasks whose time is over into the
-// archive. A pass begins at the zero id, and each step says where the next one
-// begins; the zero id again: the pass is over. A step that is made twice finds
-// nothing the second time.
+// ArchiveTasks runs one step of a pass over all runs. It examines up to limit runs (at most 100)
+// that follow after, and archives the tasks whose retention period has ended.
+//
+// A pass starts at the zero id. next is the start of the following step, or the zero id when the
+// pass is complete. Repeating a step archives nothing more.
 func (s *Store) ArchiveTasks(
 	ctx context.Context, after protocol.RunID, limit int, r Retention, by string,
 ) (moved Archived, next protocol.RunID, err error) {
@@ -83,13 +82,13 @@ func (s *Store) ArchiveTasks(
 	return rows[0].moved, protocol.RunID(deref(rows[0].next)), nil
 }
 
-// ArchiveState is what the archive holds.
+// ArchiveState describes the size and age of the archive.
 type ArchiveState struct {
 	Tasks  int64      `json:"tasks"`
-	Oldest *time.Time `json:"oldest,omitempty"` // when the first of them was archived
+	Oldest *time.Time `json:"oldest,omitempty"` // the earliest archiving time
 	Newest *time.Time `json:"newest,omitempty"`
-	Bytes  int64      `json:"bytes"` // of its tables with their indexes
-	// LiveBytes is the same of the tables that it takes from.
+	Bytes  int64      `json:"bytes"` // of the archive tables and their indexes
+	// LiveBytes is the size of the corresponding live tables and their indexes.
 	LiveBytes int64 `json:"live_bytes"`
 }
 
@@ -107,14 +106,13 @@ func (s *Store) ArchiveState(ctx context.Context) (ArchiveState, error) {
 	return queryRow(ctx, s, retried("measure the archive", archiveStateSQL), pgx.RowToStructByPos[ArchiveState])
 }
 
-// ArchiveFault is an archived task that is not what was archived.
+// ArchiveFault describes an archived task whose rows have changed since it was archived.
 type ArchiveFault struct {
 	TaskID protocol.TaskID `json:"task_id"`
 	Fault  string          `json:"fault"`
 }
 
-// A count comes first in a digest: it tells rows that are gone from rows that are
-// others.
+// A digest starts with the row count, which distinguishes missing rows from altered ones.
 //
 // -- name: CheckArchive
 const checkArchiveSQL = `SELECT t.task_id, CASE
@@ -125,9 +123,8 @@ const checkArchiveSQL = `SELECT t.task_id, CASE
   CROSS JOIN LATERAL (SELECT leasehold.archive_digest(t.task_id) AS digest OFFSET 0) d
   ORDER BY t.task_id`
 
-// CheckArchive reads limit archived tasks that follow after in the order of their
-// ids, row by row, and returns how many there were, the last one's id, and those
-// that are not what was archived.
+// CheckArchive verifies every row of up to limit archived tasks whose ids follow after. It returns
+// the number of tasks checked, the last task's id, and the faults.
 func (s *Store) CheckArchive(
 	ctx context.Context, after protocol.TaskID, limit int,
 ) (checked int, last protocol.TaskID, faults []ArchiveFault, err error) {
@@ -148,12 +145,13 @@ func (s *Store) CheckArchive(
 	return len(rows), last, faults, nil
 }
 
-// ArchivePlace says whether a task is archived, and why it is not.
+// ArchivePlace reports whether a task is archived, and if not, why.
 type ArchivePlace struct {
 	TaskID     protocol.TaskID `json:"task_id"`
 	ArchivedAt *time.Time      `json:"archived_at,omitempty"`
 	Digest     string          `json:"digest,omitempty"`
-	// KeptBecause says why it is not archived; "" if it is, or would be now.
+	// KeptBecause says why the task is not archived. It is empty if the task is archived or
+	// eligible.
 	KeptBecause string `json:"kept_because,omitempty"`
 }
 
@@ -163,7 +161,7 @@ const archivePlaceSQL = `SELECT t.task_id, a.archived_at, coalesce(a.digest, '')
   FROM leasehold.agent_tasks t LEFT JOIN leasehold.archived_tasks a ON a.task_id = t.task_id
   WHERE t.task_id = $1`
 
-// ArchivePlace looks at one task under these rules. The error wraps ErrNotFound.
+// ArchivePlace evaluates one task under the rules r. The error wraps ErrNotFound.
 func (s *Store) ArchivePlace(ctx context.Context, id protocol.TaskID, r Retention) (ArchivePlace, error) {
 	tenants, workflows, queues, ages := r.columns()
 	list, err := query(ctx, s, retried("find task", archivePlaceSQL, string(id), tenants, workflows, queues, ages),

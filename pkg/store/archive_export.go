@@ -10,11 +10,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// ArchivedTask is one that is in the archive.
+// ArchivedTask identifies a task in the archive.
 type ArchivedTask struct {
 	TaskID     protocol.TaskID `json:"task_id"`
 	ArchivedAt time.Time       `json:"archived_at"`
-	Digest     string          `json:"digest"` // how many rows it has, and theirs
+	Digest     string          `json:"digest"` // the row count and a hash of the rows
 }
 
 // -- name: ArchivedTasks
@@ -22,9 +22,9 @@ const archivedTasksSQL = `SELECT a.task_id, a.archived_at, a.digest FROM leaseho
   WHERE (a.archived_at, a.task_id) > ($1, $2) AND a.archived_at < now() - $3 * interval '1 millisecond'
   ORDER BY a.archived_at, a.task_id LIMIT $4`
 
-// ArchivedTasks lists limit archived tasks that follow after in the order in which
-// they were archived; the zero task is before all. Those archived less than settled
-// ago are left for another time: one that began earlier may still be committed.
+// ArchivedTasks lists up to limit archived tasks that follow after, in order of archiving. The zero
+// ArchivedTask starts the list. It omits tasks archived less than settled ago, because an earlier
+// archiving transaction may still commit.
 func (s *Store) ArchivedTasks(ctx context.Context, after ArchivedTask, settled time.Duration, limit int) ([]ArchivedTask, error) {
 	return query(ctx, s, retried("list archived tasks", archivedTasksSQL, after.ArchivedAt, string(after.TaskID), settled.Milliseconds(), limit),
 		pgx.RowToStructByPos[ArchivedTask])
@@ -35,7 +35,7 @@ const findArchivedTasksSQL = `SELECT a.task_id, a.archived_at, a.digest
   FROM unnest($1::text[]) AS k(id) CROSS JOIN LATERAL (
     SELECT x.* FROM leasehold.archived_tasks x WHERE x.task_id = k.id OFFSET 0) a`
 
-// FindArchivedTasks returns those of these tasks that are archived.
+// FindArchivedTasks returns the tasks among ids that are archived.
 func (s *Store) FindArchivedTasks(ctx context.Context, ids []protocol.TaskID) ([]ArchivedTask, error) {
 	names := make([]string, len(ids))
 	for i, id := range ids {
@@ -47,8 +47,8 @@ func (s *Store) FindArchivedTasks(ctx context.Context, ids []protocol.TaskID) ([
 // ArchivedRow is one row of an archived task, as it was when the task was archived.
 type ArchivedRow struct {
 	Kind    string          // run, step, term, message, operation, event or desk
-	SHA256  string          // by which it counts in the task's digest
-	Content json.RawMessage // its columns; what is sealed is sealed here
+	SHA256  string          // the row's contribution to the task's digest
+	Content json.RawMessage // its columns; encrypted fields stay encrypted
 }
 
 // -- name: ArchivedRows

@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// A copy in files is worth something only if every row of every archived task is in
-// it, once, with the digest by which it counts in the task's.
-func TestWhatIsExportedIsEveryRowOfTheArchiveOnce(t *testing.T) {
+// The export must contain every row of every archived task exactly once, with the hash that the row
+// contributes to the task's digest.
+func TestArchiveExportHasEveryRowOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.scene()
@@ -72,7 +72,7 @@ func TestWhatIsExportedIsEveryRowOfTheArchiveOnce(t *testing.T) {
 			t.Errorf("no %s was exported, and the test says little: %v", kind, kinds)
 		}
 	}
-	found, err := b.operator.FindArchivedTasks(b.ctx, append(ids, "nobody's"))
+	found, err := b.operator.FindArchivedTasks(b.ctx, append(ids, "missing"))
 	if err != nil || len(found) != len(ids) || len(ids) != moved.Tasks {
 		t.Errorf("%d of %d are found: %v", len(found), moved.Tasks, err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Set-based functions take one array for each column. These helpers turn our
-// types into what pgx sends, and map "not given" to NULL.
+// Set-based functions take one array for each column. These helpers convert our types to pgx
+// parameters, and map zero values to NULL.
 
 func mapSlice[T, U any](in []T, f func(T) U) []U {
 	out := make([]U, len(in))
@@ -28,9 +28,9 @@ func nullText(s string) *string {
 	return new(s) // &s would allocate for NULL too
 }
 
-// jsonText is a jsonb parameter: nil is NULL. It is a text and not bytes, which
-// pgx takes for a bytea wherever it does not ask the server for the type, as in
-// the query-exec modes that a pooler needs.
+// jsonText returns raw as a jsonb parameter, or NULL if it is empty. It uses a string because pgx
+// sends []byte as bytea when it does not know the parameter's type, as in the exec modes that a
+// pooler needs.
 func jsonText(raw json.RawMessage) *string {
 	return nullText(string(raw))
 }
@@ -42,8 +42,8 @@ func nullTime(t time.Time) *time.Time {
 	return &t
 }
 
-// parseOwner reads an owner column. What we wrote is a UUID; anything else is
-// a foreign value and reads as the zero owner, which owns nothing.
+// parseOwner parses an owner column. Leasehold writes only UUIDs. Any other value yields the zero
+// owner, which owns nothing.
 func parseOwner(s *string) protocol.Owner {
 	if s == nil {
 		return protocol.Owner{}
@@ -66,8 +66,8 @@ func deref[T any](p *T) T {
 func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// uuidElement is an element of a uuid[] parameter. pgx's own type is the only one
-// whose arrays it can send without asking the server for the type.
+// uuidElement converts id for a uuid[] parameter. pgtype.UUID is the only type whose arrays pgx can
+// send without querying the parameter's type.
 func uuidElement[T ~[16]byte](id T) pgtype.UUID {
 	return pgtype.UUID{Bytes: id, Valid: true}
 }

@@ -10,42 +10,41 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Assignment says who looks after an operation that waits for a person.
+// Assignment sets the assignee of an operation that needs an operator.
 type Assignment struct {
 	OperationID protocol.OperationID
-	// Revision is what the person saw; another one is ErrConflict.
+	// Revision is the expected revision. A mismatch is ErrConflict.
 	Revision protocol.Revision
-	// From is who looked after it when the person looked ("" nobody); somebody
-	// else by now is ErrConflict.
+	// From is the expected assignee, or "" for none. A mismatch is ErrConflict.
 	From string
-	To   string // "" means nobody
-	// Actor has a reason.
+	To   string // "" removes the assignee
+	// Actor must have a reason.
 	Actor Actor
 }
 
-// Snooze keeps an operation that waits for a person off the lists for a while.
+// Snooze temporarily hides an operation that needs an operator from the lists.
 type Snooze struct {
 	OperationID protocol.OperationID
-	// Revision is what the person saw; another one is ErrConflict.
+	// Revision is the expected revision. A mismatch is ErrConflict.
 	Revision protocol.Revision
-	// Until is when it is back; For is from now, by the database's clock. Exactly
-	// one of them is given, and neither is beyond 7 days from now.
+	// Until is the end of the snooze, and For its duration by the database clock. Exactly one must
+	// be set. The limit is 7 days from now.
 	Until time.Time
 	For   time.Duration
-	// Actor has a reason.
+	// Actor must have a reason.
 	Actor Actor
 }
 
-// careRow is the answer of the functions below. Now is who looks after it, or
-// until when it is put off.
-type careRow[T any] struct {
+// assignmentRow is the result of an assignment or a snooze. Now is the current assignee or the end of the
+// snooze.
+type assignmentRow[T any] struct {
 	Outcome  string
 	Status   *string
 	Revision *int64
 	Now      *T
 }
 
-func (r careRow[T]) err(verb string) error {
+func (r assignmentRow[T]) err(verb string) error {
 	switch r.Outcome {
 	case "ok":
 		return nil
@@ -64,14 +63,14 @@ func (r careRow[T]) err(verb string) error {
 const assignOperationSQL = `SELECT outcome, status, revision, assigned_to
   FROM leasehold.assign_operation($1, $2, $3, $4, $5, $6)`
 
-// AssignOperation says who looks after an operation. The error wraps ErrNotFound,
-// ErrTerminal (already final), ErrConflict (it has changed, or somebody else looks
-// after it), ErrNotAllowed (it waits for nobody) or ErrInvalid.
+// AssignOperation changes an operation's assignee. The error wraps ErrNotFound, ErrTerminal (the
+// operation is final), ErrConflict (the revision or the assignee has changed), ErrNotAllowed (no
+// operator is needed) or ErrInvalid.
 func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 	verb := fmt.Sprintf("assign operation %s", a.OperationID)
 	rows, err := query(ctx, s, once(verb, assignOperationSQL,
 		string(a.OperationID), int64(a.Revision), nullText(a.From), nullText(a.To), a.Actor.Name, a.Actor.Reason,
-	), pgx.RowToStructByPos[careRow[string]])
+	), pgx.RowToStructByPos[assignmentRow[string]])
 	if err != nil {
 		return err
 	}
@@ -89,10 +88,10 @@ func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 const snoozeOperationSQL = `SELECT outcome, status, revision, snoozed_until
   FROM leasehold.snooze_operation($1, $2, $3, $4, $5, $6)`
 
-// SnoozeOperation keeps an operation off the lists until the time that it returns.
-// It goes on being measured, and a reconciler goes on with it. The error wraps
-// ErrNotFound, ErrTerminal (already final), ErrConflict (it has changed),
-// ErrNotAllowed (it waits for nobody) or ErrInvalid.
+// SnoozeOperation hides an operation from the lists until the returned time. The operation still
+// counts in metrics and is still reconciled. The error wraps ErrNotFound, ErrTerminal (the
+// operation is final), ErrConflict (the revision has changed), ErrNotAllowed (no operator is
+// needed) or ErrInvalid.
 func (s *Store) SnoozeOperation(ctx context.Context, z Snooze) (time.Time, error) {
 	verb := fmt.Sprintf("snooze operation %s", z.OperationID)
 	if z.Until.IsZero() == (z.For == 0) {
@@ -110,7 +109,7 @@ func (s *Store) SnoozeOperation(ctx context.Context, z Snooze) (time.Time, error
 	}
 	rows, err := query(ctx, s, once(verb, snoozeOperationSQL,
 		string(z.OperationID), int64(z.Revision), until, forMS, z.Actor.Name, z.Actor.Reason,
-	), pgx.RowToStructByPos[careRow[time.Time]])
+	), pgx.RowToStructByPos[assignmentRow[time.Time]])
 	if err != nil {
 		return time.Time{}, err
 	}

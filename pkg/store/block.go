@@ -52,7 +52,7 @@ func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protoc
 	}
 	switch outcome[0] {
 	case "ok":
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 		return nil
 	case "missing":
 		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)

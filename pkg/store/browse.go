@@ -10,39 +10,39 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// Overview is how the platform is, in numbers. Counts stop at MaxCounted.
+// Overview summarises the platform's state. Counts stop at MaxCounted.
 type Overview struct {
 	At time.Time `json:"at"` // by the database's clock
-	// Queued runs may be taken now; Later ones are not due yet, Parked ones wait for
-	// operations.
+	// Queued counts the runs that can be acquired now. Later counts those that are not yet due, and
+	// Parked those that wait for operations.
 	Queued       int64         `json:"queued"`
 	OldestQueued time.Duration `json:"-"`
 	Later        int64         `json:"later"`
 	Parked       int64         `json:"parked"`
-	// Leases are held; Expired of them have run out and nobody has taken over yet.
+	// Leases counts the owned leases. Expired counts those that have expired and await a takeover.
 	Leases  int64 `json:"leases"`
 	Expired int64 `json:"expired"`
-	// NextExpiry is until the first live lease runs out, unless it is renewed.
+	// NextExpiry is the time until the first live lease expires, unless it is renewed.
 	NextExpiry time.Duration `json:"-"`
-	// TakenOver of the held leases were taken from an owner that was silent.
+	// TakenOver counts the owned leases that were taken over from an unresponsive owner.
 	TakenOver int64 `json:"taken_over"`
 
-	Prepared       int64         `json:"prepared"` // may be claimed
+	Prepared       int64         `json:"prepared"` // claimable now
 	OldestPrepared time.Duration `json:"-"`
 	Dispatching    int64         `json:"dispatching"`
 	Unknown        int64         `json:"unknown"`
 	OldestUnknown  time.Duration `json:"-"`
-	// NeedsPerson of the unknown ones wait for a person.
+	// NeedsPerson counts the unknown operations that need an operator.
 	NeedsPerson int64             `json:"needs_person"`
 	ByTool      map[string]Ledger `json:"by_tool"`
 
-	// Writes and Transitions are how many rows the journals of runs and operations
-	// have got since the server's statistics began: differences mean something.
+	// Writes and Transitions count the rows inserted into the run and operation journals since the
+	// server's statistics were reset. Only their differences are meaningful.
 	Writes      int64 `json:"writes"`
 	Transitions int64 `json:"transitions"`
 }
 
-// Ledger is what waits in the ledger for one tool.
+// Ledger counts the prepared and unknown operations of one tool.
 type Ledger struct {
 	Prepared       int64         `json:"prepared"`
 	OldestPrepared time.Duration `json:"-"`
@@ -51,8 +51,8 @@ type Ledger struct {
 	NeedsPerson    int64         `json:"needs_person"`
 }
 
-// BrowseOverview reads the overview. It costs about as much as one round of the
-// reconciler's statistics: ask it every few seconds, once for all who look.
+// BrowseOverview reads the overview. It costs about as much as [Store.LedgerStats], so call it
+// every few seconds and share the result among viewers.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
 	rows, err := query(ctx, s, retried("read the overview", browse.OverviewSQL), func(row pgx.CollectableRow) (Overview, error) {
 		var (
@@ -70,7 +70,7 @@ func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
 	return one("the overview", rows, err)
 }
 
-// read adds what ledger_stats says.
+// read adds the rows of ledger_stats to o.
 func (o *Overview) read(stats json.RawMessage) error {
 	var rows [][5]json.RawMessage
 	if err := json.Unmarshal(stats, &rows); err != nil {
@@ -93,7 +93,7 @@ func (o *Overview) read(stats json.RawMessage) error {
 			o.Queued, o.OldestQueued = n, millis(oldest)
 			continue
 		case "queue_paused", "tool_paused", "approval", "contradiction":
-			continue // the pages of queues and tools, and the inbox, have more about them
+			continue // shown on the queue, tool and inbox pages
 		case "prepared":
 			o.Prepared, o.OldestPrepared = o.Prepared+n, max(o.OldestPrepared, millis(oldest))
 			t.Prepared, t.OldestPrepared = n, millis(oldest)
@@ -107,55 +107,55 @@ func (o *Overview) read(stats json.RawMessage) error {
 	return nil
 }
 
-// Minute is what became of the runs that were created in one minute. Each count
-// stops where [Store.BrowseThroughput] does.
+// Minute counts the runs created in one minute by their current status. See
+// [Store.BrowseThroughput] for the limits.
 type Minute struct {
 	At        time.Time `json:"at"`
 	Succeeded int64     `json:"succeeded"`
 	Failed    int64     `json:"failed"`
 	Cancelled int64     `json:"cancelled"`
 	Live      int64     `json:"live"`
-	// Takeovers are terms that began in this minute with another owner's silence, of
-	// the newest runs.
+	// Takeovers counts the leases taken over from an unresponsive owner in this minute, among the
+	// newest runs.
 	Takeovers int64 `json:"takeovers"`
 }
 
-// BrowseThroughput reads the last 60 minutes, oldest first: at most 10,000 runs of
-// each status, and the takeovers of the newest 2,000.
+// BrowseThroughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
+// status, and the takeovers of the newest 2,000 runs.
 func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
 	return query(ctx, s, retried("read the throughput", browse.ThroughputSQL), pgx.RowToStructByPos[Minute])
 }
 
-// Session is the connections of one program from one address.
+// Session summarises the connections of one program from one address.
 type Session struct {
 	Role        string    `json:"role"` // worker, dispatcher, …
 	Program     string    `json:"program"`
-	Address     string    `json:"address"` // "local" through a socket
+	Address     string    `json:"address"` // "local" for a Unix socket
 	Connections int64     `json:"connections"`
-	Busy        int64     `json:"busy"` // of them, in a statement now
+	Busy        int64     `json:"busy"` // connections that are running a statement
 	Since       time.Time `json:"since"`
-	// LastActive is when any of them last began or ended a statement.
+	// LastActive is when any of the connections last began or ended a statement.
 	LastActive time.Time `json:"last_active"`
 }
 
-// WorkerLoad is what one worker holds.
+// WorkerLoad counts the leases of one worker.
 type WorkerLoad struct {
 	Worker  string `json:"worker"`
 	Leases  int64  `json:"leases"`
 	Expired int64  `json:"expired"`
-	// TakenOver of them had an owner that fell silent.
+	// TakenOver counts the leases taken over from an unresponsive owner.
 	TakenOver  int64         `json:"taken_over"`
 	NextExpiry time.Duration `json:"-"`
 	NewestTerm time.Time     `json:"newest_term"`
 }
 
-// FleetSessions lists who is connected to this database under one of our roles.
-// Two processes of one role on one machine are one line.
+// FleetSessions lists the clients that are connected to this database under a Leasehold role. Two
+// processes of one role on one machine share an entry.
 func (s *Store) FleetSessions(ctx context.Context) ([]Session, error) {
 	return query(ctx, s, retried("list sessions", browse.FleetSessionsSQL), pgx.RowToStructByPos[Session])
 }
 
-// WorkerLoads lists the workers that hold leases, of at most MaxCounted leases.
+// WorkerLoads lists the workers that hold leases. It reads at most MaxCounted leases.
 func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
 	return query(ctx, s, retried("list workers", browse.WorkerLoadsSQL), func(row pgx.CollectableRow) (WorkerLoad, error) {
 		var (
@@ -168,7 +168,7 @@ func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
 	})
 }
 
-// ToolActivity is what became of a tool's operations of recent runs.
+// ToolActivity counts a tool's operations in recent runs by status.
 type ToolActivity struct {
 	Tool                                                              string
 	Succeeded, Failed, Unknown, Cancelled, Prepared, Dispatching, All int64

@@ -19,11 +19,11 @@ type AuditQuery struct {
 	TaskID      protocol.TaskID
 	RunID       protocol.RunID
 	OperationID protocol.OperationID
-	Before      int64 // the last id of the page before; 0 for the first
+	Before      int64 // the last id of the previous page; 0 for the first page
 	Limit       int   // 0 means 50, at most 200
 }
 
-// AuditEntry is who did what through the control plane, and why.
+// AuditEntry records who did what through the control plane, and why.
 type AuditEntry struct {
 	ID          int64                `json:"audit_id"`
 	Actor       string               `json:"actor"`
@@ -33,8 +33,8 @@ type AuditEntry struct {
 	RunID       *protocol.RunID      `json:"run_id,omitempty"`
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
 	Reason      string               `json:"reason,omitempty"`
-	// Detail may hold what a person decided, a result among it: show no more of it
-	// than is known to be harmless.
+	// Detail may contain an operator's decision, including a result. Display only the fields that
+	// are known to be safe.
 	Detail    json.RawMessage `json:"-"`
 	CreatedAt time.Time       `json:"created_at"`
 }
@@ -42,12 +42,12 @@ type AuditEntry struct {
 // AuditPage is a page of the audit log, newest first.
 type AuditPage struct {
 	Entries []AuditEntry
-	Next    int64 // Before of the next page; 0: there is none
-	Partial bool  // enough entries were looked at
+	Next    int64 // Before of the next page; 0 on the last page
+	Partial bool  // the page ended at the scan limit
 }
 
-// auditWalked is how many entries one narrowed page looks at.
-const auditWalked = 20_000
+// auditScanLimit is the scan limit of one filtered page.
+const auditScanLimit = 20_000
 
 // BrowseAudit reads the audit log.
 func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error) {
@@ -62,7 +62,7 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	}
 	walk := q.Limit + 1
 	if q.Actor != "" || q.Action != "" || q.TaskID != "" || run != nil || q.OperationID != "" {
-		walk = auditWalked
+		walk = auditScanLimit
 	}
 	list, err := query(ctx, s, retried("browse the audit log", browse.AuditSQL,
 		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit+1,

@@ -18,33 +18,33 @@ type OperationQuery struct {
 	Limit  int // 0 means 50, at most 200
 }
 
-// OperationPage is a page of operations without their bodies. Those of an open
-// status are newest first. All others are found by their runs, newest run first,
-// and a page ends with a whole run or at 1,000 operations.
+// OperationPage is a page of operations without their bodies. A query for an open status lists the
+// newest operations first. Any other query groups them by run, newest run first, and ends the page
+// at a run boundary or after 1,000 operations.
 type OperationPage struct {
 	Operations []OperationView
-	Next       Cursor // zero: there is no next page
-	Partial    bool   // enough runs were looked at
+	Next       Cursor // zero on the last page
+	Partial    bool   // the page ended at the scan limit
 }
 
 // Waiting says why an operation is in the inbox.
 type Waiting string
 
-// The reasons.
+// The reasons for an inbox entry.
 const (
-	WaitingDecision      Waiting = "decision"      // it is in doubt, and only a person ends that
-	WaitingApproval      Waiting = "approval"      // it is not sent before a person allows it
-	WaitingContradiction Waiting = "contradiction" // an answer contradicts its end, and nobody has looked
+	WaitingDecision      Waiting = "decision"      // the outcome is unknown, and only an operator can resolve it
+	WaitingApproval      Waiting = "approval"      // the operation needs approval before it is sent
+	WaitingContradiction Waiting = "contradiction" // an unacknowledged response contradicts its final state
 )
 
-// InboxItem is an operation that needs a person.
+// InboxItem is an operation that needs an operator.
 type InboxItem struct {
 	Waiting Waiting `json:"waiting"`
 	OperationView
 }
 
-// runsWalked is how many runs one page of operations looks at.
-const runsWalked = 1000
+// operationRunScanLimit is how many runs one page of operations scans at most.
+const operationRunScanLimit = 1000
 
 // BrowseOperations lists operations that are not in the archive.
 func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (OperationPage, error) {
@@ -73,8 +73,8 @@ func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage
 	return page, err
 }
 
-// pageOfRuns is the size at which a page ends inside a run.
-const pageOfRuns = 1000
+// maxOperationsPerPage is the size at which a page ends inside a run.
+const maxOperationsPerPage = 1000
 
 type operationOfRun struct {
 	view OperationView
@@ -91,13 +91,13 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		}
 		within, q.After = q.After, Cursor{run.CreatedAt, run.RunID.String()}
 	}
-	// As few runs as may do, if any operation fits.
-	walk := runsWalked
+	// Without a filter every operation matches, so fewer runs are needed.
+	walk := operationRunScanLimit
 	if q.Status == "" && q.Tool == "" {
 		walk = q.Limit + 2 // with the cursor's run
 	}
 	rows, err := query(ctx, s, retried("browse operations", browse.ByRunSQL,
-		q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, pageOfRuns, within.At, within.ID,
+		q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, maxOperationsPerPage, within.At, within.ID,
 	), func(row pgx.CollectableRow) (o operationOfRun, err error) {
 		err = row.Scan(append(operationTargets(&o.view), &o.run.At)...)
 		o.run.ID = o.view.RunID.String()
@@ -113,7 +113,7 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 			return OperationPage{Operations: list[:i], Next: rows[i-1].run}, nil
 		}
 	}
-	if len(list) == pageOfRuns {
+	if len(list) == maxOperationsPerPage {
 		last := list[len(list)-1]
 		return OperationPage{Operations: list, Next: Cursor{last.CreatedAt, string(last.OperationID)}, Partial: true}, nil
 	}
@@ -136,9 +136,9 @@ func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor,
 	return edges[0], nil
 }
 
-// BrowseInbox lists what needs a person, oldest first: at most 1,000 of each kind.
-// asleep brings those that somebody has put off, too. What is in the archive is
-// listed by [Store.ListOperations] (Contradicted).
+// BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 of each
+// kind. If asleep is true, it includes snoozed ones. For archived operations, use
+// [Store.ListOperations] with Contradicted.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
 	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
 		var i InboxItem
@@ -147,8 +147,8 @@ func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, erro
 	})
 }
 
-// BrowseRequests reads what was asked for by each of a page's operations, with what is
-// hidden of it. Requests beyond 32 kB are left out.
+// BrowseRequests returns the Request and Hidden fields of the given operations. It omits requests
+// over 32 kB.
 func (s *Store) BrowseRequests(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]OperationView, error) {
 	list := make([]string, len(ids))
 	for i, id := range ids {

@@ -13,12 +13,12 @@ import (
 
 // RunQuery narrows a list of runs; zero fields match everything.
 type RunQuery struct {
-	// Status is one of them, or "live" for pending and running ones.
+	// Status is a run status, or "live" for pending and running runs.
 	Status   string
 	Workflow string
 	Queue    string
 	Tenant   string
-	// Since keeps those created within this long from now.
+	// Since keeps the runs that are at most this old.
 	Since time.Duration
 	After Cursor
 	Limit int // 0 means 50, at most 200
@@ -29,10 +29,9 @@ type RunQuery struct {
 // RunPage is a page of runs, newest first, without their bodies.
 type RunPage struct {
 	Runs []RunView
-	// Next is where the next page begins; zero: there is none.
+	// Next is the start of the next page. It is zero on the last page.
 	Next Cursor
-	// Partial: the page ends because enough rows were looked at, not because enough
-	// fitted.
+	// Partial reports that the page ended at the scan limit, before it was full.
 	Partial bool
 }
 
@@ -51,7 +50,7 @@ func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 	limit := browseLimit(q.Limit)
 	walk := limit + 1
 	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" {
-		walk = scanned
+		walk = runScanLimit
 	}
 	var since *int64
 	if q.Since > 0 {

@@ -10,18 +10,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// Hit is something that a search has found.
+// Hit is a search result.
 type Hit struct {
 	Kind string // run, task or operation
 	ID   string
-	// Why says which of its names it was found by.
+	// Why names the identifier that matched.
 	Why string
 }
 
-// Search finds runs, tasks and operations by any of their names: a run's id (or its
-// trace id, which is the same without dashes), a task's id or how it begins, an
-// operation's id, the owner of a lease that is held, or what a remote calls an
-// effect (of the newest 2,000 runs).
+// Search finds runs, tasks and operations by identifier. It matches a run id, a trace id (the run
+// id without dashes), a task id or its prefix, an operation id, the owner of a held lease, and a
+// remote id within the newest 2,000 runs.
 func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || len(text) > 300 {

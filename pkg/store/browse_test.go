@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAListOfRunsIsPagedWithoutLossOrRepetition(t *testing.T) {
+func TestBrowseRunsPagesWithoutGapsOrDuplicates(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var want []string
@@ -27,7 +27,7 @@ func TestAListOfRunsIsPagedWithoutLossOrRepetition(t *testing.T) {
 			b.cancel(run)
 		}
 	}
-	// Of one moment: the id breaks the tie.
+	// All runs get the same creation time, so the id breaks the tie.
 	if _, err := b.probe.Exec(b.ctx, `BEGIN; SET LOCAL session_replication_role = replica;
 	  UPDATE leasehold.agent_runs SET created_at = date_trunc('minute', now()); COMMIT`); err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestAListOfRunsIsPagedWithoutLossOrRepetition(t *testing.T) {
 	}
 }
 
-func TestAListOfOperationsIsPagedByWholeRuns(t *testing.T) {
+func TestBrowseOperationsPagesByWholeRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	want := map[string]bool{}
@@ -108,7 +108,7 @@ func TestAListOfOperationsIsPagedByWholeRuns(t *testing.T) {
 	}
 }
 
-func TestTheInboxHasWhatNeedsAPersonAndSaysWhy(t *testing.T) {
+func TestInboxListsOperationsWithTheirReason(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	waiting := b.running().plan("pay", "pay", approved)
@@ -140,7 +140,7 @@ func TestTheInboxHasWhatNeedsAPersonAndSaysWhy(t *testing.T) {
 	}
 }
 
-func TestTheOverviewCountsWhatTheLedgerHas(t *testing.T) {
+func TestOverviewCountsRunsLeasesAndOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.task(nil)
@@ -181,7 +181,7 @@ func TestTheOverviewCountsWhatTheLedgerHas(t *testing.T) {
 	}
 }
 
-func TestASearchFindsAThingByAnyOfItsNames(t *testing.T) {
+func TestSearchMatchesEveryKindOfIdentifier(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -206,7 +206,7 @@ func TestASearchFindsAThingByAnyOfItsNames(t *testing.T) {
 	}
 }
 
-func TestAPersonPausesAToolAndGoesOnWithIt(t *testing.T) {
+func TestHoldToolStopsClaimsUntilReleased(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.running().plan("a", "pay", keyed)
@@ -223,7 +223,7 @@ func TestAPersonPausesAToolAndGoesOnWithIt(t *testing.T) {
 	if got := b.claim("pay", 1, ttl); len(got) != 0 {
 		t.Errorf("claimed %v of a paused tool", got)
 	}
-	// A dispatcher's shorter pause does not take the person's word away.
+	// A dispatcher's shorter pause does not replace the operator's.
 	if err := b.dispatcher.PauseTool(b.ctx, "pay", time.Second, "refused"); err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestAPersonPausesAToolAndGoesOnWithIt(t *testing.T) {
 	}
 }
 
-// seen keeps the statements that a store sends.
+// seen records the statements that a store sends.
 type seen struct {
 	mu   sync.Mutex // guards list
 	list []pgx.TraceQueryStartData
@@ -263,9 +263,9 @@ func (s *seen) TraceQueryStart(ctx context.Context, _ *pgx.Conn, d pgx.TraceQuer
 
 func (s *seen) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// What nobody is shown is not read: with 5,000 finished operations in the ledger,
-// unanalysed.
-func TestBrowsingWalksNoHotTable(t *testing.T) {
+// With 5,000 final operations and no planner statistics, the queries must still read only the rows
+// that they display.
+func TestBrowseQueriesAvoidSequentialScans(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(5000)

@@ -18,28 +18,28 @@ import (
 
 var errGate = protocol.ErrGateClosed
 
-// verdict says what an error of a call proves.
-type verdict int
+// errorClass classifies what an error proves about its call.
+type errorClass int
 
 const (
-	// refused: the database answered; nothing was written.
-	refused verdict = iota
-	// again: nothing was written, and the same call may succeed at once
-	// (serialization failure, deadlock, never sent).
-	again
-	// doubt: the call may have been committed.
-	doubt
+	// classRefused means that the database refused the call and wrote nothing.
+	classRefused errorClass = iota
+	// classRetryable means that nothing was written and a retry may succeed: a serialization
+	// failure, a deadlock, or a call that was never sent.
+	classRetryable
+	// classUnknown means that the call may have been committed.
+	classUnknown
 )
 
-// judge decides what err proves about the call that returned it. It never maps
-// "unknown" to "not committed".
-func judge(err error) verdict {
+// classify decides what err proves about its call. It never reports an unknown outcome as "not
+// committed".
+func classify(err error) errorClass {
 	if pgconn.SafeToRetry(err) {
-		return again
+		return classRetryable
 	}
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
-		return doubt
+		return classUnknown
 	}
 	severity := pg.SeverityUnlocalized
 	if severity == "" {
@@ -48,18 +48,18 @@ func judge(err error) verdict {
 	// FATAL and PANIC end the session; they can arrive after the commit and
 	// before its acknowledgement.
 	if severity != "ERROR" {
-		return doubt
+		return classUnknown
 	}
-	// 25006: the connection led to a server that is no primary any more. It has
-	// been closed; the next one may lead to the primary.
+	// 25006 means that the server is no longer the primary. The connection has been closed, and the
+	// next one may reach the new primary.
 	if pg.Code == "40001" || pg.Code == "40P01" || pg.Code == "25006" {
-		return again
+		return classRetryable
 	}
-	return refused
+	return classRefused
 }
 
-// name turns the database's refusals into the protocol's errors.
-func name(err error) error {
+// protocolError maps the database's refusals to the errors of package protocol.
+func protocolError(err error) error {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
 		return err
@@ -148,15 +148,15 @@ func query[T any](ctx context.Context, s *Store, c call, scan pgx.RowToFunc[T]) 
 		if c.retryArgs != nil {
 			c.args = c.retryArgs
 		}
-		switch judge(last) {
-		case again:
+		switch classify(last) {
+		case classRetryable:
 			return retry.RetryableError(last)
-		case doubt:
+		case classUnknown:
 			*unconfirmed = true
 			if c.idempotent {
 				return retry.RetryableError(last)
 			}
-		case refused:
+		case classRefused:
 		}
 		return last
 	})
@@ -169,7 +169,7 @@ func query[T any](ctx context.Context, s *Store, c call, scan pgx.RowToFunc[T]) 
 	// After a lost reply, only a function's result is conclusive, because the function has checked
 	// for an earlier commit by then. It may raise an error, such as a lock timeout or a closed gate,
 	// before that check. ErrInvalid is the exception: the first attempt was invalid too.
-	if refusal := name(last); !*unconfirmed && judge(last) != doubt || errors.Is(refusal, protocol.ErrInvalid) {
+	if refusal := protocolError(last); !*unconfirmed && classify(last) != classUnknown || errors.Is(refusal, protocol.ErrInvalid) {
 		return nil, fmt.Errorf("%s: %w", c.verb, refusal)
 	}
 	return nil, fmt.Errorf("%s: %w: %w", c.verb, protocol.ErrOutcomeUnknown, last)
@@ -193,10 +193,9 @@ func (s *Store) exec(ctx context.Context, c call) error {
 // -- name: Barrier
 const barrierSQL = `SELECT leasehold.commit_barrier()::text`
 
-// barrier commits something. What is found after a lost reply may be on this
-// server alone: a look does not wait for the standby, and whoever breaks a wait off
-// makes visible what was waiting. A commit that is acknowledged says that all before
-// it are where it is.
+// barrier makes an acknowledged commit, which proves that all earlier commits are equally durable.
+// A write that is found after a lost reply may exist only on this server: reads do not wait for the
+// standby, and a cancelled replication wait leaves its commit visible.
 func barrier(ctx context.Context, pool *pgxpool.Pool) error {
 	if _, err := attempt(ctx, pool, call{sql: barrierSQL, timeout: callTimeout}, pgx.RowTo[string]); err != nil {
 		return fmt.Errorf("confirm durability: %w", notConfirmed{err})
@@ -204,8 +203,8 @@ func barrier(ctx context.Context, pool *pgxpool.Pool) error {
 	return nil
 }
 
-// notConfirmed hides what an error of the barrier would prove about the call: the
-// call has been made.
+// notConfirmed wraps an error of the barrier so that classify treats it as unknown. The barrier's
+// failure proves nothing about the call before it.
 type notConfirmed struct{ error }
 
 // attempt runs c once, without retries or error mapping.
@@ -250,14 +249,13 @@ func queryKeyed[T any](ctx context.Context, conn *pgxpool.Conn, c call, scan pgx
 	return list, err
 }
 
-// isUnknown reports whether err leaves the outcome open.
+// isUnknown reports whether err means that the call may have been committed.
 func isUnknown(err error) bool { return errors.Is(err, protocol.ErrOutcomeUnknown) }
 
-// errNotReplicated: the commit is visible on this server and may be lost with
-// it.
+// errNotReplicated means that the commit is visible on this server but may be lost in a failover.
 var errNotReplicated = errors.New("commit was not confirmed by the standby")
 
-// notSent wraps a failure to get a connection: nothing left this process.
+// notSent wraps a failure to get a connection, which proves that the call was not sent.
 type notSent struct{ error }
 
 func (notSent) SafeToRetry() bool { return true }

@@ -11,54 +11,52 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Callback is what a tool said about an operation in a message whose signature
-// was verified. Whether the operation, the run and the digest are those of the
-// ledger is the database's to say.
+// Callback is a tool's report about an operation, from a message with a verified signature. The
+// database checks the operation, the run and the digest against the ledger.
 type Callback struct {
 	OperationID protocol.OperationID
 	// RunID is the run that the message names.
 	RunID protocol.RunID
-	// Tool is whose secret signed it.
+	// Tool is the tool whose secret signed the message.
 	Tool string
-	// Digest is the request's, if the message names one; else "".
+	// Digest is the request digest that the message names, if any.
 	Digest string
 	// Status is succeeded, failed_final, or unknown for work in progress.
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
 	Evidence json.RawMessage
-	// Message names what was said: the same words again are the same message.
+	// Message identifies the message by its content, so that duplicates are recognised.
 	Message string
 }
 
-// CallbackOutcome is what became of a callback. Whatever it is, the message is
-// in the journal.
+// CallbackOutcome is the result of a callback. With every outcome, the message is in the journal.
 type CallbackOutcome string
 
 // The outcomes of a callback.
 const (
-	// CallbackRecorded: kept as trusted evidence. If the operation is in doubt, a
-	// reconciler takes it up now.
+	// CallbackRecorded means that the message was stored as trusted evidence. If the operation is
+	// unknown, it is now due for reconciliation.
 	CallbackRecorded CallbackOutcome = "recorded"
-	// CallbackAgreed: the operation had ended so already.
+	// CallbackAgreed means that the operation already had this final status.
 	CallbackAgreed CallbackOutcome = "agreed"
-	// CallbackDuplicate: this message was kept before.
+	// CallbackDuplicate means that the message was already stored.
 	CallbackDuplicate CallbackOutcome = "duplicate"
-	// CallbackContradiction: the ledger says otherwise, finally, or that nothing
-	// was sent. Raised for a person; the state stays.
+	// CallbackContradiction means that the operation has another final status or was never sent.
+	// The contradiction is raised for an operator, and the status does not change.
 	CallbackContradiction CallbackOutcome = "contradiction"
-	// CallbackWrongTool: the operation is another tool's. Kept, and not trusted.
+	// CallbackWrongTool means that the operation belongs to another tool. The message is untrusted.
 	CallbackWrongTool CallbackOutcome = "wrong_tool"
-	// CallbackWrongRun: the operation is another run's. Kept, and not trusted.
+	// CallbackWrongRun means that the operation belongs to another run. The message is untrusted.
 	CallbackWrongRun CallbackOutcome = "wrong_run"
-	// CallbackWrongDigest: it is about another request. Kept, and not trusted.
+	// CallbackWrongDigest means that the message is about another request. It is untrusted.
 	CallbackWrongDigest CallbackOutcome = "wrong_digest"
-	// CallbackUnknownOperation: no such operation here. Kept, and not trusted.
+	// CallbackUnknownOperation means that the operation does not exist. The message is untrusted.
 	CallbackUnknownOperation CallbackOutcome = "unknown_operation"
 )
 
-// CallbackAnswer is what became of a callback, and the operation as it was
-// found: zero if there is none, or it is none of the tool's.
+// CallbackAnswer is the outcome of a callback and the operation's state at that time. Status and
+// Revision are zero if the operation does not exist or belongs to another tool.
 type CallbackAnswer struct {
 	Outcome  CallbackOutcome
 	Status   protocol.OperationStatus
@@ -69,11 +67,11 @@ type CallbackAnswer struct {
 const receiveCallbackSQL = `SELECT outcome, status, revision
   FROM leasehold.receive_callback($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
-// ReceiveCallback keeps a callback as evidence: with the gate closed and for ids
-// that the database does not know, too. It changes no status. An error means
-// that it may not have been kept; the same message may be offered again, and
-// must be until it is answered. The error wraps ErrBusy, ErrInvalid or
-// ErrOutcomeUnknown.
+// ReceiveCallback stores a callback as evidence, and changes no status. It also works while the
+// gate is closed, and for ids that the database does not know.
+//
+// The error wraps ErrBusy, ErrInvalid or ErrOutcomeUnknown. The message may then not be stored, and
+// must be delivered again until a call returns an outcome.
 func (s *Store) ReceiveCallback(ctx context.Context, c Callback) (CallbackAnswer, error) {
 	type row struct {
 		Outcome  string

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAWriteRepeatedWithItsCallIDIsRecognisedAndNotAppliedTwice(t *testing.T) {
+func TestWriteIsIdempotentByCallID(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for name, kind := range map[string]store.WriteKind{
@@ -41,7 +41,7 @@ func TestOwnCommittedWriteIsRecognisedEvenAfterATakeover(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	w := store.Write{Lease: h.lease, Expected: h.revision, Call: protocol.NewCallID(), Kind: store.WriteStep, StepID: "s", TTL: 1}
-	w.TTL = 1_000_000 // 1 ms: the lease is over when the reply would have come
+	w.TTL = 1_000_000 // 1 ms, so the lease expires before a retry
 	if r := b.worker.Commit(b.ctx, w); r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -56,13 +56,13 @@ func TestOwnCommittedWriteIsRecognisedEvenAfterATakeover(t *testing.T) {
 	}
 }
 
-func TestOfTwoWritesWithOneExpectedRevisionExactlyOneWins(t *testing.T) {
+func TestExactlyOneWriteWinsPerRevision(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	second := b.open("worker", nil) // another process's flusher
+	second := b.open("worker", nil) // a second process
 	h := b.running()
 	for round := range 200 {
-		// A checkpoint alone, and a plan, are made by functions of their own.
+		// A lone checkpoint and a plan take different fast paths.
 		kind := []store.WriteKind{store.WriteCheckpoint, store.WritePlan}[round%2]
 		var (
 			wg  sync.WaitGroup
@@ -96,7 +96,7 @@ func TestOfTwoWritesWithOneExpectedRevisionExactlyOneWins(t *testing.T) {
 	}
 }
 
-func TestACompletionRepeatedWithItsCallIDIsRecognised(t *testing.T) {
+func TestCompleteOperationsIsIdempotentByCallID(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()

@@ -12,16 +12,15 @@ import (
 type Canary struct {
 	Queue string    `json:"queue"`
 	To    string    `json:"to"`
-	Share int       `json:"share"` // ten-thousandths; 0: none, which ends it
+	Share int       `json:"share"` // in ten-thousandths; 0 ends the canary
 	Since time.Time `json:"since"`
 }
 
 // -- name: SetCanary
 const setCanarySQL = `SELECT leasehold.set_canary($1, $2, $3, $4, $5)`
 
-// SetCanary sends c.Share of the tasks that are created for c.Queue from now on to
-// c.To, chosen by the digest of their ids, or ends that. False: it was so already. The
-// error wraps ErrInvalid.
+// SetCanary routes c.Share of the new tasks of c.Queue to c.To, chosen by a hash of the task id. It
+// returns false if the setting was already in force. The error wraps ErrInvalid.
 func (s *Store) SetCanary(ctx context.Context, c Canary, by Actor) (changed bool, err error) {
 	return queryRow(ctx, s, retried(fmt.Sprintf("set the canary of queue %q", c.Queue), setCanarySQL, c.Queue, c.To, c.Share, by.Name, by.Reason),
 		pgx.RowTo[bool])

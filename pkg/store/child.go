@@ -12,7 +12,7 @@ import (
 // -- name: RelayChildUpdates
 const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[] FROM leasehold.relay_child_updates_v2($1)`
 
-// relayPasses bounds how often RelayChildUpdates returns to updates that it had to skip.
+// relayPasses limits how often RelayChildUpdates retries skipped updates.
 const relayPasses = 6
 
 // RelayChildUpdates tells parents that their children have ended, and passes cancellation down to
@@ -45,9 +45,9 @@ func (s *Store) relayOnce(ctx context.Context) (skipped int, err error) {
 		if err != nil || rows[0].Last == nil {
 			return skipped, err
 		}
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 		if len(rows[0].Parents) > 0 {
-			s.hints.sendEvents(rows[0].Parents...)
+			s.notifier.sendEvents(rows[0].Parents...)
 		}
 		after, skipped = *rows[0].Last, skipped+rows[0].Skipped
 	}

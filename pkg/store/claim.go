@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -20,13 +19,13 @@ const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effe
 // -- name: ReadClaimed
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
 
-// ClaimOperations claims at most r.Slots[tool] operations of each tool, 100 in
-// all. Lower priority values go first, the tenants of one priority take turns, and
-// each tenant's oldest operation goes first.
+// ClaimOperations claims at most r.Slots[tool] operations of each tool, and 100 in total. Lower
+// priority values go first, the tenants of one priority take turns, and each tenant's oldest
+// operation goes first.
 //
-// The claim is committed when it returns; the bodies are read afterwards,
-// without a lock. After ErrOutcomeUnknown, repeat the request with Recover set;
-// otherwise what it claimed expires unsent and becomes unknown.
+// The claim is committed before large bodies are read, so the read holds no lock. After
+// ErrOutcomeUnknown, repeat the request with Recover set. Otherwise the claimed operations expire
+// unsent and become unknown.
 func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedOperation, error) {
 	c := s.claimColumnsOf(r)
 	if len(c.tools) == 0 && !r.Recover {
@@ -59,7 +58,7 @@ func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([
 			continue
 		}
 		if row.lane.Valid { // a recovered claim has none
-			s.marks.served(row.op.Tool, row.lane.String, row.head.Time)
+			s.lanes.served(row.op.Tool, row.lane.String, row.head.Time)
 		}
 		row.op.Claim.Owner = r.Owner
 		list = append(list, row.op)
@@ -89,7 +88,7 @@ func (s *Store) claimColumnsOf(r ClaimRequest) (c claimColumns) {
 			continue
 		}
 		c.tools, c.slots = append(c.tools, tool), append(c.slots, int32(n))
-		s.marks.appendTo(&c.lanes, tool)
+		s.lanes.appendTo(&c.lanes, tool)
 		if len(r.Limits) > 0 {
 			l := r.Limits[tool]
 			c.fleetSlots, c.fleetBursts = append(c.fleetSlots, int32(l.Slots)), append(c.fleetBursts, l.burst())
@@ -171,154 +170,4 @@ func (s *Store) readBodies(ctx context.Context, owner string, list []ClaimedOper
 		}
 	}
 	return out, nil
-}
-
-// -- name: CompleteOperations
-const completeOperationsSQL = `SELECT item, outcome, revision, woke
-  FROM leasehold.complete_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
-
-type completedRow struct {
-	outcomeRow
-
-	Woke bool
-}
-
-type outcomeRow struct {
-	Item     int
-	Outcome  string
-	Revision int64
-}
-
-// CompleteOperations writes what a dispatcher learnt, in one call; each result
-// has its own outcome. A result whose claim is over is kept as evidence by the
-// same call and answered with ErrClaimLost. ErrBusy: offer that result again,
-// alone.
-//
-// An error is for the call as a whole: it may be offered again with the same
-// call ids, and must be until it is answered.
-//
-// Workers that wait for one of these hear of it.
-func (s *Store) CompleteOperations(ctx context.Context, results []OperationResult) ([]OperationOutcome, error) {
-	args := completeArgs(results)
-	rows, err := query(ctx, s, retried("complete operations", completeOperationsSQL, args...), scanCompletedRow)
-	if err != nil {
-		return nil, err
-	}
-	return s.completed(results, rows), nil
-}
-
-func completeArgs(results []OperationResult) []any {
-	c := resultColumnsOf(results)
-	return []any{
-		c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases,
-		c.evidence, c.attentions, c.next, singleWait(len(results)),
-	}
-}
-
-func scanCompletedRow(row pgx.CollectableRow) (r completedRow, err error) {
-	err = row.Scan(&r.Item, &r.Outcome, &r.Revision, &r.Woke)
-	return r, err
-}
-
-// completed returns the outcomes of committed results, and notifies workers.
-func (s *Store) completed(results []OperationResult, rows []completedRow) []OperationOutcome {
-	out := make([]OperationOutcome, len(results))
-	woke := false
-	for _, r := range rows {
-		out[r.Item-1] = operationOutcome("complete", results[r.Item-1].Claim.OperationID, r.outcomeRow)
-		woke = woke || r.Woke
-	}
-	s.hintFinished(out, func(i int) bool { return results[i].Status.Final() })
-	if woke {
-		s.hints.send(ChannelRuns)
-	}
-	return out
-}
-
-// hintFinished tells workers which operations have been finished.
-func (s *Store) hintFinished(out []OperationOutcome, final func(i int) bool) {
-	ids := make([]protocol.OperationID, 0, len(out))
-	for i, o := range out {
-		if o.Err == nil && final(i) {
-			ids = append(ids, o.ID)
-		}
-	}
-	if len(ids) > 0 {
-		s.hints.send(ChannelResults, ids...)
-	}
-}
-
-// singleWait lets a call with one item wait for its row (milliseconds); a
-// batch never waits.
-func singleWait(items int) int {
-	if items == 1 {
-		return 1000
-	}
-	return 0
-}
-
-func operationOutcome(verb string, id protocol.OperationID, r outcomeRow) OperationOutcome {
-	o := OperationOutcome{ID: id, Revision: protocol.Revision(r.Revision)}
-	var cause error
-	switch r.Outcome {
-	case "ok":
-		return o
-	case "busy":
-		cause = protocol.ErrBusy
-	case "missing":
-		cause = protocol.ErrNotFound
-	case "not_allowed":
-		cause = protocol.ErrNotAllowed
-	default:
-		cause = protocol.ErrClaimLost
-	}
-	o.Err = fmt.Errorf("%s operation %s: %w", verb, id, cause)
-	return o
-}
-
-// -- name: RecordEvidence
-const recordEvidenceSQL = `SELECT leasehold.record_evidence($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
-
-// RecordEvidence keeps what was learnt although it can change nothing now: it
-// works with the gate closed and for ids that the database does not know.
-func (s *Store) RecordEvidence(ctx context.Context, results []OperationResult) error {
-	c := resultColumnsOf(results)
-	return s.exec(ctx, retried("record evidence", recordEvidenceSQL,
-		c.ids, c.owners, c.revisions, c.calls, c.digests, c.statuses, c.remotes, c.results, c.bases, c.evidence,
-	))
-}
-
-type resultColumns struct {
-	ids, owners, digests, statuses []string
-	revisions                      []int64
-	calls                          []pgtype.UUID
-	remotes, bases, attentions     []*string
-	results, evidence              []*string
-	next                           []int64
-}
-
-func resultColumnsOf(results []OperationResult) resultColumns {
-	n := len(results)
-	c := resultColumns{
-		ids: make([]string, n), owners: make([]string, n), digests: make([]string, n), statuses: make([]string, n),
-		revisions: make([]int64, n), next: make([]int64, n), calls: make([]pgtype.UUID, n),
-		remotes: make([]*string, n), bases: make([]*string, n), attentions: make([]*string, n),
-		results: make([]*string, n), evidence: make([]*string, n),
-	}
-	for i, r := range results {
-		c.ids[i], c.owners[i], c.revisions[i] = string(r.Claim.OperationID), r.Claim.Owner.String(), int64(r.Claim.Revision)
-		c.calls[i], c.digests[i], c.statuses[i] = uuidElement(r.Call), r.Digest, string(r.Status)
-		c.remotes[i], c.bases[i], c.attentions[i] = nullText(r.RemoteID), nullText(r.Basis), nullText(r.Attention)
-		c.results[i], c.evidence[i], c.next[i] = jsonText(r.Result), jsonText(r.Evidence), r.NextAttempt.Milliseconds()
-	}
-	return c
-}
-
-// -- name: PauseTool
-const pauseToolSQL = `SELECT leasehold.pause_tool($1, $2, $3)`
-
-// PauseTool stops claims of a tool for every dispatcher for d (at most 1 h).
-func (s *Store) PauseTool(ctx context.Context, tool string, d time.Duration, reason string) error {
-	ms := min(max(d, time.Millisecond), time.Hour).Milliseconds()
-	return s.exec(ctx, retried("pause tool "+tool, pauseToolSQL, tool, ms, reason))
 }

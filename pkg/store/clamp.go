@@ -10,18 +10,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// ClampedLease is one that was dated in the future.
+// ClampedLease is a lease whose expiry lay too far in the future.
 type ClampedLease struct {
 	Lease protocol.Lease
-	// By is how much longer than meant it would have lasted.
+	// By is how much longer than intended the lease would have lasted.
 	By time.Duration
 }
 
 // -- name: ClampLeases
 const clampLeasesSQL = `SELECT run_id, owner, epoch, clamped_ms FROM leasehold.clamp_leases($1)`
 
-// ClampLeases shortens leases that the database's clock, since set back, would have
-// last longer than they were given for; limit at most. It is audited.
+// ClampLeases shortens up to limit leases that would outlast their TTL because the database clock
+// was set back. It writes to the audit log.
 func (s *Store) ClampLeases(ctx context.Context, limit int) ([]ClampedLease, error) {
 	return query(ctx, s, retried("clamp leases", clampLeasesSQL, limit), func(row pgx.CollectableRow) (ClampedLease, error) {
 		var (

@@ -59,7 +59,7 @@ func (s *Store) flushWrites(ctx context.Context, pending []*pendingWrite, _ bool
 	// Runs that were created together have their rows on the same pages.
 	slices.SortFunc(pending, func(a, b *pendingWrite) int { return bytes.Compare(a.Lease.RunID[:], b.Lease.RunID[:]) })
 	var unconfirmed bool
-	rows, err := s.callWrites(ctx, mapSlice(pending, func(p *pendingWrite) *Write { return &p.Write }), 0, &unconfirmed)
+	rows, err := s.commitAndNotify(ctx, mapSlice(pending, func(p *pendingWrite) *Write { return &p.Write }), 0, &unconfirmed)
 	for _, p := range pending {
 		// One write can make the database refuse the whole call, for example with a number that
 		// jsonb cannot hold. It must not fail the others.
@@ -76,7 +76,7 @@ func (s *Store) retryWriteAlone(ctx context.Context, p *pendingWrite) {
 	if !p.retryAlone {
 		return
 	}
-	rows, err := s.callWrites(ctx, []*Write{&p.Write}, lockTimeout(p.TTL), &p.unconfirmed)
+	rows, err := s.commitAndNotify(ctx, []*Write{&p.Write}, lockTimeout(p.TTL), &p.unconfirmed)
 	if p.err = err; err == nil {
 		p.row = rows[0]
 	}

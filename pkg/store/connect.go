@@ -57,7 +57,7 @@ func (s *Store) parsePool(
 	}
 	pc.ConnConfig.RuntimeParams["application_name"] = name
 	pc.ConnConfig.Tracer = cfg.Tracer
-	s.guard(pc, afterConnect)
+	s.installGuards(pc, afterConnect)
 	pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {
 		// The wait for the standby was cancelled, so the commit is visible here but may not be
 		// replicated. This connection's acknowledgements no longer prove durability.

@@ -11,46 +11,45 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Durability is what a commit must have survived before a claim may be acted on.
+// Durability is how far a claim's commit must have been persisted before its operation is sent.
 type Durability string
 
-// The durabilities.
+// The durability levels.
 const (
-	// DurabilityAsynchronous: this server's disk. A failover may lose what was
-	// acknowledged.
+	// DurabilityAsynchronous requires only this server's disk. A failover may lose acknowledged
+	// commits.
 	DurabilityAsynchronous Durability = "asynchronous"
-	// DurabilitySynchronous: a synchronous standby, too. While none confirms
-	// commits, nothing is claimed.
+	// DurabilitySynchronous also requires a synchronous standby. Nothing is claimed while no
+	// standby confirms commits.
 	DurabilitySynchronous Durability = "synchronous"
 )
 
-// Contract is what the database says about itself: which server it is, whether it
-// may be written, and how far it has come.
+// Contract is the database's report of its identity, its gate and its WAL position.
 type Contract struct {
-	State  string `json:"gate"` // open, no_dispatch or closed, by an operator
+	State  string `json:"gate"` // open, no_dispatch or closed, as set by an operator
 	Reason string `json:"gate_reason,omitempty"`
-	// Drained: it was closed by [Store.CloseGate], and nothing that was let in before
-	// is left. Who has this in its log has everything before it.
+	// Drained reports that [Store.CloseGate] closed the gate and that all earlier transactions have
+	// ended. A standby that has replayed this flag has all earlier writes.
 	Drained bool `json:"drained,omitempty"`
-	// Difference says how this server is not the one that the gate knows; "": it
-	// is that one. Nothing is written while there is a difference.
+	// Difference says how this server differs from the one recorded in the gate. It is empty if
+	// they match. Nothing is written while they differ.
 	Difference  string               `json:"difference,omitempty"`
 	Incarnation protocol.Incarnation `json:"incarnation"`
 	Durability  Durability           `json:"durability"`
-	// StandbyTrouble says why a commit may be lost with this server; "": a standby
-	// has what is acknowledged. It matters if Durability is synchronous.
+	// StandbyTrouble says why a commit may be lost with this server. It is empty if a standby has
+	// all acknowledged commits. It matters only if Durability is synchronous.
 	StandbyTrouble string `json:"standby_trouble,omitempty"`
-	// Stuck: commits wait for a standby (synchronous_standby_names), and none is
-	// there. Whatever Durability asks for, no write returns.
+	// Stuck reports that commits wait for a standby (synchronous_standby_names) and none is
+	// connected. No write returns then, whatever Durability is.
 	Stuck bool `json:"stuck,omitempty"`
 
-	Known ServerIdentity `json:"known"` // by the gate
+	Known ServerIdentity `json:"known"` // recorded in the gate
 	Live  ServerIdentity `json:"live"`  // this server; Timeline is "" on a standby
 
-	Standby  bool `json:"standby"`   // it replays another server's log
+	Standby  bool `json:"standby"`   // the server replays another server's WAL
 	ReadOnly bool `json:"read_only"` // for this session
-	// LSN is how far the log is on disk; Replayed how far it was replayed when the
-	// server left recovery. Both "" where they mean nothing.
+	// LSN is the flushed WAL position. Replayed is the position at which the server left recovery.
+	// Each is empty where it does not apply.
 	LSN      string `json:"lsn,omitempty"`
 	Replayed string `json:"replayed,omitempty"`
 
@@ -59,23 +58,23 @@ type Contract struct {
 	At      time.Time     `json:"at"`
 }
 
-// ServerIdentity tells one life of a server from another.
+// ServerIdentity distinguishes servers, and the restarts and promotions of one server.
 type ServerIdentity struct {
 	System   string    `json:"system_identifier"`
 	Timeline string    `json:"timeline,omitempty"`
 	Start    time.Time `json:"postmaster_start"`
 }
 
-// Beat is one commit of the contract's row. One that was acknowledged is a
-// high-water of everything that was acknowledged before it.
+// Beat is a heartbeat: one commit of the contract's row. An acknowledged heartbeat is a high-water
+// mark for all commits acknowledged before it.
 type Beat struct {
 	Incarnation protocol.Incarnation `json:"incarnation"`
 	System      string               `json:"system_identifier"`
 	Timeline    string               `json:"timeline"`
 	Number      int64                `json:"beat"`
-	Nonce       uuid.UUID            `json:"nonce"` // of this beat, random
+	Nonce       uuid.UUID            `json:"nonce"` // random for each heartbeat
 	LSN         string               `json:"lsn"`
-	TopEpoch    protocol.Epoch       `json:"top_epoch"` // of any live lease, as of a moment ago
+	TopEpoch    protocol.Epoch       `json:"top_epoch"` // the highest epoch of any live lease, measured recently
 	At          time.Time            `json:"at"`        // by the database's clock
 
 	// Lagging is set by a witness that skips heartbeats: later ones may have been acknowledged.
@@ -88,8 +87,8 @@ const contractStateSQL = `SELECT state, reason, drained, difference, incarnation
     standing_by, read_only, lsn, replayed, beat, nonce, beat_lsn, beat_age_ms, top_epoch, at
   FROM leasehold.contract_state()`
 
-// Contract reads what the database says about itself. It works with the gate
-// closed, on a standby, and for every role.
+// Contract reads the database's state. It works for every role, on a standby, and while the gate is
+// closed.
 func (s *Store) Contract(ctx context.Context) (Contract, error) {
 	rows, err := query(ctx, s, retried("read the database contract", contractStateSQL), scanContract)
 	if err != nil {
@@ -98,7 +97,7 @@ func (s *Store) Contract(ctx context.Context) (Contract, error) {
 	if len(rows) == 0 {
 		return Contract{}, fmt.Errorf("read the database contract: %w: the gate has no row", protocol.ErrNotFound)
 	}
-	s.life.saw(rows[0].Incarnation)
+	s.incarnations.observe(rows[0].Incarnation)
 	return rows[0], nil
 }
 
@@ -124,12 +123,12 @@ func scanContract(row pgx.CollectableRow) (Contract, error) {
 const beatContractSQL = `SELECT incarnation, system_identifier, timeline, beat, nonce, lsn, at, top_epoch
   FROM leasehold.beat_contract($1, $2, $3, $4)`
 
-// Beat commits one beat and returns it once it is acknowledged, under synchronous
-// replication by the standby too. proven is the date of the caller's newest
-// acknowledged beat; zero if it has none. measure has the highest epoch looked up,
-// which reads all live leases. The call is not repeated: a beat whose answer was
-// lost proves nothing. The error wraps ErrGateClosed on a server that the gate does
-// not know.
+// Beat commits a heartbeat and returns it once it is acknowledged, which under synchronous
+// replication includes the standby. proven is the time of the caller's newest acknowledged
+// heartbeat, or zero. If measure is true, the call reads all live leases to update TopEpoch.
+//
+// The call is not retried, because a heartbeat whose reply was lost proves nothing. The error wraps
+// ErrGateClosed if the server differs from the one recorded in the gate.
 func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measure bool) (Beat, error) {
 	var since *time.Time
 	if !proven.IsZero() {
@@ -148,30 +147,30 @@ func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measur
 	if len(rows) == 0 {
 		return Beat{}, fmt.Errorf("heartbeat: %w: the contract has no row", protocol.ErrNotFound)
 	}
-	s.life.saw(rows[0].Incarnation)
+	s.incarnations.observe(rows[0].Incarnation)
 	return rows[0], nil
 }
 
-// Reopening is what came of an attempt to go on after a restart.
+// Reopening is the outcome of [Store.ReopenAfterRestart].
 type Reopening string
 
-// The answers.
+// The outcomes of ReopenAfterRestart.
 const (
 	Reopened         Reopening = "ok"
-	ReopenNeedless   Reopening = "same"         // it is the server that the gate knows
-	ReopenStandby    Reopening = "standby"      // it replays another server's log
-	ReopenPromoted   Reopening = "promoted"     // it is on another timeline
-	ReopenOther      Reopening = "other_system" // it has another system identifier
-	ReopenSuperseded Reopening = "superseded"   // the ledger has lived on elsewhere
-	ReopenBehind     Reopening = "behind"       // it lacks what was acknowledged
+	ReopenNeedless   Reopening = "same"         // the server matches the gate
+	ReopenStandby    Reopening = "standby"      // the server replays another server's WAL
+	ReopenPromoted   Reopening = "promoted"     // the server is on another timeline
+	ReopenOther      Reopening = "other_system" // the server has another system identifier
+	ReopenSuperseded Reopening = "superseded"   // a later incarnation exists on another server
+	ReopenBehind     Reopening = "behind"       // the server lacks acknowledged commits
 )
 
 // -- name: ReopenAfterRestart
 const reopenSQL = `SELECT leasehold.reopen_after_restart($1, $2, $3, $4)`
 
-// ReopenAfterRestart lets a server that was only restarted go on. water is the
-// newest acknowledged beat that anybody remembers; zero if nobody does. Every
-// answer but Reopened and ReopenNeedless leaves the gate as it is.
+// ReopenAfterRestart resumes writes on a server that was merely restarted. water is the newest
+// acknowledged heartbeat on record, or zero. Any outcome other than Reopened and ReopenNeedless
+// leaves the gate unchanged.
 func (s *Store) ReopenAfterRestart(ctx context.Context, water Beat) (Reopening, error) {
 	args := []any{nil, nil, nil, nil}
 	if water.Number > 0 {
@@ -183,10 +182,10 @@ func (s *Store) ReopenAfterRestart(ctx context.Context, water Beat) (Reopening, 
 // -- name: SupersedeGate
 const supersedeSQL = `SELECT leasehold.supersede_gate($1)`
 
-// SupersedeGate closes the gate of a database of an earlier life than seen. True:
-// it was not closed before.
+// SupersedeGate closes the gate of a database whose incarnation is below seen. It reports whether
+// this call closed it.
 func (s *Store) SupersedeGate(ctx context.Context, seen protocol.Incarnation) (bool, error) {
-	// A connection of its own: the pools refuse that database.
+	// The pools refuse such a database, so use a separate connection.
 	conn, err := s.connectUnchecked(ctx)
 	if err != nil {
 		return false, fmt.Errorf("close a superseded gate: %w", err)
@@ -198,7 +197,7 @@ func (s *Store) SupersedeGate(ctx context.Context, seen protocol.Incarnation) (b
 	}()
 	var closed bool
 	if err := conn.QueryRow(ctx, supersedeSQL, int64(seen)).Scan(&closed); err != nil {
-		return false, fmt.Errorf("close a superseded gate: %w", name(err))
+		return false, fmt.Errorf("close a superseded gate: %w", protocolError(err))
 	}
 	return closed, nil
 }

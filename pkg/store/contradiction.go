@@ -12,10 +12,10 @@ import (
 // -- name: AcknowledgeContradiction
 const acknowledgeContradictionSQL = `SELECT outcome, contradictions FROM leasehold.acknowledge_contradiction($1, $2, $3)`
 
-// AcknowledgeContradiction notes in the audit log that a person has looked at the
-// answers which contradict an operation's final state, and returns how many. The
-// state stays what it is. The error wraps ErrNotFound, ErrNotAllowed (nothing
-// contradicts it, or somebody has looked at it before) or ErrInvalid.
+// AcknowledgeContradiction records in the audit log that an operator has reviewed the responses
+// that contradict an operation's final state. It returns their number, and does not change the
+// state. The error wraps ErrNotFound, ErrNotAllowed (there is no unacknowledged contradiction) or
+// ErrInvalid.
 func (s *Store) AcknowledgeContradiction(ctx context.Context, id protocol.OperationID, by Actor) (int, error) {
 	type row struct {
 		Outcome        string

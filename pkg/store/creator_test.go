@@ -70,7 +70,7 @@ func TestConcurrentCreationsShareBoundedCalls(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
-			b.operator.SetGroupPatience(time.Hour)
+			b.operator.SetCreationOverlap(time.Hour)
 			release := b.blockCreations()
 			waits := make([]func() store.CreatedTask, c.tasks)
 			for i := range waits {
@@ -99,7 +99,7 @@ func TestConcurrentCreationsShareBoundedCalls(t *testing.T) {
 func TestGroupedCreationsKeepTheirOwnOutcomes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.operator.SetGroupPatience(time.Hour)
+	b.operator.SetCreationOverlap(time.Hour)
 	release := b.blockCreations()
 	ctx, cancel := context.WithCancel(b.ctx)
 	first := b.joinGroup(b.ctx, store.NewTask{TaskID: "a", Workflow: "wf"})
@@ -122,11 +122,11 @@ func TestGroupedCreationsKeepTheirOwnOutcomes(t *testing.T) {
 	}
 }
 
-func TestARefusedTaskDoesNotFailItsGroup(t *testing.T) {
+func TestRefusedTaskDoesNotFailItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.asSuperuser(`ALTER TABLE leasehold.agent_tasks ADD CHECK (task_id <> 'bad')`)
-	b.operator.SetGroupPatience(time.Hour)
+	b.operator.SetCreationOverlap(time.Hour)
 	release := b.blockCreations()
 	bad := b.joinGroup(b.ctx, store.NewTask{TaskID: "bad", Workflow: "wf"})
 	good := b.joinGroup(b.ctx, store.NewTask{TaskID: "good", Workflow: "wf"})
@@ -137,10 +137,10 @@ func TestARefusedTaskDoesNotFailItsGroup(t *testing.T) {
 	}
 }
 
-func TestAHeldTaskIDDoesNotBlockItsGroup(t *testing.T) {
+func TestLockedTaskIDDoesNotBlockItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.operator.SetGroupPatience(time.Hour)
+	b.operator.SetCreationOverlap(time.Hour)
 	release, commit := b.blockCreations(), b.holdTaskID("held")
 	held := b.joinGroup(b.ctx, store.NewTask{TaskID: "held", Workflow: "wf"})
 	free := b.joinGroup(b.ctx, store.NewTask{TaskID: "free", Workflow: "wf"})
@@ -152,7 +152,7 @@ func TestAHeldTaskIDDoesNotBlockItsGroup(t *testing.T) {
 	}
 }
 
-func TestASlowCreationDoesNotBlockLaterOnes(t *testing.T) {
+func TestSlowCreationDoesNotBlockLaterOnes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	release := b.blockCreations()

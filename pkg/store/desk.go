@@ -12,32 +12,31 @@ import (
 // -- name: AuthorizeResend
 const authorizeResendSQL = `SELECT outcome, status, revision, why FROM leasehold.authorize_resend($1, $2, $3, $4, $5)`
 
-// AuthorizeResend is a person's word that a doubt may be sent once more, under
-// its own id. acceptDuplicate accepts a second effect, which a tool that does not
-// recognise the repetition may make of it. A reconciler sends it once no other
-// sender can be alive. The error wraps ErrNotFound, ErrTerminal, ErrConflict (it
-// has changed since revision), ErrNotAllowed (the message says why),
-// ErrSecondPerson (it is a proposal until another person does the same) or
-// ErrInvalid.
+// AuthorizeResend records an operator's permission to send an unknown operation once more, under
+// the same id. acceptDuplicate accepts a second effect from a tool that does not deduplicate. A
+// reconciler sends the operation once no earlier sender can be alive.
+//
+// The error wraps ErrNotFound, ErrTerminal, ErrConflict (the revision has changed), ErrNotAllowed
+// (the message says why), ErrSecondPerson (a second operator must confirm) or ErrInvalid.
 func (s *Store) AuthorizeResend(
 	ctx context.Context, id protocol.OperationID, revision protocol.Revision, acceptDuplicate bool, by Actor,
 ) error {
-	return s.act(ctx, fmt.Sprintf("authorize resend of operation %s", id), authorizeResendSQL,
+	return s.operatorAction(ctx, fmt.Sprintf("authorize resend of operation %s", id), authorizeResendSQL,
 		string(id), int64(revision), acceptDuplicate, by.Name, by.Reason)
 }
 
 // -- name: SettleOperation
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation($1, $2, $3, $4, $5, $6)`
 
-// SettleOperation notes that what a doubt may have done was made good, by another
-// operation that has succeeded or, outside of the ledger, by what External names.
-// It stays in doubt. Errors are those of [Store.AuthorizeResend].
+// SettleOperation records that the possible effect of an unknown operation has been compensated, by
+// a succeeded operation or by an external action. The operation stays unknown. The errors are those
+// of [Store.AuthorizeResend].
 func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
-	return s.act(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,
+	return s.operatorAction(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,
 		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.Actor.Name, q.Actor.Reason)
 }
 
-func (s *Store) act(ctx context.Context, verb, sql string, args ...any) error {
+func (s *Store) operatorAction(ctx context.Context, verb, sql string, args ...any) error {
 	type row struct {
 		Outcome  string
 		Status   *string
@@ -66,16 +65,16 @@ func (s *Store) act(ctx context.Context, verb, sql string, args ...any) error {
 	}
 }
 
-// MaxQueried is how many doubts one call of [Store.QueryDoubts] has asked about.
+// MaxQueried is the most operations that one call of [Store.QueryDoubts] schedules.
 const MaxQueried = 1000
 
 // -- name: QueryDoubts
 const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, "left"
   FROM leasehold.query_doubts($1, $2, $3, $4, $5)`
 
-// QueryDoubts has a reconciler ask the tools about doubts now: those of ids, or,
-// if there are none, those of a tool ("" for all). It brings their next attempt
-// forward and changes nothing else.
+// QueryDoubts makes unknown operations due now, so that a reconciler queries their tools. It
+// changes nothing else. It selects ids, or if ids is empty, the operations of tool ("" for all
+// tools).
 func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by Actor) (Queried, error) {
 	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
 	return queryRow(ctx, s, retried("query unknown operations", queryDoubtsSQL, texts, tool, MaxQueried, by.Name, by.Reason),
@@ -87,8 +86,8 @@ const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(l
     resend_after_ms, retention_left_ms, settled, in_hand_ms, paused_ms, authorized, needs_approval, contradictions
   FROM leasehold.read_desk($1)`
 
-// ReadDesk reads what a person's choices about an operation depend on. The error
-// wraps ErrNotFound.
+// ReadDesk reads the facts that determine which actions an operator may take on an operation. The
+// error wraps ErrNotFound.
 func (s *Store) ReadDesk(ctx context.Context, id protocol.OperationID) (Desk, error) {
 	list, err := query(ctx, s, retried("read operation state", readDeskSQL, string(id)), func(row pgx.CollectableRow) (Desk, error) {
 		var (

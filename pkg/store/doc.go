@@ -1,17 +1,26 @@
-// Package store is every conversation of Leasehold with PostgreSQL; pgx types
-// stop here.
+// Package store is Leasehold's PostgreSQL client. The roles and the control plane read and write
+// all their state through it.
 //
-// It promises: an exported method is one short transaction, made of one
-// function call in autocommit, and returns before any tool, network or queue is
-// waited for. Every write says what it changed; "nothing changed" is a named
-// error of package protocol, never nil. A write whose reply was lost is asked
-// again with the same call id and recognised; only if that fails too does the
-// caller see ErrOutcomeUnknown.
+// Every state transition is a call of a function in migrations/functions, in autocommit. Those
+// functions check leases and claims under row locks, by the database clock; this package does not.
+// No transaction waits for a tool or for workflow code. A method may make several calls, as
+// [Store.RequeueExpired] does. Concurrent calls of [Store.Commit] or [Store.CreateTasks] may share
+// a transaction, and each keeps its own outcome. Only [Store.Doctor] opens an explicit transaction,
+// and [SubmitTask] and [SignalTask] can run inside the application's.
 //
-// It does not promise that a nil error survives a failover which loses
-// acknowledged commits, and it does not judge leases itself: the functions in
-// migrations/functions do, under their row locks, with the database's clock.
+// A refusal is an error that wraps a sentinel of package protocol. If a reply is lost, reads and
+// idempotent writes are retried, and the database recognises a repeated write by its call id or
+// owner. Other writes, which include most operator actions, are not retried. An error that wraps
+// protocol.ErrOutcomeUnknown means that the write may have been committed. Renewals are never
+// retried, and any failure leaves them unconfirmed.
 //
-// Which methods work depends on the database role of the DSN; see
-// docs/design/protocol.md.
+// A nil error does not guarantee that a write survives a failover under asynchronous replication.
+// Notifications may be lost, so a caller of [Store.Listen] must also poll.
+//
+// The database role of the DSN decides which methods work; see docs/design/protocol.md.
+//
+// # Files
+//
+// A file's name starts with its subject. call.go has the retry rules and the classification of
+// errors. Protected writes start in run_commit.go, and tool calls in operation_claim.go.
 package store

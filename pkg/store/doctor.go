@@ -11,42 +11,42 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
-// DoctorGroup is what a check looks at.
+// DoctorGroup is the subject of a check.
 type DoctorGroup string
 
 // The groups of checks.
 const (
-	DoctorLedger     DoctorGroup = doctor.Ledger     // the rows
-	DoctorPrivileges DoctorGroup = doctor.Privileges // who could change them past the functions
+	DoctorLedger     DoctorGroup = doctor.Ledger     // the stored rows
+	DoctorPrivileges DoctorGroup = doctor.Privileges // roles that could change rows without the SQL functions
 )
 
-// Severity says what a finding asks for.
+// Severity ranks a finding.
 type Severity string
 
 // The severities.
 const (
-	SeverityError   Severity = doctor.Error   // a promise is broken
-	SeverityWarning Severity = doctor.Warning // something is late, or only a person can tell
-	SeverityInfo    Severity = doctor.Info    // nothing is wrong; somebody is waited for
+	SeverityError   Severity = doctor.Error   // a guarantee is violated
+	SeverityWarning Severity = doctor.Warning // something is overdue, or needs an operator's judgement
+	SeverityInfo    Severity = doctor.Info    // nothing is wrong; work waits for an operator
 )
 
-// DoctorCheck is one invariant as a read-only query: every row that it returns
-// breaks it. docs/reference/doctor.md lists them all.
+// DoctorCheck is an invariant, written as a read-only query that returns its violations.
+// docs/reference/doctor.md lists all checks.
 type DoctorCheck struct {
 	Code     string      `json:"check"`
 	Group    DoctorGroup `json:"group"`
 	Severity Severity    `json:"severity"`
-	Title    string      `json:"title"`   // what a row is
-	Meaning  string      `json:"meaning"` // what it means that there is one
+	Title    string      `json:"title"`   // what each returned row is
+	Meaning  string      `json:"meaning"` // what a finding implies
 	Action   string      `json:"action"`  // what to do about it
-	// Scans names the tables that are read in full; "" if the check reads live
-	// rows by their indexes, or the catalogue, however long the history is.
+	// Scans names the tables that the check reads in full. It is empty if the check reads only the
+	// catalogue or indexed live rows, so that its cost does not grow with the history.
 	Scans string `json:"scans,omitempty"`
-	// ByClock: judged by dates alone, so that a database clock that was set back
-	// gives the same finding.
+	// ByClock reports that the check compares only timestamps. Setting the database clock back can
+	// cause the same finding.
 	ByClock bool `json:"by_clock"`
-	// OnRequest: made only if its group is asked for. Its rows are a list and no
-	// faults: there is always somebody on it.
+	// OnRequest reports that the check runs only if its group is selected. Its rows are an
+	// inventory that is never empty, and not violations.
 	OnRequest bool `json:"on_request"`
 }
 
@@ -67,11 +67,11 @@ type FindingRow struct {
 // DoctorOptions narrows an examination; zero fields have the stated defaults.
 type DoctorOptions struct {
 	Groups []DoctorGroup // empty: all
-	// Quick leaves out every check that scans.
+	// Quick skips the checks that scan whole tables.
 	Quick bool
 	// Samples bounds the rows of one finding; 0 means 20.
 	Samples int
-	// Grace is how late a sweep may be before that is a finding; 0 means 1 min.
+	// Grace is how overdue a sweep may be without a finding; 0 means 1 min.
 	Grace time.Duration
 	// DoubtAge is how long an operation may be unknown; 0 means 15 min.
 	DoubtAge time.Duration
@@ -79,7 +79,7 @@ type DoctorOptions struct {
 	StatementTimeout time.Duration
 }
 
-// DoctorChecks lists every check, in the order in which they are made.
+// DoctorChecks lists all checks in execution order.
 func DoctorChecks() []DoctorCheck { return convertAll(doctor.Checks(), publicCheck) }
 
 // Checks returns the checks that o selects.
@@ -92,17 +92,15 @@ func (o DoctorOptions) selected() []doctor.Check {
 	})
 }
 
-// Doctor examines the database: the invariants of the protocol as read-only
-// queries, under a role that reads all tables (auditor or operator). It changes
-// nothing, locks nothing, works with the gate closed and on a hot standby, and
-// returns the checks that found something.
+// Doctor checks the protocol's invariants and returns the checks that found violations. It needs a
+// role that reads all tables (auditor or operator). It changes and locks nothing, and works on a
+// hot standby and while the gate is closed.
 //
-// All of them see one snapshot: one REPEATABLE READ READ ONLY transaction. It is
-// the one method here that is not short; each check has its own time limit, and
-// while it lasts, vacuum keeps the rows that died since it began.
+// All checks share the snapshot of one REPEATABLE READ READ ONLY transaction, and each has its own
+// time limit. The transaction can be long, and vacuum cannot remove rows that die while it lasts.
 //
-// An error that names a check says that this one was not finished (time limit,
-// a locked table); the findings beside it are those of all others.
+// If a check times out or meets a locked table, the error names it, and the findings of the other
+// checks are still returned.
 func (s *Store) Doctor(ctx context.Context, o DoctorOptions) ([]Finding, error) {
 	if o.Samples < 0 || o.Grace < 0 || o.DoubtAge < 0 || o.StatementTimeout < 0 {
 		return nil, fmt.Errorf("examine database: %w: samples and durations must not be negative", protocol.ErrInvalid)
@@ -111,7 +109,7 @@ func (s *Store) Doctor(ctx context.Context, o DoctorOptions) ([]Finding, error) 
 	if err != nil {
 		return nil, fmt.Errorf("examine database: %w", err)
 	}
-	// A connection that is left inside the transaction is closed by its pool.
+	// The pool closes a connection that is released inside a transaction.
 	defer conn.Release()
 	found, err := doctor.Run(conn.Conn().PgConn().StartPipeline(ctx), o.selected(),
 		doctor.Options{Samples: o.Samples, Grace: o.Grace, DoubtAge: o.DoubtAge, StatementTimeout: o.StatementTimeout})

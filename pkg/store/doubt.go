@@ -14,7 +14,7 @@ import (
 // -- name: ExpireClaims
 const expireClaimsSQL = `SELECT operation_id, revision, run_id, tool_name FROM leasehold.expire_claims($1)`
 
-// ExpiredClaim is an operation whose claim ran out: it is unknown now.
+// ExpiredClaim is an operation that became unknown because its claim expired.
 type ExpiredClaim struct {
 	ID       protocol.OperationID
 	Revision protocol.Revision
@@ -22,7 +22,7 @@ type ExpiredClaim struct {
 	Tool     string
 }
 
-// ExpireClaims turns at most limit (100) expired claims into doubts.
+// ExpireClaims marks up to limit operations (at most 100) with expired claims as unknown.
 func (s *Store) ExpireClaims(ctx context.Context, limit int) ([]ExpiredClaim, error) {
 	return query(ctx, s, retried("expire claims", expireClaimsSQL, limit), func(row pgx.CollectableRow) (ExpiredClaim, error) {
 		var e ExpiredClaim
@@ -51,9 +51,9 @@ const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_sta
     coalesce(late_called_back, false)
   FROM leasehold.read_doubts($1, $2)`
 
-// TakeDoubts takes up due unknown operations of the given tools, at most
-// slots[tool] of each, for ttl. owner is fresh for each call. A doubt that is
-// neither resolved nor put back within ttl is free again.
+// TakeDoubts claims due unknown operations for ttl, at most slots[tool] of each tool. owner must be
+// fresh for each call. An operation that is neither resolved nor rescheduled within ttl can be
+// claimed again.
 func (s *Store) TakeDoubts(
 	ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration,
 ) ([]Doubt, error) {
@@ -69,16 +69,16 @@ func (s *Store) TakeDoubts(
 	if len(tools) == 0 {
 		return nil, nil
 	}
-	// Not repeated after a lost reply: what was taken is free again after ttl.
+	// After a lost reply, the claims simply expire after ttl.
 	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds()),
-		func(row pgx.CollectableRow) (Doubt, error) { return scanDoubt(row, owner) })
+		func(row pgx.CollectableRow) (Doubt, error) { return scanUnknown(row, owner) })
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
-	return s.readDoubts(ctx, owner, list)
+	return s.readUnknownBodies(ctx, owner, list)
 }
 
-func scanDoubt(row pgx.CollectableRow, owner protocol.Owner) (Doubt, error) {
+func scanUnknown(row pgx.CollectableRow, owner protocol.Owner) (Doubt, error) {
 	var (
 		d                                          Doubt
 		first                                      *time.Time
@@ -102,7 +102,7 @@ func scanDoubt(row pgx.CollectableRow, owner protocol.Owner) (Doubt, error) {
 	return d, err
 }
 
-func (s *Store) readDoubts(ctx context.Context, owner protocol.Owner, list []Doubt) ([]Doubt, error) {
+func (s *Store) readUnknownBodies(ctx context.Context, owner protocol.Owner, list []Doubt) ([]Doubt, error) {
 	type body struct {
 		ID                       string
 		Body, Capabilities       []byte
@@ -123,7 +123,7 @@ func (s *Store) readDoubts(ctx context.Context, owner protocol.Owner, list []Dou
 	for _, d := range list {
 		b, ok := byID[string(d.Claim.OperationID)]
 		if !ok {
-			continue // taken away meanwhile, by late evidence or a person
+			continue // late evidence or an operator has ended the claim
 		}
 		d.Body, d.Capabilities, d.Late = b.Body, b.Capabilities, nil
 		if b.LateStatus != nil {
@@ -138,10 +138,11 @@ func (s *Store) readDoubts(ctx context.Context, owner protocol.Owner, list []Dou
 const resolveOperationsSQL = `SELECT item, outcome, revision
   FROM leasehold.resolve_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)`
 
-// ResolveOperations ends doubts in facts, or puts them back (status unknown)
-// with what was learnt and a delay. Each has its own outcome: ErrNotAllowed
-// means that the database does not accept the conclusion (absence that proves
-// nothing yet); put the doubt back. Workers that wait for one of these hear of it.
+// ResolveOperations gives unknown operations a final status, or reschedules them (status unknown)
+// with new evidence and a delay. It notifies the workers that wait for them.
+//
+// Each resolution has its own outcome. ErrNotAllowed means that the database rejects the
+// conclusion, as when absence is not yet proof. Reschedule that operation.
 func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]OperationOutcome, error) {
 	results := mapSlice(rs, func(r Resolution) OperationResult {
 		return OperationResult{
@@ -162,8 +163,8 @@ func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]Opera
 	for _, r := range rows {
 		out[r.Item-1] = operationOutcome("resolve", rs[r.Item-1].Claim.OperationID, r)
 	}
-	s.hintFinished(out, func(i int) bool { return rs[i].Status.Final() })
-	s.hints.send(ChannelRuns)
+	s.notifyFinished(out, func(i int) bool { return rs[i].Status.Final() })
+	s.notifier.send(ChannelRuns)
 	return out, nil
 }
 
@@ -171,11 +172,10 @@ func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]Opera
 const decideOperationSQL = `SELECT outcome, status, revision
   FROM leasehold.decide_operation($1, $2, $3, $4, $5, $6, $7)`
 
-// DecideOperation writes a person's verdict about an unknown operation, once.
-// The error wraps ErrNotFound, ErrTerminal (already final), ErrConflict (it has
-// changed since Revision), ErrNotAllowed (not unknown, or a sender may still be
-// alive), ErrSecondPerson (it is a proposal until another person decides the same)
-// or ErrInvalid.
+// DecideOperation stores an operator's decision about an unknown operation. The error wraps
+// ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the revision has changed),
+// ErrNotAllowed (the operation is not unknown, or a sender may still be alive), ErrSecondPerson (a
+// second operator must confirm) or ErrInvalid.
 func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revision, error) {
 	type row struct {
 		Outcome  string
@@ -194,8 +194,8 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	revision := protocol.Revision(deref(r.Revision))
 	switch r.Outcome {
 	case "ok":
-		s.hints.send(ChannelResults, d.OperationID)
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelResults, d.OperationID)
+		s.notifier.send(ChannelRuns)
 		return revision, nil
 	case "missing":
 		return 0, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
@@ -210,34 +210,4 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	default:
 		return revision, fmt.Errorf("%s: %w: the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight", verb, protocol.ErrNotAllowed, deref(r.Status))
 	}
-}
-
-// -- name: EndStuckBackends
-const endStuckBackendsSQL = `SELECT leasehold.end_stuck_backends($1)`
-
-// TerminateStuck ends sessions of our roles that have sat inside a transaction
-// for longer than after, waiting for their client, and returns how many.
-func (s *Store) TerminateStuck(ctx context.Context, after time.Duration) (int, error) {
-	return queryRow(ctx, s, retried("end stuck backends", endStuckBackendsSQL, after.Milliseconds()), pgx.RowTo[int])
-}
-
-// -- name: LookForWork
-const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at, leasehold.next_schedule_due()
-  FROM leasehold.look_for_work($1)`
-
-// LookForWork asks in one round trip whether any sweep of a reconciler with these
-// tools has something to do. The answer is a hint: each sweep looks again.
-func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error) {
-	type row struct {
-		Claims, Leases, Doubts bool
-		SilentMS               int64
-		At                     time.Time
-		Schedule               *time.Time
-	}
-	rows, err := query(ctx, s, retried("poll for work", lookForWorkSQL, append([]string{}, tools...)), pgx.RowToStructByPos[row])
-	if err != nil {
-		return WorkDue{}, err
-	}
-	r := rows[0]
-	return WorkDue{Claims: r.Claims, Leases: r.Leases, Doubts: r.Doubts, Silent: millis(r.SilentMS), At: r.At, Schedule: deref(r.Schedule)}, nil
 }

@@ -53,8 +53,8 @@ func (s *Store) commitBatch(ctx context.Context, batch *pgx.Batch) error {
 	if err == nil && conn.Conn().PgConn().CustomData()[taintKey] != nil {
 		err = errNotReplicated
 	}
-	if err != nil && judge(err) != refused {
+	if err != nil && classify(err) != classRefused {
 		return fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, err)
 	}
-	return name(err)
+	return protocolError(err)
 }

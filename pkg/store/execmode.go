@@ -12,15 +12,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// ErrExecMode means that a connection string has pgx keep something in a session
-// (default_query_exec_mode=cache_statement, the default, or describe_exec) and leads
-// to a pooler that lends sessions for one transaction. It is a protocol.ErrInvalid.
+// ErrExecMode means that a connection string leads to a pooler in transaction mode, but makes pgx
+// keep state in the session (default_query_exec_mode is cache_statement, the default, or
+// describe_exec). It wraps protocol.ErrInvalid.
 var ErrExecMode = fmt.Errorf("%w: default_query_exec_mode", protocol.ErrInvalid)
 
-// fitExecMode refuses a new connection on which statements would be looked for where
-// they are not. It comes before any other statement: one that is prepared here stays
-// with a server process that strangers are lent next.
-func fitExecMode(ctx context.Context, conn *pgx.Conn) error {
+// checkExecMode refuses a new connection whose exec mode needs session state that a pooler does not
+// keep. It must run first: a statement prepared earlier would stay on a backend that the pooler
+// then gives to other clients.
+func checkExecMode(ctx context.Context, conn *pgx.Conn) error {
 	config := conn.Config()
 	mode := config.DefaultQueryExecMode
 	if mode != pgx.QueryExecModeCacheStatement && mode != pgx.QueryExecModeDescribeExec {

@@ -13,8 +13,8 @@ import (
 // -- name: SetGate
 const setGateSQL = `SELECT leasehold.set_gate($1, $2, $3)`
 
-// SetGate is the operator's switch: open, no_dispatch or closed. It waits for
-// nobody, and does not open a server that the gate does not know.
+// SetGate sets the gate to open, no_dispatch or closed. It does not wait for running transactions,
+// and does not open a server that differs from the one recorded in the gate.
 func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
 	return s.exec(ctx, retried("set the gate", setGateSQL, state, by.Name, by.Reason))
 }
@@ -22,7 +22,7 @@ func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
 // -- name: SetDurability
 const setDurabilitySQL = `SELECT leasehold.set_durability($1, $2, $3)`
 
-// SetDurability asks for a durability, or takes the promise back.
+// SetDurability sets the required durability level.
 func (s *Store) SetDurability(ctx context.Context, d Durability, by Actor) error {
 	return s.exec(ctx, retried("set the durability", setDurabilitySQL, string(d), by.Name, by.Reason))
 }
@@ -36,9 +36,9 @@ const writersBeforeSQL = `SELECT leasehold.writers_before($1::xid8)`
 // -- name: MarkDrained
 const markDrainedSQL = `SELECT leasehold.mark_drained($1::xid8)`
 
-// CloseGate closes the gate for a switchover. What it returns looks whether
-// transactions that were let in before are left, and how many; at zero, drained
-// tells that the database has noted it, and nothing is written any more but beats.
+// CloseGate closes the gate for a switchover. The returned function counts the transactions that
+// began earlier and are still running. When none is left, it marks the gate as drained. From then
+// on only heartbeats are written.
 func (s *Store) CloseGate(ctx context.Context, by Actor) (look func(context.Context) (left int64, drained bool, err error), err error) {
 	xid, err := queryRow(ctx, s, retried("close the gate", closeGateSQL, by.Name, by.Reason), pgx.RowTo[string])
 	if err != nil {
@@ -54,36 +54,34 @@ func (s *Store) CloseGate(ctx context.Context, by Actor) (look func(context.Cont
 	}, nil
 }
 
-// Acknowledgement begins a new life of the ledger on the server that the store is
-// connected to.
+// Acknowledgement starts a new incarnation of the ledger on the connected server.
 type Acknowledgement struct {
-	// Seen is the incarnation that the gate has; Next the new one, which the witness
-	// has been told already.
+	// Seen is the gate's current incarnation. Next is the new one, which the witness must already
+	// have recorded.
 	Seen, Next protocol.Incarnation
-	// Lost: something that was acknowledged may be missing, so what a tool might do
-	// twice is held for a person.
+	// Lost says that acknowledged commits may be missing. Operations that a tool might execute
+	// twice are then held for an operator.
 	Lost bool
-	// Water is the witness's newest beat; zero if there is none.
+	// Water is the witness's newest heartbeat, or zero.
 	Water Beat
 	By    Actor
 }
 
-// Acknowledged is what an acknowledgement changed.
+// Acknowledged counts what an acknowledgement changed.
 type Acknowledged struct {
 	Incarnation protocol.Incarnation `json:"incarnation"`
-	Doubts      int64                `json:"doubts"` // operations that were being sent
+	Doubts      int64                `json:"doubts"` // dispatching operations that became unknown
 	Raised      int64                `json:"raised"` // leases whose epoch was raised
-	Held        int64                `json:"held"`   // operations held for a person
+	Held        int64                `json:"held"`   // operations held for an operator
 }
 
 // -- name: AcknowledgeFailover
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
   FROM leasehold.acknowledge_failover($1, $2, $3, $4, $5, $6, $7)`
 
-// AcknowledgeFailover opens the gate of a server that took another's place. The
-// caller has made sure that the other one cannot be written any more. The error
-// wraps ErrConflict if somebody was faster or there is nothing to acknowledge, and
-// ErrNotAllowed on a standby.
+// AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first
+// fence the old server. The error wraps ErrConflict if another caller was faster or there is
+// nothing to acknowledge, and ErrNotAllowed on a standby.
 func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Acknowledged, error) {
 	type row struct {
 		Outcome              string
@@ -99,7 +97,7 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 	switch r := rows[0]; r.Outcome {
 	case "ok":
 		out := Acknowledged{protocol.Incarnation(deref(r.Incarnation)), r.Doubts, r.Raised, r.Held}
-		s.life.saw(out.Incarnation)
+		s.incarnations.observe(out.Incarnation)
 		return out, nil
 	case "standby":
 		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: this server is a standby", protocol.ErrNotAllowed)
@@ -114,25 +112,25 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 // -- name: ReleaseFailoverHolds
 const releaseHoldsSQL = `SELECT leasehold.release_failover_holds($1, $2, $3)`
 
-// ReleaseFailoverHolds lets go what an acknowledgement held: of one tool, or with
-// "" of all, and then also what the same tasks go on to plan. It returns how many
-// operations may be claimed now.
+// ReleaseFailoverHolds releases the operations of a tool that an acknowledgement held. If tool is
+// "", it releases all, and also stops holding the operations that the same tasks plan later. It
+// returns the number of operations that became claimable.
 func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
 	rows, err := query(ctx, s, once("release failover holds", releaseHoldsSQL, tool, by.Name, by.Reason).within(bulkTimeout), pgx.RowTo[int64])
 	if err != nil {
 		return 0, err
 	}
-	s.hints.send(ChannelOperations)
+	s.notifier.send(ChannelOperations)
 	return rows[0], nil
 }
 
-// FailoverView counts what an operator looks at around a failover.
+// FailoverView counts the work that a failover affects.
 type FailoverView struct {
-	Held    int64 `json:"held"`    // operations that wait for a person since a failover
-	Tasks   int64 `json:"tasks"`   // whose plans are held
-	Orphans int64 `json:"orphans"` // operations that there is evidence of, and no row
-	Sending int64 `json:"sending"` // operations that are being sent
-	Unknown int64 `json:"unknown"` // operations in doubt
+	Held    int64 `json:"held"`    // operations held since a failover
+	Tasks   int64 `json:"tasks"`   // tasks whose new operations are held
+	Orphans int64 `json:"orphans"` // operations that have evidence but no row
+	Sending int64 `json:"sending"` // dispatching operations
+	Unknown int64 `json:"unknown"` // unknown operations
 }
 
 // -- name: FailoverView
@@ -144,14 +142,13 @@ const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.tool_operations o WHERE o.status = 'dispatching'),
   (SELECT count(*) FROM leasehold.tool_operations o WHERE o.status = 'unknown')`
 
-// FailoverView reads these counts, under a role that reads all tables.
+// FailoverView reads the counts. The role must be able to read all tables.
 func (s *Store) FailoverView(ctx context.Context) (FailoverView, error) {
 	return queryRow(ctx, s, retried("count operations affected by failover", failoverViewSQL).within(bulkTimeout),
 		pgx.RowToStructByPos[FailoverView])
 }
 
-// LedgerEntry is what the ledger has of an operation, for a comparison with a
-// remote.
+// LedgerEntry is the ledger's record of an operation, for comparison with the remote system.
 type LedgerEntry struct {
 	OperationID protocol.OperationID
 	Tool        string
@@ -169,18 +166,19 @@ const heldEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status, true, o.cr
   FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover' AND o.tool_name = $1
   ORDER BY o.created_at, o.operation_id`
 
-// LedgerEntries reads what the ledger has of these operations; those that it does
-// not know are missing. The role must read all tables.
+// LedgerEntries returns the entries of the operations among ids that exist. The role must be able
+// to read all tables.
 func (s *Store) LedgerEntries(ctx context.Context, ids []protocol.OperationID) ([]LedgerEntry, error) {
 	return s.entries(ctx, ledgerEntriesSQL, mapSlice(ids, func(id protocol.OperationID) string { return string(id) }))
 }
 
-// HeldSinceFailover reads the operations of a tool that a failover has held.
+// HeldSinceFailover returns the operations of a tool that are held since a failover.
 func (s *Store) HeldSinceFailover(ctx context.Context, tool string) ([]LedgerEntry, error) {
 	return s.entries(ctx, heldEntriesSQL, tool)
 }
 
-// Each part is one of the partial indexes: what has ended is not read.
+// Each branch matches a partial index, so final operations are not read.
+//
 // -- name: OpenTools
 const openToolsSQL = `
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL UNION
@@ -189,7 +187,7 @@ const openToolsSQL = `
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL UNION
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL`
 
-// OpenTools reads the names of the tools whose operations have not all ended.
+// OpenTools returns the tools that have open operations.
 func (s *Store) OpenTools(ctx context.Context) ([]string, error) {
 	return query(ctx, s, retried("read the ledger's tools", openToolsSQL), pgx.RowTo[string])
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// vouched is an error that says of itself whether a repetition is safe, as
-// pgconn's own do when nothing was sent.
+// vouched is an error that reports whether a retry is safe, as pgconn's errors do when nothing was
+// sent.
 type vouched struct {
 	error
 	safe bool
@@ -20,11 +20,11 @@ type vouched struct {
 func (v vouched) SafeToRetry() bool { return v.safe }
 func (v vouched) Unwrap() error     { return v.error }
 
-// FuzzJudge: an error may be taken for "nothing was written" only if pgconn
-// vouches for it, or if the server itself said so and went on living: an ERROR,
-// not a FATAL, which can come after the commit. Everything else is a doubt, in
+// An error proves that nothing was written only if pgconn says so, or if the server reported an
+// ERROR. A FATAL can arrive after the commit. Every other error is an unknown outcome, however it
+// is wrapped.
 // whatever it is wrapped.
-func FuzzJudge(f *testing.F) {
+func FuzzClassify(f *testing.F) {
 	for _, s := range []struct{ severity, localized, code string }{
 		{"ERROR", "ERROR", "40001"},
 		{"ERROR", "FEHLER", "40P01"},
@@ -50,32 +50,32 @@ func FuzzJudge(f *testing.F) {
 			err = fmt.Errorf("read the reply: %w", pg)
 		case 2:
 			err, vouch = vouched{pg, safe}, safe
-		case 3: // the session ended; what the server said before is beside it
+		case 3: // the connection failed without a server error
 			err, answered = errors.Join(io.ErrUnexpectedEOF, context.DeadlineExceeded), false
 		case 4:
 			err, vouch, answered = vouched{io.EOF, safe}, safe, false
 		case 5:
 			err, vouch, answered = notSent{io.EOF}, true, false
 		}
-		v := judge(err)
+		v := classify(err)
 		switch {
 		case vouch:
-			if v != again {
+			if v != classRetryable {
 				t.Fatalf("%v was never sent, and is judged %d", err, v)
 			}
 		case !answered:
-			if v != doubt {
+			if v != classUnknown {
 				t.Fatalf("%v proves nothing, and is judged %d", err, v)
 			}
-		case v != doubt && !saysERROR(pg):
+		case v != classUnknown && !saysERROR(pg):
 			t.Fatalf("%s %s %s ends the session, and is judged %d", severity, localized, code, v)
-		case v == again && !conflictCode(code):
+		case v == classRetryable && !conflictCode(code):
 			t.Fatalf("%s is repeated", code)
 		}
 	})
 }
 
-// saysERROR is the server's own word; its translation only where it has none.
+// saysERROR checks the unlocalized severity, and the localized one only if that is missing.
 func saysERROR(pg *pgconn.PgError) bool {
 	if pg.SeverityUnlocalized != "" {
 		return pg.SeverityUnlocalized == "ERROR"
@@ -83,5 +83,5 @@ func saysERROR(pg *pgconn.PgError) bool {
 	return pg.Severity == "ERROR"
 }
 
-// conflictCode: the server undoes a transaction before it says so.
+// conflictCode reports whether the server sends code only after rolling back.
 func conflictCode(code string) bool { return code == "40001" || code == "40P01" }

@@ -14,11 +14,12 @@ import (
 // -- name: GrantResend
 const grantResendSQL = `SELECT outcome, revision, why FROM leasehold.grant_resend($1, $2, $3, $4, $5)`
 
-// GrantResend journals the permission to send a doubt once more under its own
-// id, within ttl. The returned claim bears the new revision: results are
-// written with it. The error wraps ErrNotAllowed (the message says why),
-// ErrClaimLost, ErrBusy or ErrOutcomeUnknown; then nothing may be sent. After
-// ErrOutcomeUnknown, repeat the call with the same call id.
+// GrantResend journals the permission to send an unknown operation once more within ttl, under the
+// same id. Results must be written with the returned claim, which has the new revision.
+//
+// After an error, nothing may be sent. The error wraps ErrNotAllowed (the message says why),
+// ErrClaimLost, ErrBusy or ErrOutcomeUnknown. After ErrOutcomeUnknown, repeat the call with the
+// same call id.
 func (s *Store) GrantResend(
 	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration,
 ) (protocol.Claim, error) {
@@ -28,8 +29,8 @@ func (s *Store) GrantResend(
 // -- name: GrantCancel
 const grantCancelSQL = `SELECT outcome, revision, why FROM leasehold.grant_cancel($1, $2, $3, $4, $5)`
 
-// GrantCancel journals that the tool is asked to give a doubt up, within ttl.
-// The claim that it returns and its errors are as for [Store.GrantResend].
+// GrantCancel journals the permission to send a cancellation of an unknown operation within ttl.
+// Its results are those of [Store.GrantResend].
 func (s *Store) GrantCancel(
 	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration,
 ) (protocol.Claim, error) {

@@ -14,26 +14,25 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Channels of the hints.
+// The notification channels.
 const (
 	ChannelRuns       = "leasehold_runs"
 	ChannelOperations = "leasehold_operations"
 	ChannelResults    = "leasehold_results"
 )
 
-// Hint says that something may have happened, and perhaps to what. It is never
-// needed: whoever hears none finds the same by asking now and then.
+// Hint is a notification that work may be available. It only reduces latency: polling finds the
+// same work.
 type Hint struct {
-	// named has a short digest of each operation or tool that the hint is about; empty:
-	// it may be about any.
+	// named concatenates the names of the subjects. If it is empty, any subject may be affected.
 	named string
 }
 
-// Any reports whether the hint may be about anything.
+// Any reports whether the notification may concern any subject.
 func (h Hint) Any() bool { return h.named == "" }
 
-// Names yields the names (HintName) of what the hint is about. Now and then something
-// else has the same name.
+// Names yields the [HintName] or [ToolHintName] of each subject. Names are hashes, so two subjects
+// occasionally share one.
 func (h Hint) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := 0; i+hintNameLen <= len(h.named); i += hintNameLen {
@@ -45,12 +44,12 @@ func (h Hint) Names() iter.Seq[string] {
 }
 
 const (
-	hintNameLen = 11 // of 64 bits in base64
-	// maxHinted operations fit into one notification, of less than 8,000 bytes.
-	maxHinted = 700
+	hintNameLen = 11 // 64 bits in base64
+	// maxNotifiedNames is how many names fit into a NOTIFY payload, which must be under 8,000 bytes.
+	maxNotifiedNames = 700
 )
 
-// HintName is what hints call an operation.
+// HintName is the name of an operation in notifications.
 func HintName(id protocol.OperationID) string { return hintName(string(id)) }
 
 // ToolHintName is the name of a tool in notifications on ChannelOperations.
@@ -62,7 +61,7 @@ func hintName(subject string) string {
 	return base64.RawStdEncoding.EncodeToString(sum.Sum(make([]byte, 0, 8)))
 }
 
-// A commit that nobody waits for: what a crash can take is a hint.
+// The commit is asynchronous, because a crash can lose only a notification.
 //
 // -- name: Notify
 const notifySQL = `SELECT set_config('synchronous_commit', 'off', true), pg_notify(h.channel, h.named)
@@ -141,7 +140,7 @@ func mergeNotifications(list []notification) (channels, payloads []string, count
 			slices.Sort(subjects)
 			subjects = slices.Compact(subjects)
 		}
-		if unnamed[channel] || len(subjects) > maxHinted {
+		if unnamed[channel] || len(subjects) > maxNotifiedNames {
 			subjects = nil
 		}
 		channels, payloads = append(channels, channel), append(payloads, strings.Join(subjects, ""))

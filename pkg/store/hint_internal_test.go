@@ -27,33 +27,33 @@ func operations(n int) []protocol.OperationID {
 	return ids
 }
 
-func TestAHintNamesWhatItIsAboutAndConcernsNothingElse(t *testing.T) {
+func TestNotificationConcernsOnlyNamedOperations(t *testing.T) {
 	t.Parallel()
-	ids := operations(maxHinted + 1)
-	hint := merged(t, ids[:maxHinted/2], ids[maxHinted/2:maxHinted])
+	ids := operations(maxNotifiedNames + 1)
+	hint := merged(t, ids[:maxNotifiedNames/2], ids[maxNotifiedNames/2:maxNotifiedNames])
 	if n := len(hint.named); n == 0 || n >= 8000 {
 		t.Errorf("a notification of %d bytes", n)
 	}
-	for _, id := range ids[:maxHinted] {
+	for _, id := range ids[:maxNotifiedNames] {
 		if !hint.Concerns(id) {
 			t.Fatalf("does not concern %s", id)
 		}
 	}
-	if hint.Concerns(ids[maxHinted]) {
+	if hint.Concerns(ids[maxNotifiedNames]) {
 		t.Error("concerns what it does not name")
 	}
 }
 
-func TestAHintAboutMoreThanItCanNameIsAboutAnything(t *testing.T) {
+func TestOversizedOrUnnamedNotificationConcernsAllOperations(t *testing.T) {
 	t.Parallel()
-	ids := operations(maxHinted + 2)
+	ids := operations(maxNotifiedNames + 2)
 	for name, lists := range map[string][][]protocol.OperationID{
-		"too many":            {ids[:maxHinted], ids[maxHinted : maxHinted+1]},
+		"too many":            {ids[:maxNotifiedNames], ids[maxNotifiedNames : maxNotifiedNames+1]},
 		"unnamed":             {nil},
 		"unnamed, then named": {nil, ids[:1]},
 		"named, then unnamed": {ids[:1], nil},
 	} {
-		if hint := merged(t, lists...); !hint.Concerns(ids[maxHinted+1]) {
+		if hint := merged(t, lists...); !hint.Concerns(ids[maxNotifiedNames+1]) {
 			t.Errorf("%s: concerns only the operations in %q", name, hint.named)
 		}
 	}

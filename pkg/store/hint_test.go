@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Who waits for an operation is told which one has ended, and workers are offered
-// a run only if there is one: each such offer costs every worker a look.
-func TestAResultIsAnnouncedByNameAndOnlyAParkedRunIsOffered(t *testing.T) {
+// A result notification names its operation. The runs channel is notified only if a run was woken,
+// because each such notification makes every worker poll.
+func TestResultNotifiesByNameAndWakesOnlyParkedRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	live, parked := b.running(), b.running()
 	awake, asleep := live.plan("s", "awake", keyed), parked.plan("s", "asleep", keyed)
 	parked.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{asleep.ID} })
-	// What they had to say has been said.
+	// Close these stores so that they send no more notifications.
 	b.operator.Close()
 	b.worker.Close()
 
@@ -33,11 +33,11 @@ func TestAResultIsAnnouncedByNameAndOnlyAParkedRunIsOffered(t *testing.T) {
 		case h := <-heard:
 			return h
 		case <-b.ctx.Done():
-			t.Fatal("nobody heard of it")
+			t.Fatal("no notification arrived")
 			return store.Hint{}
 		}
 	}
-	// The first says that it listens.
+	// The first notification shows that the listener is ready.
 	hear(results)
 	hear(runs)
 	for _, op := range []store.NewOperation{awake, asleep} {

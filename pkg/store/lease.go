@@ -26,11 +26,10 @@ const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, que
 // -- name: AcquireRuns
 const acquireRunsSQL = `SELECT outcome, keyed, ` + acquiredColumns + ` FROM leasehold.acquire_runs_v2($1, $2, $3, $4, $5, $6, ` + journalFormat + `)`
 
-// AcquireRuns takes at most len(r.Owners) runs (100 at once) from the queue.
-// None available is an empty list. A lost reply is asked again by owner, so no
-// run is taken and forgotten.
+// AcquireRuns takes up to len(r.Owners) runs (at most 100) from the queue. An empty queue yields an
+// empty list. After a lost reply it looks the runs up by owner, so no acquired run is forgotten.
 func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, error) {
-	s.warmBeats()
+	s.warmRenewalPools()
 	owners := mapSlice(r.Owners, protocol.Owner.String)
 	type offered struct {
 		Acquired
@@ -57,11 +56,11 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		case o.outcome == "admitted" && !o.Lease.RunID.IsZero():
 			s.notifySignal(o.Lease.RunID)
 		case o.outcome == "admitted":
-			s.hints.send(ChannelRuns)
+			s.notifier.send(ChannelRuns)
 		case o.outcome == "ok":
 			out = append(out, o.Acquired)
 			if o.Keyed && o.Exhausted {
-				s.hints.send(ChannelRuns) // its slot is free
+				s.notifier.send(ChannelRuns) // its slot is free
 			}
 		case r.Missed != nil:
 			r.Missed(o.outcome)
@@ -74,14 +73,13 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 const acquireLeaseSQL = `SELECT outcome, lock_wait_us, ` + acquiredColumns + `
   FROM leasehold.acquire_lease_v2($1, $2, $3, $4, $5, ` + journalFormat + `)`
 
-// AcquireLease takes the lease of one run, queued or not. It waits for the row
-// at most ttl/10. The error wraps ErrLeaseHeld, ErrLeaseLost (owner has had this
-// lease already), ErrNotFound, ErrTerminal, ErrNotAllowed (its queue is paused),
-// ErrBusy or ErrOutcomeUnknown.
+// AcquireLease takes the lease of one run, queued or not. It waits at most ttl/10 for the row lock.
+// The error wraps ErrLeaseHeld, ErrLeaseLost (owner has held this lease before), ErrNotFound,
+// ErrTerminal, ErrNotAllowed (the queue is paused), ErrBusy or ErrOutcomeUnknown.
 func (s *Store) AcquireLease(
 	ctx context.Context, run protocol.RunID, owner protocol.Owner, ttl time.Duration, worker string,
 ) (Acquired, error) {
-	s.warmBeats()
+	s.warmRenewalPools()
 	var outcome string
 	list, err := query(ctx, s, retried("acquire lease of run "+run.String(), acquireLeaseSQL, uuid.UUID(run), owner.String(), ttl.Milliseconds(), worker, lockTimeout(ttl)),
 		func(row pgx.CollectableRow) (Acquired, error) {
@@ -141,8 +139,8 @@ func scanAcquired(row pgx.CollectableRow, before ...any) (Acquired, error) {
 	return a, nil
 }
 
-// lockTimeout is how long a call that may wait waits for a row, in
-// milliseconds: a tenth of the lease, so that a wait never eats the lease.
+// lockTimeout returns the longest wait for a row lock, in milliseconds. It is a tenth of the TTL,
+// so that waiting never uses up the lease.
 func lockTimeout(ttl time.Duration) int64 {
 	return max(ttl.Milliseconds()/10, 1)
 }
@@ -150,33 +148,31 @@ func lockTimeout(ttl time.Duration) int64 {
 // -- name: RenewLeases
 const renewLeasesSQL = `SELECT item, outcome, lock_wait_us FROM leasehold.renew_leases($1, $2, $3, $4, $5)`
 
-// RenewLeases extends all given leases in one call, on a connection of its
-// own. Each has its own outcome; the error is for the call as a whole, after
-// which nothing is known about any of them. It is not repeated here: a renewal
-// without an answer is the heartbeat's to confirm.
+// RenewLeases extends the leases in one call, on a dedicated connection. Each lease has its own
+// outcome. If the call as a whole fails, all renewals are unconfirmed. It does not retry: the
+// heartbeat confirms each lease with [Store.ConfirmLease].
 func (s *Store) RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]RenewOutcome, error) {
-	return s.renew(ctx, s.beats, leases, ttl, 0)
+	return s.renew(ctx, s.renewals, leases, ttl, 0)
 }
 
-// ConfirmLease renews one lease on the second connection, waiting for its row at
-// most ttl/10 and half of what ctx leaves: a call that ctx breaks off costs the
-// connection. The error wraps ErrLeaseLost, ErrTerminal or ErrBusy, or
-// is that of the connection.
+// ConfirmLease renews one lease on a second dedicated connection. It waits for the row lock at most
+// ttl/10, and at most half of the time that ctx leaves, because a cancelled call closes its
+// connection. The error wraps ErrLeaseLost, ErrTerminal, ErrBusy or a connection error.
 func (s *Store) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error {
-	out, err := s.renew(ctx, s.doubts, []protocol.Lease{lease}, ttl, waitWithin(ctx, lockTimeout(ttl)))
+	out, err := s.renew(ctx, s.confirmations, []protocol.Lease{lease}, ttl, waitWithin(ctx, lockTimeout(ttl)))
 	if err != nil {
 		return fmt.Errorf("confirm lease of %s: %w", lease, err)
 	}
 	return out[0].Err
 }
 
-// waitWithin is wait, in milliseconds, or half of what ctx leaves if that is less.
+// waitWithin limits wait, in milliseconds, to half of the time until ctx's deadline.
 func waitWithin(ctx context.Context, wait int64) int64 {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return wait
 	}
-	left := time.Until(deadline) //nolint:forbidigo // how long the caller goes on waiting, no date of the database's
+	left := time.Until(deadline) //nolint:forbidigo // the caller's own deadline, not a database time
 	return max(min(wait, left.Milliseconds()/2), 1)
 }
 
@@ -192,7 +188,7 @@ func (s *Store) renew(
 	rows, err := attempt(ctx, pool, once("renew leases", renewLeasesSQL, c.runs, c.owners, c.epochs, ttl.Milliseconds(), waitMS),
 		pgx.RowToStructByPos[row])
 	if err != nil {
-		return nil, fmt.Errorf("renew leases: %w", name(err))
+		return nil, fmt.Errorf("renew leases: %w", protocolError(err))
 	}
 	out := make([]RenewOutcome, len(leases))
 	for i, l := range leases {
@@ -226,10 +222,9 @@ func renewError(outcome string) error {
 // -- name: ReleaseLeases
 const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $3)`
 
-// ReleaseLease hands a run back after its work has stopped: the attempt is
-// returned and the run is queued at once. It is a courtesy: a lease that is
-// lost, or a reply that is lost, needs nothing further, the lease runs out by
-// itself. The error wraps ErrLeaseLost, or ErrBusy if the row was locked.
+// ReleaseLease gives up a run whose work has stopped. It refunds the attempt and queues the run at
+// once. A failure needs no handling, because the lease expires anyway. The error wraps
+// ErrLeaseLost, or ErrBusy if the row was locked.
 func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 	c := columnsOf([]protocol.Lease{lease})
 	out, err := query(ctx, s, once("release lease of "+lease.String(), releaseLeasesSQL, c.runs, c.owners, c.epochs), pgx.RowTo[string])
@@ -239,37 +234,36 @@ func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 	if cause := renewError(out[0]); cause != nil {
 		return fmt.Errorf("release lease of %s: %w", lease, cause)
 	}
-	s.hints.send(ChannelRuns)
+	s.notifier.send(ChannelRuns)
 	return nil
 }
 
 // -- name: RequeueExpired
 const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM leasehold.requeue_expired($1, $2)`
 
-// RequeueExpired puts at most limit runs with expired leases back into the
-// queue and returns them; fewer only if there are no more that nobody else has
-// locked. After a full batch the next call goes on behind it, whoever makes it, so
-// that a dead fleet of any size is walked once and not once for each batch.
+// RequeueExpired requeues up to limit runs with expired leases and returns them. It returns fewer
+// only if no other unlocked ones exist. After a full batch, the next call on this Store continues
+// behind it, so the leases of a failed fleet are scanned once in total.
 //
-// The last call of a sweep also relays the child updates that a crash has left, and delivers
-// the signals of applications.
+// The last call of a sweep also relays the child updates that a crash has left, and delivers the
+// signals of applications.
 func (s *Store) RequeueExpired(ctx context.Context, limit int) ([]RequeueOutcome, error) {
 	after := s.swept.position()
 	out, err := s.requeueAfter(ctx, after, limit)
 	if err == nil && len(out) < limit && after != uuid.Nil {
-		s.swept.begin(after)
+		s.swept.restart(after)
 		after = uuid.Nil
 		var before []RequeueOutcome
 		before, err = s.requeueAfter(ctx, after, limit-len(out))
 		out = append(out, before...)
 		if len(before) > 0 && len(out) == limit {
-			s.swept.goOn(before)
+			s.swept.advance(before)
 		}
 	} else if err == nil && len(out) == limit {
-		s.swept.goOn(out)
+		s.swept.advance(out)
 	}
 	if len(out) > 0 {
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 	}
 	if err == nil && len(out) < limit {
 		err = errors.Join(s.RelayChildUpdates(ctx), s.deliverSignals(ctx))
@@ -291,21 +285,21 @@ func (s *Store) requeueAfter(ctx context.Context, after uuid.UUID, limit int) ([
 		})
 }
 
-// sweptTo is how far sweeps of expired leases have come, in the order of the runs'
-// ids. Concurrent ones begin at the same place: each skips what another has locked.
-type sweptTo struct {
+// sweepCursor is the last run id that the sweep of expired leases has reached. Concurrent sweeps start
+// at the same position and skip each other's locked rows.
+type sweepCursor struct {
 	mu  sync.Mutex // guards run
 	run uuid.UUID
 }
 
-func (s *sweptTo) position() uuid.UUID {
+func (s *sweepCursor) position() uuid.UUID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.run
 }
 
-// goOn remembers the last of a full batch.
-func (s *sweptTo) goOn(batch []RequeueOutcome) {
+// advance moves the cursor to the highest run id of a full batch.
+func (s *sweepCursor) advance(batch []RequeueOutcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range batch {
@@ -315,8 +309,8 @@ func (s *sweptTo) goOn(batch []RequeueOutcome) {
 	}
 }
 
-// begin has the next sweep begin anew, unless another has come further meanwhile.
-func (s *sweptTo) begin(from uuid.UUID) {
+// restart resets the cursor, unless another sweep has moved it since it was at from.
+func (s *sweepCursor) restart(from uuid.UUID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.run == from {

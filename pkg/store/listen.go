@@ -14,26 +14,26 @@ import (
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
-// ErrNoHints means that a listening connection does not hear what is notified, as
-// through a pooler in transaction mode. Nothing is lost: work is found by asking now
-// and then.
+// ErrNoHints means that a listening connection receives no notifications, as behind a pooler in
+// transaction mode. No work is lost, because polling finds it.
 var ErrNoHints = errors.New("this connection receives no notifications (is it a pooler in transaction mode?)")
 
-// echoLimit is how long a listener's own notification may take, from its commit. A
-// listener that was only slow is tried again by its caller.
+// echoLimit is how long a listener waits for its test notification after the commit. If it was
+// merely slow, the caller of Listen tries again.
 const echoLimit = 5 * time.Second
 
-// Listen calls f for each hint on channel until ctx ends (then its error is nil) or
-// the connection is lost: call it again, after a pause. First it says something to
-// itself, on a channel of its own; ErrNoHints if that does not arrive within 5 s,
-// and then it is worth calling again only in a while.
+// Listen calls f for each notification on channel. It returns nil when ctx ends. It returns an
+// error when the connection is lost; call it again after a pause.
+//
+// It first sends itself a test notification on a private channel. If that does not arrive within 5
+// s, it returns ErrNoHints, and a retry is worthwhile only after a longer pause.
 func (s *Store) Listen(ctx context.Context, channel string, f func(Hint)) error {
 	err := s.listen(ctx, channel, f)
 	if ctx.Err() != nil {
 		return nil
 	}
 	if errors.Is(err, ErrNoHints) {
-		s.heard.tell(ctx, channel, false, s.logger)
+		s.channels.report(ctx, channel, false, s.logger)
 	}
 	return err
 }
@@ -43,7 +43,7 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 	if err != nil {
 		return err
 	}
-	// The session keeps its LISTEN: it does not go back to the pool.
+	// The session keeps its LISTEN, so it must not return to the pool.
 	c := conn.Hijack()
 	defer func() {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
@@ -53,13 +53,13 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 	if _, err := c.Exec(ctx, "LISTEN "+channelIdentifier(channel)); err != nil {
 		return err
 	}
-	// It must not stay with a server that is no primary any more.
+	// Stop listening if the server turns out to be a demoted primary.
 	wait, stop := context.WithCancel(ctx)
 	defer stop()
-	over := s.life.over()
+	invalidated := s.incarnations.invalidated()
 	s.work.Go(func() {
 		select {
-		case <-over:
+		case <-invalidated:
 			stop()
 		case <-wait.Done():
 		}
@@ -67,10 +67,10 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 	if err := s.echo(wait, c); err != nil {
 		return err
 	}
-	s.heard.tell(ctx, channel, true, s.logger)
-	f(Hint{}) // whatever was said while it was tried out
+	s.channels.report(ctx, channel, true, s.logger)
+	f(Hint{}) // covers the notifications that the test consumed
 	for {
-		named, err := s.awaitHint(wait, c)
+		named, err := s.awaitNotification(wait, c)
 		if err != nil {
 			return err
 		}
@@ -81,8 +81,8 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 // -- name: Echo
 const echoSQL = `SELECT pg_notify($1, '')`
 
-// echo has another connection notify c and waits for it, while c is idle: a pooler
-// that lends c a server process for a transaction drops what arrives then.
+// echo notifies c from another connection, and waits while c is idle. A pooler in transaction mode
+// drops notifications for an idle client.
 func (s *Store) echo(ctx context.Context, c *pgx.Conn) error {
 	own := "leasehold_echo_" + rand.Text()
 	if _, err := c.Exec(ctx, "LISTEN "+channelIdentifier(own)); err != nil {
@@ -109,43 +109,42 @@ func (s *Store) echo(ctx context.Context, c *pgx.Conn) error {
 	}
 }
 
-// hearing knows on which channels hints are heard, and tells of changes.
-type hearing struct {
-	told func(channel string, heard bool) // may be nil
+// channelStatus tracks which channels receive notifications, and logs changes.
+type channelStatus struct {
+	observer func(channel string, delivers bool) // may be nil
 
 	mu    sync.Mutex
 	known map[string]bool // guarded by mu
 }
 
-func newHearing(told func(string, bool)) *hearing {
-	return &hearing{told: told, known: make(map[string]bool)}
+func newChannelStatus(observer func(string, bool)) *channelStatus {
+	return &channelStatus{observer: observer, known: make(map[string]bool)}
 }
 
-func (h *hearing) tell(ctx context.Context, channel string, heard bool, log *slog.Logger) {
+func (h *channelStatus) report(ctx context.Context, channel string, delivers bool, log *slog.Logger) {
 	h.mu.Lock()
 	before, known := h.known[channel]
-	h.known[channel] = heard
+	h.known[channel] = delivers
 	h.mu.Unlock()
-	if h.told != nil {
-		h.told(channel, heard)
+	if h.observer != nil {
+		h.observer(channel, delivers)
 	}
 	switch {
-	case !heard && (!known || before):
+	case !delivers && (!known || before):
 		log.WarnContext(ctx, "notifications are unavailable; polling for work", "channel", channel, "error", ErrNoHints)
-	case heard && known && !before:
+	case delivers && known && !before:
 		log.InfoContext(ctx, "notifications are available again", "channel", channel)
 	}
 }
 
-// listenProbe is how often a silent listening connection is asked whether it
-// still lives. A NAT or proxy that dropped it without a FIN would otherwise
-// leave the listener deaf for ever (timgit/pg-boss#850).
+// listenProbe is how often an idle listening connection is pinged. If a NAT or proxy dropped it
+// without a FIN, the listener would otherwise wait forever (timgit/pg-boss#850).
 const listenProbe = 15 * time.Second
 
-// awaitHint waits for one notification and returns what it says.
-func (s *Store) awaitHint(ctx context.Context, c *pgx.Conn) (string, error) {
+// awaitNotification waits for one notification and returns its payload.
+func (s *Store) awaitNotification(ctx context.Context, c *pgx.Conn) (string, error) {
 	for {
-		wait, stop := context.WithTimeout(ctx, s.probe)
+		wait, stop := context.WithTimeout(ctx, s.pingInterval)
 		hint, err := c.WaitForNotification(wait)
 		stop()
 		if err == nil {

@@ -11,20 +11,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// relay is a way to the database that a NAT may forget: from then on it swallows what
-// either side says, and no FIN comes.
+// relay is a TCP proxy that can simulate a dropped NAT entry. It then discards all data in both
+// directions and sends no FIN.
 type relay struct {
 	net.Listener
 	target string
-	forgot chan struct{} // closed once it has forgotten
+	forgot chan struct{} // closed to drop the entry
 	work   sync.WaitGroup
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	conns  []net.Conn
 }
 
-// through makes a relay and returns the connection string that leads through it.
+// through starts a relay and returns a DSN that connects through it.
 func through(t *testing.T, dsn string) (*relay, string) {
 	t.Helper()
 	u, err := url.Parse(dsn)
@@ -90,9 +90,9 @@ func (r *relay) pass(from, to net.Conn) {
 	}
 }
 
-// A NAT or a proxy drops a listener's idle connection without a FIN. It must not stay
-// deaf for ever (timgit/pg-boss#850), and one that is only silent must not be given up.
-func TestAListenerWhoseConnectionWasForgottenOnTheWayNoticesIt(t *testing.T) {
+// A NAT or proxy can drop an idle connection without a FIN (timgit/pg-boss#850). The listener must
+// detect that, but must keep a connection that is merely idle.
+func TestListenDetectsSilentlyDroppedConnection(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	nat, dsn := through(t, b.db.DSN("worker"))
@@ -106,13 +106,13 @@ func TestAListenerWhoseConnectionWasForgottenOnTheWayNoticesIt(t *testing.T) {
 		select {
 		case <-heard:
 		case err := <-ended:
-			t.Fatalf("the listener was given up: %v", err)
+			t.Fatalf("Listen ended early: %v", err)
 		case <-limit:
-			t.Fatal("nothing was heard")
+			t.Fatal("no notification arrived")
 		}
 	}
-	hear() // that it listens
-	b.until("it has been asked whether it lives", func() bool {
+	hear() // the listener is ready
+	b.until("the listener has been pinged", func() bool {
 		return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE application_name = 'forgotten' AND query = '-- ping'`) == "1"
 	})
 	b.text(`SELECT pg_notify($1, '')::text`, store.ChannelRuns)
@@ -122,9 +122,9 @@ func TestAListenerWhoseConnectionWasForgottenOnTheWayNoticesIt(t *testing.T) {
 	select {
 	case err := <-ended:
 		if err == nil {
-			t.Error("it ended as if it had been told to")
+			t.Error("Listen returned nil")
 		}
 	case <-limit:
-		t.Error("it listens to nobody")
+		t.Error("Listen did not detect the dropped connection")
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// servers notes which server process each statement goes to.
+// servers counts the statements that each backend receives.
 type servers struct {
 	mu   sync.Mutex
 	pids map[uint32]int
@@ -27,10 +27,9 @@ func (s *servers) TraceQueryStart(ctx context.Context, conn *pgx.Conn, _ pgx.Tra
 
 func (s *servers) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// A connection that is given back in a goroutine is not there yet when the next call
-// comes: a lone writer went through all of the pool, with cold caches in each server
-// process.
-func TestALoneWriterKeepsItsConnection(t *testing.T) {
+// A connection that is released in a goroutine is not back in time for the next call. A lone writer
+// would then cycle through the pool, and find cold caches in each backend.
+func TestSequentialWritesReuseOneConnection(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.running()
@@ -44,8 +43,8 @@ func TestALoneWriterKeepsItsConnection(t *testing.T) {
 	}
 }
 
-// A write that nobody shares is its caller's own call.
-func TestALoneWriteEndsWithItsContext(t *testing.T) {
+// An unbatched write runs under its caller's context.
+func TestUnbatchedWriteEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h, next := b.running(), b.running()
@@ -75,7 +74,7 @@ func TestALoneWriteEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// offer makes a write beside the caller.
+// offer commits a checkpoint in a new goroutine.
 func (b *bundle) offer(h *held) <-chan store.WriteResult {
 	done := make(chan store.WriteResult, 1)
 	go func() {

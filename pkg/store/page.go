@@ -33,21 +33,21 @@ func (p Page) bounds() (Cursor, int) {
 	return end, p.Limit
 }
 
-// MaxCounted is where a count of the browse functions stops; it means "or more".
+// MaxCounted is the limit of the counts in Browse results. It means "this many or more".
 const MaxCounted = 10_000
 
-// scanned is how many rows a narrowed list looks at before it gives back what it
-// has found, with the place where it stopped.
-const scanned = 5000
+// runScanLimit is the scan limit of a filtered list of runs. At the limit, the list returns its matches
+// and the position where it stopped.
+const runScanLimit = 5000
 
-// Cursor is where a page of a list, newest first, ended. The zero value is the
-// beginning.
+// Cursor is the end of a page in a list that is ordered newest first. The zero value is the start
+// of the list.
 type Cursor struct {
 	At time.Time
 	ID string
 }
 
-// IsZero reports whether it is the beginning.
+// IsZero reports whether c is the start of the list.
 func (c Cursor) IsZero() bool { return c.At.IsZero() }
 
 // runID returns the cursor's run, or a UUID above all others if it names none.

@@ -10,17 +10,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// QueueView is a queue with runs in it, or one that is paused. Counts stop at
-// [MaxCounted] for all queues together.
+// QueueView describes a queue that has runs or is paused. Counts stop at [MaxCounted] for all
+// queues together.
 type QueueView struct {
 	Queue string `json:"queue"`
-	// Ready runs may be taken now, if the queue is not paused; Later ones are not due.
+	// Ready counts the runs that are due, even if the queue is paused. Later counts those that are
+	// not.
 	Ready       int64         `json:"ready"`
 	OldestReady time.Duration `json:"-"`
 	Later       int64         `json:"later"`
-	// Leases are held on runs of it.
+	// Leases counts the live leases on the queue's runs.
 	Leases int64       `json:"leases"`
-	Pause  *QueuePause `json:"pause,omitempty"` // nil: it is not paused
+	Pause  *QueuePause `json:"pause,omitempty"` // nil unless the queue is paused
 }
 
 // QueuePause says who paused a queue, and why.
@@ -46,8 +47,8 @@ const listQueuesSQL = `WITH waiting AS (
     p.paused_at, p.actor, p.reason
   FROM waiting w FULL JOIN held h USING (queue) FULL JOIN leasehold.queue_pauses p USING (queue) ORDER BY queue`
 
-// ListQueues lists the queues that have a run which waits or is executed, and those
-// that are paused. One that is empty and not paused is only a name, and not listed.
+// ListQueues lists the queues that are paused or have a queued or executing run. Any other queue is
+// only a name, and is not listed.
 func (s *Store) ListQueues(ctx context.Context) ([]QueueView, error) {
 	return query(ctx, s, retried("list queues", listQueuesSQL), func(row pgx.CollectableRow) (QueueView, error) {
 		var (
@@ -68,9 +69,9 @@ func (s *Store) ListQueues(ctx context.Context) ([]QueueView, error) {
 // -- name: PauseQueue
 const pauseQueueSQL = `SELECT leasehold.pause_queue($1, $2, $3)`
 
-// PauseQueue has nobody acquire a run of the queue until it is resumed, and returns
-// since when that is so. A lease that is held is not touched. Pausing a paused queue
-// changes who says why, and nothing if that is the same. The error wraps ErrInvalid.
+// PauseQueue stops workers from acquiring the queue's runs until it is resumed, and returns the
+// start of the pause. Held leases are not affected. Pausing a paused queue only updates the actor
+// and the reason. The error wraps ErrInvalid.
 func (s *Store) PauseQueue(ctx context.Context, queue string, by Actor) (time.Time, error) {
 	return queryRow(ctx, s, retried(fmt.Sprintf("pause queue %q", queue), pauseQueueSQL, queue, by.Name, by.Reason), pgx.RowTo[time.Time])
 }
@@ -78,8 +79,8 @@ func (s *Store) PauseQueue(ctx context.Context, queue string, by Actor) (time.Ti
 // -- name: ResumeQueue
 const resumeQueueSQL = `SELECT leasehold.resume_queue($1, $2, $3)`
 
-// ResumeQueue goes on with a queue. The error wraps ErrNotAllowed if it is not
-// paused, or ErrInvalid.
+// ResumeQueue ends a queue's pause. The error wraps ErrNotAllowed if the queue is not paused, or
+// ErrInvalid.
 func (s *Store) ResumeQueue(ctx context.Context, queue string, by Actor) error {
 	verb := fmt.Sprintf("resume queue %q", queue)
 	rows, err := query(ctx, s, once(verb, resumeQueueSQL, queue, by.Name, by.Reason), pgx.RowTo[bool])
@@ -89,6 +90,6 @@ func (s *Store) ResumeQueue(ctx context.Context, queue string, by Actor) error {
 	if !rows[0] {
 		return fmt.Errorf("%s: %w: the queue is not paused", verb, protocol.ErrNotAllowed)
 	}
-	s.hints.send(ChannelRuns)
+	s.notifier.send(ChannelRuns)
 	return nil
 }

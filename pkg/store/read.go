@@ -30,8 +30,8 @@ const operationColumns = `operation_id, run_id, step_id, effect_version, tool_na
 const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, updated_at, reason, NULL::timestamptz, detail
   FROM leasehold.read_runs_operations_v3($1, $2, $3)`
 
-// ReadRun reads one run as [Store.ReadRuns] does. The error wraps ErrLeaseLost
-// if the lease is not held any more.
+// ReadRun is [Store.ReadRuns] for one run. The error wraps ErrLeaseLost if the lease is no longer
+// held.
 func (s *Store) ReadRun(ctx context.Context, lease protocol.Lease) (RunState, error) {
 	states, err := s.ReadRuns(ctx, []Acquired{{Lease: lease}})
 	if err != nil {
@@ -44,14 +44,15 @@ func (s *Store) ReadRun(ctx context.Context, lease protocol.Lease) (RunState, er
 	return *st, nil
 }
 
-// ReadRuns reads all that is needed to execute runs, each under its live lease;
-// it locks nothing. A run whose lease is not held any more is not among the
-// answers. One round trip for all, or none: fresh runs have no operations, and a journal
-// with nothing in it but their start, which is not read, and a small input has come with
-// the lease. Most runs are read once, when they are fresh.
+// ReadRuns reads the state that is needed to execute runs, without taking locks. It omits runs
+// whose lease is no longer held.
 //
-// The parts are read one after another: use Journal, not Revision, to decide
-// what has been done. The whole read fails if a run exceeds its Budget.
+// It makes at most one round trip. Most runs are read only once, while they are fresh. A fresh run
+// has no operations and only its start in the journal, so neither is read. If its input is small,
+// it came with the lease and the run needs no query.
+//
+// The parts of a state are read one after another, so use Journal, not Revision, to decide what has
+// been done. The whole read fails if a run exceeds its Budget.
 func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.RunID]*RunState, error) {
 	ctx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
@@ -98,13 +99,13 @@ func readRunsBatch(
 	})
 	if len(begun) > 0 {
 		queue(readJournalsSQL, begun, func(rows pgx.Rows) error {
-			return eachOf(rows, states, scanEntry, func(st *RunState, e JournalEntry) error {
+			return forEachRunRow(rows, states, scanEntry, func(st *RunState, e JournalEntry) error {
 				st.Journal = append(st.Journal, e)
 				return nil
 			})
 		})
 		queue(readRunsOperationsSQL, begun, func(rows pgx.Rows) error {
-			return eachOf(rows, states, scanOperation, func(st *RunState, op Operation) error {
+			return forEachRunRow(rows, states, scanOperation, func(st *RunState, op Operation) error {
 				err := charge(st.RunID, &op)
 				st.Operations[op.ID] = op
 				return err
@@ -114,14 +115,14 @@ func readRunsBatch(
 	return &batch
 }
 
-// eachOf gives each row to the run that it is for, which its first column names.
-// A run whose lease ran out between two reads has no state to be given to.
-func eachOf[T any](
+// forEachRunRow passes each row to the state of the run in its first column. It skips runs without a
+// state, whose lease expired between two queries.
+func forEachRunRow[T any](
 	rows pgx.Rows, states map[protocol.RunID]*RunState, scan func(pgx.CollectableRow) (T, error), give func(*RunState, T) error,
 ) error {
 	defer rows.Close()
 	for rows.Next() {
-		row := &tail{Rows: rows}
+		row := &runScopedRow{Rows: rows}
 		value, err := scan(row)
 		if err != nil {
 			return err
@@ -135,15 +136,15 @@ func eachOf[T any](
 	return rows.Err()
 }
 
-// tail is a row without its first column.
-type tail struct {
+// runScopedRow scans its first column into run, and the others for the caller.
+type runScopedRow struct {
 	pgx.Rows
 
 	run protocol.RunID
 }
 
 // Scan reads the columns after the first.
-func (t *tail) Scan(dest ...any) error {
+func (t *runScopedRow) Scan(dest ...any) error {
 	return t.Rows.Scan(append([]any{(*uuid.UUID)(&t.run)}, dest...)...)
 }
 
@@ -197,8 +198,8 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 // -- name: ReadTraceParent
 const readTraceParentSQL = `SELECT traceparent FROM leasehold.read_traceparent($1, $2, $3) AS t(traceparent)`
 
-// ReadTraceParent returns the traceparent that the task of a run was created with,
-// under the run's live lease; "" if there is none.
+// ReadTraceParent returns the traceparent that the run's task was created with, or "" if there is
+// none. It needs the run's live lease.
 func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (string, error) {
 	rows, err := query(ctx, s, retried("read traceparent", readTraceParentSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
 		pgx.RowTo[string])
@@ -212,9 +213,8 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason, first_send_at, detail
   FROM leasehold.finished_operations_v3($1, $2, $3, $4)`
 
-// ReadOperations returns those of the named operations that are final, of runs
-// whose leases are given and live: one call for all sessions of a worker that
-// wait in process.
+// ReadOperations returns the final operations among ids that belong to runs with the given live
+// leases. One call serves all sessions of a worker that wait in memory.
 func (s *Store) ReadOperations(
 	ctx context.Context, leases []protocol.Lease, ids []protocol.OperationID,
 ) ([]Operation, error) {
@@ -225,9 +225,8 @@ func (s *Store) ReadOperations(
 const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, NULL::timestamptz, '', NULL::timestamptz, NULL::jsonb
   FROM leasehold.read_compensated($1, $2, $3)`
 
-// ReadCompensated returns the operations that a compensation run is there to
-// undo, as they are now, under that run's live lease. Without the lease, or for
-// any other run, there are none.
+// ReadCompensated returns the current state of the operations that a compensation run must undo. It
+// returns none without that run's live lease, or for any other kind of run.
 func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Operation, error) {
 	return query(ctx, s, retried("read compensated operations", readCompensatedSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
 		scanOperation)

@@ -29,11 +29,11 @@ func (s *Store) DecideRepeats(ctx context.Context) (map[string]int, error) {
 		for _, r := range rows {
 			switch r.Outcome {
 			case "admitted":
-				s.hints.sendTools(1, []string{r.Tool})
+				s.notifier.sendTools(1, []string{r.Tool})
 			case "stopped":
 				stopped[r.Tool]++
-				s.hints.send(ChannelResults, r.ID)
-				s.hints.send(ChannelRuns)
+				s.notifier.send(ChannelResults, r.ID)
+				s.notifier.send(ChannelRuns)
 			}
 		}
 	}
@@ -45,5 +45,5 @@ const allowRepeatSQL = `SELECT outcome, status, revision, why FROM leasehold.all
 // AllowRepeat lets the next operation with the intent of a succeeded one be sent. id is that operation,
 // or a repeat that it has stopped. The error wraps ErrNotFound, ErrNotAllowed, ErrSecondPerson or ErrInvalid.
 func (s *Store) AllowRepeat(ctx context.Context, id protocol.OperationID, by Actor) error {
-	return s.act(ctx, fmt.Sprintf("allow a repeat of operation %s", id), allowRepeatSQL, string(id), by.Name, by.Reason)
+	return s.operatorAction(ctx, fmt.Sprintf("allow a repeat of operation %s", id), allowRepeatSQL, string(id), by.Name, by.Reason)
 }

@@ -13,10 +13,9 @@ import (
 // -- name: CancelRun
 const cancelRunSQL = `SELECT outcome, status, $1::uuid FROM leasehold.cancel_run($1, $2, $3, $4)`
 
-// CancelRun ends a run permanently. Prepared operations go with it; what is
-// dispatching or unknown converges to the remote fact. The error wraps
-// ErrNotFound, or ErrTerminal if the run was final before (the message says
-// how): the cancel came too late.
+// CancelRun ends a run permanently and cancels its prepared operations. Dispatching and unknown
+// operations are still resolved to their real outcome. The error wraps ErrNotFound, or ErrTerminal
+// if the run had already ended (the message has its status).
 func (s *Store) CancelRun(ctx context.Context, run protocol.RunID, by Actor) error {
 	_, err := s.cancel(ctx, "cancel run "+run.String(), cancelRunSQL, run.String(), by)
 	return err
@@ -44,7 +43,7 @@ func (s *Store) cancel(ctx context.Context, verb, sql, id string, by Actor) (pro
 	}
 	switch got := rows[0]; got.Outcome {
 	case "ok":
-		s.hints.send(ChannelRuns)    // the run may have held a concurrency slot
+		s.notifier.send(ChannelRuns) // the run may have held a concurrency slot
 		_ = s.RelayChildUpdates(ctx) // the cancel is committed, and the next sweep relays what is left
 		return protocol.RunID(*got.Run), nil
 	case "missing":

@@ -64,7 +64,7 @@ func (s *Store) AdvanceSchedule(ctx context.Context, d DueSchedule, a ScheduleAd
 		return "", err
 	}
 	if outcome[0] == ScheduleFired {
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 	}
 	return outcome[0], nil
 }

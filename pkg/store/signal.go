@@ -76,7 +76,7 @@ const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal($1, $2,
 const signalWithStartSQL = `SELECT outcome, run_id
   FROM leasehold.signal_with_start($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
-// startError names an invalid field of Signal.Start from the signal.
+// startError prefixes the field in a validation error of Signal.Start with "start.".
 func startError(err error) error {
 	if invalid, ok := errors.AsType[*protocol.FieldError](err); ok {
 		return &protocol.FieldError{Field: "start." + invalid.Field, Err: invalid.Err}

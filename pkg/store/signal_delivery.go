@@ -13,8 +13,8 @@ import (
 // notifySignal tells workers that a run has a new signal. The run may be back in the queue, or
 // its worker may be waiting in memory.
 func (s *Store) notifySignal(run protocol.RunID) {
-	s.hints.send(ChannelRuns)
-	s.hints.sendEvents(run.String())
+	s.notifier.send(ChannelRuns)
+	s.notifier.sendEvents(run.String())
 }
 
 // -- name: DeliverSignals

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// LedgerStats is what the reconciler exports about the ledger.
+// LedgerStats holds the statistics that the reconciler exports as metrics.
 type LedgerStats struct {
 	UnknownByTool    map[string]int64
 	OldestUnknown    time.Duration
@@ -15,17 +15,17 @@ type LedgerStats struct {
 	PreparedByTool   map[string]int64
 	OldestPrepared   time.Duration
 	ExpiredButLocked int64
-	// NeedsApproval are those that are not sent before a person allows it.
+	// NeedsApproval counts the operations that wait for an operator's approval.
 	NeedsApproval  int64
 	OldestApproval time.Duration
-	// Contradictions are answers that contradict a final state and that nobody has
-	// acted on, as the doctor counts them.
+	// Contradictions counts the unacknowledged responses that contradict a final state, as
+	// [Store.Doctor] does.
 	Contradictions int64
-	// QueuedRuns are those that a worker may take now: none of a paused queue.
+	// QueuedRuns counts the runs that a worker can acquire now. It excludes paused queues.
 	QueuedRuns   int64
 	OldestQueued time.Duration
-	// PausedQueues and PausedTools are those that a person has paused, and for how
-	// long they have been.
+	// PausedQueues and PausedTools map the names that an operator has paused to the age of the
+	// pause.
 	PausedQueues map[string]time.Duration
 	PausedTools  map[string]time.Duration
 	// BlockedRuns counts runs whose code does not fit their journal.
@@ -46,8 +46,7 @@ const ledgerStatsSQL = `SELECT status, tool_name, operations, oldest_ms, attenti
   UNION ALL SELECT 'blocked', '', count(*), 0, 0, '' FROM leasehold.blocked_runs()
   UNION ALL SELECT 'ready', workflow, runs, 0, 0, queue FROM leasehold.ready_runs()`
 
-// LedgerStats counts what waits in the ledger; counts of one tool stop at
-// 10,000.
+// LedgerStats counts the open work in the ledger. The counts of one tool stop at 10,000.
 func (s *Store) LedgerStats(ctx context.Context) (LedgerStats, error) {
 	type row struct {
 		Status, Tool                    string

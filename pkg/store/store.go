@@ -22,18 +22,18 @@ type Config struct {
 	// ReloadDSN, if not nil, returns the DSN for each new connection. The files that a DSN
 	// names, such as sslrootcert, are read for each connection in any case.
 	ReloadDSN func() (string, error)
-	// MaxConns bounds the pool; 0 means 8. Renewals have two connections of
-	// their own beside it, so that they never queue behind other work.
+	// MaxConns limits the pool; 0 means 8. Renewals have two further connections, so they never
+	// queue behind other work.
 	MaxConns int32
 	// AppName appears in pg_stat_activity.
 	AppName string
-	// Logger gets what no caller can be told: a lost hint, a tainted
-	// connection. Nil means slog.Default.
+	// Logger receives events that have no caller to return to, such as a lost notification or a
+	// tainted connection. Nil means slog.Default.
 	Logger *slog.Logger
-	// Flushed, if not nil, is told how many protected writes each shared call makes.
+	// Flushed, if not nil, is called with the size of each batch of protected writes.
 	Flushed func(writes int)
-	// HintsHeard, if not nil, is told whether a channel that is listened to carries
-	// anything, whenever that has been tried out.
+	// HintsHeard, if not nil, is called each time that Listen has tested whether a channel delivers
+	// notifications.
 	HintsHeard func(channel string, heard bool)
 	// Tracer, if not nil, sees every query (tests pause a call there).
 	Tracer pgx.QueryTracer
@@ -44,19 +44,19 @@ type Config struct {
 
 // Store talks to one database with one role. It is safe for concurrent use.
 type Store struct {
-	pool   *pgxpool.Pool
-	beats  *pgxpool.Pool // one connection, for renewals
-	doubts *pgxpool.Pool // one connection, for what a renewal left open
-	writes *batch.Batcher[*pendingWrite]
-	hints  *notifier
-	heard  *hearing
-	probe  time.Duration // how often a silent listener is asked whether it lives
-	marks  *laneMarks
-	swept  sweptTo
-	life   *life
-	logger *slog.Logger
-	warm   sync.Once // opens the beat connections with the first acquisition
-	work   sync.WaitGroup
+	pool          *pgxpool.Pool
+	renewals      *pgxpool.Pool // one connection, for RenewLeases
+	confirmations *pgxpool.Pool // one connection, for ConfirmLease
+	writes        *batch.Batcher[*pendingWrite]
+	notifier      *notifier
+	channels      *channelStatus
+	pingInterval  time.Duration // how often an idle listener is pinged
+	lanes         *laneMarks
+	swept         sweepCursor
+	incarnations  *incarnationGuard
+	logger        *slog.Logger
+	warm          sync.Once // opens the renewal connections at the first acquisition
+	work          sync.WaitGroup
 
 	creations *batch.Batcher[*creation]
 	flushed   func(writes int) // Config.Flushed
@@ -70,29 +70,28 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, flushed: cfg.Flushed, probe: listenProbe, marks: newLaneMarks(), life: newLife()}
+	s := &Store{logger: cfg.Logger, flushed: cfg.Flushed, pingInterval: listenProbe, lanes: newLaneMarks(), incarnations: newIncarnationGuard()}
 	var err error
 	if s.pool, err = s.openPool(ctx, cfg, cfg.MaxConns, cfg.AppName, nil); err != nil {
 		return nil, err
 	}
-	// One renews, the other confirms when the first is silent. They are two pools:
-	// confirmations that wait for locked rows must not take the connection by
-	// which all other leases are renewed.
-	if s.beats, err = s.openPool(ctx, cfg, 1, cfg.AppName+" beats", planBeat); err != nil {
+	// Renewals and confirmations have separate pools. A confirmation that waits for a locked row
+	// must not occupy the connection that renews all other leases.
+	if s.renewals, err = s.openPool(ctx, cfg, 1, cfg.AppName+" beats", prepareRenewals); err != nil {
 		s.pool.Close()
 		return nil, err
 	}
-	if s.doubts, err = s.openPool(ctx, cfg, 1, cfg.AppName+" doubts", planBeat); err != nil {
-		s.beats.Close()
+	if s.confirmations, err = s.openPool(ctx, cfg, 1, cfg.AppName+" doubts", prepareRenewals); err != nil {
+		s.renewals.Close()
 		s.pool.Close()
 		return nil, err
 	}
 	s.writes = s.newWriteBatcher()
 	s.creations = s.newCreationBatcher(groupOverlap)
-	s.hints = newNotifier(s)
-	s.heard = newHearing(cfg.HintsHeard)
-	// A closed gate is no reason to stay away: whoever looks into why it is closed
-	// must get in. Readiness is Ping's.
+	s.notifier = newNotifier(s)
+	s.channels = newChannelStatus(cfg.HintsHeard)
+	// Open succeeds while the gate is closed, so that an operator can investigate. Ping reports
+	// readiness.
 	if _, err := s.GateState(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -100,27 +99,26 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// -- name: WarmBeat
-const warmBeatSQL = `SELECT FROM leasehold.renew_leases('{}', '{}', '{}', 1000, 0) AS batch,
+// -- name: PrepareRenewals
+const prepareRenewalsSQL = `SELECT FROM leasehold.renew_leases('{}', '{}', '{}', 1000, 0) AS batch,
   leasehold.renew_leases('{}', '{}', '{}', 1000, 1) AS alone`
 
-// planBeat has a new renewal connection plan both ways of a renewal, in a batch and alone. A refusal here
-// (a closed gate) is the first beat's to tell.
-func planBeat(ctx context.Context, conn *pgx.Conn) error {
-	_, _ = conn.Exec(ctx, warmBeatSQL)
+// prepareRenewals makes a new renewal connection plan both the batched and the single renewal. It ignores
+// refusals, such as a closed gate, which the first heartbeat will report.
+func prepareRenewals(ctx context.Context, conn *pgx.Conn) error {
+	_, _ = conn.Exec(ctx, prepareRenewalsSQL)
 	return ctx.Err()
 }
 
-// warmBeats opens both renewal connections and has them plan a renewal, so that
-// the first beat does not pay for that inside its time budget. Only a worker
-// ever gets here.
-func (s *Store) warmBeats() {
+// warmRenewalPools opens both renewal connections in the background, so that the first heartbeat does not
+// spend its time budget on connecting and planning. Only workers call it.
+func (s *Store) warmRenewalPools() {
 	s.warm.Do(func() {
-		for _, pool := range []*pgxpool.Pool{s.beats, s.doubts} {
+		for _, pool := range []*pgxpool.Pool{s.renewals, s.confirmations} {
 			s.work.Go(func() {
 				ctx, stop := context.WithTimeout(context.Background(), callTimeout)
 				defer stop()
-				if conn, err := dbconn.Acquire(ctx, pool); err == nil { // else the beats themselves will say so
+				if conn, err := dbconn.Acquire(ctx, pool); err == nil { // the heartbeats report a failure
 					conn.Release()
 				}
 			})
@@ -128,32 +126,30 @@ func (s *Store) warmBeats() {
 	})
 }
 
-// taintKey marks a connection whose last commit may not be replicated; it is not
-// used again. Whoever takes it from the pool looks, not whoever gives it back: pgx
-// does that in a goroutine of its own, so a lone writer would find the next
-// connection each time, with another server process.
+// taintKey marks a connection whose last commit may not be replicated. Such a connection is not
+// used again. The mark is checked on acquire, because pgx runs release hooks in a new goroutine. A
+// lone writer would then get another connection and backend for each call.
 const taintKey = "leasehold.tainted"
 
-// Close waits for the writes that were flushed and closes all connections.
+// Close waits for the pending writes and closes all connections.
 func (s *Store) Close() {
 	s.writes.Close()
 	s.creations.Close()
-	s.hints.close()
+	s.notifier.close()
 	s.work.Wait()
-	s.beats.Close()
-	s.doubts.Close()
+	s.renewals.Close()
+	s.confirmations.Close()
 	s.pool.Close()
 }
 
-// Pool is the pool's statistics for telemetry; it must not be used for
-// queries.
+// Pool returns the pool, for its statistics. It must not be used for queries.
 func (s *Store) Pool() *pgxpool.Pool { return s.pool }
 
 // -- name: Ping
 const pingSQL = `SELECT leasehold.gate_state()`
 
-// Ping reports whether the database answers and its gate is open for writes.
-// A closed gate is ErrGateClosed.
+// Ping returns nil if the database responds and its gate allows writes. If the gate is closed, the
+// error wraps ErrGateClosed.
 func (s *Store) Ping(ctx context.Context) error {
 	state, err := s.GateState(ctx)
 	if err != nil {
@@ -165,7 +161,7 @@ func (s *Store) Ping(ctx context.Context) error {
 	return nil
 }
 
-// GateState is the state of the database gate: open, no_dispatch or closed.
+// GateState returns the state of the database gate: open, no_dispatch or closed.
 func (s *Store) GateState(ctx context.Context) (string, error) {
 	var state string
 	if err := dbconn.With(ctx, s.pool, func(c *pgxpool.Conn) error { return c.QueryRow(ctx, pingSQL).Scan(&state) }); err != nil {

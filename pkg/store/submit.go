@@ -120,10 +120,10 @@ func submitError(db Querier, err error) error {
 		return protocol.ErrTaskConflict
 	case refused && pg.Code == "LH003":
 		return &protocol.FieldError{Field: pg.ColumnName, Err: errors.New(strings.TrimPrefix(pg.Message, pg.ColumnName+": "))}
-	case err != nil && !inTransaction && judge(err) == doubt:
+	case err != nil && !inTransaction && classify(err) == classUnknown:
 		return fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, err)
 	}
-	return name(err)
+	return protocolError(err)
 }
 
 // -- name: OpenSubmissions

@@ -19,10 +19,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// CreateTasks makes tasks with their first runs, in one transaction. It is idempotent
-// by task id: the same definition again is the same task; another definition
-// under that id is ErrTaskConflict for that item alone. by.Name goes to the
-// audit log. Small concurrent calls of one actor may share a transaction.
+// CreateTasks creates tasks and their first runs in one transaction. It is idempotent by task id:
+// repeating a definition returns the existing task, and a different definition is ErrTaskConflict
+// for that item only. by.Name goes to the audit log. Small concurrent calls of one actor may share
+// a transaction.
 func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]CreatedTask, error) {
 	out := make([]CreatedTask, len(tasks))
 	valid := make([]taskRow, 0, len(tasks))
@@ -105,7 +105,7 @@ func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, 
 		return r, err
 	})
 	if err == nil {
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 	}
 	return rows, err
 }
@@ -227,8 +227,8 @@ func (t *NewTask) normalise() (input []byte, digest string, err error) {
 	if input, err = t.check(); err != nil {
 		return nil, "", err
 	}
-	// Everything that makes it the same task. When it may start is not part of
-	// it, nor is who asks: a caller that asks again asks later.
+	// These fields define the task. The start time and the actor are excluded, because a caller
+	// that retries does so at a later time.
 	definition, err := json.Marshal(struct {
 		Tenant, Workflow, Queue string
 		Priority, MaxAttempts   int
@@ -244,6 +244,7 @@ func (t *NewTask) normalise() (input []byte, digest string, err error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("encode definition: %w", err)
 	}
-	// Sealed again, an input is the same: the digest knows what to leave out.
+	// Digest ignores the parts of an encrypted field that vary, so a re-encrypted input has the
+	// same digest.
 	return input, protocol.Digest(definition), nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// EffectsExistError: a fresh retry would cause these succeeded effects again.
+// EffectsExistError lists the succeeded effects that a fresh retry would repeat.
 type EffectsExistError struct {
 	TaskID  protocol.TaskID
 	Effects []protocol.OperationID
@@ -40,8 +40,7 @@ func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, err
 		Effects []string
 	}
 	_ = s.RelayChildUpdates(ctx) // the retry is refused if a cancellation stays pending
-	// Not repeated after a lost reply: a second call would find the run that
-	// the first one made live, and say so.
+	// A second call after a lost reply would find the first call's run, and report it as live.
 	rows, err := query(ctx, s, once(fmt.Sprintf("retry task %q", r.TaskID), retryTaskSQL, string(r.TaskID), r.Fresh, r.RepeatEffects, r.KeepSignals, r.Actor.Name, r.Actor.Reason),
 		pgx.RowToStructByPos[row])
 	if err != nil {
@@ -51,7 +50,7 @@ func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, err
 	run := protocol.RunID(deref(got.Run))
 	switch got.Outcome {
 	case "ok":
-		s.hints.send(ChannelRuns)
+		s.notifier.send(ChannelRuns)
 		return run, nil
 	case "missing":
 		return run, fmt.Errorf("retry task %q: %w", r.TaskID, protocol.ErrNotFound)

@@ -7,8 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// NewTask asks for a task and its first run. The run's id is minted by the
-// database.
+// NewTask defines a task and its first run. The database generates the run's id.
 type NewTask struct {
 	TaskID      protocol.TaskID
 	Tenant      string // "" means "default"
@@ -19,8 +18,8 @@ type NewTask struct {
 	MaxAttempts int             // 0 means 10
 	Deadline    time.Time       // zero means none
 	AvailableAt time.Time       // zero means now
-	// TraceParent is the W3C traceparent of the caller, which the traces of the
-	// task's runs name; "" means none.
+	// TraceParent is the caller's W3C traceparent, or "". The traces of the task's runs refer to
+	// it.
 	TraceParent string
 	// Labels are not part of the definition: a task that exists keeps its own.
 	Labels protocol.Labels
@@ -30,9 +29,8 @@ type NewTask struct {
 	ConcurrencyLimit int // 0 means 1
 }
 
-// CreatedTask is the answer to one NewTask. Err is nil (created now, or the
-// same task already existed: Existed is true) or wraps ErrTaskConflict or
-// ErrInvalid.
+// CreatedTask is the outcome for one NewTask. Existed reports that the same task already existed.
+// Err is nil, or wraps ErrTaskConflict or ErrInvalid.
 type CreatedTask struct {
 	TaskID  protocol.TaskID
 	RunID   protocol.RunID
@@ -50,9 +48,9 @@ type Actor struct {
 // RetryTask asks for a new run of a task whose active run is final.
 type RetryTask struct {
 	TaskID protocol.TaskID
-	// Fresh starts from nothing instead of resuming from the old journal. If
-	// earlier runs have succeeded effects, RepeatEffects must be true and
-	// Actor.Reason set, since the effects will be caused again.
+	// Fresh starts with an empty journal instead of resuming from the old one. That repeats the
+	// succeeded effects of earlier runs. If there are any, RepeatEffects and Actor.Reason must be
+	// set.
 	Fresh bool
 	// RepeatEffects also allows the retry of a child whose parent has acted on its outcome, or still may.
 	RepeatEffects bool
@@ -68,16 +66,15 @@ type AcquireRequest struct {
 	Workflows []string
 	Queues    []string
 	TTL       time.Duration
-	// Worker is a name for people (host, pid); it decides nothing.
+	// Worker is a display name, such as host and pid. It has no effect on ownership.
 	Worker string
-	// Missed, if set, is called for each run that the queue offered and that was not
-	// taken: "busy" if somebody holds its lease or has its rows locked, "missing" if it
-	// has no lease, since it had ended.
+	// Missed, if set, is called for each queued run that could not be acquired. The outcome is
+	// "busy" if the lease is held or the rows are locked, and "missing" if the run has ended and
+	// has no lease.
 	Missed func(outcome string)
 }
 
-// Acquired is one run whose lease was taken. A pending run is started by the
-// same call (revision 1).
+// Acquired is a run whose lease was acquired. The same call starts a pending run, at revision 1.
 type Acquired struct {
 	Lease    protocol.Lease
 	TaskID   protocol.TaskID
@@ -89,14 +86,14 @@ type Acquired struct {
 	Attempt  int
 	Deadline time.Time // zero if none
 	TTL      time.Duration
-	// Takeover: the previous owner's lease ran out without a release.
+	// Takeover reports that the previous owner's lease expired without a release.
 	Takeover bool
-	// SinceExpiry is how long ago it ran out (database clock).
+	// SinceExpiry is how long ago that lease expired, by the database clock.
 	SinceExpiry time.Duration
-	// Exhausted: the attempts or the deadline were used up; the run was failed
-	// by this call, under this lease, and there is nothing to execute.
+	// Exhausted reports that the attempts or the deadline were used up. The call has failed the run
+	// under this lease, and there is nothing to execute.
 	Exhausted bool
-	// Fresh: the run has its start behind it and nothing else, and resumes no other.
+	// Fresh reports that the journal holds only the run's start, and that the run resumes no other.
 	Fresh bool
 	// Keyed is set by [Store.AcquireRuns] if the run has a concurrency key. After the run has
 	// ended, the next call admits the key's next run.
@@ -106,16 +103,15 @@ type Acquired struct {
 	// Budget may be set by the caller to limit the responses that [Store.ReadRuns] reads.
 	Budget *ResponseBudget
 
-	// state came with the lease; nil: it is to be read.
+	// state is the run's state if it came with the lease. Otherwise ReadRuns queries it.
 	state *RunState
 }
 
-// RenewOutcome is what became of one lease's renewal.
+// RenewOutcome is the outcome of one lease's renewal.
 type RenewOutcome struct {
 	Lease protocol.Lease
-	// Err is nil, or wraps ErrLeaseLost, ErrTerminal (the run is final, the
-	// message says how) or ErrBusy (the row was locked: unconfirmed, renew it
-	// singly next).
+	// Err is nil, or wraps ErrLeaseLost, ErrTerminal (the run has ended) or ErrBusy. ErrBusy means
+	// that the row was locked and the lease is unconfirmed; renew it alone next.
 	Err error
 	// LockWait is how long the renewal waited for the row.
 	LockWait time.Duration
@@ -146,26 +142,25 @@ const RepeatedCheckpoint protocol.StepID = "repeated"
 // {"continued_with": INPUT}.
 const ContinueAsNew protocol.StepID = "continue-as-new"
 
-// Write is one protected write of one run: lease, expected revision, call id
-// and what to write. Exactly one row of run_journal comes of it.
+// Write is one protected write of a run. The database accepts it only under the live lease and at
+// the expected revision. An accepted write adds exactly one row to run_journal.
 type Write struct {
 	Lease    protocol.Lease
 	Expected protocol.Revision
 	Call     protocol.CallID
 	Kind     WriteKind
 	StepID   protocol.StepID // step and plan
-	// Payload is the step's result, the plan's own record, the checkpoint, the
-	// run's result (complete) or its failure (fail, retry). JSON that jsonb can
-	// hold; nil means null.
+	// Payload is the step's result, the plan's record, the checkpoint, the run's result (complete)
+	// or its failure (fail, retry). It must be JSON that jsonb can hold. Nil means null.
 	Payload    json.RawMessage
 	Operations []NewOperation // plan
 	Wait       Wait           // park
-	// Delay is when a run given back by WriteRetry may be taken again.
+	// Delay is how long a run stays unavailable after WriteRetry.
 	Delay time.Duration
 	// TTL is the lease's new lifetime: an accepted write renews it.
 	TTL time.Duration
-	// KeepExpiry leaves the lease's end where it is. For a lease that was renewed a
-	// moment ago, it saves one of the rows that a step writes.
+	// KeepExpiry leaves the lease's expiry unchanged. If the lease was just renewed, this saves one
+	// row update per step.
 	KeepExpiry bool
 }
 
@@ -182,11 +177,11 @@ type NewOperation struct {
 	Hold string
 }
 
-// Wait says what a parked run waits for: all of Operations, or the end of
-// Timeout, whichever comes first. At least one of the two is set.
+// Wait is the wake-up condition of a parked run: all Operations are final, or Timeout has passed.
+// At least one of the two must be set.
 type Wait struct {
 	Operations []protocol.OperationID
-	Timeout    time.Duration // 0 means for ever
+	Timeout    time.Duration // 0 means no timeout
 }
 
 // WriteResult is the outcome of one Write.
@@ -195,10 +190,10 @@ type Wait struct {
 // ErrIntentMismatch, ErrOpenOperations, ErrBusy, ErrInvalid, ErrOutcomeUnknown
 // or ErrGateClosed.
 type WriteResult struct {
-	// Revision is the run's revision after the write (or as found, if refused).
+	// Revision is the run's revision after the write, or its current revision after a refusal.
 	Revision protocol.Revision
-	// Ready: a park was not needed, since what it waits for is there. The run
-	// was not written and the lease is still held.
+	// Ready reports that a park was unnecessary, because its condition is already met. Nothing was
+	// written, and the lease is still held.
 	Ready    bool
 	LockWait time.Duration
 	Err      error
@@ -219,7 +214,7 @@ type JournalEntry struct {
 	CreatedAt time.Time
 }
 
-// RunState is all that a worker needs to execute a run: read under its lease.
+// RunState is the state that a worker needs to execute a run. It is read under the run's lease.
 type RunState struct {
 	RunID      protocol.RunID
 	TaskID     protocol.TaskID
@@ -237,7 +232,7 @@ type RunState struct {
 	// Journal has the finished steps and plans of the runs that this one
 	// resumes, oldest run first, then this run's own entries.
 	Journal []JournalEntry
-	// Operations are those of the same runs, by id.
+	// Operations holds the operations of the same runs, by id.
 	Operations map[protocol.OperationID]Operation
 	// Allowed is the mismatch that an operator let the run continue past, if any.
 	Allowed protocol.Mismatch
@@ -251,24 +246,25 @@ type RequeueOutcome struct {
 	SinceExpiry time.Duration
 }
 
-// WorkDue says what a look found.
+// WorkDue is the result of [Store.LookForWork].
 type WorkDue struct {
-	// Claims and Leases that ran out, and Doubts that may be taken up, are there.
+	// Claims and Leases report that expired ones exist. Doubts reports that an unknown operation is
+	// due.
 	Claims, Leases, Doubts bool
-	// Silent is how old the oldest transaction is whose client says nothing;
-	// negative if there is none.
+	// Silent is the age of the oldest transaction that waits for its client. It is negative if
+	// there is none.
 	Silent time.Duration
-	// At is the database's clock at some moment of the call.
+	// At is the database's time during the call.
 	At time.Time
 	// Schedule is when the first schedule is due. It is zero if none is active.
 	Schedule time.Time
 }
 
-// WriteOptions go with a single protected write.
+// WriteOptions are the options of a single protected write.
 type WriteOptions struct {
 	// TTL is the lease's new lifetime.
 	TTL time.Duration
-	// Call names this write; zero means a fresh one. Repeat a write whose
-	// outcome is unknown with the same call id.
+	// Call identifies the write; zero means a fresh id. After ErrOutcomeUnknown, repeat the write
+	// with the same id.
 	Call protocol.CallID
 }

@@ -7,14 +7,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Operation is a row of the ledger. Readers get the columns that their
-// database role may see; the rest is zero.
+// Operation is a row of the ledger. Fields that the reader's database role may not see are zero.
 type Operation struct {
 	ID            protocol.OperationID
 	RunID         protocol.RunID
 	StepID        protocol.StepID
 	EffectVersion protocol.EffectVersion
-	// Amended is the version that took this one's place unsent; 0 if none did.
+	// Amended is the effect version that replaced this unsent operation, or 0.
 	Amended       protocol.EffectVersion
 	Tool          string
 	Digest        string
@@ -31,7 +30,7 @@ type Operation struct {
 	Attempts      int
 	FirstSentAt   time.Time
 	NextAttemptAt time.Time
-	// Attention, if not empty, says why a person is needed.
+	// Attention, if not empty, says why an operator is needed.
 	Attention string
 	CreatedAt time.Time
 	UpdatedAt time.Time
@@ -62,7 +61,7 @@ type ClaimRequest struct {
 	Limited func(tool string, limit ToolLimit, retry time.Duration)
 }
 
-// ClaimedOperation is a claim and what is needed to send it.
+// ClaimedOperation is a claim with the data that is needed to send the operation.
 type ClaimedOperation struct {
 	Claim         protocol.Claim
 	RunID         protocol.RunID
@@ -75,14 +74,15 @@ type ClaimedOperation struct {
 	Attempt       int
 	FirstSentAt   time.Time
 	RemoteID      string
-	// Fence is that of the write that registered it, on every attempt.
+	// Fence is the fence of the write that registered the operation. It is the same for every
+	// attempt.
 	Fence protocol.Fence
 	// Waited is how long the operation was prepared before this claim.
 	Waited time.Duration
 }
 
-// OperationResult is what a dispatcher learnt under its claim. Status is
-// succeeded, failed_final or unknown.
+// OperationResult is the result of a dispatcher's call under its claim. Status is succeeded,
+// failed_final or unknown.
 type OperationResult struct {
 	Claim    protocol.Claim
 	Call     protocol.CallID
@@ -90,72 +90,69 @@ type OperationResult struct {
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
-	// Basis is the tools.Kind that was observed; Evidence its material (JSON).
+	// Basis is the observed tools.Kind, and Evidence is the supporting JSON.
 	Basis    string
 	Evidence json.RawMessage
-	// Attention, if not empty, says why a person is needed (status unknown).
+	// Attention, if not empty, says why an unknown operation needs an operator.
 	Attention string
-	// NextAttempt is how long to leave the remote alone (status unknown).
+	// NextAttempt is the delay before an unknown operation's tool is contacted again.
 	NextAttempt time.Duration
 }
 
-// OperationOutcome answers one OperationResult, Resolution or Evidence: Err is
-// nil or wraps ErrClaimLost (kept as evidence), ErrBusy, ErrNotFound,
-// ErrNotAllowed or ErrOutcomeUnknown.
+// OperationOutcome is the outcome of storing one OperationResult or Resolution. Err is nil, or
+// wraps ErrClaimLost (the result was stored as evidence), ErrBusy, ErrNotFound, ErrNotAllowed or
+// ErrOutcomeUnknown.
 type OperationOutcome struct {
 	ID       protocol.OperationID
 	Revision protocol.Revision
 	Err      error
 }
 
-// Doubt is an unknown operation taken up by a reconciler, with the evidence
-// that matters for its next step.
+// Doubt is an unknown operation that a reconciler has claimed, with the evidence that decides the
+// next step.
 type Doubt struct {
 	ClaimedOperation
-	// TakenAt is when it was taken up, by the database's clock; the durations
-	// below are as of then.
+	// TakenAt is the time of this claim, by the database clock. The durations below are relative to
+	// it.
 	TakenAt      time.Time
 	UnknownSince time.Duration
-	// SinceSend is how long ago the right to send was last given: the claim, or a
-	// grant to send it again or to cancel it.
+	// SinceSend is the time since the last permission to send: the dispatcher's claim, or a grant
+	// to resend or cancel.
 	SinceSend time.Duration
-	// ResendAfter is how long to wait until no sender can be alive; <= 0 means
-	// now.
+	// ResendAfter is the time until no earlier sender can be alive. If it is <= 0, none can be.
 	ResendAfter time.Duration
-	// RetentionLeft is how long a same-key re-send stays allowed; <= 0 means no
-	// longer (or never).
+	// RetentionLeft is how long a resend with the same key remains allowed. If it is <= 0, none is
+	// allowed.
 	RetentionLeft time.Duration
 	// SettleLeft is how long a query may still miss the effect.
 	SettleLeft time.Duration
-	// RunLive: the run is pending or running.
+	// RunLive reports that the run is pending or running.
 	RunLive bool
 	// LastBasis is the newest trusted evidence's tools.Kind ("" if none).
 	LastBasis string
-	// NoneExecuted: every attempt is proven to have had no effect, by whoever
-	// made it.
+	// NoneExecuted reports that the sender of every attempt has proven that it had no effect.
 	NoneExecuted bool
-	// Cancelling: a tool was asked to give it up before.
+	// Cancelling reports that a cancellation was requested from the tool earlier.
 	Cancelling bool
-	// Authorized: a person wants it to be sent once more.
+	// Authorized reports that an operator has authorized a resend.
 	Authorized bool
-	// Late is trusted evidence of a definite answer that came too late.
+	// Late is a trusted, definite response that arrived outside a live claim.
 	Late *LateAnswer
-	// Rounds counts how often a reconciler has taken this doubt up.
+	// Rounds counts how often a reconciler has claimed the operation.
 	Rounds int
 }
 
-// LateAnswer is a definite answer whose claim was lost, or that no claim asked
-// for.
+// LateAnswer is a definite response that arrived after its claim was lost, or without a claim.
 type LateAnswer struct {
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
-	// CalledBack: the tool said so by itself, in a signed message.
+	// CalledBack reports that the response is a signed callback.
 	CalledBack bool
 }
 
-// Resolution is what a reconciler concludes about a doubt it has taken up.
-// Status is succeeded or failed_final, or unknown to put it back with a delay.
+// Resolution is a reconciler's conclusion about an unknown operation that it has claimed. Status is
+// succeeded or failed_final, or unknown to reschedule the operation.
 type Resolution struct {
 	Claim    protocol.Claim // Owner is the reconcile owner
 	Call     protocol.CallID
@@ -168,14 +165,14 @@ type Resolution struct {
 	Basis      string
 	Evidence   json.RawMessage
 	Attention  string
-	// NextAttempt is when to take it up again (status unknown).
+	// NextAttempt is the delay before the next round, if Status is unknown.
 	NextAttempt time.Duration
 }
 
-// Decision is a person's verdict about an operation in doubt.
+// Decision is an operator's verdict on an unknown operation.
 type Decision struct {
 	OperationID protocol.OperationID
-	// Revision is what the person saw; a newer one is ErrConflict.
+	// Revision is the expected revision. A mismatch is ErrConflict.
 	Revision protocol.Revision
 	// Status is succeeded or failed_final.
 	Status   protocol.OperationStatus
@@ -184,39 +181,39 @@ type Decision struct {
 	Actor    Actor
 }
 
-// Approval is a person's verdict about an operation that is not sent before one.
+// Approval is an operator's verdict on an operation that needs approval.
 type Approval struct {
 	OperationID protocol.OperationID
-	// Digest is that of the request which the person saw.
+	// Digest is the digest of the request that the operator reviewed.
 	Digest string
 	// ValidFor is how long the operation may wait to be sent, at most 30 days.
 	ValidFor time.Duration
-	Actor    Actor // with a reason
+	Actor    Actor // must have a reason
 }
 
-// Settlement says how what a doubt may have done was made good: exactly one of
-// CompensatedBy and External.
+// Settlement says how the possible effect of an unknown operation was compensated. Exactly one of
+// CompensatedBy and External must be set.
 type Settlement struct {
 	OperationID protocol.OperationID
-	Revision    protocol.Revision // that the person saw
+	Revision    protocol.Revision // the expected revision
 	// CompensatedBy is an operation of the same tenant that has succeeded.
 	CompensatedBy protocol.OperationID
-	// External names what was done outside, such as a ticket.
+	// External names an action outside Leasehold, such as a ticket.
 	External string
-	Actor    Actor // with a reason
+	Actor    Actor // must have a reason
 }
 
-// Queried is what became of a wish to have doubts asked about.
+// Queried counts the operations that [Store.QueryDoubts] selected, by outcome.
 type Queried struct {
-	Brought       int64 `json:"brought"`         // are due now
-	InHand        int64 `json:"in_hand"`         // a reconciler has them
-	NotInDoubt    int64 `json:"not_in_doubt"`    // of those named
-	CannotBeAsked int64 `json:"cannot_be_asked"` // their tool has no query
-	Left          int64 `json:"left"`            // are there beyond MaxQueried
+	Brought       int64 `json:"brought"`         // made due now
+	InHand        int64 `json:"in_hand"`         // claimed by a reconciler
+	NotInDoubt    int64 `json:"not_in_doubt"`    // named in ids, but not unknown
+	CannotBeAsked int64 `json:"cannot_be_asked"` // their tool does not support queries
+	Left          int64 `json:"left"`            // beyond MaxQueried
 }
 
-// Desk is what a person's choices about an operation depend on. Durations are as
-// of the database's clock when it was read; one that is not above zero is over.
+// Desk holds the facts that determine which actions an operator may take on an operation. Durations
+// count from the time of the read, by the database clock. A duration <= 0 has elapsed.
 type Desk struct {
 	Status         protocol.OperationStatus
 	Revision       protocol.Revision
@@ -235,12 +232,12 @@ type Desk struct {
 	Contradictions int64
 }
 
-// Amendment replaces the request of an operation that nobody has sent.
+// Amendment replaces the request of an operation that has not been sent.
 type Amendment struct {
 	OperationID protocol.OperationID
-	// Digest is that of the request which the person saw.
+	// Digest is the digest of the request that the operator reviewed.
 	Digest string
-	// Request is the new one: JSON, as a workflow would have given it.
+	// Request is the new request, as JSON in the form that a workflow would pass.
 	Request json.RawMessage
-	Actor   Actor // with a reason
+	Actor   Actor // must have a reason
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// The views are what an operator or auditor reads: plain SELECTs under those
-// roles' grants. Lists are newest first and paged by key, so that a million
-// finished runs cost a page no more than ten do.
+// Views are read by operators and auditors, with plain SELECTs under those roles' grants. Lists are
+// ordered newest first and use keyset pagination, so the cost of a page does not grow with the
+// history.
 
-// TaskView is a task as a person sees it.
+// TaskView is a task as shown to an operator.
 type TaskView struct {
 	TaskID      protocol.TaskID    `json:"task_id"`
 	Tenant      string             `json:"tenant_id"`
@@ -33,7 +33,7 @@ type TaskView struct {
 	Labels *protocol.Labels `json:"labels,omitempty"`
 }
 
-// RunView is a run as a person sees it.
+// RunView is a run as shown to an operator.
 type RunView struct {
 	RunID       protocol.RunID     `json:"run_id"`
 	TaskID      protocol.TaskID    `json:"task_id"`
@@ -47,8 +47,8 @@ type RunView struct {
 	MaxAttempts int                `json:"max_attempts"`
 	Deadline    *time.Time         `json:"deadline,omitempty"`
 	ResumedFrom *protocol.RunID    `json:"resumed_from,omitempty"`
-	// Compensates is the ended run whose effects this one undoes; CompensatedBy
-	// the run that undoes this one's.
+	// Compensates is the ended run whose effects this run undoes. CompensatedBy is the run that
+	// undoes this run's effects.
 	Compensates   *protocol.RunID `json:"compensates,omitempty"`
 	CompensatedBy *protocol.RunID `json:"compensated_by,omitempty"`
 	Owner         string          `json:"owner,omitempty"`
@@ -63,7 +63,7 @@ type RunView struct {
 	CreatedAt  time.Time       `json:"created_at"`
 	UpdatedAt  time.Time       `json:"updated_at"`
 	FinishedAt *time.Time      `json:"finished_at,omitempty"`
-	// ArchivedAt is when it went, with all that belongs to it, into the archive.
+	// ArchivedAt is when the run and its related rows were archived.
 	ArchivedAt *time.Time `json:"archived_at,omitempty"`
 	// Blocked is set while the workflow's code does not fit the journal.
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
@@ -80,12 +80,13 @@ type RunView struct {
 	// UnreceivedSignals counts, by name, the signals that an ended run accepted and never received.
 	// Lists leave it out.
 	UnreceivedSignals map[string]int `json:"unreceived_signals,omitempty"`
-	// StandingEffects are the effects below a failed or cancelled run, in its descendants and in runs
-	// before a continue-as-new, whose declared compensation nothing will make. Lists leave them out.
+	// StandingEffects are effects whose declared compensation will never run. They belong to the
+	// descendants of a failed or cancelled run, or to its runs before a continue-as-new. Lists
+	// leave them out.
 	StandingEffects []protocol.Effect `json:"standing_effects,omitempty"`
 }
 
-// OperationView is an operation as a person sees it.
+// OperationView is an operation as shown to an operator.
 type OperationView struct {
 	OperationID   protocol.OperationID     `json:"operation_id"`
 	RunID         protocol.RunID           `json:"run_id"`
@@ -99,16 +100,16 @@ type OperationView struct {
 	Attempts      int                      `json:"attempts"`
 	Hold          string                   `json:"hold,omitempty"`
 	ApprovedUntil *time.Time               `json:"approved_until,omitempty"`
-	// Amended is the effect version that took this one's place unsent.
+	// Amended is the effect version that replaced this unsent operation.
 	Amended   int        `json:"amended_version,omitempty"`
 	Attention string     `json:"attention,omitempty"`
 	SettledAt *time.Time `json:"settled_at,omitempty"`
-	// AssignedTo looks after it; SnoozedUntil keeps it off people's lists.
+	// AssignedTo is the assignee. The operation is hidden from the inbox until SnoozedUntil.
 	AssignedTo   string     `json:"assigned_to,omitempty"`
 	SnoozedUntil *time.Time `json:"snoozed_until,omitempty"`
-	// Proposal is what one person has decided and a second one has not.
+	// Proposal is a decision that awaits a second operator.
 	Proposal *Proposal `json:"proposal,omitempty"`
-	// LastBasis is the newest trusted evidence about it; "" if there is none.
+	// LastBasis is the kind of the newest trusted evidence, or "" if there is none.
 	LastBasis     string          `json:"last_evidence,omitempty"`
 	ResolvedBy    string          `json:"resolved_by,omitempty"`
 	RemoteID      string          `json:"remote_id,omitempty"`
@@ -118,14 +119,15 @@ type OperationView struct {
 	Digest        string          `json:"request_digest"`
 	Request       json.RawMessage `json:"request,omitempty"`
 	Result        json.RawMessage `json:"result,omitempty"`
-	// Hidden is what no person is shown of it: the member of that name of its
-	// tool's capabilities. Faces go by it (package control) and do not show it.
+	// Hidden is the "hidden" member of the tool's capabilities, which names the fields to mask.
+	// Package control applies it for the CLI, the API and the console, and does not display it.
 	Hidden    json.RawMessage `json:"-"`
 	CreatedAt time.Time       `json:"created_at"`
 	UpdatedAt time.Time       `json:"updated_at"`
-	// ArchivedAt is when it went into the archive, with its run.
+	// ArchivedAt is when the operation was archived with its run.
 	ArchivedAt *time.Time `json:"archived_at,omitempty"`
-	// Repeats is the holder of its intent that has stopped it, or that it is waiting for.
+	// Repeats is the operation with the same intent that has stopped this one, or that this one
+	// waits for.
 	Repeats protocol.OperationID `json:"repeats,omitempty"`
 	// Follows is the operation that it deliberately repeats.
 	Follows protocol.OperationID `json:"follows,omitempty"`
@@ -133,8 +135,8 @@ type OperationView struct {
 	RepeatAllowed bool `json:"repeat_allowed,omitempty"`
 }
 
-// Proposal is a decision about an operation in doubt that takes effect when
-// another person makes the same before Until.
+// Proposal is a decision about an unknown operation. It takes effect if a second operator makes the
+// same decision before Until.
 type Proposal struct {
 	Actor    string          `json:"actor"`
 	Reason   string          `json:"reason"`
@@ -182,7 +184,7 @@ const listTasksSQL = `SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id
     AND ($5::jsonb IS NULL OR t.labels @> $5)
   ORDER BY t.created_at DESC, t.task_id DESC LIMIT $2`
 
-// ListTasks lists tasks; GetTask is the one of that id.
+// ListTasks is [Store.FindTasks] without a filter.
 func (s *Store) ListTasks(ctx context.Context, p Page) ([]TaskView, error) {
 	return s.FindTasks(ctx, TaskFilter{}, p)
 }
@@ -219,7 +221,7 @@ func (s *Store) tasks(ctx context.Context, verb string, before Cursor, limit int
 	})
 }
 
-// one turns a list that should have one element into it.
+// one returns the first element of list, or an error that wraps ErrNotFound if it is empty.
 func one[T any](what string, list []T, err error) (T, error) {
 	var zero T
 	if err != nil {
@@ -290,8 +292,7 @@ const selectRuns = `SELECT ` + browse.RunColumns + `, r.resumed_from,
     AND ($3 = '' OR r.status = $3) AND ($4 = '' OR r.task_id = $4) AND ($5 = '' OR r.workflow = $5)
     AND ($10::jsonb IS NULL OR t.labels @> $10)`
 
-// ListRuns lists runs without their bodies. Archived ones are listed only with their
-// task's others.
+// ListRuns lists runs without their bodies. It includes archived runs only if f.TaskID is set.
 func (s *Store) ListRuns(ctx context.Context, f RunFilter, p Page) ([]RunView, error) {
 	before, limit := p.bounds()
 	return s.runs(ctx, "list runs", before, limit, f, false, nil)
@@ -347,7 +348,7 @@ const runJournalSQL = `SELECT run_id, revision, kind, step_id, payload, owner, e
         UNION ALL SELECT ` + runJournalRow + ` FROM leasehold.archived_run_journal x WHERE x.run_id = $1 AND x.revision > $2) j
   ORDER BY revision LIMIT $3`
 
-// RunJournal reads accepted writes of a run after a revision, at most limit.
+// RunJournal returns up to limit journal entries of a run that follow the given revision.
 func (s *Store) RunJournal(
 	ctx context.Context, id protocol.RunID, after protocol.Revision, limit int,
 ) ([]JournalEntry, error) {
@@ -360,20 +361,18 @@ const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owne
         UNION ALL SELECT ` + leaseJournalRow + ` FROM leasehold.archived_lease_journal x WHERE x.run_id = $1) l
   ORDER BY epoch`
 
-// LeaseTerms reads who has owned a run, oldest term first.
+// LeaseTerms returns the ownership history of a run, oldest first.
 func (s *Store) LeaseTerms(ctx context.Context, id protocol.RunID) ([]LeaseTerm, error) {
 	return query(ctx, s, retried("read lease terms", leaseTermsSQL, uuid.UUID(id)), pgx.RowToStructByPos[LeaseTerm])
 }
 
-// decode turns stored values back into what the workflow or the tool said:
-// what jsonb cannot hold is stored encoded.
+// decode reverses the encoding of values that jsonb cannot hold, in place.
 func decode(values ...*json.RawMessage) {
 	for _, v := range values {
 		if len(*v) == 0 {
 			continue
 		}
-		// A value that somebody else wrote by hand may be none of ours: it is
-		// shown as it is.
+		// A value that was edited by hand may not decode. It is shown as stored.
 		if plain, err := protocol.FromStorable(*v); err == nil {
 			*v = plain
 		}

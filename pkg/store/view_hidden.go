@@ -21,7 +21,7 @@ type HiddenValues struct {
 	Values json.RawMessage
 }
 
-// Each family is read once, from its top: the task that is no child.
+// Each family is read once, starting at its root task.
 //
 // -- name: ReadHiddenValues
 const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (

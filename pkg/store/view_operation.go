@@ -16,21 +16,20 @@ type OperationFilter struct {
 	Status protocol.OperationStatus
 	Tool   string
 	RunID  protocol.RunID
-	// NeedsPerson keeps only those in doubt that wait for a person.
+	// NeedsPerson keeps only unknown operations that need an operator.
 	NeedsPerson bool
-	// NeedsApproval keeps only those that are not sent before a person allows it.
+	// NeedsApproval keeps only operations that wait for an operator's approval.
 	NeedsApproval bool
-	// Contradicted keeps only those whose final state an answer contradicts that
-	// nobody has looked at.
+	// Contradicted keeps only operations with an unacknowledged response that contradicts their
+	// final state.
 	Contradicted bool
-	// Settled keeps only those that a person noted to be made good.
+	// Settled keeps only operations that an operator has marked as compensated.
 	Settled bool
-	// AssignedTo keeps only those that this person looks after and that have not
-	// ended.
+	// AssignedTo keeps only prepared and unknown operations with this assignee.
 	AssignedTo string
-	// Unassigned keeps only those that wait for a person and that nobody looks after.
+	// Unassigned keeps only operations that need an operator and have no assignee.
 	Unassigned bool
-	// Awake leaves out those that are put off.
+	// Awake excludes snoozed operations.
 	Awake bool
 }
 
@@ -73,8 +72,8 @@ const listOperationsSQL = `SELECT ` + browse.OperationColumns + `,
       OR k.snoozed_until <= clock_timestamp())
   ORDER BY o.created_at DESC, o.operation_id DESC LIMIT $2`
 
-// ListOperations lists operations without their bodies. Archived ones are listed only
-// with their run's others, and where an answer that came since contradicts them.
+// ListOperations lists operations without their bodies. It includes archived operations only if
+// f.RunID or f.Contradicted is set.
 func (s *Store) ListOperations(ctx context.Context, f OperationFilter, p Page) ([]OperationView, error) {
 	before, limit := p.bounds()
 	return s.operations(ctx, "list operations", before, limit, f, false, "")
@@ -163,8 +162,7 @@ const runEventsSQL = `SELECT o.operation_id, ` + eventColumns + `
     UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
   ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
 
-// RunEvents reads what happened to the operations of a run,
-// oldest first.
+// RunEvents returns up to limit journal entries of a run's operations, oldest first.
 func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]RunEvent, error) {
 	return query(ctx, s, retried("read the journals of a run's operations", runEventsSQL, uuid.UUID(id), limit),
 		func(row pgx.CollectableRow) (e RunEvent, err error) {
@@ -183,7 +181,7 @@ func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID
 		pgx.RowTo[protocol.TaskID])
 }
 
-// ToolPause says until when nobody claims operations of a tool.
+// ToolPause describes a tool whose operations are not claimed before Until.
 type ToolPause struct {
 	Tool   string
 	Until  time.Time

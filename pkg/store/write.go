@@ -22,7 +22,7 @@ const commitStepSQL = `SELECT leasehold.commit_step($1, $2, $3, $4, $5, $6, $7, 
 const commitStepsSQL = `SELECT leasehold.commit_steps(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
 
-// writeColumns is one call of commit_runs or commit_steps: a column for each field.
+// writeColumns holds the array arguments of commit_runs and commit_steps.
 type writeColumns struct {
 	runs, calls      []pgtype.UUID
 	owners, kinds    []string
@@ -48,7 +48,7 @@ func writeColumnsOf(list []*Write) *writeColumns {
 		delays: make([]*int64, n), payloads: make([]*string, n),
 	}
 	for i, w := range list {
-		item := int32(i + 1) // arrays count from 1 there
+		item := int32(i + 1) // SQL arrays start at 1
 		c.runs[i], c.calls[i] = uuidElement(w.Lease.RunID), uuidElement(w.Call)
 		c.owners[i], c.epochs[i] = w.Lease.Owner.String(), int64(w.Lease.Epoch)
 		c.expected[i], c.kinds[i] = int64(w.Expected), string(w.Kind)
@@ -76,7 +76,7 @@ func writeColumnsOf(list []*Write) *writeColumns {
 	return c
 }
 
-// asRuns are the arguments of commit_runs.
+// asRuns returns the arguments of commit_runs.
 func (c *writeColumns) asRuns(lockTimeoutMS int64) []any {
 	return []any{
 		c.runs, c.owners, c.epochs, c.expected, c.calls, c.kinds, c.steps, c.payloads, c.ttls, c.delays,
@@ -86,7 +86,7 @@ func (c *writeColumns) asRuns(lockTimeoutMS int64) []any {
 	}
 }
 
-// asSteps are those of commit_steps.
+// asSteps returns the arguments of commit_steps.
 func (c *writeColumns) asSteps() []any {
 	return []any{
 		c.runs, c.owners, c.epochs, c.expected, c.calls, c.kinds, c.steps, c.payloads, c.ttls,
@@ -95,7 +95,7 @@ func (c *writeColumns) asSteps() []any {
 	}
 }
 
-// orEmpty keeps "no elements" from becoming NULL, which no comparison matches.
+// orEmpty replaces a nil slice, which pgx would send as NULL, with an empty one.
 func orEmpty[T any](s []T) []T {
 	if s == nil {
 		return []T{}
@@ -103,8 +103,8 @@ func orEmpty[T any](s []T) []T {
 	return s
 }
 
-// delayOf is when a run that is given back may be taken again; NULL for a park
-// that only operations end.
+// delayOf returns the milliseconds until a retried or parked run becomes available. It returns nil
+// for other writes, and for a park without a timeout.
 func delayOf(w *Write) *int64 {
 	var ms int64
 	switch w.Kind {
@@ -121,7 +121,7 @@ func delayOf(w *Write) *int64 {
 	return &ms
 }
 
-// size is roughly what a write puts on the wire.
+// size estimates the write's size on the wire.
 func (w *Write) size() int {
 	n := len(w.Payload) + 200
 	for _, op := range w.Operations {
@@ -151,10 +151,10 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 	return r, err
 }
 
-// callWrites makes the writes in one call and tells dispatchers of what it registered,
-// once: each hint is a transaction.
-func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
-	rows, err := s.makeWrites(ctx, list, lockTimeoutMS, unconfirmed)
+// commitAndNotify commits the writes and notifies dispatchers of the new operations. It queues one
+// notification for the whole list, because each NOTIFY costs a transaction.
+func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
+	rows, err := s.commitWrites(ctx, list, lockTimeoutMS, unconfirmed)
 	var (
 		tools      []string
 		registered int
@@ -173,28 +173,27 @@ func (s *Store) callWrites(ctx context.Context, list []*Write, lockTimeoutMS int
 			}
 		}
 		if w.Kind == WriteEvent || w.continues() {
-			s.hints.send(ChannelRuns) // it may have created a run
+			s.notifier.send(ChannelRuns) // it may have created a run
 		}
 	}
 	switch {
 	case parked:
 		// A park locks the awaited operations, so a claim may have skipped them. Their
 		// tools are not known here.
-		s.hints.sendTools(max(1, registered), nil)
+		s.notifier.sendTools(max(1, registered), nil)
 	case registered > 0:
-		s.hints.sendTools(registered, tools)
+		s.notifier.sendTools(registered, tools)
 	}
 	return rows, err
 }
 
-// makeWrites makes one call of commit_runs, or first of a function that is made for
-// what there is to write and knows no refusal. A lost reply is asked again with the
-// same call ids.
-func (s *Store) makeWrites(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
+// commitWrites tries the fast path, and falls back to commit_runs, which can explain a refusal. After
+// a lost reply it retries with the same call ids.
+func (s *Store) commitWrites(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
 	c := writeColumnsOf(list)
 	if lockTimeoutMS == 0 {
-		sql, args := plainCall(list, c)
-		written, err := s.callPlain(ctx, sql, args, unconfirmed)
+		sql, args := fastPathCall(list, c)
+		written, err := s.tryFastPath(ctx, sql, args, unconfirmed)
 		if isUnknown(err) {
 			return nil, err
 		}
@@ -215,9 +214,8 @@ func commitCall(sql string, args []any, unconfirmed *bool) call {
 	return c
 }
 
-// plainCall is how the writes are made if nothing is in their way; "": it takes
-// commit_runs to say that.
-func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
+// fastPathCall returns the fast-path statement for the writes, or "" if they need commit_runs.
+func fastPathCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	for _, w := range list {
 		switch w.Kind {
 		case WriteStep, WriteCheckpoint, WritePlan, WriteComplete:
@@ -241,10 +239,10 @@ func plainCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	return commitStepsSQL, c.asSteps()
 }
 
-// callPlain makes all of the writes or none; false: none, and commit_runs says why. A
-// lost reply is asked for again, then answered with false as well, and commit_runs
-// knows the call ids.
-func (s *Store) callPlain(ctx context.Context, sql string, args []any, unconfirmed *bool) (bool, error) {
+// tryFastPath commits all writes or none, and reports which. After false, commit_runs determines the
+// reason. A retry after a lost reply also returns false, and commit_runs then recognises the call
+// ids.
+func (s *Store) tryFastPath(ctx context.Context, sql string, args []any, unconfirmed *bool) (bool, error) {
 	if sql == "" {
 		return false, nil
 	}
@@ -288,8 +286,7 @@ func writeError(outcome string) error {
 	}
 }
 
-// StartRun moves a pending run to running. Acquiring from the queue does it
-// already.
+// StartRun moves a pending run to running. [Store.AcquireRuns] already does that.
 func (s *Store) StartRun(ctx context.Context, l protocol.Lease, expected protocol.Revision, o WriteOptions) (protocol.Revision, error) {
 	return s.write(ctx, Write{Lease: l, Expected: expected, Kind: WriteStart}, o)
 }
@@ -309,15 +306,15 @@ func (s *Store) PlanStep(
 	return s.write(ctx, Write{Lease: l, Expected: expected, Kind: WritePlan, StepID: step, Payload: payload, Operations: ops}, o)
 }
 
-// CompleteRun ends the run as succeeded. ErrOpenOperations while any of its
-// operations is not final.
+// CompleteRun ends the run as succeeded. The error wraps ErrOpenOperations if any of its operations
+// is not final.
 func (s *Store) CompleteRun(
 	ctx context.Context, l protocol.Lease, expected protocol.Revision, result []byte, o WriteOptions,
 ) (protocol.Revision, error) {
 	return s.write(ctx, Write{Lease: l, Expected: expected, Kind: WriteComplete, Payload: result}, o)
 }
 
-// FailRun ends the run as failed: only for a deterministic business failure.
+// FailRun ends the run as failed. Use it only for a deterministic business failure.
 func (s *Store) FailRun(
 	ctx context.Context, l protocol.Lease, expected protocol.Revision, failure []byte, o WriteOptions,
 ) (protocol.Revision, error) {

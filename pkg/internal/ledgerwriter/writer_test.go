@@ -16,13 +16,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// refusal is how the database says that it cannot hold a value.
+// refusal is the database's error for a value that it cannot store.
 type refusal struct{}
 
 func (refusal) Error() string    { return "unsupported Unicode escape sequence" }
 func (refusal) SQLState() string { return "22P05" }
 
-// ledger answers calls the way a test wants and keeps what it took.
+// ledger returns the outcomes that a test chooses, and records the calls.
 type ledger struct {
 	mu      sync.Mutex
 	takes   time.Duration
@@ -89,7 +89,7 @@ func add(w *Writer[string], from, to int) {
 	}
 }
 
-func TestAnIdleWriterWritesAtOnceAndABusyOneInBatches(t *testing.T) {
+func TestWriterFlushesAtOnceWhenIdleAndBatchesWhenBusy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{takes: 10 * time.Millisecond})
@@ -109,9 +109,9 @@ func TestAnIdleWriterWritesAtOnceAndABusyOneInBatches(t *testing.T) {
 	})
 }
 
-// Of two results of one operation the ledger takes the first and keeps the other as
-// evidence: in the order of their rows they still stand as they came.
-func TestACallHasItsResultsInTheOrderOfTheirKeysAndThoseOfOneKeyAsTheyCame(t *testing.T) {
+// The ledger accepts an operation's first result and stores the second as evidence, so sorting must
+// keep their order.
+func TestBatchIsStablySortedByKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{takes: time.Millisecond})
@@ -127,7 +127,7 @@ func TestACallHasItsResultsInTheOrderOfTheirKeysAndThoseOfOneKeyAsTheyCame(t *te
 	})
 }
 
-func TestABatchIsBoundedInBytesAndAnOversizedResultGoesByItself(t *testing.T) {
+func TestBatchRespectsMaxBytes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{takes: time.Millisecond})
@@ -149,7 +149,7 @@ func TestABatchIsBoundedInBytesAndAnOversizedResultGoesByItself(t *testing.T) {
 	})
 }
 
-func TestResultsAreKeptWhileTheDatabaseIsAwayHoweverLong(t *testing.T) {
+func TestResultsSurviveLongOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		away := true
@@ -179,7 +179,7 @@ func TestResultsAreKeptWhileTheDatabaseIsAwayHoweverLong(t *testing.T) {
 	})
 }
 
-func TestOneResultThatTheDatabaseCannotHoldDoesNotHoldUpTheOthers(t *testing.T) {
+func TestUnstorableResultDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{answer: func(_ int, batch []string) ([]error, error) {
@@ -204,7 +204,7 @@ func TestOneResultThatTheDatabaseCannotHoldDoesNotHoldUpTheOthers(t *testing.T) 
 	})
 }
 
-func TestABusyRowIsOfferedAgainAlone(t *testing.T) {
+func TestBusyResultIsRetriedAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		free := time.Now().Add(100 * time.Millisecond)
@@ -235,7 +235,7 @@ func TestABusyRowIsOfferedAgainAlone(t *testing.T) {
 	})
 }
 
-func TestAnUnknownOutcomeIsAskedForAgainAndADefiniteAnswerIsNot(t *testing.T) {
+func TestWriterRetriesUnknownOutcomeButNotFinalError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{answer: func(call int, batch []string) ([]error, error) {
@@ -256,7 +256,7 @@ func TestAnUnknownOutcomeIsAskedForAgainAndADefiniteAnswerIsNot(t *testing.T) {
 	})
 }
 
-func TestADrainThatRunsOutOfTimeHandsBackWhatIsNotWritten(t *testing.T) {
+func TestDrainReturnsUnwrittenResultsOnTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, &ledger{answer: func(int, []string) ([]error, error) {

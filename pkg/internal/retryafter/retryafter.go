@@ -1,4 +1,4 @@
-// Package retryafter reads the delay that an HTTP server asks for.
+// Package retryafter parses the Retry-After header of an HTTP response.
 package retryafter
 
 import (
@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// MaxDelay bounds what a server may ask for: one wrong header must not park
-// an operation for good.
+// MaxDelay limits the delay, so that one wrong header cannot stall an operation forever.
 const MaxDelay = 24 * time.Hour
 
-// Read reads Retry-After, in seconds or as a date, which is relative to the
-// server's own clock where it sent the time.
+// Read returns the delay in Retry-After, which is a number of seconds or a date. A date is relative
+// to the response's Date header, or to now if there is none.
 func Read(h http.Header, now time.Time) time.Duration {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {

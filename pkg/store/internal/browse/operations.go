@@ -33,9 +33,8 @@ const besideOperation = `
 const newestOpen = `
       AND (x.created_at, x.operation_id) < ($3, $4) ORDER BY x.created_at DESC, x.operation_id DESC LIMIT $5`
 
-// OpenSQL reads a page of open operations.
-// Each branch is served by a partial index. One that another status asks for is not
-// even begun.
+// OpenSQL reads a page of open operations. Each branch matches a partial index. The branches for
+// other statuses are not executed.
 //
 // -- name: BrowseOpenOperations
 const OpenSQL = `WITH found AS MATERIALIZED (
@@ -99,9 +98,7 @@ const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
 const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
   ORDER BY w.created_at DESC, w.run_id DESC OFFSET $3 - 1 LIMIT 1`
 
-// InboxSQL lists the operations that need an operator.
-// Oldest first: what has waited longest is decided next. A settled operation stays while its run
-// waits for it.
+// InboxSQL lists the operations that need an operator, longest waiting first.
 //
 // -- name: BrowseInbox
 const InboxSQL = `WITH doubts AS MATERIALIZED (

@@ -47,10 +47,9 @@ const awaited = `SELECT CASE
 const LastEntry = `
   LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true`
 
-// RunsSQL reads a page of runs.
-// Each status is walked in its own index, as far as a page needs at most, and the
-// walks are merged. What did not fit is not returned; edge is where the first walk
-// stopped, and nothing older is shown.
+// RunsSQL reads a page of runs. It scans the index of each status for at most $4 rows, merges the
+// scans and applies the filters. edge is the newest position at which a scan reached its limit.
+// Older runs are left for the next page.
 //
 // -- name: BrowseRuns
 const RunsSQL = runsWalk + ` AND $10::jsonb IS NULL` + runsPage

@@ -1,0 +1,83 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// CallStep commits one step with commit_step, without a fallback.
+func (s *Store) CallStep(ctx context.Context, w Write) (bool, error) {
+	sql, args := fastPathCall([]*Write{&w}, writeColumnsOf([]*Write{&w}))
+	return s.tryFastPath(ctx, sql, args, nil)
+}
+
+// CallSteps commits writes with commit_steps, without a fallback.
+func (s *Store) CallSteps(ctx context.Context, writes ...Write) (bool, error) {
+	return s.tryFastPath(ctx, commitStepsSQL, writeColumnsOf(pointers(writes)).asSteps(), nil)
+}
+
+// CallRuns commits writes with commit_runs, skipping the fast path.
+func (s *Store) CallRuns(ctx context.Context, writes ...Write) ([]WriteResult, error) {
+	args := writeColumnsOf(pointers(writes)).asRuns(0)
+	rows, err := query(ctx, s, retried("commit", commitRunsSQL, args...), scanWriteRow)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]WriteResult, len(rows))
+	for _, r := range rows {
+		out[r.Item-1] = writeResult(&writes[r.Item-1], r)
+	}
+	return out, nil
+}
+
+// Flush commits writes as one batch.
+func (s *Store) Flush(writes ...Write) []WriteResult {
+	pending := mapSlice(writes, func(w Write) *pendingWrite { return &pendingWrite{Write: w} })
+	ctx := context.Background()
+	s.flushWrites(ctx, slices.Clone(pending), true)
+	return mapSlice(pending, func(p *pendingWrite) WriteResult {
+		s.retryWriteAlone(ctx, p)
+		return p.result(ctx)
+	})
+}
+
+func pointers(writes []Write) []*Write {
+	out := make([]*Write, len(writes))
+	for i := range writes {
+		out[i] = &writes[i]
+	}
+	return out
+}
+
+// SetCreationOverlap sets how long a CreateTasks call can delay the next one.
+func (s *Store) SetCreationOverlap(d time.Duration) { s.creations = s.newCreationBatcher(d) }
+
+// WaitingCreations counts the CreateTasks calls of an actor that wait for their group.
+func (s *Store) WaitingCreations(actor string) int { return s.creations.Waiting(actor) }
+
+// Concerns reports whether a listener would treat h as concerning the operation.
+func (h Hint) Concerns(id protocol.OperationID) bool {
+	for name := range h.Names() {
+		if name == HintName(id) {
+			return true
+		}
+	}
+	return h.Any()
+}
+
+// PlannerSettings returns jit and enable_seqscan, as a keyed or a plain query sees them.
+func (s *Store) PlannerSettings(ctx context.Context, isKeyed bool) ([]string, error) {
+	c := retried("read settings", `SELECT current_setting(unnest($1::text[]))`, []string{"jit", "enable_seqscan"})
+	if isKeyed {
+		c = c.byKey()
+	}
+	return query(ctx, s, c, pgx.RowTo[string])
+}
+
+// ProbeListeners sets how often an idle listener is pinged.
+func (s *Store) ProbeListeners(every time.Duration) { s.pingInterval = every }
