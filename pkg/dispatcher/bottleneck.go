@@ -14,7 +14,6 @@ const reportPolls = 3
 // It also stores the limits that held a tool back for more than half of the time.
 func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 	every := reportPolls * d.cfg.Poll
-	reporter, _ := d.store.(BottleneckReporter)
 	for sending.Sleep(ctx, every); ctx.Err() == nil; sending.Sleep(ctx, every) {
 		byTool := make(map[string]store.ToolLimit)
 		for b, waited := range d.slots.TakeWaits() {
@@ -23,11 +22,11 @@ func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 				byTool[b.Tool] = b.Limit
 			}
 		}
-		if reporter == nil || len(byTool) == 0 {
+		if d.store.reporter == nil || len(byTool) == 0 {
 			continue
 		}
 		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)
-		if err := reporter.ReportBottlenecks(call, byTool, 2*every+d.cfg.StoreTimeout); err != nil {
+		if err := d.store.reporter.ReportBottlenecks(call, byTool, 2*every+d.cfg.StoreTimeout); err != nil {
 			d.log.DebugContext(ctx, "failed to report bottlenecks", "error", err)
 		}
 		stop()

@@ -33,14 +33,13 @@ func (d *Dispatcher) intake(flights *sending.Flights) sending.Intake {
 
 // finder returns the query for tools with work, or nil if the store has none.
 func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
-	st, ok := d.store.(ToolFinder)
-	if !ok {
+	if d.store.finder == nil {
 		return nil
 	}
 	return func(ctx context.Context) ([]string, error) {
 		call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
 		defer stop()
-		return st.PreparedTools(call)
+		return d.store.finder.PreparedTools(call)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // Dispatcher sends operations for one process.
 type Dispatcher struct {
 	cfg   Config
-	store Store
+	store adaptedStore
 	tools *tools.Registry
 	hooks Hooks
 	log   *slog.Logger
@@ -41,7 +41,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		return nil, err
 	}
 	d := &Dispatcher{
-		cfg: cfg, store: st, tools: reg, hooks: hooks.orNothing(), log: log,
+		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.orNothing(), log: log,
 		hint: make(chan struct{}, 1), fleet: sending.FleetLimits(reg),
 	}
 	d.slots = sending.NewSlots(reg, cfg.Slots).Paced(reg, d.hooks.Held)
@@ -54,6 +54,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		Logger:  log,
 	})
 	d.writer = ledgerwriter.New(d.writerConfig())
+	d.store.warnMissing(log)
 	return d, nil
 }
 

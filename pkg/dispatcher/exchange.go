@@ -17,11 +17,9 @@ type exchange func([]result) (outcomes []store.OperationOutcome, got map[string]
 
 // exchanger returns the dispatcher's exchange. Its claims end with ctx.
 func (d *Dispatcher) exchanger(ctx context.Context, in sending.Intake, flights *sending.Flights) exchange {
-	// A wrapper that embeds the store expects its own CompleteOperations and ClaimOperations to be called.
-	st, ok := d.store.(*store.Store)
 	in.Batch = min(in.Batch, maxExchange)
 	return func(batch []result) (outcomes []store.OperationOutcome, got map[string]int) {
-		if !ok {
+		if d.store.unwrapped == nil {
 			return nil, nil
 		}
 		var released []string
@@ -32,7 +30,7 @@ func (d *Dispatcher) exchanger(ctx context.Context, in sending.Intake, flights *
 		}
 		in.TryWith(ctx, released, func(ctx context.Context, offer map[string]int) (_ map[string]int, err error) {
 			got, err = d.claim(ctx, offer, flights, func(ctx context.Context, r store.ClaimRequest) (claimed []store.ClaimedOperation, err error) {
-				outcomes, claimed, err = st.CompleteAndClaim(ctx, plain(batch), r)
+				outcomes, claimed, err = d.store.unwrapped.CompleteAndClaim(ctx, plain(batch), r)
 				return claimed, err
 			})
 			return got, err

@@ -2,6 +2,8 @@ package dispatcher
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
@@ -35,4 +37,36 @@ type ToolFinder interface {
 type BottleneckReporter interface {
 	// ReportBottlenecks records for ttl which limit holds each tool back.
 	ReportBottlenecks(ctx context.Context, byTool map[string]store.ToolLimit, ttl time.Duration) error
+}
+
+// adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
+type adaptedStore struct {
+	Store
+
+	finder   ToolFinder
+	reporter BottleneckReporter
+	// unwrapped can store results and claim in one transaction. It is nil for a wrapper, even one that
+	// embeds *store.Store: a wrapper expects calls of its own CompleteOperations and ClaimOperations.
+	unwrapped *store.Store
+	// missing maps the methods that the store lacks to the feature that needs them.
+	missing map[string]string
+}
+
+func adaptStore(st Store) adaptedStore {
+	s := adaptedStore{Store: st, missing: map[string]string{}}
+	s.unwrapped, _ = st.(*store.Store)
+	if s.finder, _ = st.(ToolFinder); s.finder == nil {
+		s.missing["PreparedTools"] = "polling only tools with work"
+	}
+	if s.reporter, _ = st.(BottleneckReporter); s.reporter == nil {
+		s.missing["ReportBottlenecks"] = "bottleneck reports"
+	}
+	return s
+}
+
+// warnMissing logs the missing methods, if there are any.
+func (s adaptedStore) warnMissing(log *slog.Logger) {
+	if len(s.missing) > 0 {
+		log.Warn("store lacks optional methods, so some features are off", "store", fmt.Sprintf("%T", s.Store), "missing", s.missing)
+	}
 }

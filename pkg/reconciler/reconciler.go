@@ -17,7 +17,7 @@ import (
 // Reconciler converges doubts for one process.
 type Reconciler struct {
 	cfg   Config
-	store Store
+	store adaptedStore
 	tools *tools.Registry
 	hooks Hooks
 	log   *slog.Logger
@@ -28,8 +28,6 @@ type Reconciler struct {
 	writer *ledgerwriter.Writer[conclusion]
 	hint   chan struct{}
 	fleet  map[string]store.FleetLimits
-	// limiter is not nil if fleet has an entry.
-	limiter FleetLimiter
 
 	claimsDue, leasesDue, doubtsDue, clockSet *due
 	schedulesDue                              *due
@@ -44,13 +42,13 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		return nil, err
 	}
 	r := &Reconciler{
-		cfg: cfg, store: st, tools: reg, hooks: hooks.orNothing(), log: log,
+		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.orNothing(), log: log,
 		slots: sending.NewSlots(reg, cfg.Slots), hint: make(chan struct{}, 1),
 		claimsDue: newDue(), leasesDue: newDue(), doubtsDue: newDue(), clockSet: newDue(),
 		schedulesDue: newDue(), pollDue: newDue(),
 	}
 	r.fleet = sending.FleetLimits(reg)
-	if r.limiter, _ = st.(FleetLimiter); r.limiter == nil && len(r.fleet) > 0 {
+	if r.store.limiter == nil && len(r.fleet) > 0 {
 		return nil, fmt.Errorf("reconciler: a tool has fleet limits, but the store %T does not implement FleetLimiter", st)
 	}
 	r.pauser = sending.NewPauser(sending.PauserConfig{
@@ -62,6 +60,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		Logger:  log,
 	})
 	r.writer = ledgerwriter.New(r.writerConfig())
+	r.store.warnMissing(log)
 	return r, nil
 }
 

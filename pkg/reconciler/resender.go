@@ -58,7 +58,7 @@ func (r *Reconciler) askWithin(limits store.FleetLimits, granted *protocol.Insta
 	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
 		for began := protocol.Now(); ; sending.Sleep(ctx, backoff.Spread(fleetRetry)) {
 			asked := protocol.Now()
-			claim, err := r.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
+			claim, err := r.store.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
 			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= patience {
 				return claim, err
 			}

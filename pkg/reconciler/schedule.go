@@ -10,13 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// ScheduleStore is the optional part of a [Store] that fires schedules. *store.Store implements
-// it. A reconciler whose store does not leaves schedules to other reconcilers.
-type ScheduleStore interface {
-	DueSchedules(ctx context.Context) ([]store.DueSchedule, error)
-	AdvanceSchedule(ctx context.Context, d store.DueSchedule, a store.ScheduleAdvance) (store.ScheduleOutcome, error)
-}
-
 const (
 	// catchUpAfter is how far a schedule may be behind before its catch-up policy applies.
 	catchUpAfter = 10 * time.Second
@@ -27,8 +20,8 @@ const (
 // fireSchedules handles one tick of each due schedule. It never reports more work: it wakes the
 // watch instead, which reads when the next schedule is due.
 func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
-	st, ok := r.store.(ScheduleStore)
-	if !ok {
+	st := r.store.schedules
+	if st == nil {
 		return false, nil
 	}
 	list, err := st.DueSchedules(ctx)

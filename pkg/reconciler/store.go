@@ -2,6 +2,8 @@ package reconciler
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -59,4 +61,43 @@ type FleetLimiter interface {
 	GrantLimitedResend(
 		ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration, l store.FleetLimits,
 	) (protocol.Claim, error)
+}
+
+// ScheduleStore is the optional part of a [Store] that fires schedules. *store.Store implements
+// it. A reconciler whose store does not leaves schedules to other reconcilers.
+type ScheduleStore interface {
+	DueSchedules(ctx context.Context) ([]store.DueSchedule, error)
+	AdvanceSchedule(ctx context.Context, d store.DueSchedule, a store.ScheduleAdvance) (store.ScheduleOutcome, error)
+}
+
+// adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
+type adaptedStore struct {
+	Store
+
+	schedules ScheduleStore
+	finder    ToolFinder
+	limiter   FleetLimiter
+	// missing maps the methods that the store lacks to the feature that needs them.
+	missing map[string]string
+}
+
+func adaptStore(st Store) adaptedStore {
+	s := adaptedStore{Store: st, missing: map[string]string{}}
+	if s.schedules, _ = st.(ScheduleStore); s.schedules == nil {
+		s.missing["DueSchedules, AdvanceSchedule"] = "schedules"
+	}
+	if s.finder, _ = st.(ToolFinder); s.finder == nil {
+		s.missing["DueTools"] = "polling only tools with work"
+	}
+	if s.limiter, _ = st.(FleetLimiter); s.limiter == nil {
+		s.missing["GrantLimitedResend"] = "fleet limits"
+	}
+	return s
+}
+
+// warnMissing logs the missing methods, if there are any.
+func (s adaptedStore) warnMissing(log *slog.Logger) {
+	if len(s.missing) > 0 {
+		log.Warn("store lacks optional methods, so some features are off", "store", fmt.Sprintf("%T", s.Store), "missing", s.missing)
+	}
 }

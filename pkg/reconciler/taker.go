@@ -33,14 +33,13 @@ func (r *Reconciler) intake(flights *sending.Flights) sending.Intake {
 
 // finder returns the query for tools with due operations, or nil if the store has none.
 func (r *Reconciler) finder() func(context.Context) ([]string, error) {
-	st, ok := r.store.(ToolFinder)
-	if !ok {
+	if r.store.finder == nil {
 		return nil
 	}
 	return func(ctx context.Context) ([]string, error) {
 		call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
 		defer stop()
-		names, err := st.DueTools(call)
+		names, err := r.store.finder.DueTools(call)
 		if len(names) > 0 {
 			r.doubtsDue.tell()
 		}

@@ -13,13 +13,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// eventStore is the part of *store.Store that signals and children need. The released Store
-// interface cannot gain methods.
-type eventStore interface {
-	ReadEvents(ctx context.Context, lease protocol.Lease, names []string) ([]protocol.Event, error)
-	RelayChildUpdates(ctx context.Context) error
-}
-
 // plannedCalls describes the last write that registered calls.
 type plannedCalls struct {
 	tool  string
@@ -140,13 +133,12 @@ func (s *session) readEvents(wait *wait) error {
 	if len(wait.events) == 0 {
 		return nil
 	}
-	st, ok := s.store.(eventStore)
-	if !ok {
+	if s.store.events == nil {
 		return fmt.Errorf("the worker's store has no ReadEvents and RelayChildUpdates: %w", errors.ErrUnsupported)
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.LeaseTTL)
 	defer cancel()
-	events, err := st.ReadEvents(ctx, s.lease, wait.events)
+	events, err := s.store.events.ReadEvents(ctx, s.lease, wait.events)
 	if err == nil {
 		wait.addEvents(events)
 	}

@@ -11,13 +11,6 @@ import (
 // MaxResponseBytes. The plan workflow is one, because its result contains them all.
 type responseLimiter interface{ MaxResponseBytes() int }
 
-// budgetReader is the optional part of [Store] that applies budgets to waiting runs.
-type budgetReader interface {
-	ReadOperationsWithin(
-		context.Context, []protocol.Lease, []protocol.OperationID, map[protocol.RunID]*store.ResponseBudget,
-	) ([]store.Operation, error)
-}
-
 // busyResponseBytes is how much of its budget a run must use within ParkAfter to stay unparked.
 // A parked run would notice the limit only after its last call. The budget bounds the delay.
 const busyResponseBytes = 1 << 20
@@ -41,11 +34,10 @@ func (w *waiter) readWithinBudgets(
 			budgets[a.wait.lease.RunID] = a.wait.budget
 		}
 	}
-	reader, ok := w.store.(budgetReader)
-	if !ok || len(budgets) == 0 {
+	if w.store.budgets == nil || len(budgets) == 0 {
 		return w.store.ReadOperations(ctx, leases, ids)
 	}
-	ops, err := reader.ReadOperationsWithin(ctx, leases, ids, budgets)
+	ops, err := w.store.budgets.ReadOperationsWithin(ctx, leases, ids, budgets)
 	for _, a := range due {
 		if err != nil && a.wait.budget.Err() != nil {
 			signal(a.wait.changed)

@@ -128,11 +128,6 @@ func (s *session) end(kind store.WriteKind, why error) error {
 	return nil
 }
 
-// policyStore is an optional part of a Store.
-type policyStore interface {
-	TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error)
-}
-
 // policyTimeout bounds the query that precedes the log of an error.
 const policyTimeout = time.Second
 
@@ -145,7 +140,7 @@ func (s *session) loggable(text string) string {
 		}
 	}
 	// A related task may have run on a worker with other tools, or under an earlier policy.
-	if st, ok := s.store.(policyStore); ok {
+	if st := s.store.policies; st != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), policyTimeout)
 		defer cancel()
 		if private, err := st.TasksWithHiddenFields(ctx, []protocol.TaskID{s.acquired.TaskID}); err != nil || len(private) > 0 {

@@ -7,14 +7,16 @@ import (
 
 // relay passes child updates on as soon as a session may have written one. The sweep is the fallback.
 func (w *Worker) relay(ctx context.Context) {
-	st, ok := w.store.(eventStore)
-	for ok {
+	if w.store.events == nil {
+		return
+	}
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.childUpdates:
 		}
-		if err := st.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
+		if err := w.store.events.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
 			w.log.WarnContext(ctx, "child updates not relayed", "error", err)
 		}
 		sleep(ctx, 10*time.Millisecond) // children that end together share the next call

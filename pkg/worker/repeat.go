@@ -13,11 +13,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// repeatStore is the part of *store.Store that tools with once_within need.
-type repeatStore interface {
-	DecideRepeats(ctx context.Context) (map[string]int, error)
-}
-
 // intentRules is what a worker's tools declare about repeated intents.
 type intentRules struct {
 	// once has the tools with once_within, and keys the intent_key of the others.
@@ -49,19 +44,21 @@ func (r *intentRules) noteCall(tool string) {
 // decideRepeats releases or stops the operations that wait for the holder of their intent. Without
 // such a tool it polls rarely: operations may be left from an earlier configuration.
 func (w *Worker) decideRepeats(ctx context.Context) {
+	if w.store.repeats == nil {
+		return
+	}
 	interval := w.cfg.LeaseTTL
 	if len(w.intents.once) > 0 {
 		interval = min(interval, w.cfg.PollInterval)
 	}
-	st, ok := w.store.(repeatStore)
-	for ok {
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.intents.changed:
 		case <-time.After(backoff.Spread(interval)):
 		}
-		stopped, err := st.DecideRepeats(ctx)
+		stopped, err := w.store.repeats.DecideRepeats(ctx)
 		for tool, n := range stopped {
 			w.metrics.RepeatsStopped(tool, n)
 		}

@@ -25,7 +25,7 @@ var errParked = errors.New("run is parked")
 // drain runs out of time, with that as its cause.
 type session struct {
 	cfg      Config
-	store    Store
+	store    adaptedStore
 	renewer  *renewer
 	waiter   *waiter
 	cache    *cache

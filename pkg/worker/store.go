@@ -2,14 +2,19 @@ package worker
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Store is the part of *store.Store that a worker uses: what the database role
-// leasehold_worker may do.
+// Store is the part of *store.Store that a worker requires. The database role leasehold_worker may
+// call all of its methods.
+//
+// Some features need further methods of *store.Store, and [New] logs the ones that are missing.
+// A wrapper keeps them all if it embeds *store.Store instead of this interface.
 type Store interface {
 	AcquireRuns(ctx context.Context, r store.AcquireRequest) ([]store.Acquired, error)
 	RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]store.RenewOutcome, error)
@@ -22,4 +27,59 @@ type Store interface {
 	Commit(ctx context.Context, w store.Write) store.WriteResult
 	RequeueExpired(ctx context.Context, limit int) ([]store.RequeueOutcome, error)
 	Listen(ctx context.Context, channel string, f func(store.Hint)) error
+}
+
+// These are the optional parts of a Store. Store is released, so it cannot gain methods.
+type (
+	eventStore interface {
+		ReadEvents(ctx context.Context, lease protocol.Lease, names []string) ([]protocol.Event, error)
+		RelayChildUpdates(ctx context.Context) error
+	}
+	repeatStore interface {
+		DecideRepeats(ctx context.Context) (map[string]int, error)
+	}
+	budgetStore interface {
+		ReadOperationsWithin(
+			context.Context, []protocol.Lease, []protocol.OperationID, map[protocol.RunID]*store.ResponseBudget,
+		) ([]store.Operation, error)
+	}
+	policyStore interface {
+		TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error)
+	}
+)
+
+// adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
+type adaptedStore struct {
+	Store
+
+	events   eventStore
+	repeats  repeatStore
+	budgets  budgetStore
+	policies policyStore
+	// missing maps the methods that the store lacks to the feature that needs them.
+	missing map[string]string
+}
+
+func adaptStore(st Store) adaptedStore {
+	s := adaptedStore{Store: st, missing: map[string]string{}}
+	if s.events, _ = st.(eventStore); s.events == nil {
+		s.missing["ReadEvents, RelayChildUpdates"] = "signals and children"
+	}
+	if s.repeats, _ = st.(repeatStore); s.repeats == nil {
+		s.missing["DecideRepeats"] = "once_within"
+	}
+	if s.budgets, _ = st.(budgetStore); s.budgets == nil {
+		s.missing["ReadOperationsWithin"] = "response limit of waiting runs"
+	}
+	if s.policies, _ = st.(policyStore); s.policies == nil {
+		s.missing["TasksWithHiddenFields"] = "withholding logged errors of tasks with hidden fields"
+	}
+	return s
+}
+
+// warnMissing logs the missing methods, if there are any.
+func (s adaptedStore) warnMissing(log *slog.Logger) {
+	if len(s.missing) > 0 {
+		log.Warn("store lacks optional methods, so some features are off", "store", fmt.Sprintf("%T", s.Store), "missing", s.missing)
+	}
 }

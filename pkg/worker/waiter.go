@@ -28,7 +28,7 @@ const (
 // it, and otherwise polls each wait at growing intervals. Reads that are due together share one
 // query. For events it tells the session, which reads its own mailbox.
 type waiter struct {
-	store Store
+	store adaptedStore
 	log   *slog.Logger
 	woken chan struct{}
 	// observe gets the finished operations of each read.
@@ -82,7 +82,7 @@ type asked struct {
 	id   protocol.OperationID
 }
 
-func newWaiter(st Store, log *slog.Logger, observe func([]store.Operation)) *waiter {
+func newWaiter(st adaptedStore, log *slog.Logger, observe func([]store.Operation)) *waiter {
 	return &waiter{
 		store: st, log: log, observe: observe, woken: make(chan struct{}, 1),
 		waits: make(map[*wait]struct{}), named: make(map[string]asked),

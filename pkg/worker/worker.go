@@ -45,7 +45,7 @@ var errDrained = errors.New("worker is draining")
 // Worker executes runs of the workflows that it has.
 type Worker struct {
 	cfg       Config
-	store     Store
+	store     adaptedStore
 	workflows map[string]workflow.Workflow
 	names     []string                   // of workflows, sorted
 	promises  map[string]json.RawMessage // the tools' capabilities, as the ledger keeps them
@@ -80,7 +80,7 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	}
 	w := &Worker{
 		cfg:          cfg,
-		store:        st,
+		store:        adaptStore(st),
 		workflows:    make(map[string]workflow.Workflow, len(workflows)),
 		log:          log,
 		metrics:      metrics.withDefaults(),
@@ -101,7 +101,7 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		}
 		w.promises[tool] = text
 	}
-	if _, ok := st.(repeatStore); !ok && len(w.intents.once) > 0 {
+	if w.store.repeats == nil && len(w.intents.once) > 0 {
 		return nil, fmt.Errorf("worker: a tool has once_within, but the store has no DecideRepeats: %w", errors.ErrUnsupported)
 	}
 	for _, wf := range workflows {
@@ -121,7 +121,8 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	slices.Sort(w.names)
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
 	w.cache, w.pressure = newCache(cfg.CacheBytes), newPressure(cfg)
-	w.waiter = newWaiter(st, log, w.pressure.observe)
+	w.waiter = newWaiter(w.store, log, w.pressure.observe)
+	w.store.warnMissing(log)
 	return w, nil
 }
 
