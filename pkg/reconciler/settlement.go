@@ -3,6 +3,7 @@ package reconciler
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -59,12 +60,6 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 	log := r.log.With("operation_id", c.Claim.OperationID, "owner", c.Claim.Owner, "revision", c.Claim.Revision,
 		"tool", c.tool, "status", c.Status, "basis", c.Basis)
 	final := c.Status.Final()
-	again := false // it is offered once more, as something else
-	defer func() {
-		if !again {
-			c.span.End()
-		}
-	}()
 	if err == nil {
 		c.span.Settled(c.Status, c.ResolvedBy)
 	}
@@ -75,35 +70,40 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 	case err == nil:
 		r.hooks.PutBack(c.tool, c.NextAttempt == 0 && c.Attention != "")
 	case errors.Is(err, protocol.ErrClaimLost), errors.Is(err, protocol.ErrNotFound):
-		// The ledger has kept it as evidence; whoever holds the doubt now, or
-		// takes it up next, will see it.
+		// The database has stored the conclusion as evidence for the operation's next round.
 		log.WarnContext(ctx, "reconciliation finished after its claim was lost", "error", err)
 	case final && errors.Is(err, protocol.ErrNotAllowed):
-		// The database knows better when it may be drawn. It is drawn again
-		// later; if that does not help, there is a flaw for a person to find.
-		attention := ""
-		if c.rounds >= tools.RoundsBeforePerson {
-			attention = attentionRefused
-		}
-		open := c.withoutFact(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
-		if c.Basis == string(tools.Rejected) {
-			// Expected after a lost response. The operator needs to see the rejection.
-			log.InfoContext(ctx, "rejection does not cover every attempt")
-			open.Evidence = c.Evidence
-			if attention != "" {
-				open.Attention = attentionUncovered
-			}
-		} else {
-			log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
-		}
-		again = true
-		r.writer.Add(open)
+		r.writer.Add(r.afterRefusal(ctx, log, c, err))
+		return // the span ends with the replacement
 	case final:
 		log.ErrorContext(ctx, "failed to store reconciliation result", "error", err)
-		again = true
 		r.writer.Add(c.withoutFact(attentionUnstorable, err, attentionUnstorable, 0))
+		return
 	default:
-		// It stays unknown without our word, and is due again by itself.
+		// The operation stays unknown, and is due again when the claim expires.
 		log.ErrorContext(ctx, "cannot release the reconciliation claim", "error", err)
 	}
+	c.span.End()
+}
+
+// afterRefusal returns the replacement for a final conclusion that the database does not allow.
+// The operation stays unknown, and a later round tries again. After many rounds, a refusal points
+// to a defect, so the operation is flagged for manual review.
+func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c conclusion, err error) conclusion {
+	attention := ""
+	if c.rounds >= tools.RoundsBeforePerson {
+		attention = attentionRefused
+	}
+	open := c.withoutFact(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
+	if c.Basis != string(tools.Rejected) {
+		log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
+		return open
+	}
+	// This is expected after a lost response. The operator needs to see the rejection.
+	log.InfoContext(ctx, "rejection does not cover every attempt")
+	open.Evidence = c.Evidence
+	if attention != "" {
+		open.Attention = attentionUncovered
+	}
+	return open
 }

@@ -74,11 +74,17 @@ func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
 	} else if !found.Schedule.IsZero() {
 		r.schedulesDue.tell()
 	}
-	if found.Silent < 0 {
+	return r.terminateStuck(ctx, found.Silent, next)
+}
+
+// terminateStuck disconnects clients that have held locks in silence for StuckAfter. silent is the
+// longest such time, or negative if there is none. It returns next, shortened so that a poll
+// follows as soon as a client reaches the limit.
+func (r *Reconciler) terminateStuck(ctx context.Context, silent, next time.Duration) (time.Duration, error) {
+	if silent < 0 {
 		return next, nil
 	}
-	if left := r.cfg.StuckAfter - found.Silent; left > 0 {
-		// Not a moment later than the client's time is over.
+	if left := r.cfg.StuckAfter - silent; left > 0 {
 		return min(next, left+silentSlack), nil
 	}
 	n, err := r.store.TerminateStuck(ctx, r.cfg.StuckAfter)

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -14,7 +15,7 @@ import (
 const acquireBatch = 100
 
 // take fills the slots until ctx ends.
-func (w *Worker) take(ctx, life, draining context.Context) {
+func (w *Worker) take(ctx context.Context) {
 	var p pace
 	for ctx.Err() == nil {
 		free, healthy := w.capacity()
@@ -31,7 +32,7 @@ func (w *Worker) take(ctx, life, draining context.Context) {
 			}
 			if turn == TurnTaken {
 				began := time.Now()
-				got = w.acquire(ctx, life, draining, asked)
+				got = w.acquire(ctx, asked)
 				p.called(began, got)
 				w.pressure.backlog.Store(got == asked)
 				done(got < asked)
@@ -68,7 +69,7 @@ func (w *Worker) await(ctx context.Context, more bool, p *pace) {
 }
 
 // acquire takes up to n runs and starts their sessions.
-func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
+func (w *Worker) acquire(ctx context.Context, n int) int {
 	owners := make([]protocol.Owner, n)
 	for i := range owners {
 		owners[i] = protocol.NewOwner()
@@ -91,37 +92,51 @@ func (w *Worker) acquire(ctx, life, draining context.Context, n int) int {
 		w.log.WarnContext(ctx, "failed to acquire runs", "error", err)
 		return 0
 	}
+	w.startSessions(ctx, runs, began)
+	return len(runs)
+}
+
+// startSessions starts a session for each run that is not exhausted. Runs without a cached
+// execution share one read. began is the start of the call that acquired them.
+func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began protocol.Instant) {
 	w.assignBudgets(runs)
 	resumable, unread := make([]*cached, len(runs)), make([]store.Acquired, 0, len(runs))
 	for i, a := range runs {
-		if resumable[i] = w.cache.take(a); resumable[i] == nil {
+		if resumable[i] = w.cache.take(a); resumable[i] == nil && !a.Exhausted {
 			unread = append(unread, a)
 		}
 	}
-	ahead := read(life, w.store, unread, w.cfg.LeaseTTL)
+	var prefetch *runRead
+	if len(unread) > 0 {
+		prefetch = w.startRead(w.alive, unread)
+	}
 	for i, a := range runs {
 		w.metrics.LockWait(a.LockWait)
 		log := w.log.With("run_id", a.Lease.RunID, "owner", a.Lease.Owner, "epoch", a.Lease.Epoch)
 		if a.Exhausted {
-			w.metrics.LeaseAcquired("exhausted")
-			signal(w.childUpdates)
-			log.WarnContext(ctx, "run failed without an execution: attempts or deadline used up",
-				"revision", a.Revision, "attempt", a.Attempt)
-			w.cfg.Tracer.RunEnded(tracing.Ended{
-				RunID: a.Lease.RunID, TaskID: a.TaskID, Workflow: a.Workflow, Status: a.Status, Age: time.Since(a.Lease.RunID.MintedAt()),
-			})
+			w.recordExhausted(ctx, log, a)
 			continue
 		}
 		w.metrics.LeaseAcquired("success")
 		log.InfoContext(ctx, "run acquired", "revision", a.Revision, "attempt", a.Attempt,
 			"takeover", a.Takeover, "since_expiry", a.SinceExpiry)
-		s := newSession(w, life, draining, log, a, began)
-		if s.resumable = resumable[i]; s.resumable == nil {
-			s.ahead = ahead
+		s := newSession(w, log, a, began)
+		if s.code.resumable = resumable[i]; resumable[i] == nil {
+			s.journal.prefetch = prefetch
 		}
 		w.start(s)
 	}
-	return len(runs)
+}
+
+// recordExhausted reports a run that the acquisition failed for lack of attempts or time.
+func (w *Worker) recordExhausted(ctx context.Context, log *slog.Logger, a store.Acquired) {
+	w.metrics.LeaseAcquired("exhausted")
+	signal(w.childUpdates)
+	log.WarnContext(ctx, "run failed without an execution: attempts or deadline used up",
+		"revision", a.Revision, "attempt", a.Attempt)
+	w.cfg.Tracer.RunEnded(tracing.Ended{
+		RunID: a.Lease.RunID, TaskID: a.TaskID, Workflow: a.Workflow, Status: a.Status, Age: time.Since(a.Lease.RunID.MintedAt()),
+	})
 }
 
 // start runs a session in its own goroutine and frees its slot after it.
@@ -144,7 +159,7 @@ func (w *Worker) start(s *session) {
 				signal(w.hint) // the poll admits the key's next run
 			}
 		}()
-		s.run(w.addStuck)
+		s.run()
 	}()
 }
 

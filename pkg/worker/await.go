@@ -29,22 +29,22 @@ func (p plannedCalls) covers(w workflow.Awaited) bool {
 // await is the one wait of a session, for operations, events and the deadline of ctx. It waits in
 // memory until shouldPark says otherwise.
 func (s *session) await(ctx context.Context, w workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
-	wait := s.waiter.add(s.lease, w, s.acquired.Budget)
-	defer s.waiter.remove(wait)
+	waiter := s.worker.waiter
+	wait := waiter.add(s.lease.Lease, w, s.acquired.Budget)
+	defer waiter.remove(wait)
 	parkNow, next := s.shouldPark(ctx, w, 0)
-	read := len(w.Events) > 0
 	if !s.lastPlan.covers(w) {
-		s.waiter.hurry(wait)
+		waiter.hurry(wait)
 	}
-	used, began := s.acquired.Budget.Used(), time.Now()
-	park := time.NewTimer(next)
-	defer park.Stop()
-	for {
+	timer := parkTimer{Timer: time.NewTimer(next), decided: parkNow, since: time.Now(), used: wait.budget.Used()}
+	defer timer.Stop()
+	for read := len(w.Events) > 0; ; {
 		ended := ctx.Err() != nil
-		if err := s.readArrivals(wait, read || ended, ended); err != nil {
+		err := s.readArrivals(wait, read || ended, ended)
+		if err != nil {
 			return nil, nil, err
 		}
-		if ops, over := s.waiter.arrivals(wait); ended || over {
+		if ops, over := waiter.arrivals(wait); ended || over {
 			return operationsOf(ops), wait.arrived, nil
 		}
 		read = false
@@ -53,45 +53,70 @@ func (s *session) await(ctx context.Context, w workflow.Awaited) ([]workflow.Ope
 			read = true
 		case <-ctx.Done():
 		case <-s.ctx.Done():
-		case <-s.draining.Done():
-		case <-park.C:
-			open := s.waiter.lacking(wait)
-			if _, over := s.waiter.arrivals(wait); over {
-				continue
+		case <-s.worker.draining.Done():
+		case <-timer.C:
+			if read, err = s.parkIfDue(ctx, wait, w.Questions, &timer); err != nil {
+				return nil, nil, err
 			}
-			if now := wait.budget.Used(); now-used >= busyResponseBytes {
-				used, began, parkNow, next = now, time.Now(), false, s.cfg.ParkAfter
-			} else if !parkNow {
-				parkNow, next = s.shouldPark(ctx, open, time.Since(began))
-			}
-			if parkNow {
-				// The park may block for as long as the execution is cached.
-				rec := parkRecord{Events: open.Events, Any: w.Any, Questions: w.Questions}
-				if err := s.park(ctx, store.Wait{Operations: open.Operations}, rec, func() { s.waiter.remove(wait) }); err != nil {
-					return nil, nil, err
-				}
-				s.waiter.hurry(wait) // the database says that the wait is over
-				read, next = true, s.cfg.ParkAfter
-			}
-			park.Reset(next)
 		}
 	}
+}
+
+// parkTimer fires when a wait should check whether to park.
+type parkTimer struct {
+	*time.Timer
+
+	// decided is set if shouldPark has already said yes.
+	decided bool
+	// since is the start of the wait, and used is the run's response bytes at that time. Both
+	// restart after busyResponseBytes of responses.
+	since time.Time
+	used  int
+}
+
+// parkIfDue parks the run or resets the timer. ready means that the database declined the park
+// because the wait is over. A successful park returns an error, as described for park.
+func (s *session) parkIfDue(ctx context.Context, wait *wait, questions []protocol.Question, t *parkTimer) (ready bool, err error) {
+	waiter := s.worker.waiter
+	open := waiter.lacking(wait)
+	if _, over := waiter.arrivals(wait); over {
+		return false, nil
+	}
+	next := s.worker.cfg.ParkAfter
+	if used := wait.budget.Used(); used-t.used >= busyResponseBytes {
+		t.decided, t.since, t.used = false, time.Now(), used
+	} else if !t.decided {
+		t.decided, next = s.shouldPark(ctx, open, time.Since(t.since))
+	}
+	if !t.decided {
+		t.Reset(next)
+		return false, nil
+	}
+	// The park may block for as long as the execution is cached.
+	rec := parkRecord{Events: open.Events, Any: wait.first, Questions: questions}
+	if err := s.park(ctx, store.Wait{Operations: open.Operations}, rec, func() { waiter.remove(wait) }); err != nil {
+		return false, err
+	}
+	waiter.hurry(wait)
+	t.Reset(s.worker.cfg.ParkAfter)
+	return true, nil
 }
 
 // shouldPark is the parking rule. A run stays in memory, which saves a replay, while its wait is
 // likely to end soon and its slot is not needed. If so, shouldPark returns when to ask again.
 func (s *session) shouldPark(ctx context.Context, w workflow.Awaited, waited time.Duration) (bool, time.Duration) {
 	deadline, bounded := ctx.Deadline()
-	left := s.cfg.ParkAfter - waited
+	left := s.worker.cfg.ParkAfter - waited
 	switch {
 	case len(w.Questions) > 0: // the inbox shows the questions of parked runs
 		return true, 0
 	case slices.ContainsFunc(w.Events, isTaskEvent): // a child may need this slot
-		return orAtOnce(left > 0 && s.freeSlots() > 0, left)
+		free, _ := s.worker.capacity()
+		return orAtOnce(left > 0 && free > 0, left)
 	case len(w.Operations) > 0:
-		return s.pressure.shouldPark(s.lastPlan.tool, waited)
+		return s.worker.pressure.shouldPark(s.lastPlan.tool, waited)
 	}
-	return orAtOnce(bounded && time.Until(deadline) <= s.cfg.ParkAfter, s.cfg.ParkAfter)
+	return orAtOnce(bounded && time.Until(deadline) <= s.worker.cfg.ParkAfter, s.worker.cfg.ParkAfter)
 }
 
 func orAtOnce(stay bool, next time.Duration) (bool, time.Duration) {
@@ -108,15 +133,15 @@ func isTaskEvent(name string) bool { return strings.Contains(name, "/") }
 // lasts. It returns an error if the session must stop waiting.
 func (s *session) readArrivals(wait *wait, events, operations bool) error {
 	for try := 1; ; try++ {
-		if s.ctx.Err() != nil || s.draining.Err() != nil {
-			return s.stopped(s.ctx)
+		if s.isStopping() {
+			return s.stopCause(s.ctx)
 		}
 		if err := wait.budget.Err(); err != nil {
 			return &workflow.Stopped{Cause: err}
 		}
 		var err error
 		if operations {
-			err = s.waiter.readNow(s.ctx, wait)
+			err = s.worker.waiter.readNow(s.ctx, wait)
 		}
 		if events && err == nil {
 			err = s.readEvents(wait)
@@ -125,7 +150,7 @@ func (s *session) readArrivals(wait *wait, events, operations bool) error {
 			return err
 		}
 		s.log.WarnContext(s.ctx, "failed to read what a run waits for", "error", err)
-		s.pause(try)
+		s.backOff(try)
 	}
 }
 
@@ -133,12 +158,12 @@ func (s *session) readEvents(wait *wait) error {
 	if len(wait.events) == 0 {
 		return nil
 	}
-	if s.store.events == nil {
+	if s.worker.store.events == nil {
 		return fmt.Errorf("the worker's store has no ReadEvents and RelayChildUpdates: %w", errors.ErrUnsupported)
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.LeaseTTL)
+	ctx, cancel := context.WithTimeout(s.ctx, s.worker.cfg.LeaseTTL)
 	defer cancel()
-	events, err := s.store.events.ReadEvents(ctx, s.lease, wait.events)
+	events, err := s.worker.store.events.ReadEvents(ctx, s.lease.Lease, wait.events)
 	if err == nil {
 		wait.addEvents(events)
 	}

@@ -12,32 +12,20 @@ import (
 
 // Ready implements workflow.Backend.
 func (s *session) Ready(ctx context.Context) error {
-	if s.ctx.Err() != nil || s.draining.Err() != nil {
-		return s.stopped(ctx)
+	if s.isStopping() {
+		return s.stopCause(ctx)
 	}
-	if s.trust.Check() == nil {
+	if s.lease.trust.Check() == nil {
 		return nil
 	}
 	either, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	defer context.AfterFunc(s.draining, cancel)()
-	if s.trust.Wait(either) != nil {
-		return s.stopped(ctx)
+	defer context.AfterFunc(s.worker.draining, cancel)()
+	if s.lease.trust.Wait(either) != nil {
+		return s.stopCause(ctx)
 	}
 	return nil
-}
-
-// stopped says why something that waited was interrupted: the session's own
-// reasons come before the caller's context.
-func (s *session) stopped(ctx context.Context) error {
-	switch {
-	case s.ctx.Err() != nil:
-		return &workflow.Stopped{Cause: context.Cause(s.ctx)}
-	case s.draining.Err() != nil:
-		return &workflow.Stopped{Cause: errDrained}
-	}
-	return context.Cause(ctx)
 }
 
 // Commit implements workflow.Backend.
@@ -60,7 +48,7 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 			return s.passOn(ctx, tool)
 		}
 		for _, in := range rec.Intents {
-			if err := checkKeys(in, s.cfg.Tools[in.Tool]); err != nil {
+			if err := checkKeys(in, s.worker.cfg.Tools[in.Tool]); err != nil {
 				return fmt.Errorf("%w: request of step %q: %w", protocol.ErrInvalid, in.Step, err)
 			}
 		}
@@ -68,7 +56,7 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 	}
 	_, err := s.commit(ctx, w)
 	for _, in := range rec.Intents {
-		s.intents.noteCall(in.Tool)
+		s.worker.intents.noteCall(in.Tool)
 	}
 	if n := len(rec.Intents); n > 0 {
 		s.lastPlan = plannedCalls{rec.Intents[n-1].Tool, n, time.Now()}
@@ -84,7 +72,7 @@ func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 	for i, in := range intents {
 		ops[i] = store.NewOperation{
 			ID: in.ID, StepID: in.Step, EffectVersion: in.Version, Tool: in.Tool,
-			Digest: in.Digest, Body: in.Body, Capabilities: s.promises[in.Tool], Hold: in.Hold,
+			Digest: in.Digest, Body: in.Body, Capabilities: s.worker.promises[in.Tool], Hold: in.Hold,
 		}
 	}
 	return ops
@@ -93,14 +81,14 @@ func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 // lacks names a tool of the intents that this worker does not have.
 func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 	for _, in := range intents {
-		if _, ok := s.cfg.Tools[in.Tool]; !ok {
+		if _, ok := s.worker.cfg.Tools[in.Tool]; !ok {
 			return in.Tool, true
 		}
 		if in.Compensate == nil {
 			continue
 		}
 		// An effect that nobody could undo when it comes to that is not caused.
-		if _, ok := s.cfg.Tools[in.Compensate.Tool]; !ok {
+		if _, ok := s.worker.cfg.Tools[in.Compensate.Tool]; !ok {
 			return in.Compensate.Tool, true
 		}
 	}
@@ -110,9 +98,9 @@ func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 // Compensated implements workflow.Backend.
 func (s *session) Compensated(ctx context.Context) ([]workflow.Operation, error) {
 	if s.ctx.Err() != nil {
-		return nil, s.stopped(ctx)
+		return nil, s.stopCause(ctx)
 	}
-	ops, err := s.store.ReadCompensated(ctx, s.lease)
+	ops, err := s.worker.store.ReadCompensated(ctx, s.lease.Lease)
 	if err != nil {
 		return nil, err
 	}

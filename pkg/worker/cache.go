@@ -29,9 +29,12 @@ type cache struct {
 type cached struct {
 	execution *execution
 	size      int64
-	// parker is the session that parks it, and revision that of the park.
-	parker   *session
+	// lease and revision are those of the park.
+	lease    protocol.Lease
 	revision protocol.Revision
+	// clock and budget pass to the session that resumes the execution.
+	clock  runClock
+	budget *store.ResponseBudget
 
 	resume  chan *session // unbuffered: a send succeeds only while the execution waits
 	evicted chan struct{}
@@ -46,7 +49,8 @@ func newCache(limit int) *cache {
 // before that write returns. It returns nil if the execution does not fit.
 func (c *cache) add(s *session, e *execution) *cached {
 	entry := &cached{
-		execution: e, size: e.size.Load(), parker: s, revision: protocol.Revision(s.revision.Load() + 1),
+		execution: e, size: e.size.Load(), lease: s.lease.Lease, revision: s.journal.revision() + 1,
+		clock: s.clock, budget: s.acquired.Budget,
 		resume: make(chan *session), evicted: make(chan struct{}), gone: make(chan struct{}),
 	}
 	c.mu.Lock()
@@ -68,7 +72,7 @@ func (c *cache) add(s *session, e *execution) *cached {
 // unlink removes an element. The caller holds c.mu.
 func (c *cache) unlink(el *list.Element) *cached {
 	entry, _ := c.order.Remove(el).(*cached)
-	delete(c.entries, entry.parker.lease.RunID)
+	delete(c.entries, entry.lease.RunID)
 	c.size -= entry.size
 	return entry
 }
@@ -78,7 +82,7 @@ func (c *cache) remove(entry *cached) {
 	close(entry.gone)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if el, ok := c.entries[entry.parker.lease.RunID]; ok && el.Value == entry {
+	if el, ok := c.entries[entry.lease.RunID]; ok && el.Value == entry {
 		c.unlink(el)
 	}
 }
@@ -93,7 +97,7 @@ func (c *cache) take(a store.Acquired) *cached {
 		return nil
 	}
 	entry := c.unlink(el)
-	if a.Exhausted || a.Revision != entry.revision || a.Lease.Epoch != entry.parker.lease.Epoch+1 {
+	if a.Exhausted || a.Revision != entry.revision || a.Lease.Epoch != entry.lease.Epoch+1 {
 		close(entry.evicted)
 		return nil
 	}

@@ -17,17 +17,17 @@ import (
 // write itself (invalid, another intent, open operations) or a
 // *workflow.Stopped: the session is over.
 func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult, error) {
-	w.Lease = s.lease
-	w.Expected = protocol.Revision(s.revision.Load())
+	w.Lease = s.lease.Lease
+	w.Expected = s.journal.revision()
 	w.Call = protocol.NewCallID()
-	w.TTL = s.cfg.LeaseTTL
-	w.KeepExpiry = givesUp(w.Kind) || s.trust.Fresh(s.cfg.HeartbeatInterval/2)
+	w.TTL = s.worker.cfg.LeaseTTL
+	w.KeepExpiry = givesUp(w.Kind) || s.lease.trust.Fresh(s.worker.cfg.HeartbeatInterval/2)
 	if givesUp(w.Kind) {
-		s.ending.Store(true)
+		s.lease.ending.Store(true)
 	}
 	res, err := s.offer(ctx, w)
 	if err != nil || res.Ready {
-		s.ending.Store(false) // the lease is still held, or its loss is news
+		s.lease.ending.Store(false) // the lease is still held, or its loss is news
 	}
 	return res, err
 }
@@ -40,10 +40,10 @@ func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, 
 	for try := 1; ; try++ {
 		// Not ctx's end: what is finished is offered to the database even if
 		// this worker no longer trusts its lease.
-		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.LeaseTTL)
-		res := s.store.Commit(call, w)
+		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.worker.cfg.LeaseTTL)
+		res := s.worker.store.Commit(call, w)
 		cancel()
-		s.metrics.LockWait(res.LockWait)
+		s.worker.metrics.LockWait(res.LockWait)
 		if errors.Is(res.Err, protocol.ErrConflict) {
 			res = s.readBack(w, res)
 		}
@@ -51,7 +51,7 @@ func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, 
 		case err == nil:
 			s.accepted(w, began, res)
 			return res, nil
-		case definite(err), errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrNotRunning), errors.Is(err, protocol.ErrDeadline):
+		case isLeaseLost(err), errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrNotRunning), errors.Is(err, protocol.ErrDeadline):
 			s.refused(w, err)
 			s.cancel(err)
 			return res, &workflow.Stopped{Cause: err}
@@ -70,7 +70,7 @@ func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, 
 			if try == 1 {
 				s.log.WarnContext(ctx, "protected write undecided", "revision", w.Expected, "kind", w.Kind, "reason", reasonOf(err), "error", err)
 			}
-			s.pause(try)
+			s.backOff(try)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func givesUp(kind store.WriteKind) bool {
 // readBack answers a conflict: the row at the next revision is either this
 // very write, whose answer was lost on the way, or somebody else's.
 func (s *session) readBack(w store.Write, res store.WriteResult) store.WriteResult {
-	state, err := s.read()
+	state, err := s.readRun()
 	if err != nil {
 		res.Err = fmt.Errorf("read journal back after %w: %w", res.Err, err)
 		return res
@@ -117,29 +117,24 @@ func (s *session) accepted(w store.Write, began protocol.Instant, res store.Writ
 		return // nothing was written
 	}
 	kind := w.Kind
-	s.revision.Store(int64(res.Revision))
+	s.journal.setRevision(res.Revision)
+	s.journal.progressed = s.journal.progressed || isProgress(kind, w.StepID)
 	s.span.Wrote(string(kind), w.StepID, res.Revision)
-	switch kind {
-	case store.WriteComplete:
-		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.born))
-	case store.WriteFail:
-		s.span.RunEnded(protocol.RunFailed, time.Since(s.born))
-	case store.WriteStep, store.WritePlan, store.WriteEvent:
-		s.advanced = true
-	case store.WriteCheckpoint:
-		s.advanced = s.advanced || w.StepID != store.RepeatedCheckpoint
-	case store.WriteStart, store.WriteNote, store.WritePark, store.WriteRetry:
+	if kind == store.WriteComplete {
+		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.clock.createdAt))
+	} else if kind == store.WriteFail {
+		s.span.RunEnded(protocol.RunFailed, time.Since(s.clock.createdAt))
 	}
 	if kind == store.WriteEvent || kind == store.WriteFail || kind == store.WriteComplete && s.acquired.TaskID.IsChild() {
-		signal(s.childUpdates)
+		signal(s.worker.childUpdates)
 	}
 	if !w.KeepExpiry {
-		s.trust.Extend(began, s.cfg.LeaseTTL)
+		s.lease.trust.Extend(began, s.worker.cfg.LeaseTTL)
 	}
-	if !s.progressed && kind != store.WriteRetry {
-		s.progressed = true
+	if !s.journal.wrote && kind != store.WriteRetry {
+		s.journal.wrote = true
 		if s.acquired.Takeover {
-			s.metrics.TakenOver(s.acquired.SinceExpiry+s.began.Elapsed(), tracing.Kept(s.ctx))
+			s.worker.metrics.TakenOver(s.acquired.SinceExpiry+s.lease.requestedAt.Elapsed(), tracing.Kept(s.ctx))
 		}
 	}
 }
@@ -147,7 +142,7 @@ func (s *session) accepted(w store.Write, began protocol.Instant, res store.Writ
 // refused reports a write that the database refused, once.
 func (s *session) refused(w store.Write, err error) {
 	reason := reasonOf(err)
-	s.metrics.WriteRejected(reason)
+	s.worker.metrics.WriteRejected(reason)
 	s.span.Refused(reason)
 	s.log.Warn("protected write refused", "revision", w.Expected, "kind", w.Kind, "step_id", w.StepID, "reason", reason, "error", err)
 }
@@ -159,7 +154,7 @@ func (s *session) giveUp(w store.Write, err error) error {
 	if errors.Is(err, protocol.ErrGateClosed) || errors.Is(err, protocol.ErrBusy) {
 		s.refused(w, err)
 	} else {
-		s.unsure = true
+		s.journal.unconfirmed = true
 		s.log.Warn("outcome of a protected write stayed unknown", "revision", w.Expected, "kind", w.Kind, "step_id", w.StepID, "error", err)
 	}
 	return &workflow.Stopped{Cause: fmt.Errorf("%w: %w", cause, err)}

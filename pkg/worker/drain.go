@@ -28,7 +28,7 @@ func (w *Worker) drain() {
 		return
 	}
 	for _, s := range w.snapshot() {
-		s.log.Warn("run abandoned: its code did not stop", "revision", s.revision.Load())
+		s.log.Warn("run abandoned: its code did not stop", "revision", s.journal.revision())
 	}
 }
 

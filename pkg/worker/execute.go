@@ -2,11 +2,42 @@ package worker
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
+
+// executionSlot connects a session to the workflow code that runs under its lease.
+type executionSlot struct {
+	// resumable is the run's cached execution, if it has one. It is nil once the session has started.
+	resumable *cached
+	// suspended is closed when the execution has moved to the cache.
+	suspended chan struct{}
+
+	mu sync.Mutex // guards current, and orders its changes with the cancellation of the session
+	// current is nil before the code starts, and after it has returned or moved to the cache.
+	// Invariant: if the session has ended, current is nil or cancelled.
+	current *execution
+}
+
+// attach makes e, which may be nil, end with the session. It reports whether the session is still
+// live. If so, the execution that e replaces was not cancelled, and never will be by this session.
+func (s *session) attach(e *execution) bool {
+	s.code.mu.Lock()
+	defer s.code.mu.Unlock()
+	if s.code.current = e; e != nil && s.ctx.Err() != nil {
+		e.cancel(context.Cause(s.ctx))
+	}
+	return s.ctx.Err() == nil
+}
+
+func (c *executionSlot) attached() *execution {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current
+}
 
 // execute returns when the workflow code has returned or has moved to the cache.
 func (s *session) execute() workflow.Outcome {
@@ -16,11 +47,11 @@ func (s *session) execute() workflow.Outcome {
 	}
 	select {
 	case <-e.finished:
-	case <-s.suspended:
+	case <-s.code.suspended:
 	}
 	// Once suspended, the execution may have finished in a later session. That outcome is not ours.
 	select {
-	case <-s.suspended:
+	case <-s.code.suspended:
 		return workflow.Outcome{Kind: workflow.Over, Err: errParked}
 	default:
 		s.attach(nil)
@@ -30,62 +61,41 @@ func (s *session) execute() workflow.Outcome {
 
 // resumeOrStart continues the run's cached execution, or reads the run and starts a new one.
 func (s *session) resumeOrStart() (*execution, error) {
-	if entry := s.resumable; entry != nil {
-		s.resumable = nil // it would keep all earlier sessions in memory
-		last := entry.parker
-		s.born, s.acquired.Budget = last.born, last.acquired.Budget
-		s.begin(last.readAt.Add(time.Since(last.readLocally)))
+	if entry := s.code.resumable; entry != nil {
+		s.code.resumable = nil
+		s.acquired.Budget = entry.budget
+		s.begin(entry.clock.dbNow(), entry.clock.createdAt)
 		if entry.resumeIn(s) {
 			return entry.execution, nil
 		}
 	}
-	if s.draining.Err() != nil {
+	if s.worker.draining.Err() != nil {
 		return nil, errDrained
 	}
-	state, err := s.read()
+	state, err := s.readRun()
 	if err != nil {
 		return nil, err
 	}
-	s.revision.Store(int64(state.Revision))
-	s.born = time.Now().Add(state.CreatedAt.Sub(state.ReadAt))
-	s.lastPark = lastPark(state.Journal)
-	s.begin(state.ReadAt)
+	s.journal.setRevision(state.Revision)
+	s.journal.lastPark = lastPark(state.Journal)
+	s.begin(state.ReadAt, time.Now().Add(state.CreatedAt.Sub(state.ReadAt)))
 	from := stateOf(state)
-	from.Seal, from.Logger, from.IntentKeys = s.cfg.Seal, s.workflowLog, s.intents.keys
+	// The logger has no lease attributes, because an execution can outlive its session.
+	from.Seal, from.Logger, from.IntentKeys = s.worker.cfg.Seal, s.worker.log, s.worker.intents.keys
 	return startExecution(s, from), nil
 }
 
-// begin starts the run's deadline timer. now is the database's clock.
-func (s *session) begin(now time.Time) {
-	s.readAt, s.readLocally = now, time.Now()
-	if deadline := s.acquired.Deadline; !deadline.IsZero() && s.deadline == nil {
-		s.deadline = time.AfterFunc(deadline.Sub(now), func() { s.cancel(protocol.ErrDeadline) })
+// begin starts the session's clock, and links its span to the trace in which the task was
+// created. The link costs a query, so only sampled runs get it.
+func (s *session) begin(dbNow, createdAt time.Time) {
+	s.clock.start(dbNow, createdAt, s.acquired.Deadline, func() { s.cancel(protocol.ErrDeadline) })
+	if !s.span.Sampled() {
+		return
 	}
-	s.link()
-}
-
-// cancel ends the session and the context of its workflow code.
-func (s *session) cancel(cause error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stop(cause); s.execution != nil {
-		s.execution.cancel(context.Cause(s.ctx))
+	parent, err := s.worker.store.ReadTraceParent(s.ctx, s.lease.Lease)
+	if err != nil {
+		s.log.DebugContext(s.ctx, "failed to read the task's trace context", "error", err)
+		return
 	}
-}
-
-// attach makes e, which may be nil, end with the session. It reports whether the session is still
-// live. If so, the execution that e replaces was not cancelled, and never will be by this session.
-func (s *session) attach(e *execution) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.execution = e; e != nil && s.ctx.Err() != nil {
-		e.cancel(context.Cause(s.ctx))
-	}
-	return s.ctx.Err() == nil
-}
-
-func (s *session) attached() *execution {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.execution
+	s.span.Link(parent)
 }

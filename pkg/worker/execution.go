@@ -51,7 +51,7 @@ func (c sessionValues) Value(key any) any { return c.execution.session.Load().tr
 func startExecution(s *session, from workflow.State) *execution {
 	e := &execution{finished: make(chan struct{})}
 	e.session.Store(s)
-	e.ctx, e.cancel = context.WithCancelCause(sessionValues{s.life, e})
+	e.ctx, e.cancel = context.WithCancelCause(sessionValues{s.worker.alive, e})
 	e.size.Store(int64(executionOverhead + len(from.Input) + len(from.Checkpoint)))
 	for _, entry := range from.Journal {
 		e.hold(len(entry.Payload))
@@ -59,7 +59,7 @@ func startExecution(s *session, from workflow.State) *execution {
 	e.holdResults(from.Operations)
 	s.attach(e)
 	go func() {
-		e.outcome = workflow.Execute(e.ctx, s.wf, from, e)
+		e.outcome = workflow.Execute(e.ctx, s.worker.workflows[s.acquired.Workflow], from, e)
 		e.cancel(nil)
 		close(e.finished)
 	}()
@@ -116,7 +116,7 @@ func (e *execution) Await(ctx context.Context, w workflow.Awaited) ([]workflow.O
 		if ops, events, err := e.session.Load().await(ctx, w); !errors.Is(err, errResumed) {
 			e.holdResults(ops)
 			for _, op := range ops {
-				e.session.Load().intents.noteCall(op.Tool)
+				e.session.Load().worker.intents.noteCall(op.Tool)
 			}
 			return ops, events, err
 		}

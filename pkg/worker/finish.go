@@ -28,7 +28,7 @@ type failureRecord struct {
 // it was not told anything.
 func (s *session) finish(out workflow.Outcome) error {
 	if len(out.Skipped) > 0 {
-		s.log.Warn("run ends with skipped effects", "revision", s.revision.Load(), "operations", out.Skipped)
+		s.log.Warn("run ends with skipped effects", "revision", s.journal.revision(), "operations", out.Skipped)
 	}
 	switch out.Kind {
 	case workflow.Succeeded:
@@ -60,7 +60,7 @@ func (s *session) complete(out workflow.Outcome) error {
 		_, err := s.commit(s.ctx, w)
 		switch {
 		case err == nil:
-			s.log.Info("run succeeded", "revision", s.revision.Load())
+			s.log.Info("run succeeded", "revision", s.journal.revision())
 			return nil
 		case errors.Is(err, protocol.ErrOpenOperations):
 			if err := s.settle(); err != nil {
@@ -77,7 +77,7 @@ func (s *session) complete(out workflow.Outcome) error {
 
 // settle waits for the run's open operations.
 func (s *session) settle() error {
-	state, err := s.read()
+	state, err := s.readRun()
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (s *session) settle() error {
 		}
 	}
 	if len(open) == 0 {
-		s.pause(1) // they were finished in between
+		s.backOff(1) // they were finished in between
 		return nil
 	}
 	_, _, err = s.await(s.ctx, workflow.Awaited{Operations: open})
@@ -111,15 +111,15 @@ func (s *session) end(kind store.WriteKind, why error) error {
 	w := store.Write{Kind: kind, Payload: raw}
 	if kind == store.WriteRetry {
 		failures := s.acquired.Attempt
-		if s.advanced {
+		if s.journal.progressed {
 			failures = 1 // the database counts anew from an accepted step, too
 		}
-		w.Delay = backoff.Delay(s.cfg.RetryBase, s.cfg.RetryCap, failures)
+		w.Delay = backoff.Delay(s.worker.cfg.RetryBase, s.worker.cfg.RetryCap, failures)
 	}
 	if _, err := s.commit(s.ctx, w); err != nil {
 		return err
 	}
-	log := s.log.With("revision", s.revision.Load(), "attempt", s.acquired.Attempt, "error", s.loggable(text))
+	log := s.log.With("revision", s.journal.revision(), "attempt", s.acquired.Attempt, "error", s.loggable(text))
 	if kind == store.WriteRetry {
 		log.Warn("attempt failed", "retry_in", w.Delay)
 	} else {
@@ -134,13 +134,13 @@ const policyTimeout = time.Second
 // loggable returns the text of a workflow's error for the log. It may quote a hidden field, also
 // one that came from a parent or child.
 func (s *session) loggable(text string) string {
-	for _, tool := range s.cfg.Tools {
+	for _, tool := range s.worker.cfg.Tools {
 		if tool.Hidden != nil {
 			return "withheld because a tool has hidden fields"
 		}
 	}
 	// A related task may have run on a worker with other tools, or under an earlier policy.
-	if st := s.store.policies; st != nil {
+	if st := s.worker.store.policies; st != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), policyTimeout)
 		defer cancel()
 		if private, err := st.TasksWithHiddenFields(ctx, []protocol.TaskID{s.acquired.TaskID}); err != nil || len(private) > 0 {
@@ -156,37 +156,12 @@ func (s *session) loggable(text string) string {
 func (s *session) over(cause error) {
 	switch {
 	case errors.Is(cause, errParked):
-	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.unsure && s.life.Err() == nil:
+	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.journal.unconfirmed && s.worker.alive.Err() == nil:
 		s.release()
 	default:
-		s.log.Warn("execution abandoned without an outcome", "revision", s.revision.Load(), "error", cause)
+		s.log.Warn("execution abandoned without an outcome", "revision", s.journal.revision(), "error", cause)
 	}
 }
-
-// release hands the run back. A renewal that was under way when the session
-// ended may still hold the row, which the database answers like a lost lease.
-func (s *session) release() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), releaseTimeout)
-	defer cancel()
-	var err error
-	for try := 1; try <= releaseTries; try++ {
-		if err = s.store.ReleaseLease(ctx, s.lease); err == nil {
-			s.log.Info("run released", "revision", s.revision.Load())
-			return
-		}
-		if !sleep(ctx, backoff.Delay(25*time.Millisecond, 100*time.Millisecond, try)) {
-			break
-		}
-	}
-	s.log.Warn("failed to release run: its lease will expire", "revision", s.revision.Load(), "error", err)
-}
-
-// A release is a courtesy. The drain does not wait for it longer than for
-// anything else.
-const (
-	releaseTries   = 4
-	releaseTimeout = 5 * time.Second
-)
 
 func isStop(err error) bool {
 	var stop *workflow.Stopped

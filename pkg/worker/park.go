@@ -63,13 +63,13 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 	rec.PauseMillis, rec.Operations = wait.Timeout.Milliseconds(), len(wait.Operations)
 	var entry *cached
 	longSleep := wait.Timeout > cacheIdle && len(wait.Operations)+len(rec.Events) == 0
-	if e := s.attached(); e != nil && rec.MissingTool == "" && !longSleep {
-		entry = s.cache.add(s, e)
+	if e := s.code.attached(); e != nil && rec.MissingTool == "" && !longSleep {
+		entry = s.worker.cache.add(s, e)
 	}
 	if entry != nil {
-		defer s.cache.remove(entry)
+		defer s.worker.cache.remove(entry)
 		if entry.revision >= reserveRevisions || entry.size >= reserveBytes {
-			rec.CachedBy = s.cfg.Name
+			rec.CachedBy = s.worker.cfg.Name
 		}
 	}
 	payload, err := json.Marshal(rec)
@@ -80,9 +80,9 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 	if err != nil || res.Ready {
 		return err
 	}
-	s.log.InfoContext(ctx, "run parked", "revision", s.revision.Load(), "operations", len(wait.Operations), "pause", wait.Timeout)
+	s.log.InfoContext(ctx, "run parked", "revision", s.journal.revision(), "operations", len(wait.Operations), "pause", wait.Timeout)
 	if entry != nil && s.attach(nil) {
-		close(s.suspended)
+		close(s.code.suspended)
 		if parked != nil {
 			parked()
 		}
@@ -104,13 +104,13 @@ const missingToolGrace = 10
 // offered again after a while to whoever is there then.
 // After the grace period the workflow gets an error.
 func (s *session) passOn(ctx context.Context, tool string) error {
-	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.revision.Load(), "tool", tool)
-	rec := parkRecord{MissingTool: tool, Since: s.readAt}
-	if s.lastPark.MissingTool == tool && !s.lastPark.Since.IsZero() {
-		rec.Since = s.lastPark.Since
+	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.journal.revision(), "tool", tool)
+	rec := parkRecord{MissingTool: tool, Since: s.clock.dbStart}
+	if s.journal.lastPark.MissingTool == tool && !s.journal.lastPark.Since.IsZero() {
+		rec.Since = s.journal.lastPark.Since
 	}
-	if tool != "" && s.readAt.Sub(rec.Since) < missingToolGrace*s.cfg.LeaseTTL {
-		if err := s.park(ctx, store.Wait{Timeout: s.cfg.LeaseTTL}, rec, nil); err != nil {
+	if tool != "" && s.clock.dbStart.Sub(rec.Since) < missingToolGrace*s.worker.cfg.LeaseTTL {
+		if err := s.park(ctx, store.Wait{Timeout: s.worker.cfg.LeaseTTL}, rec, nil); err != nil {
 			return err
 		}
 	}
@@ -126,10 +126,10 @@ const (
 
 // block parks a run whose code does not fit its journal.
 func (s *session) block(m protocol.Mismatch, cause error) error {
-	rec := parkRecord{Blocked: &m, Since: s.readAt}
-	if s.lastPark.Blocked != nil && !s.advanced {
-		rec.Since = s.lastPark.Since
+	rec := parkRecord{Blocked: &m, Since: s.clock.dbStart}
+	if s.journal.lastPark.Blocked != nil && !s.journal.progressed {
+		rec.Since = s.journal.lastPark.Since
 	}
-	s.log.Warn("run blocked", "revision", s.revision.Load(), "mismatch", m.String(), "error", s.loggable(cause.Error()))
-	return s.park(s.ctx, store.Wait{Timeout: min(max(s.readAt.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec, nil)
+	s.log.Warn("run blocked", "revision", s.journal.revision(), "mismatch", m.String(), "error", s.loggable(cause.Error()))
+	return s.park(s.ctx, store.Wait{Timeout: min(max(s.clock.dbStart.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec, nil)
 }

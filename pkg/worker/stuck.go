@@ -13,7 +13,7 @@ const stuckAfter = 2 * time.Second
 
 // awaitStop waits for the code of a session whose context has ended. Go cannot stop a goroutine,
 // so code that runs on is counted as stuck, and its slot is used again.
-func (s *session) awaitStop(executed <-chan struct{}, stuck func(int)) {
+func (s *session) awaitStop(executed <-chan struct{}) {
 	select {
 	case <-executed:
 		return
@@ -21,12 +21,12 @@ func (s *session) awaitStop(executed <-chan struct{}, stuck func(int)) {
 	}
 	cause := context.Cause(s.ctx)
 	s.log.Error("workflow code ignores its cancelled context", "workflow", s.acquired.Workflow, "error", cause)
-	stuck(1)
+	s.worker.addStuck(1)
 	if errors.Is(cause, protocol.ErrDeadline) {
 		s.release() // the next owner only fails the run
 	}
 	<-executed
-	stuck(-1)
+	s.worker.addStuck(-1)
 }
 
 func (w *Worker) addStuck(delta int) {

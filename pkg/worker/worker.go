@@ -56,6 +56,9 @@ type Worker struct {
 	waiter   *waiter
 	cache    *cache
 	pressure *pressure
+	// alive ends when Run returns, and draining when the drain begins. Run sets both.
+	alive, draining context.Context
+
 	// hint says that there may be runs to take.
 	hint chan struct{}
 	// freed says that a slot has become free.
@@ -104,21 +107,9 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	if w.store.repeats == nil && len(w.intents.once) > 0 {
 		return nil, fmt.Errorf("worker: a tool has once_within, but the store has no DecideRepeats: %w", errors.ErrUnsupported)
 	}
-	for _, wf := range workflows {
-		name := wf.Name()
-		if name == "" {
-			return nil, fmt.Errorf("worker: %w: a workflow has no name", protocol.ErrInvalid)
-		}
-		if _, dup := w.workflows[name]; dup {
-			return nil, fmt.Errorf("worker: %w: workflow %q is given twice", protocol.ErrInvalid, name)
-		}
-		w.workflows[name] = wf
-		w.names = append(w.names, name)
+	if err := w.register(workflows); err != nil {
+		return nil, err
 	}
-	if len(w.names) == 0 {
-		return nil, fmt.Errorf("worker: %w: no workflows", protocol.ErrInvalid)
-	}
-	slices.Sort(w.names)
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
 	w.cache, w.pressure = newCache(cfg.CacheBytes), newPressure(cfg)
 	w.waiter = newWaiter(w.store, log, w.pressure.observe)
@@ -126,27 +117,48 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	return w, nil
 }
 
+// register indexes the workflows by name.
+func (w *Worker) register(workflows []workflow.Workflow) error {
+	for _, wf := range workflows {
+		name := wf.Name()
+		if name == "" {
+			return fmt.Errorf("worker: %w: a workflow has no name", protocol.ErrInvalid)
+		}
+		if _, dup := w.workflows[name]; dup {
+			return fmt.Errorf("worker: %w: workflow %q is given twice", protocol.ErrInvalid, name)
+		}
+		w.workflows[name] = wf
+		w.names = append(w.names, name)
+	}
+	if len(w.names) == 0 {
+		return fmt.Errorf("worker: %w: no workflows", protocol.ErrInvalid)
+	}
+	slices.Sort(w.names)
+	return nil
+}
+
 // Run takes and executes runs until ctx ends, then drains and returns nil. It
 // must be called once.
 func (w *Worker) Run(ctx context.Context) error {
 	// Sessions outlive ctx: draining is letting them finish.
-	life, end := context.WithCancelCause(context.WithoutCancel(ctx))
-	draining, drain := context.WithCancelCause(life)
+	alive, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	draining, drain := context.WithCancelCause(alive)
 
+	w.alive, w.draining = alive, draining
 	var services sync.WaitGroup
-	services.Go(func() { w.renewer.run(life) })
-	services.Go(func() { w.waiter.run(life) })
-	services.Go(func() { w.listen(life, store.ChannelResults, w.waiter.hint) })
+	services.Go(func() { w.renewer.run(alive) })
+	services.Go(func() { w.waiter.run(alive) })
+	services.Go(func() { w.listen(alive, store.ChannelResults, w.waiter.hint) })
 	services.Go(func() { w.listen(ctx, store.ChannelRuns, func(store.Hint) { signal(w.hint) }) })
-	services.Go(func() { w.relay(life) })
-	services.Go(func() { w.decideRepeats(life) })
+	services.Go(func() { w.relay(alive) })
+	services.Go(func() { w.decideRepeats(alive) })
 	services.Go(func() { w.sweep(ctx) })
 
-	w.take(ctx, life, draining)
+	w.take(ctx)
 	drain(errDrained)
-	w.log.InfoContext(life, "worker is draining", "runs", w.inUse())
+	w.log.InfoContext(alive, "worker is draining", "runs", w.inUse())
 	w.drain()
-	grace, stop := context.WithTimeout(life, stopGrace)
+	grace, stop := context.WithTimeout(alive, stopGrace)
 	defer stop()
 	w.cache.close(grace)
 	end(errDrained)

@@ -5,10 +5,48 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync/atomic"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
+
+// journalState is what a session knows about its run's journal.
+type journalState struct {
+	// current is the revision that the next write expects. It is atomic because the heartbeat and
+	// the drain log it.
+	// Invariant: the database has reported it, at the acquisition, in a read or for a write.
+	current atomic.Int64
+	// prefetch is the read that was started at the acquisition. It is nil once used, and for a
+	// cached execution.
+	prefetch *runRead
+	// lastPark is the park that preceded this session. It is zero if the run has made progress
+	// since, or if the journal was not read.
+	lastPark parkRecord
+	// wrote is set by the first accepted write other than a retry. That write ends a takeover.
+	wrote bool
+	// progressed is set by the first accepted write that resets the run's attempts.
+	progressed bool
+	// unconfirmed is set if the outcome of a write stayed unknown.
+	// Invariant: such a session does not release its lease when it ends. The lease expires.
+	unconfirmed bool
+}
+
+func (j *journalState) revision() protocol.Revision { return protocol.Revision(j.current.Load()) }
+
+func (j *journalState) setRevision(r protocol.Revision) { j.current.Store(int64(r)) }
+
+// isProgress reports whether a journal entry resets the run's attempts.
+func isProgress(kind store.WriteKind, step protocol.StepID) bool {
+	return kind == store.WriteStep || kind == store.WritePlan || kind == store.WriteEvent || isNewCheckpoint(kind, step)
+}
+
+// isNewCheckpoint reports whether a journal entry is a checkpoint that is not a repeat from a
+// replay. The stored format marks a repeat by its step id.
+func isNewCheckpoint(kind store.WriteKind, step protocol.StepID) bool {
+	return kind == store.WriteCheckpoint && step != store.RepeatedCheckpoint
+}
 
 // stateOf is what a workflow's handle needs of a run.
 func stateOf(rs *store.RunState) workflow.State {
@@ -31,7 +69,7 @@ func stateOf(rs *store.RunState) workflow.State {
 			lastPark = nil
 		case kind == store.WritePark && bytes.Contains(e.Payload, []byte(`"events"`)):
 			lastPark = e.Payload
-		case kind == store.WriteCheckpoint && e.StepID != store.RepeatedCheckpoint:
+		case isNewCheckpoint(kind, e.StepID):
 			state.Checkpoints = append(state.Checkpoints, workflow.CheckpointEntry{Payload: e.Payload, After: len(state.Journal)})
 		}
 	}
