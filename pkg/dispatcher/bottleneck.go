@@ -10,8 +10,8 @@ import (
 // reportPolls is the number of poll intervals between two reports.
 const reportPolls = 3
 
-// reportBottlenecks passes the time lost to each limit to Hooks.Limited until ctx ends.
-// It also stores the limits that held a tool back for more than half of the time.
+// reportBottlenecks passes the time lost to each limit to Hooks.Limited until ctx ends. It also
+// stores the limits that blocked a tool for more than half of the time.
 func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 	every := reportPolls * d.cfg.Poll
 	for sending.Sleep(ctx, every); ctx.Err() == nil; sending.Sleep(ctx, every) {

@@ -9,42 +9,40 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// Config says how a dispatcher paces itself.
+// Config configures a [Dispatcher]. Start from [DefaultConfig].
 type Config struct {
-	// ClaimTTL is how long a claim lasts; Margin is how long before its end
-	// nothing may be sent any more.
+	// ClaimTTL is how long a claim lasts. Sending must end Margin before the claim expires.
 	ClaimTTL time.Duration
 	Margin   time.Duration
-	// Slots bounds the calls in flight over all tools; 0 means the sum of the
-	// tools' own slots.
+	// Slots limits the calls in flight across all tools. Zero means the sum of the tools' slots.
 	Slots int
-	// ClaimBatch bounds how many operations one call claims.
+	// ClaimBatch is the maximum number of operations per claim.
 	ClaimBatch int
-	// Poll is how often the ledger is asked without a hint. Each wait is drawn
-	// anew from half to one and a half of it.
+	// Poll is the mean time between polls when no notification arrives. Each interval is random,
+	// from 0.5 to 1.5 times Poll.
 	Poll time.Duration
-	// StoreTimeout bounds one call to the ledger.
+	// StoreTimeout is the timeout of one database call.
 	StoreTimeout time.Duration
-	// BacklogResults and BacklogBytes bound what is kept in memory while the
-	// ledger cannot be written: above either, nothing is claimed.
+	// BacklogResults and BacklogBytes limit the results that wait in memory to be stored. Claiming
+	// stops when either is reached.
 	BacklogResults int
 	BacklogBytes   int
-	// PauseBase and PauseCap bound the back-off of a tool that cannot be
-	// reached. PauseLongest bounds what a tool may ask for.
+	// PauseBase and PauseCap bound the backoff for an unreachable tool. PauseLongest limits the
+	// pause that a tool can request.
 	PauseBase    time.Duration
 	PauseCap     time.Duration
 	PauseLongest time.Duration
-	// DrainTimeout is how long calls in flight may go on after a stop;
-	// DrainGrace how long they get to end after their contexts were cancelled;
-	// FlushTimeout how long the last results get to be written.
+	// DrainTimeout is how long calls in flight may continue during shutdown. DrainGrace is how long
+	// they then have to return after being cancelled. FlushTimeout is the time allowed for storing
+	// the last results.
 	DrainTimeout time.Duration
 	DrainGrace   time.Duration
 	FlushTimeout time.Duration
-	// Tracer makes the spans of calls; nil makes none.
+	// Tracer creates the spans of calls. Nil disables tracing.
 	Tracer *tracing.Tracer
 }
 
-// DefaultConfig returns the defaults.
+// DefaultConfig returns the default configuration.
 func DefaultConfig() Config {
 	return Config{
 		ClaimTTL:       30 * time.Second,
@@ -63,7 +61,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate checks c, alone and against the tools.
+// Validate checks the settings, their relations, and the request timeouts of the tools.
 func (c Config) Validate(reg *tools.Registry) error {
 	for _, d := range []struct {
 		name  string
@@ -89,8 +87,8 @@ func (c Config) Validate(reg *tools.Registry) error {
 		return fmt.Errorf("dispatcher: pauses must satisfy base %s <= cap %s <= longest %s",
 			c.PauseBase, c.PauseCap, c.PauseLongest)
 	case c.ClaimBatch <= 0, c.ClaimBatch > 100:
-		// The ledger gives 100 at most, and a tool that gives less than it was
-		// asked for counts as drained.
+		// The database returns at most 100 operations, and a short result is taken to mean that the
+		// tool has no more.
 		return fmt.Errorf("dispatcher: the claim batch must be from 1 to 100, not %d", c.ClaimBatch)
 	case c.BacklogResults <= 0, c.BacklogBytes <= 0:
 		return fmt.Errorf("dispatcher: the backlog limits must be positive")
@@ -100,8 +98,8 @@ func (c Config) Validate(reg *tools.Registry) error {
 	return c.validateTools(reg)
 }
 
-// validateTools refuses a tool whose slowest call cannot end within a claim:
-// its answers would come too late as a rule, and every one would be a doubt.
+// validateTools rejects a tool whose slowest call cannot finish within a claim. Its responses would
+// regularly arrive too late, and each would leave an unknown operation.
 func (c Config) validateTools(reg *tools.Registry) error {
 	for _, name := range reg.Names() {
 		tool, _ := reg.Get(name)

@@ -11,32 +11,32 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAnImpossibleConfigurationIsRefusedByName(t *testing.T) {
+func TestNewNamesInvalidSetting(t *testing.T) {
 	t.Parallel()
 	slow := ledgertest.Tool(t, "http://127.0.0.1:1", "slow", unkeyed(), 1, nil)
 	for name, tc := range map[string]struct {
 		change func(*dispatcher.Config)
-		says   string
+		want   string
 	}{
-		"a margin as long as the claim":            {func(c *dispatcher.Config) { c.Margin = c.ClaimTTL }, "margin"},
-		"a claim shorter than a request":           {func(c *dispatcher.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
-		"no time between two polls":                {func(c *dispatcher.Config) { c.Poll = 0 }, "poll interval"},
-		"a bigger batch than the ledger gives":     {func(c *dispatcher.Config) { c.ClaimBatch = 101 }, "claim batch"},
-		"no room for results":                      {func(c *dispatcher.Config) { c.BacklogBytes = 0 }, "backlog"},
-		"a longest pause that is not the longest":  {func(c *dispatcher.Config) { c.PauseLongest = time.Second }, "pauses"},
-		"a drain that gives calls no time to stop": {func(c *dispatcher.Config) { c.DrainGrace = 0 }, "drain grace"},
+		"margin equal to claim TTL":       {func(c *dispatcher.Config) { c.Margin = c.ClaimTTL }, "margin"},
+		"claim TTL below request timeout": {func(c *dispatcher.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
+		"zero poll interval":              {func(c *dispatcher.Config) { c.Poll = 0 }, "poll interval"},
+		"claim batch above 100":           {func(c *dispatcher.Config) { c.ClaimBatch = 101 }, "claim batch"},
+		"zero backlog":                    {func(c *dispatcher.Config) { c.BacklogBytes = 0 }, "backlog"},
+		"longest pause below cap":         {func(c *dispatcher.Config) { c.PauseLongest = time.Second }, "pauses"},
+		"zero drain grace":                {func(c *dispatcher.Config) { c.DrainGrace = 0 }, "drain grace"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := dispatcher.DefaultConfig()
 			tc.change(&cfg)
 			_, err := dispatcher.New(cfg, nil, ledgertest.Registry(t, slow), slog.New(slog.DiscardHandler), dispatcher.Hooks{})
-			if err == nil || !strings.Contains(err.Error(), tc.says) {
-				t.Errorf("error %v does not name %s", err, tc.says)
+			if err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("error %v does not name %s", err, tc.want)
 			}
 		})
 	}
-	// A fresh installation has no tools yet: it idles, and says so.
+	// A new installation has no tools yet, which is valid.
 	var none []tools.Tool
 	if err := dispatcher.DefaultConfig().Validate(ledgertest.Registry(t, none...)); err != nil {
 		t.Errorf("a dispatcher without tools: %v", err)

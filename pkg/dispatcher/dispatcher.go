@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Dispatcher sends operations for one process.
+// Dispatcher claims prepared operations and sends them to their tools.
 type Dispatcher struct {
 	cfg   Config
 	store adaptedStore
@@ -23,28 +23,28 @@ type Dispatcher struct {
 	hooks Hooks
 	log   *slog.Logger
 
-	slots  *sending.Slots
-	pauser *sending.Pauser
-	writer *ledgerwriter.Writer[result]
-	hint   chan struct{}
-	fleet  map[string]store.FleetLimits
+	slots    *sending.Slots
+	pauser   *sending.Pauser
+	writer   *ledgerwriter.Writer[result]
+	notified chan struct{}
+	fleet    map[string]store.FleetLimits
 	// exchange is set by Run.
 	exchange exchange
 	// backlogged is set while claiming waits for results to be stored.
 	backlogged atomic.Bool
 }
 
-// New checks cfg against the tools and returns a dispatcher that has done
-// nothing yet.
+// New validates cfg against the tools and returns a dispatcher. It logs a warning if st lacks
+// [ToolFinder] or [BottleneckReporter].
 func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hooks) (*Dispatcher, error) {
 	if err := cfg.Validate(reg); err != nil {
 		return nil, err
 	}
 	d := &Dispatcher{
-		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.orNothing(), log: log,
-		hint: make(chan struct{}, 1), fleet: sending.FleetLimits(reg),
+		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.withDefaults(), log: log,
+		notified: make(chan struct{}, 1), fleet: sending.FleetLimits(reg),
 	}
-	d.slots = sending.NewSlots(reg, cfg.Slots).Paced(reg, d.hooks.Held)
+	d.slots = sending.NewSlots(reg, cfg.Slots).WithRates(reg, d.hooks.Held)
 	d.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:   st.PauseTool,
 		Paused:  d.hooks.Paused,
@@ -58,20 +58,20 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	return d, nil
 }
 
-// Run claims and sends until ctx ends and then drains: nothing is claimed any
-// more, calls in flight may end, and what they told is written. It is called
-// once. It returns nil, or an error if a call would not end.
+// Run claims and sends operations until ctx ends. It then drains: it stops claiming, waits for the
+// calls in flight and stores their results. It returns an error if a call ignores its cancellation.
+// Call it only once.
 func (d *Dispatcher) Run(ctx context.Context) error {
-	flights := sending.NewFlights(ctx)
+	calls := sending.NewCallGroup(ctx)
 	if len(d.tools.Names()) == 0 {
 		d.log.WarnContext(ctx, "no tools are configured: nothing will be dispatched")
 	}
-	// What follows the calls must outlive the signal that stops the claiming.
+	// The result writer must outlive ctx, to store results during the drain.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 
-	intake := d.intake(flights)
-	d.exchange = d.exchanger(ctx, intake, flights)
+	intake := d.intake(calls)
+	d.exchange = d.newExchange(ctx, intake, calls)
 	var helpers sync.WaitGroup
 	helpers.Go(func() {
 		if err := d.writer.Run(background); err != nil {
@@ -82,9 +82,9 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	helpers.Go(func() { d.reportBottlenecks(ctx) })
 
 	intake.Run(ctx)
-	intake.Turn.Lock() // never released: the result writer must start no call during the drain
+	intake.ClaimMu.Lock() // never released: the result writer must start no call during the drain
 
-	err := d.drain(background, flights)
+	err := d.drain(background, calls)
 	stop()
 	helpers.Wait()
 	return err
@@ -93,18 +93,18 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 // wake makes the dispatcher claim before its next poll.
 func (d *Dispatcher) wake() {
 	select {
-	case d.hint <- struct{}{}:
+	case d.notified <- struct{}{}:
 	default:
 	}
 }
 
-// listen turns hints into wake-ups. It is a courtesy: without it, or with a
-// pooler that does not carry LISTEN, polling finds the same work.
+// listen wakes the claim loop on notifications. They only reduce latency: polling finds the same
+// work, for example behind a pooler that does not support LISTEN.
 func (d *Dispatcher) listen(ctx context.Context) {
-	named := make(map[string][]string) // two tools may share a name in notifications
+	byName := make(map[string][]string) // two tools may share a name in notifications
 	for _, tool := range d.tools.Names() {
 		name := store.ToolHintName(tool)
-		named[name] = append(named[name], tool)
+		byName[name] = append(byName[name], tool)
 	}
 	for failures := 1; ctx.Err() == nil; failures++ {
 		err := d.store.Listen(ctx, store.ChannelOperations, func(h store.Hint) {
@@ -113,13 +113,13 @@ func (d *Dispatcher) listen(ctx context.Context) {
 				d.wake()
 			}
 			for name := range h.Names() {
-				for _, tool := range named[name] {
+				for _, tool := range byName[name] {
 					d.slots.Wake(tool)
 				}
 			}
 		})
 		pause := backoff.Delay(d.cfg.Poll, time.Minute, failures)
-		if errors.Is(err, store.ErrNoHints) { // the store has said so
+		if errors.Is(err, store.ErrNoHints) { // the store has logged it
 			pause = backoff.Spread(time.Minute)
 		} else if err != nil && ctx.Err() == nil {
 			d.log.DebugContext(ctx, "operation notifications are unavailable", "error", err)

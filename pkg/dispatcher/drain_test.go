@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-func TestADrainLetsCallsInFlightEndWritesTheirResultsAndClaimsNothing(t *testing.T) {
+func TestDrainFinishesCallsAndStopsClaiming(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
@@ -21,7 +21,7 @@ func TestADrainLetsCallsInFlightEndWritesTheirResultsAndClaimsNothing(t *testing
 	ids := b.Plan("pay", keyed(), `{"amount":1}`, `{"amount":2}`)
 	stop := ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
 	<-arrived
-	time.AfterFunc(300*time.Millisecond, func() { close(leave) }) // while it drains
+	time.AfterFunc(300*time.Millisecond, func() { close(leave) }) // during the drain
 	if err := stop(); err != nil {
 		t.Errorf("run: %v", err)
 	}
@@ -34,7 +34,7 @@ func TestADrainLetsCallsInFlightEndWritesTheirResultsAndClaimsNothing(t *testing
 	}
 }
 
-func TestADrainCutsOffACallThatTakesTooLongAndRecordsTheDoubt(t *testing.T) {
+func TestDrainCancelsSlowCallAndMarksItUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
@@ -64,7 +64,7 @@ func TestADrainCutsOffACallThatTakesTooLongAndRecordsTheDoubt(t *testing.T) {
 	}
 }
 
-func TestADrainWithTheGateClosedKeepsResultsAsEvidence(t *testing.T) {
+func TestDrainStoresResultsAsEvidenceIfGateIsClosed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})

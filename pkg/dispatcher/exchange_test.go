@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 )
 
-func TestResultsTravelWithTheNextClaim(t *testing.T) {
+func TestResultsShareTransactionWithNextClaim(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
 	c.ResourceKey = "/account"
@@ -20,7 +20,7 @@ func TestResultsTravelWithTheNextClaim(t *testing.T) {
 		t.Error("no result shared a transaction with a claim")
 	}
 	// A few are expected at the start and the end.
-	if n := b.told.emptyClaims.Load(); n > 10 {
+	if n := b.events.emptyClaims.Load(); n > 10 {
 		t.Errorf("%d claims found nothing during %d calls", n, len(ids))
 	}
 }

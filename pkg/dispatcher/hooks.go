@@ -2,37 +2,37 @@ package dispatcher
 
 import "time"
 
-// Hooks let a process count what its dispatcher does. Every field may be nil.
-// Arguments are names from the configuration or from fixed lists, never
-// identities, so they may be labels.
+// Hooks holds the callbacks through which a dispatcher reports events. Any of them may be nil. Tool
+// names and other strings come from the configuration or from fixed lists, so they are safe as
+// metric labels. The exception is trace.
 type Hooks struct {
-	// Beat is called whenever the named loop makes progress, database or not.
+	// Beat is called in each iteration of the named loop, even if the database is down.
 	Beat func(loop string)
-	// Claimed: a claim call returned n operations, or an error.
+	// Claimed is called after each claim, with the number of operations or an error.
 	Claimed func(n int, took time.Duration, err error)
-	// Waited: how long an operation was prepared before it was claimed.
+	// Waited reports how long an operation was prepared before it was claimed.
 	Waited func(tool string, waited time.Duration)
-	// Outcome: a call ended; kind is a tools.Kind, and trace the id of the call's trace
-	// if that is kept.
+	// Outcome is called after each tool call. kind is a tools.Kind. trace is the id of the call's
+	// trace, if it is sampled.
 	Outcome func(tool, kind string, took time.Duration, trace string)
-	// Unknown: a result of the status unknown was accepted by the ledger.
+	// Unknown is called when a result with the status unknown has been stored.
 	Unknown func(tool string)
-	// Late: a result came after its claim was lost, and was kept as evidence.
+	// Late is called when a result was stored as evidence because its claim was lost.
 	Late func(tool string)
-	// Paused: claiming of the tool stops for d.
+	// Paused is called when claiming for a tool is paused for d.
 	Paused func(tool string, d time.Duration)
-	// Held: the tool's own rate held back its claiming for d.
+	// Held reports that a tool's rate limit delayed claiming for d.
 	Held func(tool string, d time.Duration)
-	// Flushed: a call that wrote n results returned.
+	// Flushed is called after each attempt to store a batch of n results.
 	Flushed func(n int, took time.Duration, err error)
-	// Backlog: how much waits to be written.
+	// Backlog reports the number and size of the results that wait to be stored.
 	Backlog func(results, bytes int)
-	// Limited: no call of the tool could start for d. limit is a store.ToolLimit.
+	// Limited reports that no call of a tool could start for d. limit is a store.ToolLimit.
 	Limited func(tool, limit string, d time.Duration)
 }
 
-// orNothing returns h with every nil field replaced by one that does nothing.
-func (h Hooks) orNothing() Hooks {
+// withDefaults replaces nil callbacks with no-ops.
+func (h Hooks) withDefaults() Hooks {
 	if h.Beat == nil {
 		h.Beat = func(string) {}
 	}

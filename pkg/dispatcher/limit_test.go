@@ -49,16 +49,16 @@ func TestResultStoredWithoutAClaimTriggersTheNextCallOnItsResource(t *testing.T)
 	b.allSucceed(ids)
 }
 
-// countedClaims counts the tools that claims ask for.
+// countedClaims counts the tools that are named in claims.
 type countedClaims struct {
 	*store.Store
 
-	asked     atomic.Int64
+	named     atomic.Int64
 	listening atomic.Bool
 }
 
 func (s *countedClaims) ClaimOperations(ctx context.Context, r store.ClaimRequest) ([]store.ClaimedOperation, error) {
-	defer s.asked.Add(int64(len(r.Slots)))
+	defer s.named.Add(int64(len(r.Slots)))
 	return s.Store.ClaimOperations(ctx, r)
 }
 
@@ -69,7 +69,7 @@ func (s *countedClaims) Listen(ctx context.Context, channel string, f func(store
 	})
 }
 
-func TestOneCallAmongManyToolsAsksOnlyForItsTool(t *testing.T) {
+func TestNotificationClaimsOnlyForItsTool(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st, list := &countedClaims{Store: b.Dispatcher}, slices.Repeat([]tools.Tool{b.remote.Tool(t, "pay", keyed(), 4, nil)}, 1000)
@@ -77,9 +77,9 @@ func TestOneCallAmongManyToolsAsksOnlyForItsTool(t *testing.T) {
 		list[i].Name = fmt.Sprint("tool", i)
 	}
 	ledgertest.Run(t, b.dispatcher(t, neverPolls(), st, list...))
-	b.Until("the first pass over all tools", func() bool { return st.asked.Load() >= 1000 && st.listening.Load() })
+	b.Until("the first pass over all tools", func() bool { return st.named.Load() >= 1000 && st.listening.Load() })
 	b.allSucceed(b.Plan("tool999", keyed(), `{}`))
-	if n := st.asked.Load() - 1000; n > 3 {
+	if n := st.named.Load() - 1000; n > 3 {
 		t.Errorf("asked for %d tools", n)
 	}
 }
@@ -120,7 +120,7 @@ func TestFleetSlotsHoldAcrossDispatchersAndAreReported(t *testing.T) {
 	}
 }
 
-func TestDispatcherReturnsWhenTheFleetRateAllows(t *testing.T) {
+func TestClaimingResumesWhenFleetRateAllows(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	tool := b.remote.Tool(t, "pay", keyed(), 10, nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAnAnswerThatCameWhileTheDatabaseWasAwayIsWrittenWhenItIsBack(t *testing.T) {
+func TestResultIsStoredAfterDatabaseOutage(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
@@ -23,35 +23,36 @@ func TestAnAnswerThatCameWhileTheDatabaseWasAwayIsWrittenWhenItIsBack(t *testing
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
 	<-arrived
-	giveBack := b.CutOff()
+	restore := b.CutOff()
 	close(leave)
-	ledgertest.Until(t, "the answer", func() bool { return b.told.outcome("pay", "succeeded") == 1 })
-	giveBack()
+	ledgertest.Until(t, "the response", func() bool { return b.events.outcome("pay", "succeeded") == 1 })
+	restore()
 	b.Until("the result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
 	if b.remote.Arrivals(id) != 1 {
 		t.Errorf("%d arrivals", b.remote.Arrivals(id))
 	}
 }
 
-func TestAResultWhoseClaimWasLostIsKeptAsTrustedEvidence(t *testing.T) {
+func TestResultOfLostClaimIsStoredAsTrustedEvidence(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	leave := make(chan struct{})
 	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool { <-leave; return true })
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	// Not merely the claim: a claim given up before its body was read is not sent.
+	// Wait for the request, not just the claim. If the claim expires before its body is read,
+	// nothing is sent.
 	b.Until("the request", func() bool { return b.remote.Arrivals(id) == 1 })
-	// As after a long pause of this process: others have given the claim up.
+	// Expire the claim, as if this process had been paused for a long time.
 	b.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.tool_operations SET dispatch_until = clock_timestamp(); END $$`)
 	if expired, err := b.Reconciler.ExpireClaims(t.Context(), 10); err != nil || len(expired) != 1 {
 		t.Fatalf("expire: %v %v", expired, err)
 	}
 	close(leave)
-	b.Until("the evidence", func() bool { return b.told.lates() == 1 })
+	b.Until("the evidence", func() bool { return b.events.lateCount() == 1 })
 	if b.Status(id) != protocol.OperationUnknown {
-		t.Errorf("a late answer moved the operation to %s", b.Status(id))
+		t.Errorf("a late response moved the operation to %s", b.Status(id))
 	}
 	if s := b.Text(`SELECT kind || ' ' || trusted || ' ' || to_status FROM leasehold.operation_journal
 		WHERE operation_id = $1 AND entry > 0`, string(id)); s != "evidence true succeeded" {
@@ -59,21 +60,20 @@ func TestAResultWhoseClaimWasLostIsKeptAsTrustedEvidence(t *testing.T) {
 	}
 }
 
-// A claim that this process was too slow to use is not used: it was paused
-// between the claim's commit and the call, for longer than the claim lasts.
-func TestAClaimThatWasReadTooLateIsNotSent(t *testing.T) {
+// The dispatcher is paused between the commit of its claim and the call.
+func TestOperationIsNotSentTooCloseToClaimExpiry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
 	cfg.ClaimTTL, cfg.Margin = 2500*time.Millisecond, 400*time.Millisecond
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	// A request takes up to 2 s, so 100 ms of pause are too much already.
+	// A request takes up to 2 s, so a pause of 100 ms already leaves too little time.
 	ledgertest.Run(t, b.dispatcher(t, cfg, slowClaims{b.Dispatcher, 200 * time.Millisecond}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	b.Until("the doubt", func() bool { return b.Status(id) == protocol.OperationUnknown })
+	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	if s := b.Text(`SELECT basis FROM leasehold.operation_journal WHERE kind = 'result'`); s != "not_sent" || b.remote.Arrivals(id) != 0 {
 		t.Errorf("basis %q, %d arrivals", s, b.remote.Arrivals(id))
 	}
-	if pauses := b.told.pauses; len(pauses) != 0 {
+	if pauses := b.events.pauses; len(pauses) != 0 {
 		t.Errorf("our own lateness paused the tool: %v", pauses)
 	}
 }
@@ -82,20 +82,20 @@ type panicking struct{}
 
 func (panicking) Call(context.Context, tools.Request) tools.Outcome { panic("a bug") }
 
-func TestAPanickingAdapterCostsADoubtAndNotTheProcess(t *testing.T) {
+func TestAdapterPanicMakesOperationUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	bug := tools.Tool{Name: "bug", Kind: "test", Adapter: panicking{}, Capabilities: unkeyed(), Slots: 1}
 	broken := b.Plan("bug", unkeyed(), `{}`)[0]
 	fine := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, bug, b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	b.Until("the doubt", func() bool { return b.Status(broken) == protocol.OperationUnknown })
+	b.Until("the status unknown", func() bool { return b.Status(broken) == protocol.OperationUnknown })
 	b.Until("the other tool's result", func() bool { return b.Status(fine) == protocol.OperationSucceeded })
 }
 
-// canonical/test_observer#617: a transaction was open for as long as a slow API
-// took, and the pool ran dry.
-func TestMoreCallsAreInFlightThanThereAreConnectionsAndNoTransactionIsOpen(t *testing.T) {
+// In canonical/test_observer#617, a transaction stayed open during calls to a slow API, which
+// exhausted the pool.
+func TestCallsHoldNoConnectionOrTransaction(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const calls = 20

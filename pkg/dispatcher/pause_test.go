@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestAToolThatRefusesConnectionsKeepsItsQueuePrepared(t *testing.T) {
+func TestOperationsStayPreparedWhileToolIsUnreachable(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	bodies := make([]string, 40)
@@ -22,8 +22,8 @@ func TestAToolThatRefusesConnectionsKeepsItsQueuePrepared(t *testing.T) {
 	}
 	ids := b.Plan("pay", keyed(), bodies...)
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, ledgertest.Tool(t, "http://127.0.0.1:1", "pay", keyed(), 2, nil)))
-	// The pauses grow; each costs one operation, after the first two.
-	b.Until("three pauses", func() bool { b.told.mu.Lock(); defer b.told.mu.Unlock(); return len(b.told.pauses) >= 3 })
+	// The pauses grow. After the first two operations, each pause ends with one probe.
+	b.Until("three pauses", func() bool { b.events.mu.Lock(); defer b.events.mu.Unlock(); return len(b.events.pauses) >= 3 })
 
 	counts := map[protocol.OperationStatus]int{}
 	for _, id := range ids {
@@ -41,7 +41,7 @@ func TestAToolThatRefusesConnectionsKeepsItsQueuePrepared(t *testing.T) {
 	}
 }
 
-func TestAfterAThrottledAnswerTheToolIsLeftAloneAsLongAsItAskedAndThenServed(t *testing.T) {
+func TestRetryAfterPausesTool(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name    string
@@ -69,8 +69,7 @@ func TestAfterAThrottledAnswerTheToolIsLeftAloneAsLongAsItAskedAndThenServed(t *
 	}
 }
 
-// throttled has a tool say 429 once, and looks at what reaches it, and the
-// ledger, from then on.
+// throttled makes a tool return 429 once, and checks the following requests and the ledger.
 func throttled(t *testing.T, headers func(h http.Header)) {
 	t.Helper()
 	b := setup(t)
@@ -100,7 +99,7 @@ func throttled(t *testing.T, headers func(h http.Header)) {
 	if gap := time.Duration(back.Load() - at.Load()); gap < 990*time.Millisecond || gap > 20*time.Second {
 		t.Errorf("the tool asked for a second and got %s", gap)
 	}
-	// Other dispatchers, too: the pause is in the database.
+	// The pause is stored, so it also applies to other dispatchers.
 	if s := b.Text(`SELECT count(*)::text FROM leasehold.tool_state WHERE tool_name = 'pay' AND paused_until - updated_at > interval '900 ms'`); s != "1" {
 		t.Error("the pause was not shared")
 	}
@@ -109,8 +108,7 @@ func throttled(t *testing.T, headers func(h http.Header)) {
 	}
 }
 
-// A person pauses a tool in the middle of a call.
-func TestAToolThatAPersonPausesFinishesItsCallAndGetsNoOther(t *testing.T) {
+func TestOperatorPauseFinishesCurrentCallAndStartsNoOther(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	there, leave := make(chan struct{}), make(chan struct{})
@@ -144,7 +142,8 @@ func TestAToolThatAPersonPausesFinishesItsCallAndGetsNoOther(t *testing.T) {
 	becomes(other)
 	close(leave)
 	becomes(first)
-	// Planned after the call's end: by now the dispatcher has claimed again.
+	// This operation is planned after the call has ended. Its success proves that the dispatcher
+	// has claimed again.
 	becomes(b.Plan("ship", keyed(), `{"amount":4}`)[0])
 	if s := b.Status(second); s != protocol.OperationPrepared || b.remote.Arrivals(second) != 0 {
 		t.Errorf("of a paused tool: %s, %d arrivals", s, b.remote.Arrivals(second))

@@ -12,14 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// What waited for the rate after its claim would run out of it; what waits
-// prepared can still be cancelled.
-func TestWhatWaitsForAToolsRateWaitsPreparedAndNoClaimRunsOut(t *testing.T) {
+// An operation that waited for the rate limit after its claim could outlast the claim. A prepared
+// one can still be cancelled.
+func TestRateLimitedOperationsStayPrepared(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var mu sync.Mutex
 	var arrived []time.Time
-	most := 0 // claimed and not arrived
+	most := 0 // the peak of claimed operations that had not arrived
 	b.remote.Before(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
 		now := time.Now()
 		claimed, err := strconv.Atoi(b.Text(`SELECT count(*)::text FROM leasehold.tool_operations WHERE status <> 'prepared'`))
@@ -49,11 +49,11 @@ func TestWhatWaitsForAToolsRateWaitsPreparedAndNoClaimRunsOut(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	// Two at once, and eight more at four a second.
+	// The burst is two, and the other eight follow at four per second.
 	if took := arrived[9].Sub(began); took < 2*time.Second {
 		t.Errorf("ten operations in %s", took)
 	}
-	// Two, and as many as may start while those are on their way.
+	// Allow for the burst, and for the calls that may start while it is in flight.
 	if most > 5 {
 		t.Errorf("%d of 10 were claimed and waited", most)
 	}

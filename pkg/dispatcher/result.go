@@ -13,24 +13,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// One call writes at most this much; a single larger result goes by itself.
+// Limits of one batch of results. A result above batchBytes is written alone.
 const (
 	batchResults = 100
 	batchBytes   = 1 << 20
 )
 
-// attentionUnstorable is why a person is needed when the effect's answer is
-// known but the ledger cannot hold it.
+// attentionUnstorable is the reason for manual review when a response cannot be stored.
 const attentionUnstorable = "the tool's response could not be stored"
 
-// result is one answer on its way to the ledger.
+// result is the outcome of a call that has yet to be stored.
 type result struct {
 	store.OperationResult
 
 	tool string
 	// frees is set if storing the result frees a resource or a fleet slot.
 	frees bool
-	// reduced: it was refused in full and has been stripped of its material.
+	// reduced is set on the replacement for a result whose content was refused.
 	reduced bool
 }
 
@@ -60,15 +59,15 @@ func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error)
 	if outcomes == nil {
 		got = nil // a recovered claim may not have seen these results
 		var err error
-		if outcomes, err = d.store.CompleteOperations(ctx, plain(batch)); err != nil {
+		if outcomes, err = d.store.CompleteOperations(ctx, storeResults(batch)); err != nil {
 			return nil, err
 		}
 	}
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
 		errs[i] = o.Err
-		// A claim in the same transaction could use what the result freed. If it got nothing,
-		// another dispatcher may have held the resource's lock.
+		// A claim in the same transaction could already use what the result freed. If that claim
+		// got nothing, try again: another dispatcher may have held the resource's lock.
 		if r := batch[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
 			d.slots.Release(r.tool)
 		}
@@ -76,9 +75,9 @@ func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error)
 	return errs, nil
 }
 
-// settled hears what the ledger made of a result. Nothing changed is never
-// nothing: a result that it did not take is kept as evidence, by the ledger
-// itself where the claim was lost, and by us otherwise.
+// settled handles the database's final response to a result. A refused result is never dropped. If
+// its claim was lost, the database has stored it as evidence. Otherwise settled stores it as
+// evidence or in reduced form.
 func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 	if d.backlogged.Swap(false) {
 		d.wake()
@@ -106,17 +105,17 @@ func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 	}
 }
 
-// refusedByState reports errors that say something about the operation and not
-// about the result's content.
+// refusedByState reports whether err is caused by the operation's state, not by the result's
+// content.
 func refusedByState(err error) bool {
 	return errors.Is(err, protocol.ErrNotAllowed) ||
 		errors.Is(err, protocol.ErrTerminal) || errors.Is(err, protocol.ErrConflict) ||
 		errors.Is(err, protocol.ErrIntentMismatch)
 }
 
-// reduce leaves what can always be stored: that there was an answer of this
-// kind, and that a person must look at it. It does not keep the status: a
-// success without its result would let the run go on with nothing in hand.
+// reduce returns a result that can always be stored. It keeps the kind of response and requests
+// manual review. The status becomes unknown, because a success without its content would let the
+// run continue without the result.
 func (r result) reduce() result {
 	r.reduced = true
 	r.Call = protocol.NewCallID()
@@ -128,11 +127,11 @@ func (r result) reduce() result {
 	return r
 }
 
-// recordEvidence is the last resort for results that cannot be written as such.
+// recordEvidence stores results as evidence only. If that fails too, it logs them.
 func (d *Dispatcher) recordEvidence(ctx context.Context, results []result) {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
 	defer stop()
-	err := d.store.RecordEvidence(ctx, plain(results))
+	err := d.store.RecordEvidence(ctx, storeResults(results))
 	if err == nil {
 		return
 	}
@@ -143,7 +142,7 @@ func (d *Dispatcher) recordEvidence(ctx context.Context, results []result) {
 	}
 }
 
-func plain(batch []result) []store.OperationResult {
+func storeResults(batch []result) []store.OperationResult {
 	results := make([]store.OperationResult, len(batch))
 	for i, r := range batch {
 		results[i] = r.OperationResult

@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// aws-controllers-k8s/community#2062: a resource was created before anything
-// said that it would be, and a restart created a second one.
-func TestTheOperationIsOnRecordAsDispatchingWhenItsRequestArrives(t *testing.T) {
+// In aws-controllers-k8s/community#2062, a resource was created before the intent was recorded, and
+// a restart created a second one.
+func TestOperationIsDispatchingBeforeRequestArrives(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	seen := make(chan string, 1)
@@ -34,11 +34,11 @@ func TestTheOperationIsOnRecordAsDispatchingWhenItsRequestArrives(t *testing.T) 
 	}
 }
 
-func TestAnAnswerThatProvesNothingIsUnknownWithItsEvidenceAndIsNotSentAgain(t *testing.T) {
+func TestLostResponseMakesOperationUnknownWithoutResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.remote.After(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		// The effect is there; its answer never arrives.
+		// The effect has happened. Drop its response.
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err == nil {
 			_ = conn.Close()
@@ -50,7 +50,7 @@ func TestAnAnswerThatProvesNothingIsUnknownWithItsEvidenceAndIsNotSentAgain(t *t
 	other := ledgertest.NewRemote(t)
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil,
 		b.remote.Tool(t, "pay", keyed(), 4, nil), other.Tool(t, "other", keyed(), 4, nil)))
-	b.Until("the doubt", func() bool { return b.Status(id) == protocol.OperationUnknown })
+	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	b.Until("the other tool's result", func() bool { return b.Status(next) == protocol.OperationSucceeded })
 	evidence := b.Text(`SELECT basis || ' ' || trusted || ' ' || (evidence ? 'detail') FROM leasehold.operation_journal
 		WHERE operation_id = $1 AND kind = 'result'`, string(id))
@@ -58,14 +58,14 @@ func TestAnAnswerThatProvesNothingIsUnknownWithItsEvidenceAndIsNotSentAgain(t *t
 		t.Errorf("evidence: %s", evidence)
 	}
 	if attention := b.Column(id, "attention"); attention != "null" {
-		t.Errorf("a person is called for what the reconciler can find out: %s", attention)
+		t.Errorf("needless manual review: %s", attention)
 	}
 	if b.remote.Arrivals(id) != 1 {
 		t.Errorf("%d arrivals", b.remote.Arrivals(id))
 	}
 }
 
-func TestARejectionIsFinalAndAKeyConflictIsForAPerson(t *testing.T) {
+func TestRejectionIsFinalAndKeyConflictNeedsReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
@@ -91,9 +91,9 @@ func TestARejectionIsFinalAndAKeyConflictIsForAPerson(t *testing.T) {
 	}
 }
 
-// kodustech/kodus-ai#1683: tool output with U+0000 was refused by jsonb, and
-// the answer was lost.
-func TestAResultThatJsonbCannotHoldArrivesWithItsNeighbours(t *testing.T) {
+// In kodustech/kodus-ai#1683, jsonb rejected tool output that contained U+0000, and the response
+// was lost.
+func TestResultWithNULIsStoredWithItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const awkward = `{"id":"r","text":"a\u0000b","half":"\ud800","literal":"\\u0000","k\u0000":1}`
@@ -129,22 +129,21 @@ func TestAResultThatJsonbCannotHoldArrivesWithItsNeighbours(t *testing.T) {
 	}
 }
 
-func TestAnOperationWhoseRequestWasAlteredIsNotSent(t *testing.T) {
+func TestAlteredRequestIsNotSent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	b.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.tool_operations SET request_body = '{"amount":100}'; END $$`)
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	b.Until("the alarm", func() bool { return b.Status(id) == protocol.OperationUnknown })
+	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	if attention := b.Column(id, "attention"); attention == "null" || b.remote.Arrivals(id) != 0 {
 		t.Errorf("attention %q, %d arrivals", attention, b.remote.Arrivals(id))
 	}
 }
 
-// riverqueue/river#1105: work of a kind that a process did not know was thrown
-// away by it.
-func TestOperationsOfToolsItDoesNotHaveAreNotTouched(t *testing.T) {
+// In riverqueue/river#1105, a process discarded jobs of a kind that it did not know.
+func TestOperationsOfUnconfiguredToolsAreNotClaimed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	known := b.Plan("pay", keyed(), `{"amount":1}`)[0]
@@ -158,7 +157,7 @@ func TestOperationsOfToolsItDoesNotHaveAreNotTouched(t *testing.T) {
 
 func canonicalForm(t *testing.T, raw string) string {
 	t.Helper()
-	// Canonical refuses what this is about, so compare in the stored encoding.
+	// Canonical rejects NUL and lone surrogates, so compare the stored encodings.
 	storable, _, err := protocol.ToStorable([]byte(raw))
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// keyed is a tool that deduplicates; unkeyed one that promises nothing.
+// keyed returns the capabilities of a tool that deduplicates by idempotency key.
 func keyed() tools.Capabilities {
 	return tools.Capabilities{
 		Class: tools.ClassIdempotencyKey, Query: true, MaxRequestMS: 2000, RetentionMS: time.Hour.Milliseconds(),
@@ -28,18 +28,18 @@ func unkeyed() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 2000}
 }
 
-// bundle is a scene with a remote and what a dispatcher told.
+// bundle is a database, a remote service and the events that dispatchers have reported.
 type bundle struct {
 	*ledgertest.Scene
 
 	remote *ledgertest.Remote
-	told   *told
+	events *events
 }
 
-type told struct {
+type events struct {
 	emptyClaims atomic.Int64
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	outcomes map[string]int
 	late     int
 	pauses   []time.Duration
@@ -50,7 +50,7 @@ func setup(t *testing.T) bundle {
 	return bundle{
 		Scene:  ledgertest.New(t),
 		remote: ledgertest.NewRemote(t),
-		told:   &told{outcomes: make(map[string]int)},
+		events: &events{outcomes: make(map[string]int)},
 	}
 }
 
@@ -62,7 +62,8 @@ func fast() dispatcher.Config {
 	return cfg
 }
 
-// dispatcher makes a dispatcher that tells what it does.
+// dispatcher returns a dispatcher whose hooks record into b.events. A nil st means the default
+// store.
 func (b bundle) dispatcher(t *testing.T, cfg dispatcher.Config, st dispatcher.Store, list ...tools.Tool) *dispatcher.Dispatcher {
 	t.Helper()
 	if st == nil {
@@ -70,24 +71,24 @@ func (b bundle) dispatcher(t *testing.T, cfg dispatcher.Config, st dispatcher.St
 	}
 	d, err := dispatcher.New(cfg, st, ledgertest.Registry(t, list...), slog.New(slog.DiscardHandler), dispatcher.Hooks{
 		Outcome: func(tool, kind string, _ time.Duration, _ string) {
-			b.told.mu.Lock()
-			defer b.told.mu.Unlock()
-			b.told.outcomes[tool+" "+kind]++
+			b.events.mu.Lock()
+			defer b.events.mu.Unlock()
+			b.events.outcomes[tool+" "+kind]++
 		},
 		Claimed: func(n int, _ time.Duration, _ error) {
 			if n == 0 {
-				b.told.emptyClaims.Add(1)
+				b.events.emptyClaims.Add(1)
 			}
 		},
 		Late: func(string) {
-			b.told.mu.Lock()
-			defer b.told.mu.Unlock()
-			b.told.late++
+			b.events.mu.Lock()
+			defer b.events.mu.Unlock()
+			b.events.late++
 		},
 		Paused: func(_ string, d time.Duration) {
-			b.told.mu.Lock()
-			defer b.told.mu.Unlock()
-			b.told.pauses = append(b.told.pauses, d)
+			b.events.mu.Lock()
+			defer b.events.mu.Unlock()
+			b.events.pauses = append(b.events.pauses, d)
 		},
 	})
 	if err != nil {
@@ -96,25 +97,24 @@ func (b bundle) dispatcher(t *testing.T, cfg dispatcher.Config, st dispatcher.St
 	return d
 }
 
-func (x *told) outcome(tool, kind string) int {
+func (x *events) outcome(tool, kind string) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.outcomes[tool+" "+kind]
 }
 
-func (x *told) lates() int {
+func (x *events) lateCount() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.late
 }
 
-// small is a store with a pool of four connections.
+// small opens a store with a pool of four connections.
 func (b bundle) small() *store.Store {
 	return b.Open("dispatcher", func(c *store.Config) { c.MaxConns, c.AppName = 4, "small pool" })
 }
 
-// slowClaims delays what comes after a claim's commit, as a paused process
-// does.
+// slowClaims delays the response to a committed claim, which simulates a paused process.
 type slowClaims struct {
 	*store.Store
 

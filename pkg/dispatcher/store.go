@@ -9,25 +9,25 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Store is what the dispatcher asks of the ledger; *store.Store, connected as
-// leasehold_dispatcher, is one. Each method is one short transaction.
+// Store is the part of *store.Store that a dispatcher requires. Connect as leasehold_dispatcher.
+// Each method except Listen is one short transaction.
 type Store interface {
-	// ClaimOperations takes prepared operations. What it returns is confirmed;
-	// after ErrOutcomeUnknown the request is repeated with Recover set.
+	// ClaimOperations claims prepared operations and returns the confirmed claims. After
+	// ErrOutcomeUnknown, the dispatcher repeats the request with Recover set.
 	ClaimOperations(ctx context.Context, r store.ClaimRequest) ([]store.ClaimedOperation, error)
-	// CompleteOperations answers for each result; repeated with the same call
-	// ids it returns the outcome of the first time.
+	// CompleteOperations stores results and returns an outcome for each. A repeat with the same
+	// call ids returns the original outcomes.
 	CompleteOperations(ctx context.Context, results []store.OperationResult) ([]store.OperationOutcome, error)
-	// RecordEvidence keeps what CompleteOperations would not take.
+	// RecordEvidence stores results that CompleteOperations did not accept.
 	RecordEvidence(ctx context.Context, results []store.OperationResult) error
-	// PauseTool stops all dispatchers from claiming a tool for a while.
+	// PauseTool stops all dispatchers from claiming a tool's operations for d.
 	PauseTool(ctx context.Context, tool string, d time.Duration, reason string) error
-	// Listen calls f for each hint until ctx ends or the connection is lost.
+	// Listen calls f for each notification until ctx ends or the connection is lost.
 	Listen(ctx context.Context, channel string, f func(store.Hint)) error
 }
 
-// ToolFinder is optional for a [Store]. Without it, a poll asks for every tool, in
-// several claims if necessary.
+// ToolFinder is optional for a [Store]. Without it, each poll tries to claim for every tool, in
+// several calls if necessary.
 type ToolFinder interface {
 	// PreparedTools returns the tools that have operations waiting for a claim.
 	PreparedTools(ctx context.Context) ([]string, error)

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// A login service that is down must not turn a queue into doubts, least of all for
-// a tool of which only a person could say what became of them.
-func TestWhileNoTokenCanBeHadTheQueueStaysPreparedAndIsSentOnceThereIsOne(t *testing.T) {
+// An outage of the token endpoint must not make the whole queue unknown. That matters most for a
+// tool whose unknown operations need manual review.
+func TestOperationsStayPreparedWhileTokenEndpointIsDown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var up atomic.Bool
@@ -42,9 +42,9 @@ func TestWhileNoTokenCanBeHadTheQueueStaysPreparedAndIsSentOnceThereIsOne(t *tes
 		c.Auth.OAuth2 = &httptool.OAuth2{TokenURL: login.URL, ClientID: "us", ClientSecretFile: secret}
 	})
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))
-	b.Until("three pauses", func() bool { b.told.mu.Lock(); defer b.told.mu.Unlock(); return len(b.told.pauses) >= 3 })
-	if n := b.told.outcome("pay", "not_sent"); n == 0 || n > 12 || b.told.outcome("pay", "unknown") > 0 {
-		t.Errorf("%d were not sent: the rest of the queue had to find out, too", n)
+	b.Until("three pauses", func() bool { b.events.mu.Lock(); defer b.events.mu.Unlock(); return len(b.events.pauses) >= 3 })
+	if n := b.events.outcome("pay", "not_sent"); n == 0 || n > 12 || b.events.outcome("pay", "unknown") > 0 {
+		t.Errorf("%d were not sent, want only a few probes", n)
 	}
 	up.Store(true)
 	left := func(status protocol.OperationStatus) (n int) {
@@ -58,7 +58,7 @@ func TestWhileNoTokenCanBeHadTheQueueStaysPreparedAndIsSentOnceThereIsOne(t *tes
 	b.Until("the queue is empty", func() bool {
 		return left(protocol.OperationPrepared)+left(protocol.OperationDispatching) == 0
 	})
-	// Those that met no token are proven not sent, for a reconciler to send.
+	// The operations that got no token are recorded as not sent, so a reconciler can send them.
 	if basis := b.Text(`SELECT string_agg(DISTINCT basis, ',') FROM leasehold.operation_journal WHERE to_status = 'unknown'`); basis != "not_sent" {
 		t.Errorf("basis %q", basis)
 	}

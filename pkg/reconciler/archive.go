@@ -9,16 +9,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// archivePass is where this process stands in its pass over all runs. It is in no
-// table: who begins anew finds less to do.
+// archivePass is this process's position in a scan of all runs. It is not stored: a restarted scan
+// just finds less to archive.
 type archivePass struct {
 	r     *Reconciler
 	from  protocol.RunID
 	moved store.Archived
 }
 
-// step moves what is due among the next few runs. Others may be passing, too: what
-// one of them holds is skipped.
+// step archives the due tasks among the next batch of runs. It skips rows that another reconciler
+// has locked.
 func (p *archivePass) step(ctx context.Context) (more bool, err error) {
 	if !p.from.IsZero() {
 		sending.Sleep(ctx, p.r.cfg.ArchivePause)

@@ -12,15 +12,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// The reasons for a person that only arise here.
+// Reasons for manual review, in addition to those of tools.Converge and package sending.
 const (
-	attentionNoAnswer   = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
+	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
 	attentionUnstorable = "the response could not be stored"
 	attentionRefused    = "the ledger refused the conclusion that was drawn"
 	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
 )
 
-// The ways in which a doubt is resolved here.
+// Values of an operation's resolved_by column.
 const (
 	byQuery        = "query"
 	byRetry        = "retry"
@@ -29,33 +29,33 @@ const (
 	byCallback     = "callback"
 )
 
-// conclusion is what one round came to, on its way to the ledger.
+// conclusion is the result of a round that has yet to be stored.
 type conclusion struct {
 	store.Resolution
 
 	tool   string
-	age    time.Duration // of the doubt
+	age    time.Duration // how long the operation has been unknown
 	rounds int
 	span   *tracing.Span
 }
 
-// open is a conclusion that leaves the doubt as it is.
-func (q inquiry) open() conclusion {
+// unresolved returns a conclusion that leaves the operation unknown and its basis unchanged.
+func (rd round) unresolved() conclusion {
 	return conclusion{
-		tool: q.doubt.Tool,
-		age:  q.doubt.UnknownSince + q.told.Elapsed(), rounds: q.doubt.Rounds,
+		tool: rd.op.Tool,
+		age:  rd.op.UnknownSince + rd.after.Elapsed(), rounds: rd.op.Rounds,
 		Resolution: store.Resolution{
-			Claim:  q.doubt.Claim,
+			Claim:  rd.op.Claim,
 			Call:   protocol.NewCallID(),
-			Digest: q.doubt.Digest,
+			Digest: rd.op.Digest,
 			Status: protocol.OperationUnknown,
-			Basis:  q.doubt.LastBasis,
+			Basis:  rd.op.LastBasis,
 		},
 	}
 }
 
-func (q inquiry) byLateAnswer(late store.LateAnswer) conclusion {
-	c := q.open()
+func (rd round) fromLateResponse(late store.LateAnswer) conclusion {
+	c := rd.unresolved()
 	reason := "a response arrived after its claim was lost"
 	c.Status, c.RemoteID, c.Result, c.ResolvedBy = late.Status, late.RemoteID, late.Result, byLateResponse
 	if late.CalledBack {
@@ -65,49 +65,49 @@ func (q inquiry) byLateAnswer(late store.LateAnswer) conclusion {
 	if late.Status == protocol.OperationSucceeded {
 		c.Basis = string(tools.Succeeded)
 	}
-	c.Evidence = trail(reason, sending.Verdict{})
+	c.Evidence = roundEvidence(reason, sending.Verdict{})
 	return c
 }
 
-// succeeded concludes from the answer to a query or a cancellation. Without one
-// the effect is known to exist but not what the run needs to go on with.
-func (q inquiry) succeeded(f tools.Facts, asked sending.Verdict) conclusion {
-	c := q.open()
-	if asked.Kind != tools.Succeeded {
-		c.Attention = attentionNoAnswer
+// succeeded concludes success from the response to a query or cancellation. Without such a
+// response, the run would lack the operation's result, so it requests manual review instead.
+func (rd round) succeeded(f tools.Facts, reply sending.Verdict) conclusion {
+	c := rd.unresolved()
+	if reply.Kind != tools.Succeeded {
+		c.Attention = attentionNoResponse
 		return c
 	}
-	c.Status, c.RemoteID, c.Result, c.ResolvedBy = asked.Status, asked.RemoteID, asked.Result, byQuery
-	c.Basis, c.Evidence = string(asked.Kind), trail("a query confirmed the effect", asked)
+	c.Status, c.RemoteID, c.Result, c.ResolvedBy = reply.Status, reply.RemoteID, reply.Result, byQuery
+	c.Basis, c.Evidence = string(reply.Kind), roundEvidence("a query confirmed the effect", reply)
 	if f.Cancelled != "" {
-		c.ResolvedBy, c.Evidence = byCancel, trail("the request took effect before it could be cancelled", asked)
+		c.ResolvedBy, c.Evidence = byCancel, roundEvidence("the request took effect before it could be cancelled", reply)
 	}
 	return c
 }
 
-// failed concludes that there is no effect and will be none. The database
-// checks the basis against the stored capabilities once more.
-func (q inquiry) failed(f tools.Facts, s tools.Step, asked sending.Verdict) conclusion {
-	c := q.open()
+// failed concludes that the effect does not and will not exist. The database checks the basis
+// against the stored capabilities again.
+func (rd round) failed(f tools.Facts, s tools.Step, reply sending.Verdict) conclusion {
+	c := rd.unresolved()
 	c.Status, c.ResolvedBy, c.Basis = protocol.OperationFailedFinal, byRetry, string(f.Basis)
-	c.Evidence = trail(s.Reason, asked)
+	c.Evidence = roundEvidence(s.Reason, reply)
 	switch {
 	case f.Cancelled != "":
 		c.ResolvedBy, c.Basis = byCancel, string(f.Cancelled)
 	case f.Asked != "":
 		c.ResolvedBy, c.Basis = byQuery, string(f.Asked)
 	}
-	c.Result = asked.Result
+	c.Result = reply.Result
 	if c.Result == nil {
-		c.Result = object("reason", s.Reason)
+		c.Result = jsonObject("reason", s.Reason)
 	}
 	return c
 }
 
-// resent reports a granted attempt; left is how long to leave the doubt alone
-// if it is one still.
-func (q inquiry) resent(v sending.Verdict, left time.Duration) conclusion {
-	c := q.open()
+// resent returns the conclusion of a resend. If the operation stays unknown, its next round is
+// after left.
+func (rd round) resent(v sending.Verdict, left time.Duration) conclusion {
+	c := rd.unresolved()
 	c.Status, c.RemoteID, c.Result, c.Attention = v.Status, v.RemoteID, v.Result, v.Attention
 	c.Basis, c.Evidence = string(v.Kind), v.Evidence
 	if v.Status.Final() {
@@ -116,27 +116,26 @@ func (q inquiry) resent(v sending.Verdict, left time.Duration) conclusion {
 	}
 	c.Result = nil
 	if c.Attention == "" {
-		c.NextAttempt = left // with attention it rests until a person has looked
+		c.NextAttempt = left // with attention set, it waits for an operator instead
 	}
 	return c
 }
 
-// putBack leaves the doubt for a later round. What a query could not say is not
-// evidence about the operation, so the basis stays, unless the tool said that
-// it is working on it.
-func (q inquiry) putBack(f tools.Facts, s tools.Step, asked sending.Verdict, left time.Duration) conclusion {
-	c := q.open()
+// postpone leaves the operation for a later round. An inconclusive query is no evidence about the
+// operation, so the basis changes only if the tool reported it as in progress.
+func (rd round) postpone(f tools.Facts, s tools.Step, reply sending.Verdict, left time.Duration) conclusion {
+	c := rd.unresolved()
 	if f.Asked == tools.InProgress || f.Cancelled == tools.InProgress {
 		c.Basis = string(tools.InProgress)
 	}
-	// After many rounds a person is told, and the machine goes on.
-	c.RemoteID, c.NextAttempt, c.Attention = asked.RemoteID, left, s.Attention
-	c.Evidence = trail(s.Reason, asked)
+	// After many rounds, s.Attention puts the operation in the inbox. The rounds continue.
+	c.RemoteID, c.NextAttempt, c.Attention = reply.RemoteID, left, s.Attention
+	c.Evidence = roundEvidence(s.Reason, reply)
 	return c
 }
 
-func (q inquiry) forPerson(f tools.Facts, s tools.Step, asked sending.Verdict) conclusion {
-	c := q.putBack(f, s, asked, 0)
+func (rd round) forReview(f tools.Facts, s tools.Step, reply sending.Verdict) conclusion {
+	c := rd.postpone(f, s, reply, 0)
 	if f.Asked == tools.KeyConflict || f.Cancelled == tools.KeyConflict {
 		c.Basis = string(tools.KeyConflict)
 	}
@@ -144,45 +143,45 @@ func (q inquiry) forPerson(f tools.Facts, s tools.Step, asked sending.Verdict) c
 	return c
 }
 
-func (q inquiry) corrupt(v sending.Verdict) conclusion {
-	c := q.open()
+func (rd round) corrupt(v sending.Verdict) conclusion {
+	c := rd.unresolved()
 	c.Evidence, c.Attention = v.Evidence, v.Attention
 	return c
 }
 
-func (q inquiry) notGranted(what string, err error, left time.Duration) conclusion {
-	c := q.open()
-	c.Evidence = object("reason", fmt.Sprintf("%s was not granted: %v", what, err))
+func (rd round) notGranted(what string, err error, left time.Duration) conclusion {
+	c := rd.unresolved()
+	c.Evidence = jsonObject("reason", fmt.Sprintf("%s was not granted: %v", what, err))
 	c.NextAttempt = left
 	return c
 }
 
-// withoutFact keeps the doubt where the ledger did not take what was concluded
-// about it. With attention a person is called, and the doubt rests; without, it
-// is taken up again after left.
-func (c conclusion) withoutFact(reason string, err error, attention string, left time.Duration) conclusion {
+// asUnknown replaces a conclusion that the database did not accept with one that leaves the
+// operation unknown. Its next round is after left. With attention and a left of 0, it waits for an
+// operator.
+func (c conclusion) asUnknown(reason string, err error, attention string, left time.Duration) conclusion {
 	c.Call = protocol.NewCallID()
 	c.Status = protocol.OperationUnknown
 	c.RemoteID, c.Result, c.ResolvedBy = "", nil, ""
-	c.Evidence = object("reason", fmt.Sprintf("%s: %v", reason, err))
+	c.Evidence = jsonObject("reason", fmt.Sprintf("%s: %v", reason, err))
 	c.Attention, c.NextAttempt = attention, left
 	return c
 }
 
-// trail is the evidence of a round: why, and what the tool said if it was asked.
-func trail(reason string, asked sending.Verdict) json.RawMessage {
+// roundEvidence encodes the reason for a round's decision and the tool's response, if any.
+func roundEvidence(reason string, reply sending.Verdict) json.RawMessage {
 	b, err := json.Marshal(struct {
 		Reason string          `json:"reason"`
 		Asked  tools.Kind      `json:"asked,omitempty"`
 		Answer json.RawMessage `json:"answer,omitempty"`
-	}{reason, asked.Kind, asked.Evidence})
+	}{reason, reply.Kind, reply.Evidence})
 	if err != nil {
-		return object("reason", reason)
+		return jsonObject("reason", reason)
 	}
 	return b
 }
 
-func object(key, value string) json.RawMessage {
+func jsonObject(key, value string) json.RawMessage {
 	b, err := json.Marshal(map[string]string{key: sending.Text(value)})
 	if err != nil {
 		return nil

@@ -10,65 +10,63 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// Config says how a reconciler paces itself.
+// Config configures a [Reconciler]. Start from [DefaultConfig].
 type Config struct {
-	// ClaimTTL is how long a doubt is taken up for, and how long a grant to
-	// send again lasts; Margin is how long before the end of either nothing
-	// may be asked or sent any more.
+	// ClaimTTL is how long a claim on an unknown operation lasts, and also a grant for a resend or
+	// cancellation. Requests must end Margin before either expires.
 	ClaimTTL time.Duration
 	Margin   time.Duration
-	// Slots bounds the doubts under way over all tools; 0 means the sum of the
-	// tools' own slots.
+	// Slots limits the operations in progress across all tools. Zero means the sum of the tools'
+	// slots.
 	Slots int
-	// Batch bounds how many doubts one call takes up.
+	// Batch is the maximum number of operations per claim.
 	Batch int
-	// Poll is how often doubts are looked for, by the watch; unless it says that
-	// there are some, they are asked for thirty times less.
+	// Poll is the interval between checks for due unknown operations. If the checks find none, a
+	// claim is still tried every 30 intervals.
 	Poll time.Duration
-	// RetryBase and RetryCap bound the back-off of one doubt.
+	// RetryBase and RetryCap bound the backoff between the rounds of one operation.
 	RetryBase time.Duration
 	RetryCap  time.Duration
-	// PauseBase, PauseCap and PauseLongest bound the back-off of a tool that
-	// refuses re-sends: see dispatcher.Config.
+	// PauseBase, PauseCap and PauseLongest bound the pause of a tool that refuses resends. See
+	// dispatcher.Config.
 	PauseBase    time.Duration
 	PauseCap     time.Duration
 	PauseLongest time.Duration
-	// SweepEvery is the pace of the sweeps over claims and leases that ran
-	// out, like Poll; SweepLimit bounds one call of them.
+	// SweepEvery is like Poll, for expired claims and leases. SweepLimit is the maximum number of
+	// rows per sweep call.
 	SweepEvery time.Duration
 	SweepLimit int
-	// StuckAfter is how long a client may be silent while its transaction holds
-	// locks. WatchEvery is how often the watch looks for that and for all other
-	// work, if Poll and SweepEvery are not shorter; it looks sooner where a
-	// client's time will be over sooner.
+	// StuckAfter is how long a client may be silent while its transaction holds locks. WatchEvery
+	// is the interval of the query that checks for such clients and for all other work. The query
+	// runs sooner if Poll or SweepEvery is shorter, or if a client is about to reach StuckAfter.
 	StuckAfter time.Duration
 	WatchEvery time.Duration
-	// StatsEvery is how often the ledger is measured.
+	// StatsEvery is the interval between calls of Hooks.Stats.
 	StatsEvery time.Duration
-	// Retention says which tasks are archived, none by default; a pass begins every
-	// ArchiveEvery and looks at ArchiveBatch runs at a time, with ArchivePause
-	// between.
+	// Retention selects the tasks to archive. The default is none. A scan starts every
+	// ArchiveEvery. It handles ArchiveBatch runs at a time, and sleeps for ArchivePause between
+	// batches.
 	Retention    store.Retention
 	ArchiveEvery time.Duration
 	ArchiveBatch int
 	ArchivePause time.Duration
-	// StoreTimeout bounds one call to the ledger.
+	// StoreTimeout is the timeout of one database call.
 	StoreTimeout time.Duration
-	// BacklogResults bounds what is kept in memory while the ledger cannot be
-	// written: above it, no doubt is taken up.
+	// BacklogResults and BacklogBytes limit the results that wait in memory to be stored. Claiming
+	// stops when either is reached.
 	BacklogResults int
 	BacklogBytes   int
-	// DrainTimeout is how long calls in flight may go on after a stop;
-	// DrainGrace how long they get to end after their contexts were cancelled;
-	// FlushTimeout how long the last results get to be written.
+	// DrainTimeout is how long calls in flight may continue during shutdown. DrainGrace is how long
+	// they then have to return after being cancelled. FlushTimeout is the time allowed for storing
+	// the last results.
 	DrainTimeout time.Duration
 	DrainGrace   time.Duration
 	FlushTimeout time.Duration
-	// Tracer makes the spans of rounds about doubts; nil makes none.
+	// Tracer creates the spans of reconciliation rounds. Nil disables tracing.
 	Tracer *tracing.Tracer
 }
 
-// DefaultConfig returns the defaults.
+// DefaultConfig returns the default configuration.
 func DefaultConfig() Config {
 	return Config{
 		ClaimTTL:       30 * time.Second,
@@ -97,8 +95,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate checks c, alone and against the tools. A reconciler without tools is
-// allowed: it sweeps, and concludes nothing.
+// Validate checks the settings, their relations, and the request timeouts of the tools. A
+// reconciler without tools is valid: it runs the sweeps, but resolves no operations.
 func (c Config) Validate(reg *tools.Registry) error {
 	for _, d := range []struct {
 		name  string
@@ -132,8 +130,8 @@ func (c Config) Validate(reg *tools.Registry) error {
 		return fmt.Errorf("reconciler: pauses must satisfy base %s <= cap %s <= longest %s",
 			c.PauseBase, c.PauseCap, c.PauseLongest)
 	case c.Batch <= 0, c.Batch > 100, c.SweepLimit <= 0, c.SweepLimit > 100:
-		// The ledger does 100 at most in one call, and less than asked for
-		// counts as all there was.
+		// The database handles at most 100 rows per call, and a short result is taken to mean that
+		// there are no more.
 		return fmt.Errorf("reconciler: batch %d and sweep limit %d must be from 1 to 100", c.Batch, c.SweepLimit)
 	case c.ArchiveBatch <= 0, c.ArchiveBatch > 100, c.ArchivePause < 0, c.ArchivePause >= c.StoreTimeout:
 		return fmt.Errorf("reconciler: archive batch %d must be from 1 to 100, and the pause %s shorter than a call", c.ArchiveBatch, c.ArchivePause)

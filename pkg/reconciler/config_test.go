@@ -11,27 +11,27 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAnImpossibleConfigurationIsRefusedByName(t *testing.T) {
+func TestNewNamesInvalidSetting(t *testing.T) {
 	t.Parallel()
 	slow := ledgertest.Tool(t, "http://127.0.0.1:1", "slow", tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 2000}, 1, nil)
 	for name, tc := range map[string]struct {
 		change func(*reconciler.Config)
-		says   string
+		want   string
 	}{
-		"a margin as long as the claim":       {func(c *reconciler.Config) { c.Margin = c.ClaimTTL }, "margin"},
-		"a grant shorter than a request":      {func(c *reconciler.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
-		"a back-off that shrinks":             {func(c *reconciler.Config) { c.RetryCap = c.RetryBase / 2 }, "retry"},
-		"no time between two passes":          {func(c *reconciler.Config) { c.SweepEvery = 0 }, "sweep interval"},
-		"more in a sweep than the ledger has": {func(c *reconciler.Config) { c.SweepLimit = 101 }, "sweep limit"},
-		"no watch over silent clients":        {func(c *reconciler.Config) { c.StuckAfter = 0 }, "stuck limit"},
+		"margin equal to claim TTL":       {func(c *reconciler.Config) { c.Margin = c.ClaimTTL }, "margin"},
+		"claim TTL below request timeout": {func(c *reconciler.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
+		"retry cap below base":            {func(c *reconciler.Config) { c.RetryCap = c.RetryBase / 2 }, "retry"},
+		"zero sweep interval":             {func(c *reconciler.Config) { c.SweepEvery = 0 }, "sweep interval"},
+		"sweep limit above 100":           {func(c *reconciler.Config) { c.SweepLimit = 101 }, "sweep limit"},
+		"zero stuck limit":                {func(c *reconciler.Config) { c.StuckAfter = 0 }, "stuck limit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := reconciler.DefaultConfig()
 			tc.change(&cfg)
 			_, err := reconciler.New(cfg, nil, ledgertest.Registry(t, slow), slog.New(slog.DiscardHandler), reconciler.Hooks{})
-			if err == nil || !strings.Contains(err.Error(), tc.says) {
-				t.Errorf("error %v does not name %s", err, tc.says)
+			if err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("error %v does not name %s", err, tc.want)
 			}
 		})
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestALostAnswerIsFoundByAskingAndNothingIsSentAgain(t *testing.T) {
+func TestQueryResolvesLostResponseWithoutResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", queried(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by, remote := b.Column(id, "resolved_by"), b.Column(id, "remote_id"); by != "query" || remote != "r-"+string(id) {
 		t.Errorf("resolved by %q with remote id %q", by, remote)
 	}
@@ -28,10 +28,10 @@ func TestALostAnswerIsFoundByAskingAndNothingIsSentAgain(t *testing.T) {
 	}
 }
 
-func TestAKeyedToolThatCannotBeAskedIsSentTheSameKeyAgainOnceNoSenderCanBeAlive(t *testing.T) {
+func TestResendWithSameKeyWaitsForEarlierAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", keyed(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
 	dead, err := strconv.ParseFloat(b.Text(`SELECT extract(epoch FROM last_send_until + interval '300 milliseconds')::text
 		FROM leasehold.tool_operations`), 64)
 	if err != nil {
@@ -43,28 +43,29 @@ func TestAKeyedToolThatCannotBeAskedIsSentTheSameKeyAgainOnceNoSenderCanBeAlive(
 		return true
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if b.Column(id, "resolved_by") != "retry" || b.Column(id, "attempts") != "2" {
 		t.Errorf("resolved by %q after %s attempts", b.Column(id, "resolved_by"), b.Column(id, "attempts"))
 	}
 	if b.remote.Arrivals(id) != 2 || b.remote.Effects(id) != 1 {
 		t.Errorf("%d arrivals, %d effects", b.remote.Arrivals(id), b.remote.Effects(id))
 	}
-	// The end of the claim and 300 ms in which the remote may still execute.
+	// dead is the end of the claim plus the 300 ms in which the remote service may still execute
+	// the request.
 	if early := dead*1e9 - float64(at.Load()); early > 0 {
 		t.Errorf("sent %s before the last sender was surely gone", time.Duration(early))
 	}
 }
 
-func TestWhatProvesNothingAboutAToolWithoutPromisesWaitsForAPersonAndIsNeverSent(t *testing.T) {
+func TestUnkeyedToolIsResentOnlyIfProvenUnsent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "mail", unkeyed(), tools.Unknown, false)
-	proven := b.doubt(t, "mail", unkeyed(), tools.NotSent, false)
+	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, false)
+	proven := b.unknownOperation(t, "mail", unkeyed(), tools.NotSent, false)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	// The one that was proven not to have left is sent, once.
-	b.becomes(proven, protocol.OperationSucceeded)
-	b.Until("the call for a person", func() bool { return b.Column(id, "attention") != "null" })
+	// The operation that is proven unsent is sent once.
+	b.awaitStatus(proven, protocol.OperationSucceeded)
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d arrivals", b.Status(id), b.remote.Arrivals(id))
 	}
@@ -73,17 +74,17 @@ func TestWhatProvesNothingAboutAToolWithoutPromisesWaitsForAPersonAndIsNeverSent
 	}
 }
 
-func TestAToolThatStaysDownIsTriedAgainUntilItIsBackWhateverItPromises(t *testing.T) {
+func TestUnexecutedOperationIsResentUntilToolRecovers(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]tools.Capabilities{
-		"no promise":                   unkeyed(),
+		"class none":                   unkeyed(),
 		"a key of unknown retention":   {Class: tools.ClassIdempotencyKey, MaxRequestMS: maxRequest},
 		"a query, absence is no proof": queried(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
-			id := b.doubt(t, "mail", c, tools.NotSent, false)
+			id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
 			var refusals atomic.Int32
 			b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 				if refusals.Add(1) > 2 {
@@ -93,9 +94,9 @@ func TestAToolThatStaysDownIsTriedAgainUntilItIsBackWhateverItPromises(t *testin
 				return false
 			})
 			cfg := fast()
-			cfg.ClaimTTL = time.Minute // a throttled attempt's grant is not waited for
+			cfg.ClaimTTL = time.Minute // the resend must not wait for a throttled attempt's grant to expire
 			ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", c, 4, nil)))
-			b.becomes(id, protocol.OperationSucceeded)
+			b.awaitStatus(id, protocol.OperationSucceeded)
 			if b.remote.Effects(id) != 1 || b.Column(id, "attempts") != "4" || b.remote.Queries(id) != 0 {
 				t.Errorf("%d effects after %s attempts and %d queries", b.remote.Effects(id), b.Column(id, "attempts"), b.remote.Queries(id))
 			}
@@ -103,17 +104,17 @@ func TestAToolThatStaysDownIsTriedAgainUntilItIsBackWhateverItPromises(t *testin
 	}
 }
 
-// crossplane/crossplane-runtime#277: "not found" right after a create meant
-// "not yet visible", and the resource was created twice.
-func TestNotFoundIsNotYetNeverUntilTheSettleWindowIsOver(t *testing.T) {
+// In crossplane/crossplane-runtime#277, "not found" just after a create meant "not yet visible",
+// and the resource was created twice.
+func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		visible bool
 		window  time.Duration
 		want    protocol.OperationStatus
 	}{
-		// It is asked a first time within its window, on a busy machine too, and
-		// again when that is over.
+		// The window is long enough that the first query falls inside it even on a busy machine.
+		// The second query follows its end.
 		"the effect becomes visible late": {visible: true, window: 4 * time.Second, want: protocol.OperationSucceeded},
 		"the effect never happened":       {visible: false, window: time.Second, want: protocol.OperationFailedFinal},
 	} {
@@ -122,8 +123,8 @@ func TestNotFoundIsNotYetNeverUntilTheSettleWindowIsOver(t *testing.T) {
 			b := setup(t)
 			settling := queried()
 			settling.SettleMS, settling.AbsenceIsProof = tc.window.Milliseconds(), true
-			began := time.Now() // the window begins later, when it is sent
-			id := b.doubt(t, "pay", settling, tools.Unknown, tc.visible)
+			began := time.Now() // the window starts later, at the send
+			id := b.unknownOperation(t, "pay", settling, tools.Unknown, tc.visible)
 			var asked atomic.Int32
 			b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 				if tc.visible && asked.Add(1) > 1 {
@@ -133,7 +134,7 @@ func TestNotFoundIsNotYetNeverUntilTheSettleWindowIsOver(t *testing.T) {
 				return false
 			})
 			ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", settling, 4, nil)))
-			b.becomes(id, tc.want)
+			b.awaitStatus(id, tc.want)
 			took := time.Since(began)
 			switch n := b.remote.Queries(id); {
 			case tc.visible && n != 2:
@@ -148,18 +149,17 @@ func TestNotFoundIsNotYetNeverUntilTheSettleWindowIsOver(t *testing.T) {
 	}
 }
 
-func TestAbsenceThatIsNoProofConcludesNothingAndIsAskedForMoreAndMoreRarely(t *testing.T) {
+func TestInconclusiveAbsenceIsQueriedWithBackoff(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", queried(), tools.Unknown, false)
+	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, false)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
-	b.considered(id, "7")
+	b.awaitRounds(id, "7")
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s, %d arrivals", b.Status(id), b.remote.Arrivals(id))
 	}
 	asked := b.remote.Asked()
-	// From the fifth round on the bound is the cap of 400 ms, and half of a
-	// bound is never undercut.
+	// From the fifth round on, the backoff is at its cap of 400 ms. Jitter at most halves it.
 	for i := 5; i < len(asked); i++ {
 		if gap := asked[i].Sub(asked[i-1]); gap < 200*time.Millisecond {
 			t.Errorf("query %d came %s after the one before", i+1, gap)
@@ -167,10 +167,10 @@ func TestAbsenceThatIsNoProofConcludesNothingAndIsAskedForMoreAndMoreRarely(t *t
 	}
 }
 
-func TestAnOperationInProgressIsPolledAndNeverFails(t *testing.T) {
+func TestOperationInProgressIsPolledUntilDone(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", queried(), tools.InProgress, true)
+	id := b.unknownOperation(t, "pay", queried(), tools.InProgress, true)
 	var polls atomic.Int32
 	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 		if polls.Add(1) > 3 {
@@ -180,33 +180,33 @@ func TestAnOperationInProgressIsPolledAndNeverFails(t *testing.T) {
 		return false
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if n := b.remote.Queries(id); n != 4 || b.remote.Arrivals(id) != 1 {
 		t.Errorf("%d polls, %d arrivals", n, b.remote.Arrivals(id))
 	}
 }
 
-func TestOfACancelledRunNothingIsSentAgain(t *testing.T) {
+func TestOperationOfCancelledRunIsNotResent(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	// A grant is for a live run only, so these end without one.
-	unsent := b.doubt(t, "mail", unkeyed(), tools.NotSent, false)
-	unclear := b.doubt(t, "pay", keyed(), tools.Unknown, true)
+	// Only live runs get grants, so these operations get none.
+	unsent := b.unknownOperation(t, "mail", unkeyed(), tools.NotSent, false)
+	unclear := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
 	b.Cancel(unsent)
 	b.Cancel(unclear)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil,
 		b.remote.Tool(t, "mail", unkeyed(), 4, nil), b.remote.Tool(t, "pay", keyed(), 4, nil)))
-	b.becomes(unsent, protocol.OperationFailedFinal)
-	b.Until("the call for a person", func() bool { return b.Column(unclear, "attention") != "null" })
+	b.awaitStatus(unsent, protocol.OperationFailedFinal)
+	b.Until("manual review", func() bool { return b.Column(unclear, "attention") != "null" })
 	if b.Status(unclear) != protocol.OperationUnknown || b.remote.Arrivals(unclear) != 1 || b.remote.Arrivals(unsent) != 0 {
 		t.Errorf("%s after %d arrivals; %d of the unsent one", b.Status(unclear), b.remote.Arrivals(unclear), b.remote.Arrivals(unsent))
 	}
 }
 
-func TestAKeyInUseForAnotherRequestIsForAPerson(t *testing.T) {
+func TestKeyConflictNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", keyed(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
 	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 		w.WriteHeader(http.StatusConflict)
 		return false
@@ -215,20 +215,19 @@ func TestAKeyInUseForAnotherRequestIsForAPerson(t *testing.T) {
 		c.Answers = []httptool.Rule{{Status: []int{http.StatusConflict}, Means: string(tools.KeyConflict)}}
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, tool))
-	b.Until("the call for a person", func() bool { return b.Column(id, "attention") != "null" })
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 	if b.Status(id) != protocol.OperationUnknown || b.Column(id, "next_attempt_at") != "null" {
 		t.Errorf("%s, next attempt %s", b.Status(id), b.Column(id, "next_attempt_at"))
 	}
 }
 
-// A second attempt that was refused says nothing about the first, which may
-// have had its effect.
-func TestARefusedRepetitionIsNotTheRefusalOfTheIntent(t *testing.T) {
+// The rejection of a second attempt says nothing about the first, which may have taken effect.
+func TestRejectedResendDoesNotHideEarlierSuccess(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	asked := keyed()
 	asked.Query = true
-	id := b.doubt(t, "pay", asked, tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", asked, tools.Unknown, true)
 	var sent atomic.Int32
 	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 		sent.Add(1)
@@ -239,29 +238,29 @@ func TestARefusedRepetitionIsNotTheRefusalOfTheIntent(t *testing.T) {
 		if sent.Load() > 0 {
 			return true
 		}
-		w.WriteHeader(http.StatusBadGateway) // no answer as yet
+		w.WriteHeader(http.StatusBadGateway) // inconclusive until the resend
 		return false
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", asked, 4, nil)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by := b.Column(id, "resolved_by"); by != "query" || sent.Load() != 1 {
 		t.Errorf("resolved by %q after %d repetitions", by, sent.Load())
 	}
 }
 
-// A person has accepted a second effect: it is sent once more, whatever the tool
-// promises and although its run has ended, and once only.
-func TestWhatAPersonWantsSentAgainIsSentOnce(t *testing.T) {
+// An operator has accepted the risk of a duplicate. The operation is resent exactly once, although
+// the tool cannot deduplicate and the run has ended.
+func TestAuthorizedResendIsSentOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "mail", unkeyed(), tools.Unknown, true)
+	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, true)
 	b.Cancel(id)
 	b.remote.After(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 		panic(http.ErrAbortHandler) // the second answer is lost as well
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	forPerson := func() bool { return b.Column(id, "attention") != "null" && b.Column(id, "reconcile_owner") == "null" }
-	b.Until("the call for a person", forPerson)
+	inReview := func() bool { return b.Column(id, "attention") != "null" && b.Column(id, "reconcile_owner") == "null" }
+	b.Until("manual review", inReview)
 	op, err := b.Operator.GetOperation(t.Context(), id)
 	if err != nil {
 		t.Fatal(err)
@@ -270,7 +269,7 @@ func TestWhatAPersonWantsSentAgainIsSentOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Until("the second send", func() bool { return b.remote.Arrivals(id) == 2 })
-	b.Until("the next call for a person", forPerson)
+	b.Until("the second manual review", inReview)
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 2 {
 		t.Errorf("%s after %d arrivals", b.Status(id), b.remote.Arrivals(id))
 	}

@@ -7,76 +7,75 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// dbClock watches whether the database's clock runs evenly, by this machine's
-// own. "Nobody can be sending this any more" and "by now a query would see it"
-// are dates of the database's clock: set forward while a request is under way,
-// it would make absence a proof of what is about to happen.
+// dbClock detects jumps of the database's clock by comparing its progress with the local clock's.
 //
-// Nothing is assumed of the time before the first reading. It is safe for
-// concurrent use.
+// The database's clock decides when no sender can be alive and when a query must see an effect. If
+// it jumped forward during a request, "not found" could be taken as proof against an effect that is
+// about to happen.
+//
+// dbClock assumes nothing about the time before its first reading. It is safe for concurrent use.
 type dbClock struct {
-	mu    sync.Mutex // guards all below
-	first reading    // from when on it has run evenly
+	mu    sync.Mutex // guards the fields below
+	first reading    // the first reading since the last jump
 	last  reading
-	step  time.Duration // of what has not been taken yet
+	jump  time.Duration // the sum of the jumps that takeJump has not yet returned
 }
 
-// stepped returns by how much the clock was set since it was last asked that,
-// forward or back; 0: it was not.
-func (c *dbClock) stepped() time.Duration {
+// takeJump returns how far the clock has jumped since the last call. The result is negative for a
+// backward jump, and 0 if there was none.
+func (c *dbClock) takeJump() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	by := c.step
-	c.step = 0
+	by := c.jump
+	c.jump = 0
 	return by
 }
 
-// reading is a date that the database gave between two instants here.
+// reading is a database timestamp that was taken between two local instants.
 type reading struct {
-	at          time.Time
-	asked, told protocol.Instant
+	at            time.Time
+	before, after protocol.Instant
 }
 
 const (
-	// clockSlack is how far the two clocks may drift apart, on top of clockDrift,
-	// before it counts as a step.
+	// clockSlack is the difference, beyond clockDrift, that the clocks may develop before it counts
+	// as a jump.
 	clockSlack = 100 * time.Millisecond
-	// clockDrift: a clock that is slewed gains or loses one part in this many.
+	// A slewed clock may gain or lose one part in clockDrift.
 	clockDrift = 2000
 )
 
-// read takes a new reading into account. It returns for how long the clock is
-// known to have run evenly, this reading included, and how large a step at most
-// can have hidden in how long the readings took.
-func (c *dbClock) read(at time.Time, asked, told protocol.Instant) (even, hidden time.Duration) {
+// read adds a reading. steady is how long the clock is known to have run without a jump. maxJump is
+// the largest jump that could have gone undetected, given the duration of the readings.
+func (c *dbClock) read(at time.Time, before, after protocol.Instant) (steady, maxJump time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := reading{at: at, asked: asked, told: told}
-	if !c.last.at.IsZero() && !c.last.evenTo(r) {
-		c.step += c.last.stepTo(r)
+	r := reading{at: at, before: before, after: after}
+	if !c.last.at.IsZero() && !c.last.steadyUntil(r) {
+		c.jump += c.last.jumpTo(r)
 	}
-	if c.first.at.IsZero() || !c.first.evenTo(r) || !c.last.evenTo(r) {
+	if c.first.at.IsZero() || !c.first.steadyUntil(r) || !c.last.steadyUntil(r) {
 		c.first = r
 	}
 	c.last = r
-	return c.first.told.Elapsed(), clockSlack + c.first.took() + r.took()
+	return c.first.after.Elapsed(), clockSlack + c.first.took() + r.took()
 }
 
-// took is how long the reading took.
-func (a reading) took() time.Duration { return a.asked.Elapsed() - a.told.Elapsed() }
+// took returns the duration of the query that made the reading.
+func (a reading) took() time.Duration { return a.before.Elapsed() - a.after.Elapsed() }
 
-// stepTo is by how much more than ours the database's clock has gone from one
-// reading to the next, as far as the readings can tell.
-func (a reading) stepTo(b reading) time.Duration {
-	least, most := a.told.Elapsed()-b.asked.Elapsed(), a.asked.Elapsed()-b.told.Elapsed()
+// jumpTo estimates how much further the database's clock advanced than the local one between a and
+// b.
+func (a reading) jumpTo(b reading) time.Duration {
+	least, most := a.after.Elapsed()-b.before.Elapsed(), a.before.Elapsed()-b.after.Elapsed()
 	return b.at.Sub(a.at) - (least+most)/2
 }
 
-// evenTo reports whether the database's clock has gone from one reading to the
-// next as ours has, as far as the readings can tell.
-func (a reading) evenTo(b reading) bool {
+// steadyUntil reports whether both clocks advanced equally between a and b, within the precision of
+// the readings.
+func (a reading) steadyUntil(b reading) bool {
 	db := b.at.Sub(a.at)
-	least, most := a.told.Elapsed()-b.asked.Elapsed(), a.asked.Elapsed()-b.told.Elapsed()
+	least, most := a.after.Elapsed()-b.before.Elapsed(), a.before.Elapsed()-b.after.Elapsed()
 	slack := clockSlack + max(most, 0)/clockDrift
 	return db >= least-slack && db <= most+slack
 }

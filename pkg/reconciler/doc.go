@@ -1,21 +1,25 @@
-// Package reconciler ends doubt. It turns claims that ran out into `unknown`,
-// puts runs whose lease ran out back into the queue, and takes each unknown
-// operation up, again and again, until a fact about it is known:
+// Package reconciler resolves operations whose outcome is unknown. It also marks operations with
+// expired claims as unknown, requeues runs with expired leases, fires schedules, archives old
+// tasks, and disconnects stalled clients that hold locks.
 //
-//	take up -> decide -> ask the tool, or grant and send again, or wait, or a person
+// An unknown operation goes through rounds until it is resolved. [tools.Converge] decides each
+// step:
 //
-// It promises that an operation is concluded only from a fact: a confirmed
-// effect, a confirmed refusal, or an absence that its tool's stored
-// capabilities accept as proof. Any number of attempts that prove nothing
-// concludes nothing. A re-send happens only under a grant that the database
-// has journaled and confirmed, and before that grant's deadline, so a reconciler
-// that was frozen in between does not send late. Each delay is stored in the
-// ledger, so a restart does not begin again at the shortest. Operations of tools
-// that this process does not have are left alone. What needs a person is marked
-// with the reason.
+//	claim -> decide -> query | resend | cancel | wait | manual review
 //
-// It also fires schedules: each tick creates at most one task.
+// The package guarantees that:
+//   - An operation is resolved only on evidence: a confirmed effect, a rejection or proof of
+//     non-execution that covers every attempt, or an absence that the tool's stored capabilities
+//     accept as proof. A read-only operation also fails when its run has ended.
+//   - The number of inconclusive attempts never resolves an operation.
+//   - A resend needs a grant that the database has journaled and confirmed. It starts before
+//     the grant's deadline, even if the process was frozen in between.
+//   - Backoff is stored in the ledger, so a restart does not reset it.
+//   - Only operations of this process's tools are claimed.
+//   - An operation that needs manual review is marked with the reason.
+//   - Each tick of a schedule creates at most one task.
 //
-// It does not promise to be the only one: any number of reconcilers share the
-// work. It does not write the state of a run.
+// It does not guarantee that every operation is resolved without an operator. It elects no leader:
+// any number of reconcilers share the work. It never writes a run's steps or result. It fires
+// schedules only if its store is a [ScheduleStore].
 package reconciler

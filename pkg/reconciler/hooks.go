@@ -6,63 +6,63 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Hooks let a process count what its reconciler does. Every field may be nil.
-// Arguments that may be labels are names of this process's tools or from fixed
-// lists, never identities.
+// Hooks holds the callbacks through which a reconciler reports events. Any of them may be nil.
+// Strings other than trace are names of this process's tools or come from fixed lists, so they are
+// safe as metric labels.
 type Hooks struct {
-	// Beat is called whenever the named loop makes progress, database or not.
+	// Beat is called in each iteration of the named loop, even if the database is down.
 	Beat func(loop string)
-	// Expired: an operation became unknown because its claim ran out. tool is
-	// OtherTools where this process does not have the tool.
+	// Expired is called when an operation becomes unknown because its claim expired. tool is
+	// [OtherTools] if this process does not have the tool.
 	Expired func(tool string)
-	// Requeued: a run whose lease ran out this long ago is in the queue again.
+	// Requeued is called when a run with an expired lease is requeued.
 	Requeued func(sinceExpiry time.Duration)
-	// Taken: a call that takes up doubts returned n, or an error.
+	// Taken is called after each claim of unknown operations, with their number or an error.
 	Taken func(n int, took time.Duration, err error)
-	// Queried and Resent: a tool was asked, or sent an operation again; kind is
-	// the tools.Kind that came of it.
+	// Queried and Resent are called after each query and resend. kind is the resulting tools.Kind.
 	Queried func(tool, kind string, took time.Duration, trace string)
 	Resent  func(tool, kind string, took time.Duration, trace string)
-	// Cancelled: a tool was asked to give an operation up; kind is its answer.
+	// Cancelled is called after each cancellation request. kind is the resulting tools.Kind.
 	Cancelled func(tool, kind string, took time.Duration, trace string)
-	// Refused: the database did not grant a re-send or a cancellation.
+	// Refused is called when the database does not grant a resend or cancellation.
 	Refused func(tool string)
-	// Resolved: a doubt of this age was concluded as status.
+	// Resolved is called when an operation that was unknown for age reaches a final status.
 	Resolved func(tool, status, by string, age time.Duration)
-	// PutBack: a doubt stays one. person says that it waits for a person.
+	// PutBack is called when a round leaves an operation unknown. person reports whether it now
+	// waits for an operator.
 	PutBack func(tool string, person bool)
-	// Paused: claiming of the tool stops for d.
+	// Paused is called when claiming for a tool is paused for d.
 	Paused func(tool string, d time.Duration)
-	// Flushed: a call that wrote n results returned.
+	// Flushed is called after each attempt to store a batch of n results.
 	Flushed func(n int, took time.Duration, err error)
-	// Terminated: so many silent clients were disconnected.
+	// Terminated reports that n stalled clients were disconnected.
 	Terminated func(n int)
-	// ClockStepped: the database's clock was set forward by that much, or back.
+	// ClockStepped reports a jump of the database's clock. by is negative for a backward jump.
 	ClockStepped func(by time.Duration)
-	// Clamped: so many leases were shortened that were dated in the future.
+	// Clamped reports that n leases were shortened because they expired too far in the future.
 	Clamped func(n int)
-	// Archived: a step of a pass moved something into the archive.
+	// Archived is called for each batch that moved tasks to the archive.
 	Archived func(moved store.Archived)
-	// Stats: the ledger was measured. The maps name only tools of this process;
-	// all others are counted together in other.
+	// Stats receives the ledger's statistics. Its maps contain only this process's tools. other
+	// holds the totals for all the rest.
 	Stats func(s store.LedgerStats, other Unrouted)
 	// ScheduleFailed is called when a schedule could not create its task.
 	ScheduleFailed func()
 }
 
-// OtherTools stands in hooks for all tools that this process does not have:
-// their names come from the database, and a label must not grow with them.
+// OtherTools is the name that hooks receive for any tool that this process does not have. The real
+// names come from the database, and would make a metric label unbounded.
 const OtherTools = "(other)"
 
-// Unrouted is the work for tools that this process does not have. Some other
-// process may have them; if none does, nothing moves this work.
+// Unrouted counts the operations of tools that this process does not have. They make progress only
+// if another process has those tools.
 type Unrouted struct {
 	Prepared int64
 	Unknown  int64
 }
 
-// orNothing returns h with every nil field replaced by one that does nothing.
-func (h Hooks) orNothing() Hooks {
+// withDefaults replaces nil callbacks with no-ops.
+func (h Hooks) withDefaults() Hooks {
 	if h.Beat == nil {
 		h.Beat = func(string) {}
 	}

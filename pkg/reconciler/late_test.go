@@ -12,13 +12,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestALateAnswerResolvesADoubtWithoutACall(t *testing.T) {
+func TestLateResponseResolvesOperationWithoutCall(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	claim := b.claim(t, "mail", 50*time.Millisecond)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	b.Until("the call for a person", func() bool { return b.Column(id, "attention") != "null" })
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 	out, err := b.Dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claim.Claim, Call: protocol.NewCallID(), Digest: claim.Digest, Status: protocol.OperationSucceeded,
 		Basis: string(tools.Succeeded), RemoteID: "r-1", Result: json.RawMessage(`{"sent":true}`),
@@ -26,7 +26,7 @@ func TestALateAnswerResolvesADoubtWithoutACall(t *testing.T) {
 	if err != nil || out[0].Err == nil {
 		t.Fatalf("late result: %v %+v", err, out)
 	}
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by, result, remote := b.Column(id, "resolved_by"), b.Column(id, "result"), b.Column(id, "remote_id"); by != "late_response" || result != `{"sent": true}` || remote != "r-1" {
 		t.Errorf("resolved by %q with %s and %q", by, result, remote)
 	}
@@ -35,8 +35,7 @@ func TestALateAnswerResolvesADoubtWithoutACall(t *testing.T) {
 	}
 }
 
-// slowGrants is a reconciler that is paused between the grant's commit and the
-// send.
+// slowGrants delays the response to a committed grant, which simulates a paused process.
 type slowGrants struct {
 	*store.Store
 
@@ -51,10 +50,10 @@ func (s slowGrants) GrantResend(ctx context.Context, c protocol.Claim, call prot
 	return claim, err
 }
 
-func TestAReconcilerThatWasPausedAfterItsGrantDoesNotSendLate(t *testing.T) {
+func TestResendIsSkippedAfterGrantDeadline(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", keyed(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
 	cfg := fast()
 	cfg.ClaimTTL, cfg.Margin = 700*time.Millisecond, 200*time.Millisecond
 	ledgertest.Run(t, b.reconciler(t, cfg, slowGrants{b.Reconciler, 600 * time.Millisecond}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
@@ -66,21 +65,21 @@ func TestAReconcilerThatWasPausedAfterItsGrantDoesNotSendLate(t *testing.T) {
 	}
 }
 
-func TestDoubtsAboutToolsItDoesNotHaveAreNotConcludedAndShow(t *testing.T) {
+func TestOperationsOfUnconfiguredToolsAreCountedButNotClaimed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	foreign := b.doubt(t, "fax", queried(), tools.Unknown, false)
+	foreign := b.unknownOperation(t, "fax", queried(), tools.Unknown, false)
 	b.Plan("fax", queried(), `{"n":1}`, `{"n":2}`)
-	known := b.doubt(t, "pay", queried(), tools.Unknown, true)
+	known := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
-	b.becomes(known, protocol.OperationSucceeded)
+	b.awaitStatus(known, protocol.OperationSucceeded)
 	if b.Status(foreign) != protocol.OperationUnknown || b.Column(foreign, "rounds") != "0" {
-		t.Errorf("the foreign doubt is %s after %s rounds", b.Status(foreign), b.Column(foreign, "rounds"))
+		t.Errorf("the unconfigured tool's operation is %s after %s rounds", b.Status(foreign), b.Column(foreign, "rounds"))
 	}
 	b.Until("the measurement", func() bool {
 		var prepared, unknown int64
 		var labels int
-		b.told.read(func(x *told) {
+		b.events.read(func(x *events) {
 			prepared, unknown = x.other.Prepared, x.other.Unknown
 			labels = len(x.stats.UnknownByTool)
 		})
@@ -88,16 +87,16 @@ func TestDoubtsAboutToolsItDoesNotHaveAreNotConcludedAndShow(t *testing.T) {
 	})
 }
 
-func TestACallbackEndsADoubtAtOnceAndWithoutACall(t *testing.T) {
+func TestCallbackResolvesOperationBeforeNextPoll(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "mail", unkeyed(), tools.Unknown, false)
+	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, false)
 	cfg := fast()
-	cfg.Poll = 10 * time.Second // no polling: what follows is by the hint
+	cfg.Poll = 10 * time.Second // too slow to matter: only Hint triggers the rounds below
 	r := b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil))
 	ledgertest.Run(t, r)
 	r.Hint()
-	b.Until("the call for a person", func() bool { return b.Column(id, "attention") != "null" })
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +110,7 @@ func TestACallbackEndsADoubtAtOnceAndWithoutACall(t *testing.T) {
 	}
 	began := time.Now()
 	r.Hint()
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if took := time.Since(began); took > cfg.Poll/2 {
 		t.Errorf("it took %s", took)
 	}
@@ -123,15 +122,15 @@ func TestACallbackEndsADoubtAtOnceAndWithoutACall(t *testing.T) {
 	}
 }
 
-// The tool said that it works on it and will call: nobody is called meanwhile.
-func TestAToolThatCallsBackIsWaitedFor(t *testing.T) {
+// The tool has accepted the request and will call back, so no operator is needed yet.
+func TestPendingCallbackNeedsNoManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	c := unkeyed()
 	c.CallsBack = true
-	id := b.doubt(t, "mail", c, tools.InProgress, false)
+	id := b.unknownOperation(t, "mail", c, tools.InProgress, false)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", c, 4, nil)))
-	b.considered(id, "3")
+	b.awaitRounds(id, "3")
 	if a := b.Column(id, "attention"); a != "null" || b.Status(id) != protocol.OperationUnknown {
 		t.Errorf("%s, attention %s", b.Status(id), a)
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// countedCalls counts the tools that were asked for, and the resends that a limit refused.
+// countedCalls counts the tools that are named in claims, and the resends that a limit refused.
 type countedCalls struct {
 	*store.Store
 
-	asked, limited atomic.Int64
+	named, limited atomic.Int64
 }
 
 func (s *countedCalls) TakeDoubts(ctx context.Context, o protocol.Owner, slots map[string]int, ttl time.Duration) ([]store.Doubt, error) {
-	defer s.asked.Add(int64(len(slots)))
+	defer s.named.Add(int64(len(slots)))
 	return s.Store.TakeDoubts(ctx, o, slots, ttl)
 }
 
@@ -37,7 +37,7 @@ func (s *countedCalls) GrantLimitedResend(
 	return c, err
 }
 
-func TestOneUnknownOperationAmongManyToolsAsksOnlyForItsTool(t *testing.T) {
+func TestPollClaimsOnlyForToolsWithDueOperations(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
 	c.MaxRequestMS = 2000
@@ -46,9 +46,9 @@ func TestOneUnknownOperationAmongManyToolsAsksOnlyForItsTool(t *testing.T) {
 		list[i].Name = fmt.Sprint("tool", i)
 	}
 	ledgertest.Run(t, b.reconciler(t, fast(), st, list...))
-	b.Until("the first pass over all tools", func() bool { return st.asked.Load() >= 1000 })
-	b.becomes(b.doubt(t, "tool999", c, tools.NotSent, false), protocol.OperationSucceeded)
-	if n := st.asked.Load() - 1000; n > 20 {
+	b.Until("the first pass over all tools", func() bool { return st.named.Load() >= 1000 })
+	b.awaitStatus(b.unknownOperation(t, "tool999", c, tools.NotSent, false), protocol.OperationSucceeded)
+	if n := st.named.Load() - 1000; n > 20 {
 		t.Errorf("asked for %d tools", n)
 	}
 }
@@ -57,7 +57,7 @@ func TestResendWaitsForAFleetSlot(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
 	c.MaxRequestMS = 2000
-	id := b.doubt(t, "pay", c, tools.NotSent, false)
+	id := b.unknownOperation(t, "pay", c, tools.NotSent, false)
 	b.Plan("pay", c, `{}`)
 	held := b.claim(t, "pay", time.Hour)
 	st, tool := &countedCalls{Store: b.Reconciler}, b.remote.Tool(t, "pay", c, 4, nil)
@@ -72,5 +72,5 @@ func TestResendWaitsForAFleetSlot(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 }

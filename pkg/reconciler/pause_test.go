@@ -10,22 +10,22 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestADoubtOfAToolThatAPersonPausedIsAskedAboutAndNotSentAgain(t *testing.T) {
+func TestPausedToolGetsQueriesButNoResends(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	ann := store.Actor{Name: "ann", Reason: "their status page is red"}
-	asked := b.doubt(t, "wire", queried(), tools.Unknown, true)
-	sent := b.doubt(t, "pay", keyed(), tools.Unknown, false)
+	asked := b.unknownOperation(t, "wire", queried(), tools.Unknown, true)
+	sent := b.unknownOperation(t, "pay", keyed(), tools.Unknown, false)
 	for _, tool := range []string{"wire", "pay"} {
 		if _, err := b.Operator.HoldTool(t.Context(), store.ToolHold{Tool: tool, For: time.Hour, Actor: ann}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil), b.remote.Tool(t, "wire", queried(), 4, nil)))
-	b.becomes(asked, protocol.OperationSucceeded)
+	b.awaitStatus(asked, protocol.OperationSucceeded)
 	b.Until("three refused re-sends", func() bool {
 		n := 0
-		b.told.read(func(x *told) { n = x.refused })
+		b.events.read(func(x *events) { n = x.refused })
 		return n >= 3
 	})
 	if s := b.Status(sent); s != protocol.OperationUnknown || b.remote.Arrivals(sent) != 0 || b.Column(sent, "attention") != "null" {
@@ -33,7 +33,7 @@ func TestADoubtOfAToolThatAPersonPausedIsAskedAboutAndNotSentAgain(t *testing.T)
 	}
 	var paused, queues int
 	b.Until("a measurement", func() bool {
-		b.told.read(func(x *told) { paused, queues = len(x.stats.PausedTools), len(x.stats.PausedQueues) })
+		b.events.read(func(x *events) { paused, queues = len(x.stats.PausedTools), len(x.stats.PausedQueues) })
 		return paused == 2
 	})
 	if queues != 0 {
@@ -42,7 +42,7 @@ func TestADoubtOfAToolThatAPersonPausedIsAskedAboutAndNotSentAgain(t *testing.T)
 	if err := b.Operator.ReleaseTool(t.Context(), "pay", ann); err != nil {
 		t.Fatal(err)
 	}
-	b.becomes(sent, protocol.OperationSucceeded)
+	b.awaitStatus(sent, protocol.OperationSucceeded)
 	if b.remote.Effects(sent) != 1 || b.Column(sent, "resolved_by") != "retry" {
 		t.Errorf("%d effects, resolved by %s", b.remote.Effects(sent), b.Column(sent, "resolved_by"))
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// accepted makes an operation that its tool has accepted; address is where the
-// tool said to ask.
+// accepted creates an operation that its tool has accepted. address is the polling address from the
+// tool's response.
 func (b bundle) accepted(t *testing.T, tool string, c tools.Capabilities, address string) protocol.OperationID {
 	t.Helper()
 	id := b.Plan(tool, c, `{"amount":1}`)[0]
@@ -30,9 +30,9 @@ func (b bundle) accepted(t *testing.T, tool string, c tools.Capabilities, addres
 
 func polls(c *httptool.Config) { c.Poll = &httptool.Poll{} }
 
-// A tool of class none cannot be asked by operation id, and is asked all the
-// same at the address that its answer named, no sooner than it wishes.
-func TestAcceptedWorkIsAskedAboutWhereItsAnswerSaid(t *testing.T) {
+// A tool of class none cannot be queried by operation id. It is still polled at the address from
+// its response, and its Retry-After is respected.
+func TestAcceptedOperationIsPolledAtReturnedAddress(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	c := unkeyed()
@@ -48,31 +48,30 @@ func TestAcceptedWorkIsAskedAboutWhereItsAnswerSaid(t *testing.T) {
 		return false
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "render", c, 4, polls)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by, remote := b.Column(id, "resolved_by"), b.Column(id, "remote_id"); by != "query" || remote != "r-"+string(id) {
 		t.Errorf("resolved by %q as %q", by, remote)
 	}
 	asked := b.remote.Asked()
-	if len(asked) != 3 || b.remote.Arrivals(id) != 1 { // the first call, which is the seed's
-		t.Fatalf("%d questions, %d calls", len(asked), b.remote.Arrivals(id))
+	if len(asked) != 3 || b.remote.Arrivals(id) != 1 { // Seed counts as the one arrival
+		t.Fatalf("%d queries, %d calls", len(asked), b.remote.Arrivals(id))
 	}
 	for i := 1; i < len(asked); i++ {
 		if gap := asked[i].Sub(asked[i-1]); gap < time.Second {
-			t.Errorf("asked again after %s, and it wished for a second", gap)
+			t.Errorf("asked again after %s, despite Retry-After: 1", gap)
 		}
 	}
 }
 
-// Its tool has forgotten the work: that proves nothing, and nobody else will
-// ever say what became of it.
-func TestAnAddressThatIsGoneIsShownToAPersonAndConcludesNothing(t *testing.T) {
+// The tool has forgotten the request. That proves nothing, and no further evidence will arrive.
+func TestMissingPollAddressNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	c := unkeyed()
 	c.Polls = true
 	id := b.accepted(t, "render", c, b.remote.URL+"/effects")
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "render", c, 4, polls)))
-	b.Until("the call for a person", func() bool { return b.Column(id, "attention") != "null" })
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d calls", b.Status(id), b.remote.Arrivals(id))
 	}

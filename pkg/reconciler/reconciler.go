@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Reconciler converges doubts for one process.
+// Reconciler resolves unknown operations and runs the periodic sweeps.
 type Reconciler struct {
 	cfg   Config
 	store adaptedStore
@@ -22,30 +22,31 @@ type Reconciler struct {
 	hooks Hooks
 	log   *slog.Logger
 
-	clock  dbClock
-	slots  *sending.Slots
-	pauser *sending.Pauser
-	writer *ledgerwriter.Writer[conclusion]
-	hint   chan struct{}
-	fleet  map[string]store.FleetLimits
+	clock    dbClock
+	slots    *sending.Slots
+	pauser   *sending.Pauser
+	writer   *ledgerwriter.Writer[conclusion]
+	notified chan struct{}
+	fleet    map[string]store.FleetLimits
 
-	claimsDue, leasesDue, doubtsDue, clockSet *due
-	schedulesDue                              *due
+	claimsDue, leasesDue, unknownDue, clockJumped *trigger
+	schedulesDue                                  *trigger
 	// pollDue wakes the watch before its interval is over.
-	pollDue *due
+	pollDue *trigger
 }
 
-// New checks cfg against the tools and returns a reconciler that has done
-// nothing yet.
+// New validates cfg against the tools and returns a reconciler. It logs a warning if st lacks
+// [ScheduleStore], [ToolFinder] or [FleetLimiter]. A missing FleetLimiter is an error if a tool has
+// fleet limits.
 func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hooks) (*Reconciler, error) {
 	if err := cfg.Validate(reg); err != nil {
 		return nil, err
 	}
 	r := &Reconciler{
-		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.orNothing(), log: log,
-		slots: sending.NewSlots(reg, cfg.Slots), hint: make(chan struct{}, 1),
-		claimsDue: newDue(), leasesDue: newDue(), doubtsDue: newDue(), clockSet: newDue(),
-		schedulesDue: newDue(), pollDue: newDue(),
+		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.withDefaults(), log: log,
+		slots: sending.NewSlots(reg, cfg.Slots), notified: make(chan struct{}, 1),
+		claimsDue: newTrigger(), leasesDue: newTrigger(), unknownDue: newTrigger(), clockJumped: newTrigger(),
+		schedulesDue: newTrigger(), pollDue: newTrigger(),
 	}
 	r.fleet = sending.FleetLimits(reg)
 	if r.store.limiter == nil && len(r.fleet) > 0 {
@@ -64,22 +65,22 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	return r, nil
 }
 
-// Hint says that evidence has come by which a doubt may end. It never blocks, and
-// one that is lost costs a poll interval.
+// Hint tells the reconciler that new evidence may resolve an operation. It never blocks. Without
+// it, the next poll finds the evidence.
 func (r *Reconciler) Hint() {
-	r.doubtsDue.tell()
+	r.unknownDue.set()
 	select {
-	case r.hint <- struct{}{}:
+	case r.notified <- struct{}{}:
 	default:
 	}
 }
 
-// Run sweeps and converges until ctx ends, and then drains: nothing is taken up
-// any more, calls in flight may end, and what they told is written. It is
-// called once. It returns nil, or an error if a call would not end.
+// Run reconciles until ctx ends. It then drains: it stops claiming, waits for the calls in flight
+// and stores their results. It returns an error if a call ignores its cancellation. Call it only
+// once.
 func (r *Reconciler) Run(ctx context.Context) error {
-	flights := sending.NewFlights(ctx)
-	// What follows the calls must outlive the signal that stops the intake.
+	calls := sending.NewCallGroup(ctx)
+	// The result writer must outlive ctx, to store results during the drain.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 
@@ -94,26 +95,26 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		}
 	})
 
-	r.intake(flights).Run(ctx)
+	r.intake(calls).Run(ctx)
 
-	err := r.drain(background, flights)
+	err := r.drain(background, calls)
 	stop()
 	helpers.Wait()
 	return err
 }
 
-func (r *Reconciler) drain(ctx context.Context, flights *sending.Flights) error {
+func (r *Reconciler) drain(ctx context.Context, calls *sending.CallGroup) error {
 	r.log.InfoContext(ctx, "reconciler is draining")
-	flying := flights.Land(r.cfg.DrainTimeout, r.cfg.DrainGrace)
+	running := calls.Drain(r.cfg.DrainTimeout, r.cfg.DrainGrace)
 	for _, c := range r.writer.Drain(r.cfg.FlushTimeout) {
-		// Nothing is wrong in the ledger: the doubt is one still, and the next
-		// reconciler will ask again.
+		// The ledger is still correct: the operation stays unknown, and another reconciler will
+		// claim it.
 		r.log.WarnContext(ctx, "reconciliation result was not stored before shutdown",
 			"operation_id", c.Claim.OperationID, "status", c.Status, "basis", c.Basis)
 		c.span.End()
 	}
-	if flying > 0 {
-		return fmt.Errorf("drain reconciler: %d calls did not end with their context", flying)
+	if running > 0 {
+		return fmt.Errorf("drain reconciler: %d calls did not end with their context", running)
 	}
 	return nil
 }

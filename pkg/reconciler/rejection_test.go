@@ -47,7 +47,7 @@ func TestRejectedResendFailsOperationOnlyIfItCoversEveryAttempt(t *testing.T) {
 			t.Parallel()
 			b, c := setup(t), keyed()
 			c.KeyCheckedFirst, c.ReadOnly = tc.keyFirst, tc.readOnly
-			id := b.doubt(t, "pay", c, tc.first, false)
+			id := b.unknownOperation(t, "pay", c, tc.first, false)
 			ledgertest.Run(t, b.reconciler(t, fast(), nil, tools.Tool{Name: "pay", Adapter: decliner{tc.replayed}, Capabilities: c, Slots: 1}))
 			b.finalOrFlagged(id)
 			if b.Status(id) != tc.want || b.Column(id, "attempts") != "2" {
@@ -64,7 +64,7 @@ func TestRejectedResendAndEmptyQueryDoNotProveAbsence(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
 	c.Query = true
-	id := b.doubt(t, "pay", c, tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", c, tools.Unknown, true)
 	b.remote.Before(respond(http.StatusBadRequest))
 	b.remote.Query(respond(http.StatusNotFound))
 	cfg := fast()
@@ -75,5 +75,5 @@ func TestRejectedResendAndEmptyQueryDoNotProveAbsence(t *testing.T) {
 		t.Fatalf("%s although the effect exists", s)
 	}
 	b.remote.Query(nil)
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 }

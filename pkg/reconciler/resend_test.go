@@ -37,7 +37,7 @@ func TestGrantIsRecoveredAfterLostReply(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	c.MaxRequestMS = 2000
-	id := b.doubt(t, "mail", c, tools.NotSent, false)
+	id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
 	cfg := fast()
 	cfg.ClaimTTL = 10 * time.Second
 	ledgertest.Run(t, b.reconciler(t, cfg, &lostGrant{Store: b.Reconciler}, b.remote.Tool(t, "mail", c, 1, nil)))
@@ -51,7 +51,7 @@ func TestForbiddenRequestIsResentWithBackoffAndFlagged(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	c.MaxRequestMS = time.Hour.Milliseconds()
-	id := b.doubt(t, "mail", c, tools.NotExecuted, false)
+	id := b.unknownOperation(t, "mail", c, tools.NotExecuted, false)
 	b.remote.Before(respond(http.StatusForbidden))
 	cfg := fast()
 	cfg.RetryCap, cfg.ClaimTTL = cfg.RetryBase, time.Minute
@@ -61,19 +61,19 @@ func TestForbiddenRequestIsResentWithBackoffAndFlagged(t *testing.T) {
 		t.Error("one request paused the tool")
 	}
 	b.remote.Before(nil)
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 }
 
 func TestReadOnlyOperationIsResentWithoutWaitingForEarlierAttempts(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	c.ReadOnly, c.MaxRequestMS = true, time.Hour.Milliseconds()
-	id := b.doubt(t, "lookup", c, tools.Unknown, false)
+	id := b.unknownOperation(t, "lookup", c, tools.Unknown, false)
 	b.remote.Before(respond(http.StatusServiceUnavailable))
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "lookup", c, 1, nil)))
 	b.Until("two resends", func() bool { return atLeast(b.Column(id, "attempts"), "3") })
 	b.remote.Before(nil)
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 	b.expectNoFinding(t, "resend-too-early")
 }
 
@@ -89,7 +89,7 @@ func TestReadOnlyOperationFailsOnceItsRunHasEnded(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	c.ReadOnly, c.MaxRequestMS = true, time.Hour.Milliseconds()
-	id := b.doubt(t, "lookup", c, tools.Unknown, false)
+	id := b.unknownOperation(t, "lookup", c, tools.Unknown, false)
 	b.Cancel(id)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "lookup", c, 1, nil)))
 	b.finalOrFlagged(id)

@@ -42,7 +42,7 @@ func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 		changed = changed || outcome != store.ScheduleStale
 	}
 	if changed {
-		r.pollDue.tell()
+		r.pollDue.set()
 	}
 	return false, nil
 }

@@ -68,7 +68,7 @@ func TestBrokenScheduleDoesNotStopOthers(t *testing.T) {
 	b.Exec(`UPDATE leasehold.schedules SET max_attempts = 0 WHERE name = 'template'`)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil))
 	b.untilSchedules("CASE name WHEN 'good' THEN fired >= 5 ELSE error <> '' AND handled_until = created_at END")
-	b.told.read(func(x *told) {
+	b.events.read(func(x *events) {
 		if x.unfired < 2 {
 			t.Errorf("%d failures were reported", x.unfired)
 		}

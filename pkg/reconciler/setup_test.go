@@ -17,8 +17,8 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// maxRequest is short, since a re-send waits for the end of the last claim and
-// this long.
+// maxRequest is short, because a resend waits this many milliseconds after the end of the last
+// claim.
 const maxRequest = 300
 
 func keyed() tools.Capabilities {
@@ -29,7 +29,7 @@ func queried() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: maxRequest}
 }
 
-// slowQueried has more patience with a query than a doubt's re-send would wait.
+// slowQueried is like queried, with a request timeout that allows for a slow query.
 func slowQueried() tools.Capabilities {
 	c := queried()
 	c.MaxRequestMS = 2000
@@ -44,11 +44,11 @@ type bundle struct {
 	*ledgertest.Scene
 
 	remote *ledgertest.Remote
-	told   *told
+	events *events
 }
 
-type told struct {
-	mu       sync.Mutex // guards all below
+type events struct {
+	mu       sync.Mutex // guards the fields below
 	resolved []string
 	refused  int
 	requeued int
@@ -61,7 +61,7 @@ type told struct {
 
 func setup(t *testing.T) bundle {
 	t.Helper()
-	return bundle{Scene: ledgertest.New(t), remote: ledgertest.NewRemote(t), told: &told{}}
+	return bundle{Scene: ledgertest.New(t), remote: ledgertest.NewRemote(t), events: &events{}}
 }
 
 func fast() reconciler.Config {
@@ -79,7 +79,7 @@ func (b bundle) reconciler(t *testing.T, cfg reconciler.Config, st reconciler.St
 	if st == nil {
 		st = b.Reconciler
 	}
-	x := b.told
+	x := b.events
 	lock := func() func() { x.mu.Lock(); return x.mu.Unlock }
 	r, err := reconciler.New(cfg, st, ledgertest.Registry(t, list...), logger(t), reconciler.Hooks{
 		Resolved: func(tool, status, by string, _ time.Duration) {
@@ -101,16 +101,15 @@ func (b bundle) reconciler(t *testing.T, cfg reconciler.Config, st reconciler.St
 	return r
 }
 
-func (x *told) read(f func(*told)) {
+func (x *events) read(f func(*events)) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	f(x)
 }
 
-// doubt makes an operation unknown, the way its dispatcher would: it claims it
-// and reports basis under its live claim, which then ends. effect says whether
-// the remote did it nevertheless.
-func (b bundle) doubt(t *testing.T, tool string, c tools.Capabilities, basis tools.Kind, effect bool) protocol.OperationID {
+// unknownOperation creates an unknown operation as a dispatcher would: it claims it and reports
+// basis under the live claim. If effect is set, the remote service has executed the request.
+func (b bundle) unknownOperation(t *testing.T, tool string, c tools.Capabilities, basis tools.Kind, effect bool) protocol.OperationID {
 	t.Helper()
 	id := b.Plan(tool, c, `{"amount":1}`)[0]
 	claim := b.claim(t, tool, time.Minute)
@@ -124,7 +123,7 @@ func (b bundle) doubt(t *testing.T, tool string, c tools.Capabilities, basis too
 	if err != nil || out[0].Err != nil {
 		t.Fatalf("mark unknown: %v %+v", err, out)
 	}
-	// A test does not wait for the minute.
+	// Move the end of the one-minute claim to now, so that tests need not wait for it.
 	b.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.tool_operations SET last_send_until = clock_timestamp()
 		WHERE status = 'unknown' AND last_send_until > clock_timestamp() + interval '10 seconds'; END $$`)
@@ -142,13 +141,13 @@ func (b bundle) claim(t *testing.T, tool string, ttl time.Duration) store.Claime
 	return claims[0]
 }
 
-// becomes waits for a status.
-func (b bundle) becomes(id protocol.OperationID, want protocol.OperationStatus) {
+// awaitStatus waits until the operation has the status want.
+func (b bundle) awaitStatus(id protocol.OperationID, want protocol.OperationStatus) {
 	b.Until("status "+string(want), func() bool { return b.Status(id) == want })
 }
 
-// considered waits until a doubt was taken up so many times.
-func (b bundle) considered(id protocol.OperationID, rounds string) {
+// awaitRounds waits until the operation has had at least this many rounds.
+func (b bundle) awaitRounds(id protocol.OperationID, rounds string) {
 	b.Until("round "+rounds, func() bool { return len(b.Column(id, "rounds")) > 0 && atLeast(b.Column(id, "rounds"), rounds) })
 }
 

@@ -10,44 +10,41 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Store is what the reconciler asks of the ledger; *store.Store, connected as
-// leasehold_reconciler, is one. Each method is one short transaction.
+// Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler.
+// Each method is one short transaction.
 type Store interface {
-	// ExpireClaims makes operations unknown whose claim has run out, limit at
-	// most.
+	// ExpireClaims marks up to limit operations with expired claims as unknown.
 	ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error)
-	// RequeueExpired puts runs back into the queue whose lease has run out.
+	// RequeueExpired requeues up to limit runs with expired leases.
 	RequeueExpired(ctx context.Context, limit int) ([]store.RequeueOutcome, error)
-	// TakeDoubts takes up unknown operations that are due, for ttl. What a lost
-	// answer took is due again when that is over.
+	// TakeDoubts claims due unknown operations for ttl. If the response is lost, they are due again
+	// after ttl.
 	TakeDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration) ([]store.Doubt, error)
-	// GrantResend journals one more send and returns the claim to resolve it
-	// under; ErrNotAllowed if the protocol forbids it now.
+	// GrantResend journals a resend and returns the claim under which to resolve it. It returns
+	// ErrNotAllowed if the protocol forbids a resend now.
 	GrantResend(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error)
-	// GrantCancel journals that the tool is asked to give the operation up, and
-	// returns the claim to resolve it under; ErrNotAllowed if the protocol
-	// forbids it now.
+	// GrantCancel is like GrantResend, for a cancellation request.
 	GrantCancel(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error)
-	// ResolveOperations concludes doubts or puts them back.
+	// ResolveOperations resolves unknown operations or schedules their next round.
 	ResolveOperations(ctx context.Context, rs []store.Resolution) ([]store.OperationOutcome, error)
-	// PauseTool stops all dispatchers from claiming a tool for a while.
+	// PauseTool stops all dispatchers from claiming a tool's operations for d.
 	PauseTool(ctx context.Context, tool string, d time.Duration, reason string) error
-	// TerminateStuck ends backends that hold locks while their client is silent.
+	// TerminateStuck terminates backends that hold locks while their client is silent.
 	TerminateStuck(ctx context.Context, after time.Duration) (int, error)
-	// LookForWork asks whether a sweep has anything to do; it is a hint.
+	// LookForWork reports which sweeps may have work. The result is advisory.
 	LookForWork(ctx context.Context, tools []string) (store.WorkDue, error)
-	// ClampLeases shortens leases that a clock which was set back makes too long.
+	// ClampLeases shortens leases that are too long because the clock was set back.
 	ClampLeases(ctx context.Context, limit int) ([]store.ClampedLease, error)
-	// ArchiveTasks makes one step of a pass over all runs, from after on, and moves
-	// the tasks whose retention is over into the archive.
+	// ArchiveTasks scans up to limit runs that follow after, and archives the tasks whose retention
+	// has ended.
 	ArchiveTasks(
 		ctx context.Context, after protocol.RunID, limit int, r store.Retention, by string,
 	) (moved store.Archived, next protocol.RunID, err error)
-	// LedgerStats measures the ledger.
+	// LedgerStats returns statistics of the ledger.
 	LedgerStats(ctx context.Context) (store.LedgerStats, error)
 }
 
-// ToolFinder is optional for a [Store]. Without it, a poll asks for every tool, in
+// ToolFinder is optional for a [Store]. Without it, each poll tries to claim for every tool, in
 // several calls if necessary.
 type ToolFinder interface {
 	// DueTools returns the tools that have an unknown operation due.
@@ -63,8 +60,8 @@ type FleetLimiter interface {
 	) (protocol.Claim, error)
 }
 
-// ScheduleStore is the optional part of a [Store] that fires schedules. *store.Store implements
-// it. A reconciler whose store does not leaves schedules to other reconcilers.
+// ScheduleStore is optional for a [Store]. Without it, the reconciler fires no schedules, and
+// leaves them to other reconcilers.
 type ScheduleStore interface {
 	DueSchedules(ctx context.Context) ([]store.DueSchedule, error)
 	AdvanceSchedule(ctx context.Context, d store.DueSchedule, a store.ScheduleAdvance) (store.ScheduleOutcome, error)

@@ -38,9 +38,9 @@ func TestNewLogsMissingStoreMethods(t *testing.T) {
 func TestMinimalStoreResolvesOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", queried(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
 	ledgertest.Run(t, b.reconciler(t, fast(), minimalStore{b.Reconciler}, b.remote.Tool(t, "pay", queried(), 1, nil)))
-	b.becomes(id, protocol.OperationSucceeded)
+	b.awaitStatus(id, protocol.OperationSucceeded)
 }
 
 func TestNewRejectsFleetLimitsWithoutFleetLimiter(t *testing.T) {

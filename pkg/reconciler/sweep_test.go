@@ -12,22 +12,22 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAClaimThatRanOutBecomesUnknownAndNeverPreparedAgain(t *testing.T) {
+func TestExpiredClaimMakesOperationUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	b.claim(t, "mail", 50*time.Millisecond)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	b.becomes(id, protocol.OperationUnknown)
+	b.awaitStatus(id, protocol.OperationUnknown)
 	if s := b.Text(`SELECT string_agg(from_status || '>' || to_status, ' ' ORDER BY revision) FROM leasehold.operation_journal
 		WHERE operation_id = $1 AND entry = 0`, string(id)); s != "prepared>dispatching dispatching>unknown" {
 		t.Errorf("transitions: %s", s)
 	}
 }
 
-// riverqueue/river#1302: a sweep acted on what it had read before, and pushed
-// back a job that had been finished in between.
-func TestASweepThatMeetsAResultInFlightLeavesItAloneAndDoesTheRest(t *testing.T) {
+// In riverqueue/river#1302, a sweep acted on a stale read, and requeued a job that had finished in
+// the meantime.
+func TestSweepSkipsOperationWhoseResultIsBeingWritten(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.Plan("mail", unkeyed(), `{"to":"a"}`)
@@ -36,7 +36,7 @@ func TestASweepThatMeetsAResultInFlightLeavesItAloneAndDoesTheRest(t *testing.T)
 	b.claim(t, "mail", 50*time.Millisecond)
 	b.claim(t, "mail", 50*time.Millisecond)
 
-	// The result's transaction is open while the claims run out.
+	// Keep the result's transaction open while the claims expire.
 	tx, err := b.DB.Pool(t, "dispatcher").Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -49,21 +49,21 @@ func TestASweepThatMeetsAResultInFlightLeavesItAloneAndDoesTheRest(t *testing.T)
 		t.Fatal(err)
 	}
 	cfg := fast()
-	cfg.StuckAfter = time.Minute // this test is a client that is slow on purpose
+	cfg.StuckAfter = time.Minute // the open transaction above must not be terminated
 	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
 	for _, id := range others {
-		b.becomes(id, protocol.OperationUnknown)
+		b.awaitStatus(id, protocol.OperationUnknown)
 	}
 	if err := tx.Commit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b.becomes(finished.Claim.OperationID, protocol.OperationSucceeded)
+	b.awaitStatus(finished.Claim.OperationID, protocol.OperationSucceeded)
 	if revision := b.Column(finished.Claim.OperationID, "revision"); revision != "2" || b.remote.Queries(finished.Claim.OperationID) != 0 {
 		t.Errorf("revision %s", revision)
 	}
 }
 
-func TestARunWhoseLeaseRanOutIsInTheQueueAgain(t *testing.T) {
+func TestRunWithExpiredLeaseIsRequeued(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	created, err := b.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, []store.NewTask{{TaskID: "t", Workflow: "test"}})
@@ -79,12 +79,12 @@ func TestARunWhoseLeaseRanOutIsInTheQueueAgain(t *testing.T) {
 	})
 	b.Until("the report", func() bool {
 		var n int
-		b.told.read(func(x *told) { n = x.requeued })
+		b.events.read(func(x *events) { n = x.requeued })
 		return n == 1
 	})
 }
 
-func TestAClientThatIsSilentInsideATransactionIsDisconnected(t *testing.T) {
+func TestClientStalledInTransactionIsDisconnected(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
@@ -93,7 +93,7 @@ func TestAClientThatIsSilentInsideATransactionIsDisconnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// It claims and then says nothing more, as a stopped process does.
+	// The client claims and then goes silent, like a stopped process.
 	if _, err := tx.Exec(t.Context(), `SELECT leasehold.claim_operations($1, ARRAY['mail'], ARRAY[1],
 		ARRAY['-infinity'::timestamptz], 30000, false)`, protocol.NewOwner().String()); err != nil {
 		t.Fatal(err)
@@ -113,10 +113,10 @@ func TestAClientThatIsSilentInsideATransactionIsDisconnected(t *testing.T) {
 	}
 }
 
-func TestAReconcilerDrainsItsInquiriesAndEndsCleanly(t *testing.T) {
+func TestDrainStoresResultOfQueryInFlight(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	id := b.doubt(t, "pay", queried(), tools.Unknown, true)
+	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
 	asked, leave := make(chan struct{}), make(chan struct{})
 	b.remote.Query(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
 		close(asked)
@@ -125,11 +125,11 @@ func TestAReconcilerDrainsItsInquiriesAndEndsCleanly(t *testing.T) {
 	})
 	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", slowQueried(), 4, nil)))
 	<-asked
-	time.AfterFunc(200*time.Millisecond, func() { close(leave) }) // while it drains
+	time.AfterFunc(200*time.Millisecond, func() { close(leave) }) // during the drain
 	if err := stop(); err != nil {
 		t.Errorf("run: %v", err)
 	}
 	if b.Status(id) != protocol.OperationSucceeded {
-		t.Errorf("what the last query told is not written: %s", b.Status(id))
+		t.Errorf("the last query's result was not stored: %s", b.Status(id))
 	}
 }

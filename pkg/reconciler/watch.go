@@ -10,17 +10,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// silentSlack is how long after a silent client's time is over it is ended: late
-// enough that one look is enough.
+// silentSlack delays the check of a silent client slightly past its limit, so that one check is
+// enough.
 const silentSlack = 20 * time.Millisecond
 
-// watch asks again and again, in one round trip, whether there is anything to do,
-// and tells whom it concerns. An idle reconciler asks little else.
+// watch polls for all kinds of work with one query, and sets the triggers of the loops that have
+// some. An idle reconciler makes few other queries.
 func (r *Reconciler) watch(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		r.hooks.Beat("watch ledger")
 		call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
-		next, err := r.look(call)
+		next, err := r.poll(call)
 		stop()
 		if err == nil {
 			failures = 0
@@ -34,36 +34,36 @@ func (r *Reconciler) watch(ctx context.Context) {
 		if failures&(failures-1) == 0 {
 			r.log.WarnContext(ctx, "watchdog check failed", "error", err, "failures", failures)
 		}
-		// Whoever is told nothing must ask for himself.
-		r.claimsDue.tell()
-		r.leasesDue.tell()
-		r.schedulesDue.tell()
-		r.clockSet.tell()
+		// While the watch fails, each loop must query for itself.
+		r.claimsDue.set()
+		r.leasesDue.set()
+		r.schedulesDue.set()
+		r.clockJumped.set()
 		r.Hint()
 		sending.Sleep(ctx, backoff.Delay(r.cfg.WatchEvery, max(r.cfg.WatchEvery, 10*time.Second), failures))
 	}
 }
 
-// look makes one look and returns when the next is due.
-func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
-	asked := protocol.Now()
+// poll checks for work once, and returns the delay until the next poll.
+func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
+	before := protocol.Now()
 	found, err := r.store.LookForWork(ctx, r.tools.Names())
 	if err != nil {
 		return 0, fmt.Errorf("look for work: %w", err)
 	}
-	// The clock is read also while nothing is in doubt: a doubt that comes then
-	// need not wait.
-	r.clock.read(found.At, asked, protocol.Now())
-	if by := r.clock.stepped(); by != 0 {
-		r.clockSet.tell()
+	// Read the clock even while no operation is unknown, so that the next one need not wait for
+	// proof that the clock is steady.
+	r.clock.read(found.At, before, protocol.Now())
+	if by := r.clock.takeJump(); by != 0 {
+		r.clockJumped.set()
 		r.hooks.ClockStepped(by)
 		r.log.ErrorContext(ctx, "database clock jumped", "by", by.String())
 	}
 	if found.Claims {
-		r.claimsDue.tell()
+		r.claimsDue.set()
 	}
 	if found.Leases {
-		r.leasesDue.tell()
+		r.leasesDue.set()
 	}
 	if found.Doubts {
 		r.Hint()
@@ -72,7 +72,7 @@ func (r *Reconciler) look(ctx context.Context) (next time.Duration, err error) {
 	if found.Schedule.After(found.At) {
 		next = min(next, found.Schedule.Sub(found.At))
 	} else if !found.Schedule.IsZero() {
-		r.schedulesDue.tell()
+		r.schedulesDue.set()
 	}
 	return r.terminateStuck(ctx, found.Silent, next)
 }

@@ -12,22 +12,22 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// counting counts what a reconciler asks.
+// counting counts a reconciler's store calls by method.
 type counting struct {
 	*store.Store
 
-	mu    sync.Mutex // guards asked
-	asked map[string]int
+	mu    sync.Mutex // guards calls
+	calls map[string]int
 }
 
 func (c *counting) count(what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asked[what]++
+	c.calls[what]++
 }
 
 func (c *counting) LookForWork(ctx context.Context, tools []string) (store.WorkDue, error) {
-	c.count("look")
+	c.count("poll")
 	return c.Store.LookForWork(ctx, tools)
 }
 
@@ -58,33 +58,33 @@ func (c *counting) TerminateStuck(ctx context.Context, after time.Duration) (int
 	return c.Store.TerminateStuck(ctx, after)
 }
 
-// Four sweeps that each asked once a second, and the watchdog that asked four
-// times, made an idle reconciler the busiest client of its database.
-func TestAnIdleReconcilerAsksInOneLookForAllItsSweeps(t *testing.T) {
+// If each sweep and the watchdog polled separately, an idle reconciler would be the busiest client
+// of its database.
+func TestIdleReconcilerPollsWithOneQuery(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.schedule(t, "idle", "@yearly", store.CatchUpAll, 0)
 	b.Exec(`UPDATE leasehold.schedules SET due_at = now() + interval '1 day'`)
-	st := &counting{Store: b.Reconciler, asked: map[string]int{}}
+	st := &counting{Store: b.Reconciler, calls: map[string]int{}}
 	cfg := reconciler.DefaultConfig()
 	cfg.Poll, cfg.SweepEvery = 200*time.Millisecond, 200*time.Millisecond
 	began := time.Now()
 	ledgertest.Run(t, b.reconciler(t, cfg, st, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	b.Until("looks", func() bool {
+	b.Until("polls", func() bool {
 		st.mu.Lock()
 		defer st.mu.Unlock()
-		return st.asked["look"] >= 12
+		return st.calls["poll"] >= 12
 	})
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	// Once at the start, and once in thirty intervals for safety.
+	// Each sweep runs at start-up, and then every 30 intervals as a fallback.
 	most := 1 + int(time.Since(began)/(6*time.Second)) + 1
-	for what, n := range st.asked {
-		if what != "look" && n > most {
+	for what, n := range st.calls {
+		if what != "poll" && n > most {
 			t.Errorf("%s: asked %d times, %d at most", what, n, most)
 		}
 	}
-	if st.asked["terminate"] != 0 {
-		t.Error("nobody was silent")
+	if st.calls["terminate"] != 0 {
+		t.Error("TerminateStuck was called without a stalled client")
 	}
 }

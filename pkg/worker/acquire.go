@@ -11,45 +11,45 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// acquireBatch bounds one call, so that its transaction stays short.
+// acquireBatch is the maximum number of runs per acquisition. It keeps the transaction short.
 const acquireBatch = 100
 
-// take fills the slots until ctx ends.
-func (w *Worker) take(ctx context.Context) {
+// acquireLoop acquires runs for the free slots until ctx ends.
+func (w *Worker) acquireLoop(ctx context.Context) {
 	var p pace
 	for ctx.Err() == nil {
 		free, healthy := w.capacity()
 		if healthy {
 			w.metrics.Beat()
 		}
-		asked := min(free, acquireBatch)
+		want := min(free, acquireBatch)
 		got := 0
-		if asked > 0 {
-			turn, done := w.turn(ctx)
+		if want > 0 {
+			turn, done := w.requestTurn(ctx)
 			if turn == TurnBusy {
 				sleep(ctx, backoff.Spread(gather))
 				continue
 			}
 			if turn == TurnTaken {
 				began := time.Now()
-				got = w.acquire(ctx, asked)
+				got = w.acquire(ctx, want)
 				p.called(began, got)
-				w.pressure.backlog.Store(got == asked)
-				done(got < asked)
+				w.parkPolicy.backlog.Store(got == want)
+				done(got < want)
 			}
 		}
-		if got == asked && got < free {
+		if got == want && got < free {
 			continue
 		}
-		// A call that got all it asked for has probably left more behind, so
-		// the next free slot is worth a call. Otherwise it is not: with an
-		// empty queue, each finished run would cost one.
-		w.await(ctx, got == asked, &p)
+		// A full result suggests that more runs are queued, so the next free slot triggers a call.
+		// Otherwise a free slot triggers none: with an empty queue, each finished run would cost a
+		// call.
+		w.awaitRuns(ctx, got == want, &p)
 	}
 }
 
-// await returns when it may be worth asking for runs again.
-func (w *Worker) await(ctx context.Context, more bool, p *pace) {
+// awaitRuns blocks until the next acquisition is due. If more is set, a freed slot ends the wait.
+func (w *Worker) awaitRuns(ctx context.Context, more bool, p *pace) {
 	timer := time.NewTimer(backoff.Spread(w.cfg.PollInterval))
 	defer timer.Stop()
 	freed := w.freed
@@ -59,7 +59,7 @@ func (w *Worker) await(ctx context.Context, more bool, p *pace) {
 	select {
 	case <-ctx.Done():
 	case <-timer.C:
-	case <-w.hint:
+	case <-w.runsQueued:
 	case <-freed:
 	}
 	p.wait(ctx, w.freed, func() bool {
@@ -68,14 +68,14 @@ func (w *Worker) await(ctx context.Context, more bool, p *pace) {
 	})
 }
 
-// acquire takes up to n runs and starts their sessions.
+// acquire acquires up to n runs, starts their sessions, and returns their number.
 func (w *Worker) acquire(ctx context.Context, n int) int {
 	owners := make([]protocol.Owner, n)
 	for i := range owners {
 		owners[i] = protocol.NewOwner()
 	}
-	// Not ctx's end: a call cut short would leave leases that nobody keeps. An
-	// answer that comes later than a lease lives is worth nothing, though.
+	// The call ignores the end of ctx, because an interrupted call could leave leases without a
+	// session. It times out after LeaseTTL, when its leases would have expired.
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.cfg.LeaseTTL)
 	defer cancel()
 	began := protocol.Now()
@@ -139,7 +139,7 @@ func (w *Worker) recordExhausted(ctx context.Context, log *slog.Logger, a store.
 	})
 }
 
-// start runs a session in its own goroutine and frees its slot after it.
+// start runs a session in a new goroutine, and frees its slot when it ends.
 func (w *Worker) start(s *session) {
 	w.mu.Lock()
 	w.sessions[s] = struct{}{}
@@ -156,7 +156,7 @@ func (w *Worker) start(s *session) {
 			close(s.done)
 			signal(w.freed)
 			if s.acquired.Keyed {
-				signal(w.hint) // the poll admits the key's next run
+				signal(w.runsQueued) // the next acquisition admits the key's next run
 			}
 		}()
 		s.run()

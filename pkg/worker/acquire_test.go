@@ -13,18 +13,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// busy and missing stood at zero, whatever happened.
-func TestEachOutcomeOfAnAcquisitionIsCounted(t *testing.T) {
+func TestMetricsCountEveryAcquisitionOutcome(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	exec := func(sql string, args ...any) {
 		t.Helper()
-		if _, err := b.look.Exec(t.Context(), sql, args...); err != nil {
+		if _, err := b.admin.Exec(t.Context(), sql, args...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	locked := b.create(t, store.NewTask{Workflow: "quick"})
-	tx, err := b.look.Begin(t.Context())
+	tx, err := b.admin.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +36,7 @@ func TestEachOutcomeOfAnAcquisitionIsCounted(t *testing.T) {
 	if err := b.operator.CancelRun(t.Context(), ended, store.Actor{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	// A wake-up that crossed the end leaves such a row.
+	// A wake-up that races with the end of a run leaves such a row.
 	exec(`INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
 	      VALUES ($1, 'quick', 'default', 0, clock_timestamp(), true)`, ended.String())
 	exec(`REVOKE EXECUTE ON FUNCTION leasehold.acquire_runs_v2 FROM leasehold_worker`)
@@ -57,7 +56,7 @@ func TestEachOutcomeOfAnAcquisitionIsCounted(t *testing.T) {
 
 	eventually(t, "a refusal", func() bool { return seen()["error"] > 0 }, func() any { return seen() })
 	exec(`GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker`)
-	// The locked one is offered again by each poll.
+	// Each poll finds the locked run again.
 	eventually(t, "two polls", func() bool { return seen()["busy"] > 1 }, func() any { return seen() })
 	if err := tx.Rollback(t.Context()); err != nil {
 		t.Fatal(err)

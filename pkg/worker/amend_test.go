@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestARunGoesOnWithWhatItsRequestWasAmendedTo(t *testing.T) {
+func TestRunContinuesWithAmendedRequest(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		parkAfter time.Duration

@@ -26,15 +26,15 @@ func (p plannedCalls) covers(w workflow.Awaited) bool {
 	return len(w.Events) == 0 && len(w.Operations) <= p.count && time.Since(p.at) < 2*time.Millisecond
 }
 
-// await is the one wait of a session, for operations, events and the deadline of ctx. It waits in
-// memory until shouldPark says otherwise.
+// await waits for operations, events or the deadline of ctx. Every wait of a workflow goes through
+// it. It waits in memory until shouldPark decides to park the run.
 func (s *session) await(ctx context.Context, w workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
 	waiter := s.worker.waiter
 	wait := waiter.add(s.lease.Lease, w, s.acquired.Budget)
 	defer waiter.remove(wait)
 	parkNow, next := s.shouldPark(ctx, w, 0)
 	if !s.lastPlan.covers(w) {
-		waiter.hurry(wait)
+		waiter.pollNow(wait)
 	}
 	timer := parkTimer{Timer: time.NewTimer(next), decided: parkNow, since: time.Now(), used: wait.budget.Used()}
 	defer timer.Stop()
@@ -78,7 +78,7 @@ type parkTimer struct {
 // because the wait is over. A successful park returns an error, as described for park.
 func (s *session) parkIfDue(ctx context.Context, wait *wait, questions []protocol.Question, t *parkTimer) (ready bool, err error) {
 	waiter := s.worker.waiter
-	open := waiter.lacking(wait)
+	open := waiter.pending(wait)
 	if _, over := waiter.arrivals(wait); over {
 		return false, nil
 	}
@@ -93,17 +93,18 @@ func (s *session) parkIfDue(ctx context.Context, wait *wait, questions []protoco
 		return false, nil
 	}
 	// The park may block for as long as the execution is cached.
-	rec := parkRecord{Events: open.Events, Any: wait.first, Questions: questions}
+	rec := parkRecord{Events: open.Events, Any: wait.endsOnFirst, Questions: questions}
 	if err := s.park(ctx, store.Wait{Operations: open.Operations}, rec, func() { waiter.remove(wait) }); err != nil {
 		return false, err
 	}
-	waiter.hurry(wait)
+	waiter.pollNow(wait)
 	t.Reset(s.worker.cfg.ParkAfter)
 	return true, nil
 }
 
 // shouldPark is the parking rule. A run stays in memory, which saves a replay, while its wait is
-// likely to end soon and its slot is not needed. If so, shouldPark returns when to ask again.
+// likely to end soon and its slot is not needed. In that case, shouldPark also returns the delay
+// until the next check.
 func (s *session) shouldPark(ctx context.Context, w workflow.Awaited, waited time.Duration) (bool, time.Duration) {
 	deadline, bounded := ctx.Deadline()
 	left := s.worker.cfg.ParkAfter - waited
@@ -112,14 +113,14 @@ func (s *session) shouldPark(ctx context.Context, w workflow.Awaited, waited tim
 		return true, 0
 	case slices.ContainsFunc(w.Events, isTaskEvent): // a child may need this slot
 		free, _ := s.worker.capacity()
-		return orAtOnce(left > 0 && free > 0, left)
+		return stayOrPark(left > 0 && free > 0, left)
 	case len(w.Operations) > 0:
-		return s.worker.pressure.shouldPark(s.lastPlan.tool, waited)
+		return s.worker.parkPolicy.shouldPark(s.lastPlan.tool, waited)
 	}
-	return orAtOnce(bounded && time.Until(deadline) <= s.worker.cfg.ParkAfter, s.worker.cfg.ParkAfter)
+	return stayOrPark(bounded && time.Until(deadline) <= s.worker.cfg.ParkAfter, s.worker.cfg.ParkAfter)
 }
 
-func orAtOnce(stay bool, next time.Duration) (bool, time.Duration) {
+func stayOrPark(stay bool, next time.Duration) (bool, time.Duration) {
 	if stay {
 		return false, next
 	}
@@ -129,8 +130,8 @@ func orAtOnce(stay bool, next time.Duration) (bool, time.Duration) {
 // isTaskEvent reports whether an event comes from another task. A signal's name has no slash.
 func isTaskEvent(name string) bool { return strings.Contains(name, "/") }
 
-// readArrivals reads the events or operations that a wait still lacks, and retries while the lease
-// lasts. It returns an error if the session must stop waiting.
+// readArrivals reads the pending events or operations of a wait, and retries while the lease lasts.
+// It returns an error if the session must stop waiting.
 func (s *session) readArrivals(wait *wait, events, operations bool) error {
 	for try := 1; ; try++ {
 		if s.isStopping() {

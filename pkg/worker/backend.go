@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Ready implements workflow.Backend.
+// Ready implements workflow.Backend. It blocks while the lease is unconfirmed or its local trust
+// has expired, so that no step starts then.
 func (s *session) Ready(ctx context.Context) error {
 	if s.isStopping() {
 		return s.stopCause(ctx)
@@ -44,8 +45,8 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 		w.Kind = store.WriteEvent
 	case workflow.RecordPlan:
 		w.Kind = store.WritePlan
-		if tool, lacking := s.lacks(rec.Intents); lacking {
-			return s.passOn(ctx, tool)
+		if tool, missing := s.missingTool(rec.Intents); missing {
+			return s.parkForTool(ctx, tool)
 		}
 		for _, in := range rec.Intents {
 			if err := checkKeys(in, s.worker.cfg.Tools[in.Tool]); err != nil {
@@ -64,22 +65,22 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 	return err
 }
 
-// operations adds to each intent what its tool promises now: the ledger keeps
-// that with the operation, so that a later edit of the configuration cannot
-// widen what this intent may do.
+// operations converts intents to operations, each with a snapshot of its tool's capabilities. The
+// ledger stores the snapshot, so that a later change of configuration cannot widen what the
+// operation may do.
 func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 	ops := make([]store.NewOperation, len(intents))
 	for i, in := range intents {
 		ops[i] = store.NewOperation{
 			ID: in.ID, StepID: in.Step, EffectVersion: in.Version, Tool: in.Tool,
-			Digest: in.Digest, Body: in.Body, Capabilities: s.worker.promises[in.Tool], Hold: in.Hold,
+			Digest: in.Digest, Body: in.Body, Capabilities: s.worker.capabilities[in.Tool], Hold: in.Hold,
 		}
 	}
 	return ops
 }
 
-// lacks names a tool of the intents that this worker does not have.
-func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
+// missingTool returns a tool that the intents need and this worker does not have.
+func (s *session) missingTool(intents []workflow.Intent) (tool string, missing bool) {
 	for _, in := range intents {
 		if _, ok := s.worker.cfg.Tools[in.Tool]; !ok {
 			return in.Tool, true
@@ -87,7 +88,7 @@ func (s *session) lacks(intents []workflow.Intent) (tool string, lacking bool) {
 		if in.Compensate == nil {
 			continue
 		}
-		// An effect that nobody could undo when it comes to that is not caused.
+		// An effect is not registered if its compensation could not be.
 		if _, ok := s.worker.cfg.Tools[in.Compensate.Tool]; !ok {
 			return in.Compensate.Tool, true
 		}

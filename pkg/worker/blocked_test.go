@@ -98,7 +98,7 @@ func TestOtherPathAfterAReplayedErrorBlocks(t *testing.T) {
 	s.ends(protocol.RunSucceeded, "list")
 }
 
-func TestRetryOfAReturnedErrorAsksBeforeItRepeatsAFallback(t *testing.T) {
+func TestTaskRetryBlocksInsteadOfRepeatingFallback(t *testing.T) {
 	t.Parallel()
 	step, quote := newShop(t, store.NewTask{}), failsOnce(errNoQuote)
 	step.deploy(code(func(ctx context.Context, r *workflow.Run) error {

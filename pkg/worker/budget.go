@@ -23,24 +23,24 @@ func (w *Worker) assignBudgets(runs []store.Acquired) {
 	}
 }
 
-// readWithinBudgets reads operations, and ends the waits whose budget that exceeds. The other
-// waits of a failed read are served by their next poll.
+// readWithinBudgets reads operations, and ends the waits whose responses exceed their budget. If
+// the read fails, the other waits are served by their next poll.
 func (w *waiter) readWithinBudgets(
-	ctx context.Context, due []asked, leases []protocol.Lease, ids []protocol.OperationID,
+	ctx context.Context, due []waitItem, leases []protocol.Lease, ids []protocol.OperationID,
 ) ([]store.Operation, error) {
 	budgets := map[protocol.RunID]*store.ResponseBudget{}
-	for _, a := range due {
-		if a.wait.budget != nil {
-			budgets[a.wait.lease.RunID] = a.wait.budget
+	for _, item := range due {
+		if item.wait.budget != nil {
+			budgets[item.wait.lease.RunID] = item.wait.budget
 		}
 	}
 	if w.store.budgets == nil || len(budgets) == 0 {
 		return w.store.ReadOperations(ctx, leases, ids)
 	}
 	ops, err := w.store.budgets.ReadOperationsWithin(ctx, leases, ids, budgets)
-	for _, a := range due {
-		if err != nil && a.wait.budget.Err() != nil {
-			signal(a.wait.changed)
+	for _, item := range due {
+		if err != nil && item.wait.budget.Err() != nil {
+			signal(item.wait.changed)
 		}
 	}
 	return ops, err

@@ -45,8 +45,8 @@ func newCache(limit int) *cache {
 	return &cache{limit: int64(limit), entries: map[protocol.RunID]*list.Element{}}
 }
 
-// add stores the execution of s. It precedes the park, because the run can be acquired again
-// before that write returns. It returns nil if the execution does not fit.
+// add stores the execution of s, or returns nil if it does not fit. Call it before the park is
+// written, because the run can be acquired again before that write returns.
 func (c *cache) add(s *session, e *execution) *cached {
 	entry := &cached{
 		execution: e, size: e.size.Load(), lease: s.lease.Lease, revision: s.journal.revision() + 1,
@@ -122,7 +122,8 @@ func (c *cache) close(ctx context.Context) {
 	}
 }
 
-// suspend blocks workflow code until a session resumes it, which it reports, or until it is evicted.
+// suspend blocks workflow code until the execution is resumed or evicted. It reports whether it was
+// resumed.
 func (entry *cached) suspend() bool {
 	idle := time.NewTimer(cacheIdle)
 	defer idle.Stop()

@@ -77,10 +77,10 @@ func (b *bundle) awaitParks(t *testing.T, run protocol.RunID, n int) {
 	b.await(t, run, fmt.Sprint("park ", n), func(row) bool { return strings.Count(b.kinds(t, run), "park") >= n })
 }
 
-// answerOne completes the oldest prepared operation, once there is one.
-func answerOne(t *testing.T, dispatcher *store.Store) {
+// completeOne waits for a prepared operation and completes it.
+func completeOne(t *testing.T, dispatcher *store.Store) {
 	t.Helper()
-	answer(t, dispatcher, claimOne(t, dispatcher))
+	complete(t, dispatcher, claimOne(t, dispatcher))
 }
 
 func claimOne(t *testing.T, dispatcher *store.Store) store.ClaimedOperation {
@@ -94,7 +94,7 @@ func claimOne(t *testing.T, dispatcher *store.Store) store.ClaimedOperation {
 	return claimed[0]
 }
 
-func answer(t *testing.T, dispatcher *store.Store, c store.ClaimedOperation) {
+func complete(t *testing.T, dispatcher *store.Store, c store.ClaimedOperation) {
 	t.Helper()
 	out, err := dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest, Status: protocol.OperationSucceeded, Result: c.Body, Basis: "succeeded",
@@ -122,7 +122,7 @@ func TestCachedRunIsNeitherReadNorReplayed(t *testing.T) {
 			run := b.create(t, store.NewTask{Workflow: "w"})
 			for i := range steps {
 				b.awaitParks(t, run, i+1)
-				answerOne(t, dispatcher)
+				completeOne(t, dispatcher)
 			}
 			b.awaitStatus(t, run, protocol.RunSucceeded)
 			if executions, entries := p.started.Load(), p.store.entries.Load(); executions != c.executions || entries != c.entries {
@@ -143,7 +143,7 @@ func TestCachedExecutionIsDroppedAfterAnotherWorkerAdvancedTheRun(t *testing.T) 
 	// An acquisition that the first worker has in flight may still get the run once.
 	parks := 1
 	for ; parks < 3 && second.started.Load() == 0; parks++ {
-		answerOne(t, dispatcher)
+		completeOne(t, dispatcher)
 		b.awaitParks(t, run, parks+1)
 	}
 	second.stop()
@@ -178,7 +178,7 @@ func TestCacheEvictsItsOldestExecutions(t *testing.T) {
 	}
 }
 
-func TestResultThatArrivedWhileParkedOutranksAnExpiredContext(t *testing.T) {
+func TestResumedCallReturnsResultDespiteExpiredContext(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cancels := make(chan context.CancelCauseFunc, 1)
@@ -193,7 +193,7 @@ func TestResultThatArrivedWhileParkedOutranksAnExpiredContext(t *testing.T) {
 	run := b.create(t, store.NewTask{Workflow: "w"})
 	b.awaitParks(t, run, 1)
 	(<-cancels)(context.DeadlineExceeded)
-	answerOne(t, b.open(t, "dispatcher", 2))
+	completeOne(t, b.open(t, "dispatcher", 2))
 	if r := b.await(t, run, "the end", func(r row) bool { return r.Status != "running" }); r.Status != "succeeded" || p.started.Load() != 1 {
 		t.Errorf("%s after %d executions: %s", r.Status, p.started.Load(), r.Failure)
 	}
@@ -214,7 +214,7 @@ func TestResumedExecutionEndsWithItsNewLease(t *testing.T) {
 	})
 	run := b.create(t, store.NewTask{Workflow: "w"})
 	b.awaitParks(t, run, 1)
-	answerOne(t, b.open(t, "dispatcher", 2))
+	completeOne(t, b.open(t, "dispatcher", 2))
 	select {
 	case <-resumed:
 	case <-time.After(limit):

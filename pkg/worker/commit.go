@@ -12,60 +12,61 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// commit makes one protected write, and repeats it under the same call id while
-// its outcome is unknown and the lease lasts. An error is either about the
-// write itself (invalid, another intent, open operations) or a
-// *workflow.Stopped: the session is over.
+// commit makes one protected write under the session's lease and revision.
+//
+// A *workflow.Stopped error means that the session has ended. Any other error concerns only this
+// write: for example, it is invalid, its intent differs, or operations are still open.
 func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult, error) {
 	w.Lease = s.lease.Lease
 	w.Expected = s.journal.revision()
 	w.Call = protocol.NewCallID()
 	w.TTL = s.worker.cfg.LeaseTTL
-	w.KeepExpiry = givesUp(w.Kind) || s.lease.trust.Fresh(s.worker.cfg.HeartbeatInterval/2)
-	if givesUp(w.Kind) {
+	w.KeepExpiry = endsLease(w.Kind) || s.lease.trust.Fresh(s.worker.cfg.HeartbeatInterval/2)
+	if endsLease(w.Kind) {
 		s.lease.ending.Store(true)
 	}
-	res, err := s.offer(ctx, w)
+	res, err := s.writeWithRetries(ctx, w)
 	if err != nil || res.Ready {
-		s.lease.ending.Store(false) // the lease is still held, or its loss is news
+		s.lease.ending.Store(false) // the lease was not given up, so a refused renewal counts again
 	}
 	return res, err
 }
 
-// offer makes the write, as often as it takes to be decided.
-func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, error) {
-	// The lease is renewed by the try that was committed, which may be the
-	// first one, whose answer was lost: trust must not count from a later one.
+// writeWithRetries sends w until the database accepts or refuses it, or the session ends. Every try
+// has the same call id, so the database applies the write at most once.
+func (s *session) writeWithRetries(ctx context.Context, w store.Write) (store.WriteResult, error) {
+	// Trust counts from the first try, because that one may have committed and renewed the lease
+	// even though its response was lost.
 	began := protocol.Now()
 	for try := 1; ; try++ {
-		// Not ctx's end: what is finished is offered to the database even if
-		// this worker no longer trusts its lease.
+		// The call ignores the end of ctx. Finished work is always sent, even if this worker no
+		// longer trusts its lease: the database decides.
 		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.worker.cfg.LeaseTTL)
 		res := s.worker.store.Commit(call, w)
 		cancel()
 		s.worker.metrics.LockWait(res.LockWait)
 		if errors.Is(res.Err, protocol.ErrConflict) {
-			res = s.readBack(w, res)
+			res = s.resolveConflict(w, res)
 		}
 		switch err := res.Err; {
 		case err == nil:
-			s.accepted(w, began, res)
+			s.recordAccepted(w, began, res)
 			return res, nil
 		case isLeaseLost(err), errors.Is(err, protocol.ErrConflict), errors.Is(err, protocol.ErrNotRunning), errors.Is(err, protocol.ErrDeadline):
-			s.refused(w, err)
+			s.recordRefused(w, err)
 			s.cancel(err)
 			return res, &workflow.Stopped{Cause: err}
 		case errors.Is(err, protocol.ErrInvalid), errors.Is(err, protocol.ErrIntentMismatch), errors.Is(err, protocol.ErrOpenOperations):
-			s.refused(w, err)
+			s.recordRefused(w, err)
 			return res, err
-		case try >= unnamedTries && !undecided(err):
-			// The database keeps saying no for a reason of its own, such as a
-			// number that jsonb cannot hold. Only this write is refused.
-			s.refused(w, err)
+		case try >= unclassifiedTries && !isUndecided(err):
+			// The database keeps returning an unclassified error, for example for a number that
+			// jsonb cannot hold. Only this write fails.
+			s.recordRefused(w, err)
 			return res, err
 		default:
 			if s.ctx.Err() != nil {
-				return res, s.giveUp(w, err)
+				return res, s.abandonWrite(w, err)
 			}
 			if try == 1 {
 				s.log.WarnContext(ctx, "protected write undecided", "revision", w.Expected, "kind", w.Kind, "reason", reasonOf(err), "error", err)
@@ -75,18 +76,18 @@ func (s *session) offer(ctx context.Context, w store.Write) (store.WriteResult, 
 	}
 }
 
-// unnamedTries bounds how often a write is offered whose refusal has no name.
-const unnamedTries = 4
+// unclassifiedTries is the number of tries for a write whose error is none of protocol's.
+const unclassifiedTries = 4
 
-// undecided reports whether err leaves a write open: it was not made, or
-// nobody knows, and the same call may still be.
-func undecided(err error) bool {
+// isUndecided reports whether a write should be retried with the same call id: it did not run, or
+// its outcome is unknown.
+func isUndecided(err error) bool {
 	return errors.Is(err, protocol.ErrOutcomeUnknown) || errors.Is(err, protocol.ErrBusy) || errors.Is(err, protocol.ErrGateClosed) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// givesUp reports whether an accepted write of that kind ends the lease.
-func givesUp(kind store.WriteKind) bool {
+// endsLease reports whether an accepted write of this kind ends the lease.
+func endsLease(kind store.WriteKind) bool {
 	switch kind {
 	case store.WritePark, store.WriteRetry, store.WriteComplete, store.WriteFail:
 		return true
@@ -95,9 +96,9 @@ func givesUp(kind store.WriteKind) bool {
 	return false
 }
 
-// readBack answers a conflict: the row at the next revision is either this
-// very write, whose answer was lost on the way, or somebody else's.
-func (s *session) readBack(w store.Write, res store.WriteResult) store.WriteResult {
+// resolveConflict reads the journal after a conflict. If the entry at the next revision has w's
+// call id, then w has committed and only its response was lost.
+func (s *session) resolveConflict(w store.Write, res store.WriteResult) store.WriteResult {
 	state, err := s.readRun()
 	if err != nil {
 		res.Err = fmt.Errorf("read journal back after %w: %w", res.Err, err)
@@ -111,8 +112,9 @@ func (s *session) readBack(w store.Write, res store.WriteResult) store.WriteResu
 	return res
 }
 
-// accepted takes note of an accepted write, which may have renewed the lease, too.
-func (s *session) accepted(w store.Write, began protocol.Instant, res store.WriteResult) {
+// recordAccepted updates the session after an accepted write, which may also have renewed the
+// lease.
+func (s *session) recordAccepted(w store.Write, began protocol.Instant, res store.WriteResult) {
 	if res.Ready {
 		return // nothing was written
 	}
@@ -139,20 +141,19 @@ func (s *session) accepted(w store.Write, began protocol.Instant, res store.Writ
 	}
 }
 
-// refused reports a write that the database refused, once.
-func (s *session) refused(w store.Write, err error) {
+// recordRefused reports a refused write to the metrics, the span and the log.
+func (s *session) recordRefused(w store.Write, err error) {
 	reason := reasonOf(err)
 	s.worker.metrics.WriteRejected(reason)
 	s.span.Refused(reason)
 	s.log.Warn("protected write refused", "revision", w.Expected, "kind", w.Kind, "step_id", w.StepID, "reason", reason, "error", err)
 }
 
-// giveUp ends a session whose write stayed undecided until the lease was no
-// longer trusted.
-func (s *session) giveUp(w store.Write, err error) error {
+// abandonWrite returns the error for a write that was still undecided when the session ended.
+func (s *session) abandonWrite(w store.Write, err error) error {
 	cause := context.Cause(s.ctx)
 	if errors.Is(err, protocol.ErrGateClosed) || errors.Is(err, protocol.ErrBusy) {
-		s.refused(w, err)
+		s.recordRefused(w, err)
 	} else {
 		s.journal.unconfirmed = true
 		s.log.Warn("outcome of a protected write stayed unknown", "revision", w.Expected, "kind", w.Kind, "step_id", w.StepID, "error", err)
@@ -160,7 +161,7 @@ func (s *session) giveUp(w store.Write, err error) error {
 	return &workflow.Stopped{Cause: fmt.Errorf("%w: %w", cause, err)}
 }
 
-// reasonOf names an error for a metric's label.
+// reasonOf returns the metric label for an error.
 func reasonOf(err error) string {
 	for _, r := range []struct {
 		err  error

@@ -14,11 +14,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-// compensationOf waits for the end of the run that compensates another one.
+// compensationOf returns the run that compensates run.
 func (b *bundle) compensationOf(t *testing.T, run protocol.RunID) protocol.RunID {
 	t.Helper()
 	var text string
-	err := b.look.QueryRow(t.Context(), `SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, run.String()).Scan(&text)
+	err := b.admin.QueryRow(t.Context(), `SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, run.String()).Scan(&text)
 	if err != nil {
 		t.Fatalf("find the compensation of %s: %v", run, err)
 	}
@@ -34,7 +34,7 @@ const threeSteps = `{"steps": [
 	{"id": "b", "tool": "echo", "request": {"id": "B"}, "needs": ["a"], "compensate": {"tool": "echo", "request": {"undo": {"$ref": "result#/id"}}}},
 	{"id": "bad", "tool": "echo", "request": 1, "needs": ["b"], "compensate": {"tool": "echo", "request": {"undo": "never"}}}]}`
 
-func TestEffectsOfAFailedRunAreUndoneOnceInReverseOrder(t *testing.T) {
+func TestFailedRunIsCompensatedOnceInReverseOrder(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, func(c store.ClaimedOperation) json.RawMessage {
@@ -46,10 +46,10 @@ func TestEffectsOfAFailedRunAreUndoneOnceInReverseOrder(t *testing.T) {
 	b.start(t, fast(), b.open(t, "worker", 4), plan.New(), compensation.New())
 	run := b.create(t, store.NewTask{TaskID: "order", Workflow: plan.Name, Input: json.RawMessage(threeSteps)})
 	b.awaitStatus(t, run, protocol.RunFailed)
-	undoing := b.compensationOf(t, run)
-	b.awaitStatus(t, undoing, protocol.RunSucceeded)
+	compensating := b.compensationOf(t, run)
+	b.awaitStatus(t, compensating, protocol.RunSucceeded)
 	var done string
-	if err := b.look.QueryRow(t.Context(), `SELECT string_agg(request_body ->> 'undo' || ':' || status, ' ' ORDER BY created_at)
+	if err := b.admin.QueryRow(t.Context(), `SELECT string_agg(request_body ->> 'undo' || ':' || status, ' ' ORDER BY created_at)
 		FROM leasehold.tool_operations WHERE request_body ? 'undo'`).Scan(&done); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestEffectsOfAFailedRunAreUndoneOnceInReverseOrder(t *testing.T) {
 	}
 }
 
-func TestACompensationThatIsRefusedFailsAndIsNotCompensatedItself(t *testing.T) {
+func TestRejectedCompensationFailsAndIsNotCompensated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, func(c store.ClaimedOperation) json.RawMessage {
@@ -74,15 +74,15 @@ func TestACompensationThatIsRefusedFailsAndIsNotCompensatedItself(t *testing.T) 
 	b.start(t, fast(), b.open(t, "worker", 4), plan.New(), compensation.New())
 	run := b.create(t, store.NewTask{Workflow: plan.Name, Input: json.RawMessage(threeSteps)})
 	b.awaitStatus(t, run, protocol.RunFailed)
-	undoing := b.compensationOf(t, run)
-	b.awaitStatus(t, undoing, protocol.RunFailed)
+	compensating := b.compensationOf(t, run)
+	b.awaitStatus(t, compensating, protocol.RunFailed)
 	var n int
-	if err := b.look.QueryRow(t.Context(), `SELECT count(*) FROM leasehold.agent_tasks WHERE compensates IS NOT NULL`).Scan(&n); err != nil || n != 1 {
+	if err := b.admin.QueryRow(t.Context(), `SELECT count(*) FROM leasehold.agent_tasks WHERE compensates IS NOT NULL`).Scan(&n); err != nil || n != 1 {
 		t.Errorf("%d compensations, want the one: %v", n, err)
 	}
 }
 
-func TestACancelledRunsDoubtIsUndoneOnlyAfterItConverged(t *testing.T) {
+func TestCompensationWaitsForOpenOperationOfCancelledRun(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
@@ -103,10 +103,10 @@ func TestACancelledRunsDoubtIsUndoneOnlyAfterItConverged(t *testing.T) {
 	if err := b.operator.CancelRun(t.Context(), run, store.Actor{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	undoing := b.compensationOf(t, run)
-	b.await(t, undoing, "the compensation to be parked", func(r row) bool { return r.Status == "running" && !r.Owned })
-	if got := b.operations(t, undoing); got != "" {
-		t.Fatalf("operations of the compensation are %q before the doubt converged", got)
+	compensating := b.compensationOf(t, run)
+	b.await(t, compensating, "the compensation to be parked", func(r row) bool { return r.Status == "running" && !r.Owned })
+	if got := b.operations(t, compensating); got != "" {
+		t.Fatalf("operations of the compensation are %q before the open operation ended", got)
 	}
 	if _, err := dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claim.Claim, Call: protocol.NewCallID(), Digest: claim.Digest,
@@ -115,13 +115,13 @@ func TestACancelledRunsDoubtIsUndoneOnlyAfterItConverged(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.serve(t, echo)
-	b.awaitStatus(t, undoing, protocol.RunSucceeded)
-	if got := b.operations(t, undoing); got != "1:a:succeeded" {
+	b.awaitStatus(t, compensating, protocol.RunSucceeded)
+	if got := b.operations(t, compensating); got != "1:a:succeeded" {
 		t.Errorf("operations of the compensation are %q", got)
 	}
 }
 
-func TestARunWithCompensationsGoesOnAfterItWasParked(t *testing.T) {
+func TestRunWithCompensationsResumesAfterPark(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()

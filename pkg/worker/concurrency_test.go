@@ -13,7 +13,7 @@ import (
 
 // The workers never poll by timer, so a lost wake-up stops the test. Consecutive runs of a key
 // need different workers.
-func TestAFleetKeepsAConcurrencyLimitWithoutPolling(t *testing.T) {
+func TestWorkersRespectConcurrencyLimitWithoutPolling(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const workflows, runs = 3, 90
@@ -31,7 +31,7 @@ func TestAFleetKeepsAConcurrencyLimitWithoutPolling(t *testing.T) {
 			func(context.Context, *workflow.Run) (any, error) { return "done", nil }))
 	}
 	count := func(sql string) (n int) {
-		if err := b.look.QueryRow(t.Context(), sql).Scan(&n); err != nil {
+		if err := b.admin.QueryRow(t.Context(), sql).Scan(&n); err != nil {
 			t.Fatal(err)
 		}
 		return n

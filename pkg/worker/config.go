@@ -10,24 +10,24 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Config says how a worker behaves. Start from DefaultConfig.
+// Config configures a [Worker]. Start from [DefaultConfig].
 type Config struct {
-	// Name identifies the process, such as by host and process id. A woken run is first offered to
-	// the worker that has cached it, by this name.
+	// Name identifies the process, for example by host and process id. The database uses it to
+	// offer a woken run first to the worker that has cached it.
 	Name string
-	// Slots is how many runs are executed at once. A parked run takes none.
+	// Slots is the maximum number of runs that execute at once. A parked run uses no slot.
 	Slots int
-	// Queues are the queues that runs are taken from.
+	// Queues lists the queues from which runs are acquired.
 	Queues []string
-	// PollInterval is the mean time between two looks for runs without a hint.
+	// PollInterval is the mean time between polls for runs when no notification arrives.
 	PollInterval time.Duration
-	// LeaseTTL is how long a lease lives without a renewal.
+	// LeaseTTL is how long a lease lasts without a renewal.
 	LeaseTTL time.Duration
 	// HeartbeatInterval is the time between two renewals.
 	HeartbeatInterval time.Duration
 	// HeartbeatTimeout bounds one attempt to renew or to confirm a lease.
 	HeartbeatTimeout time.Duration
-	// TrustMargin is how long before its end a lease is no longer trusted here.
+	// TrustMargin is how long before its expiry the worker stops trusting a lease.
 	TrustMargin time.Duration
 	// ParkAfter is how long a waiting run keeps its slot. A run that waits for a call keeps it five
 	// times as long if no other run needs it, and frees it earlier if the tool is known to be slow.
@@ -35,20 +35,19 @@ type Config struct {
 	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay.
 	// Zero disables the cache.
 	CacheBytes int
-	// DrainTimeout is how long running steps may go on once Run is told to end.
+	// DrainTimeout is how long running steps may continue after the context of Run has ended.
 	DrainTimeout time.Duration
-	// RetryBase and RetryCap bound the pause after a failed attempt.
+	// RetryBase and RetryCap bound the backoff after a failed attempt.
 	RetryBase time.Duration
 	RetryCap  time.Duration
-	// Tools has what each tool promises; it is stored with every operation. A
-	// call of a tool that is not in it gives the attempt up, since another
-	// worker may know the tool.
+	// Tools maps each tool to its capabilities, which are stored with every operation. A run that
+	// calls any other tool is parked, because another worker may have that tool.
 	Tools map[string]tools.Capabilities
-	// Prefilter, if not nil, is asked before the queue is.
+	// Prefilter, if not nil, is consulted before each poll of the queue.
 	Prefilter Prefilter
-	// Tracer makes the spans of executions; nil makes none.
+	// Tracer creates the spans of executions. Nil disables tracing.
 	Tracer *tracing.Tracer
-	// Seal encrypts what the tools' data policies hide in requests; nil: nothing.
+	// Seal encrypts the request fields that the tools' data policies hide. Nil disables encryption.
 	Seal workflow.Seal
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestAConfigurationWhoseSettingsDoNotFitIsRefusedByName(t *testing.T) {
+func TestValidateNamesInvalidSetting(t *testing.T) {
 	t.Parallel()
 	if err := worker.DefaultConfig().Validate(); err != nil {
 		t.Fatalf("the defaults are refused: %v", err)
@@ -21,16 +21,16 @@ func TestAConfigurationWhoseSettingsDoNotFitIsRefusedByName(t *testing.T) {
 		change func(*worker.Config)
 		want   string
 	}{
-		"no slots":                   {func(c *worker.Config) { c.Slots = 0 }, "Slots"},
-		"no queues":                  {func(c *worker.Config) { c.Queues = nil }, "Queues"},
-		"no poll":                    {func(c *worker.Config) { c.PollInterval = 0 }, "PollInterval"},
-		"negative park":              {func(c *worker.Config) { c.ParkAfter = -1 }, "ParkAfter"},
-		"no drain":                   {func(c *worker.Config) { c.DrainTimeout = 0 }, "DrainTimeout"},
-		"retry cap below base":       {func(c *worker.Config) { c.RetryCap = c.RetryBase / 2 }, "RetryCap"},
-		"no lease":                   {func(c *worker.Config) { c.LeaseTTL = 0 }, "ttl"},
-		"two beats to a lease":       {func(c *worker.Config) { c.HeartbeatInterval = c.LeaseTTL / 2 }, "interval"},
-		"a beat longer than a pause": {func(c *worker.Config) { c.HeartbeatTimeout = c.HeartbeatInterval + 1 }, "timeout"},
-		"a margin without a lease":   {func(c *worker.Config) { c.TrustMargin = c.LeaseTTL }, "margin"},
+		"no slots":                 {func(c *worker.Config) { c.Slots = 0 }, "Slots"},
+		"no queues":                {func(c *worker.Config) { c.Queues = nil }, "Queues"},
+		"no poll":                  {func(c *worker.Config) { c.PollInterval = 0 }, "PollInterval"},
+		"negative park":            {func(c *worker.Config) { c.ParkAfter = -1 }, "ParkAfter"},
+		"no drain":                 {func(c *worker.Config) { c.DrainTimeout = 0 }, "DrainTimeout"},
+		"retry cap below base":     {func(c *worker.Config) { c.RetryCap = c.RetryBase / 2 }, "RetryCap"},
+		"no lease":                 {func(c *worker.Config) { c.LeaseTTL = 0 }, "ttl"},
+		"two heartbeats per lease": {func(c *worker.Config) { c.HeartbeatInterval = c.LeaseTTL / 2 }, "interval"},
+		"timeout above interval":   {func(c *worker.Config) { c.HeartbeatTimeout = c.HeartbeatInterval + 1 }, "timeout"},
+		"margin equal to TTL":      {func(c *worker.Config) { c.TrustMargin = c.LeaseTTL }, "margin"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestAConfigurationWhoseSettingsDoNotFitIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestAWorkerNeedsWorkflowsWithDistinctNames(t *testing.T) {
+func TestNewRequiresWorkflowsWithDistinctNames(t *testing.T) {
 	t.Parallel()
 	none := func(context.Context, *workflow.Run) (any, error) { return nil, nil }
 	cases := map[string][]workflow.Workflow{

@@ -4,19 +4,19 @@ import (
 	"time"
 )
 
-// stopGrace is how long user code has to return once its context was cancelled
-// for the drain. It is what Run may take beyond DrainTimeout.
+// stopGrace is how long a drain waits for workflow code to return after cancelling its context.
 const stopGrace = time.Second
 
-// drain waits for the sessions to come to rest: those that wait for something
-// hand their runs back at once, a running step may finish and be saved first.
-// What still runs after DrainTimeout is cancelled; what does not return then
-// either is abandoned, and its lease is left to expire: handing a run back
-// while its code still runs would invite two executions.
+// drain waits for all sessions to end. A waiting session releases its run at once. A running step
+// may first finish and be saved.
+//
+// After DrainTimeout, drain cancels the remaining sessions. If their code still does not return,
+// their leases are left to expire: releasing a run whose code still runs could start a second
+// execution beside it.
 func (w *Worker) drain() {
 	limit := time.NewTimer(w.cfg.DrainTimeout)
 	defer limit.Stop()
-	if w.atRest(limit.C) {
+	if w.awaitSessions(limit.C) {
 		return
 	}
 	for _, s := range w.snapshot() {
@@ -24,7 +24,7 @@ func (w *Worker) drain() {
 	}
 	grace := time.NewTimer(stopGrace)
 	defer grace.Stop()
-	if w.atRest(grace.C) {
+	if w.awaitSessions(grace.C) {
 		return
 	}
 	for _, s := range w.snapshot() {
@@ -32,8 +32,8 @@ func (w *Worker) drain() {
 	}
 }
 
-// atRest reports whether all sessions ended before limit fired.
-func (w *Worker) atRest(limit <-chan time.Time) bool {
+// awaitSessions reports whether all sessions ended before limit fired.
+func (w *Worker) awaitSessions(limit <-chan time.Time) bool {
 	for _, s := range w.snapshot() {
 		select {
 		case <-s.done:

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestADrainHandsAWaitingRunBackAtOnceAndChargesNoAttempt(t *testing.T) {
+func TestDrainReleasesWaitingRunWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	waits := map[string]workflow.Workflow{
 		"for an operation": calls(1),
@@ -41,7 +41,7 @@ func TestADrainHandsAWaitingRunBackAtOnceAndChargesNoAttempt(t *testing.T) {
 	}
 }
 
-func TestADrainLetsTheRunningStepFinishAndSavesIt(t *testing.T) {
+func TestDrainFinishesAndSavesRunningStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
@@ -63,7 +63,7 @@ func TestADrainLetsTheRunningStepFinishAndSavesIt(t *testing.T) {
 	}
 }
 
-func TestADrainCancelsWhatRunsTooLongAndHandsItBack(t *testing.T) {
+func TestDrainCancelsAndReleasesRunAfterTimeout(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
@@ -79,7 +79,7 @@ func TestADrainCancelsWhatRunsTooLongAndHandsItBack(t *testing.T) {
 	}
 }
 
-func TestADrainAbandonsCodeThatDoesNotStopAndKeepsItsLeaseFromOthers(t *testing.T) {
+func TestDrainDoesNotReleaseRunWhoseCodeIsStuck(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	began, release := make(chan struct{}), make(chan struct{})
@@ -103,7 +103,7 @@ func TestADrainAbandonsCodeThatDoesNotStopAndKeepsItsLeaseFromOthers(t *testing.
 	}
 }
 
-func TestACancelDuringADrainWins(t *testing.T) {
+func TestRunCancelledDuringDrainIsNotRequeued(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()

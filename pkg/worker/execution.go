@@ -16,7 +16,8 @@ var errResumed = errors.New("execution is resumed")
 
 var errPauseOver = errors.New("pause is over")
 
-// What an execution is assumed to hold beside its payloads: stacks and bookkeeping, and per entry.
+// Estimates of an execution's memory beyond its payloads: stacks and bookkeeping, and an amount for
+// each journal entry.
 const (
 	executionOverhead = 32 << 10
 	entryOverhead     = 1 << 10

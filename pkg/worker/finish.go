@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// maxFailure bounds the text of a failure: a stack is for reading, and a
-// journal row is not a log file.
+// maxFailure is the maximum length of a failure's text in the journal. The text may include a long
+// stack trace.
 const maxFailure = 8 << 10
 
 // failureRecord is the payload of a failed run or a failed attempt.
@@ -24,8 +24,7 @@ type failureRecord struct {
 	Attempt int    `json:"attempt"`
 }
 
-// finish tells the database what the execution has come to. An error says why
-// it was not told anything.
+// finish writes the outcome of an execution. If it writes none, it returns the reason.
 func (s *session) finish(out workflow.Outcome) error {
 	if len(out.Skipped) > 0 {
 		s.log.Warn("run ends with skipped effects", "revision", s.journal.revision(), "operations", out.Skipped)
@@ -34,23 +33,22 @@ func (s *session) finish(out workflow.Outcome) error {
 	case workflow.Succeeded:
 		return s.complete(out)
 	case workflow.Failed:
-		return s.end(store.WriteFail, out.Err)
+		return s.writeFailure(store.WriteFail, out.Err)
 	case workflow.Retry:
 		if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
 			return s.block(mismatch.Mismatch, out.Err)
 		}
-		return s.end(store.WriteRetry, out.Err)
+		return s.writeFailure(store.WriteRetry, out.Err)
 	case workflow.Over:
 		if err := s.acquired.Budget.Err(); err != nil && errors.Is(out.Err, store.ErrResponseLimit) {
-			return s.end(store.WriteFail, err)
+			return s.writeFailure(store.WriteFail, err)
 		}
 	}
 	return out.Err
 }
 
-// complete ends the run as succeeded. Operations that the code has registered
-// in an earlier execution and did not come back to are waited for first: a
-// finished run leaves no doubt behind.
+// complete ends the run as succeeded. The database refuses this while operations are open, so
+// complete first waits for any that an earlier execution registered and this one did not await.
 func (s *session) complete(out workflow.Outcome) error {
 	w := store.Write{Kind: store.WriteComplete, Payload: out.Result}
 	if out.Continued {
@@ -63,20 +61,20 @@ func (s *session) complete(out workflow.Outcome) error {
 			s.log.Info("run succeeded", "revision", s.journal.revision())
 			return nil
 		case errors.Is(err, protocol.ErrOpenOperations):
-			if err := s.settle(); err != nil {
+			if err := s.awaitOpenOperations(); err != nil {
 				return err
 			}
 		case isStop(err):
 			return err
 		default:
-			// The result itself is refused, as too large for instance.
-			return s.end(store.WriteRetry, err)
+			// The result itself was refused, for example because it is too large.
+			return s.writeFailure(store.WriteRetry, err)
 		}
 	}
 }
 
-// settle waits for the run's open operations.
-func (s *session) settle() error {
+// awaitOpenOperations waits until all operations of the run are final.
+func (s *session) awaitOpenOperations() error {
 	state, err := s.readRun()
 	if err != nil {
 		return err
@@ -88,16 +86,16 @@ func (s *session) settle() error {
 		}
 	}
 	if len(open) == 0 {
-		s.backOff(1) // they were finished in between
+		s.backOff(1) // they finished after the refusal
 		return nil
 	}
 	_, _, err = s.await(s.ctx, workflow.Awaited{Operations: open})
 	return err
 }
 
-// end ends the run as failed, or gives this attempt up.
-func (s *session) end(kind store.WriteKind, why error) error {
-	text := why.Error()
+// writeFailure fails the run (WriteFail) or the current attempt (WriteRetry).
+func (s *session) writeFailure(kind store.WriteKind, cause error) error {
+	text := cause.Error()
 	if len(text) > maxFailure {
 		text = strings.ToValidUTF8(text[:maxFailure], "") + "..."
 	}
@@ -112,7 +110,7 @@ func (s *session) end(kind store.WriteKind, why error) error {
 	if kind == store.WriteRetry {
 		failures := s.acquired.Attempt
 		if s.journal.progressed {
-			failures = 1 // the database counts anew from an accepted step, too
+			failures = 1 // progress also resets the database's count
 		}
 		w.Delay = backoff.Delay(s.worker.cfg.RetryBase, s.worker.cfg.RetryCap, failures)
 	}
@@ -131,8 +129,8 @@ func (s *session) end(kind store.WriteKind, why error) error {
 // policyTimeout bounds the query that precedes the log of an error.
 const policyTimeout = time.Second
 
-// loggable returns the text of a workflow's error for the log. It may quote a hidden field, also
-// one that came from a parent or child.
+// loggable returns the text of a workflow's error for the log, or a placeholder if the text could
+// quote a hidden field. Such a field may also have come from a parent or child task.
 func (s *session) loggable(text string) string {
 	for _, tool := range s.worker.cfg.Tools {
 		if tool.Hidden != nil {
@@ -150,10 +148,10 @@ func (s *session) loggable(text string) string {
 	return text
 }
 
-// over ends a session that has nothing to say about its run. Only a drained or overdue
-// run is handed back; a lost or doubtful lease is left to expire. By now the code
-// has returned and nothing renews the lease any more.
-func (s *session) over(cause error) {
+// releaseOrAbandon handles a session that wrote no outcome. It releases a drained or overdue run,
+// and lets a lost or unconfirmed lease expire. The workflow code has returned and renewals have
+// stopped before it is called.
+func (s *session) releaseOrAbandon(cause error) {
 	switch {
 	case errors.Is(cause, errParked):
 	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.journal.unconfirmed && s.worker.alive.Err() == nil:

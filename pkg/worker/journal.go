@@ -48,7 +48,7 @@ func isNewCheckpoint(kind store.WriteKind, step protocol.StepID) bool {
 	return kind == store.WriteCheckpoint && step != store.RepeatedCheckpoint
 }
 
-// stateOf is what a workflow's handle needs of a run.
+// stateOf converts a stored run to the state from which its workflow replays.
 func stateOf(rs *store.RunState) workflow.State {
 	state := workflow.State{
 		RunID:      rs.RunID,

@@ -2,36 +2,39 @@ package worker
 
 import "time"
 
-// Metrics are the moments that a worker reports; nil functions are not called.
-// None is told an identity, which belongs in logs, but for a trace's, which becomes an
-// exemplar and no label.
+// Metrics holds the callbacks through which a worker reports events. Any of them may be nil.
+//
+// The only identity that they receive is a trace id, for use as an exemplar and not as a label.
+// Other identities appear in the logs.
 type Metrics struct {
-	// LeaseAcquired: outcome is success, exhausted (taken only to be failed), busy or
-	// missing (store.AcquireRequest.Missed), each for one run, or error, for one call.
+	// LeaseAcquired is called for each run with the outcome success, exhausted (acquired only to be
+	// failed), busy or missing (see store.AcquireRequest.Missed). It is called with error for each
+	// failed acquisition.
 	LeaseAcquired func(outcome string)
-	// LeaseRenewed: outcome is success, lost or unknown.
+	// LeaseRenewed is called for each renewal with the outcome success, lost or unknown.
 	LeaseRenewed func(outcome string)
-	// WriteRejected: reason is lease_lost, conflict, terminal, not_running,
-	// intent_mismatch, open_operations, deadline, invalid or gate_closed.
+	// WriteRejected is called for each refused write. reason is lease_lost, conflict, terminal,
+	// missing, not_running, intent_mismatch, open_operations, deadline, invalid, gate_closed, busy
+	// or unknown.
 	WriteRejected func(reason string)
-	// LockWait is how long a lease's row lock was waited for.
+	// LockWait reports the time spent waiting for a lease's row lock.
 	LockWait func(d time.Duration)
-	// TakenOver is the time from the old lease's expiry to the first accepted
-	// write of the new owner; trace is the id of the run's trace if that is kept.
+	// TakenOver reports the time from the old lease's expiry to the new owner's first accepted
+	// write. trace is the id of the run's trace, if it is sampled.
 	TakenOver func(d time.Duration, trace string)
-	// Slots reports the slots in use, at each change.
+	// Slots reports the number of slots in use whenever it changes.
 	Slots func(inUse int)
-	// Beat is called by the main loop each time round. A main loop that has not
-	// beaten for several poll intervals and one lease lifetime is stuck.
+	// Beat is called in each iteration of the acquisition loop. The loop is stuck if there has been
+	// no call for several poll intervals plus one LeaseTTL.
 	Beat func()
-	// Stuck reports the executions that ignore their cancelled context, at each change.
-	// Beat is not called while there are more of them than slots.
+	// Stuck reports the number of executions that ignore their cancelled context, whenever it
+	// changes. Beat is not called while that number exceeds Config.Slots.
 	Stuck func(n int)
 	// RepeatsStopped reports that once_within has stopped n operations of a tool.
 	RepeatsStopped func(tool string, n int)
 }
 
-// withDefaults fills the gaps, so that no caller has to ask.
+// withDefaults replaces nil callbacks with no-ops.
 func (m Metrics) withDefaults() Metrics {
 	outcome := func(string) {}
 	wait := func(time.Duration) {}

@@ -18,7 +18,7 @@ type parkRecord struct {
 	Operations  int                `json:"operations,omitempty"`
 	MissingTool string             `json:"missing_tool,omitempty"`
 	Blocked     *protocol.Mismatch `json:"blocked,omitempty"`
-	// The database reads these three, which are those of workflow.Awaited.
+	// These three fields come from workflow.Awaited. The database reads them.
 	Events    []string            `json:"events,omitempty"`
 	Any       bool                `json:"any,omitempty"`
 	Questions []protocol.Question `json:"questions,omitempty"`
@@ -39,7 +39,7 @@ func lastPark(journal []store.JournalEntry) (rec parkRecord) {
 	return rec
 }
 
-// untilDeadline shortens a wait to the deadline of ctx. A d of 0 has no end.
+// untilDeadline shortens a timeout to the deadline of ctx. A d of 0 means no timeout.
 func untilDeadline(ctx context.Context, d time.Duration) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if left := max(time.Until(deadline), 0) + time.Millisecond; ok && (d == 0 || left < d) {
@@ -55,9 +55,12 @@ const (
 	reserveBytes     = 256 << 10
 )
 
-// park gives the lease up until what the run waits for is there, or the deadline of ctx. nil
-// means that it is there already, and the lease still held. If the execution is cached, park calls
-// parked, unless that is nil, and blocks until it is evicted or resumed (errResumed).
+// park gives up the lease until the wait is over or the deadline of ctx passes. It returns nil only
+// if the wait is already over, in which case the session keeps its lease.
+//
+// If the execution fits in the cache, park calls parked (which may be nil) and blocks. It returns
+// errResumed when a later session resumes the execution. After an eviction, or without caching, it
+// returns a *workflow.Stopped.
 func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, parked func()) error {
 	wait.Timeout = untilDeadline(ctx, wait.Timeout)
 	rec.PauseMillis, rec.Operations = wait.Timeout.Milliseconds(), len(wait.Operations)
@@ -97,13 +100,13 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 // missingToolGrace is how many lease lifetimes a run waits for a worker that has its tool.
 const missingToolGrace = 10
 
-// passOn leaves the run to a worker that has the tool. During a rollout old and
-// new configurations stand side by side; an attempt charged for what this one
-// does not know would fail the run for good before the rollout is over
-// (riverqueue/river#1105). So the run is parked, which charges nothing, and
-// offered again after a while to whoever is there then.
-// After the grace period the workflow gets an error.
-func (s *session) passOn(ctx context.Context, tool string) error {
+// parkForTool leaves the run to a worker that has the tool. After the grace period, it returns
+// ErrUnknownTool to the workflow instead.
+//
+// During a rollout, workers with old and new configurations run side by side. If the old ones used
+// up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
+// attempt, and after its timeout any worker can acquire the run.
+func (s *session) parkForTool(ctx context.Context, tool string) error {
 	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.journal.revision(), "tool", tool)
 	rec := parkRecord{MissingTool: tool, Since: s.clock.dbStart}
 	if s.journal.lastPark.MissingTool == tool && !s.journal.lastPark.Since.IsZero() {
@@ -118,13 +121,13 @@ func (s *session) passOn(ctx context.Context, tool string) error {
 }
 
 // A blocked run is replayed again after a tenth of the time that it has been blocked, within these
-// bounds. That is how it finds fitting code after a rollback.
+// bounds. This lets it continue after a rollback to matching code.
 const (
 	minBlockedPause = time.Second
 	maxBlockedPause = 5 * time.Minute
 )
 
-// block parks a run whose code does not fit its journal.
+// block parks a run whose code does not match its journal.
 func (s *session) block(m protocol.Mismatch, cause error) error {
 	rec := parkRecord{Blocked: &m, Since: s.clock.dbStart}
 	if s.journal.lastPark.Blocked != nil && !s.journal.progressed {

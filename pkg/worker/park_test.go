@@ -24,7 +24,7 @@ func calls(n int) workflow.Workflow {
 	})
 }
 
-func TestARunThatWaitsLongIsParkedWithoutASlotAndWakesWhenAllItsOperationsHaveEnded(t *testing.T) {
+func TestParkedRunFreesSlotAndWakesAfterAllOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
@@ -36,7 +36,7 @@ func TestARunThatWaitsLongIsParkedWithoutASlotAndWakesWhenAllItsOperationsHaveEn
 	if parked := b.run(t, run); parked.Owned || parked.Queued || parked.Attempts != 0 {
 		t.Errorf("parked run is %+v, want no owner, no queue row and no attempt charged", parked)
 	}
-	// The one slot is free for others meanwhile.
+	// Another run can use the only slot meanwhile.
 	b.awaitStatus(t, b.create(t, store.NewTask{Workflow: "quick"}), protocol.RunSucceeded)
 	b.serve(t, echo)
 	r := b.awaitStatus(t, run, protocol.RunSucceeded)
@@ -44,15 +44,15 @@ func TestARunThatWaitsLongIsParkedWithoutASlotAndWakesWhenAllItsOperationsHaveEn
 		t.Errorf("epoch %d, journal %q; want one park and one more term", r.Epoch, b.kinds(t, run))
 	}
 	if b.log.count("lease renewal refused") != 0 {
-		t.Errorf("parking was taken for a loss:\n%s", b.log.all())
+		t.Errorf("the park was reported as a lost lease:\n%s", b.log.all())
 	}
 }
 
-func TestAParkThatFindsTheAnswerThereGoesOnUnderTheSameLease(t *testing.T) {
+func TestParkKeepsLeaseIfResultHasArrived(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
-	cfg.ParkAfter = time.Millisecond // before the first look for an answer
+	cfg.ParkAfter = time.Millisecond // before the first poll for the result
 	b.serve(t, echo)
 	var st worker.Store = &lateParker{Store: b.open(t, "worker", 4), bundle: b}
 	b.start(t, cfg, st, calls(1))
@@ -63,8 +63,8 @@ func TestAParkThatFindsTheAnswerThereGoesOnUnderTheSameLease(t *testing.T) {
 	}
 }
 
-// lateParker is a real store that parks only once the operation has ended: the
-// moment of the lost wake-up.
+// lateParker delays each park until the operation has ended. This is the order of events in which a
+// wake-up could be lost.
 type lateParker struct {
 	*store.Store
 	bundle *bundle
@@ -73,7 +73,7 @@ type lateParker struct {
 func (l *lateParker) Commit(ctx context.Context, w store.Write) store.WriteResult {
 	for w.Kind == store.WritePark {
 		var open int
-		if err := l.bundle.look.QueryRow(ctx, `SELECT count(*) FROM leasehold.tool_operations WHERE status <> 'succeeded'`).Scan(&open); err != nil {
+		if err := l.bundle.admin.QueryRow(ctx, `SELECT count(*) FROM leasehold.tool_operations WHERE status <> 'succeeded'`).Scan(&open); err != nil {
 			return store.WriteResult{Err: err}
 		}
 		if open == 0 {
@@ -83,7 +83,7 @@ func (l *lateParker) Commit(ctx context.Context, w store.Write) store.WriteResul
 	return l.Store.Commit(ctx, w)
 }
 
-func TestALongSleepIsParkedAndEndsByTheDatabasesClock(t *testing.T) {
+func TestSleepParksOnlyIfLongAndLastsItsFullDuration(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct {
 		parkAfter time.Duration
@@ -107,7 +107,7 @@ func TestALongSleepIsParkedAndEndsByTheDatabasesClock(t *testing.T) {
 				t.Errorf("journal is %q, want %q", kinds, c.kinds)
 			}
 			var slept time.Duration
-			if err := b.look.QueryRow(t.Context(), `SELECT max(created_at) FILTER (WHERE kind = 'complete') - max(created_at) FILTER (WHERE kind = 'step')
+			if err := b.admin.QueryRow(t.Context(), `SELECT max(created_at) FILTER (WHERE kind = 'complete') - max(created_at) FILTER (WHERE kind = 'step')
 				FROM leasehold.run_journal WHERE run_id = $1`, run.String()).Scan(&slept); err != nil {
 				t.Fatal(err)
 			}
@@ -118,15 +118,15 @@ func TestALongSleepIsParkedAndEndsByTheDatabasesClock(t *testing.T) {
 	}
 }
 
-// slowParker is a real store whose answer to a park comes only after the
-// heartbeat has asked for the lease that the park gave up, and has been refused.
+// slowParker delays the response to a park until the database has refused a heartbeat for the lease
+// that the park gave up.
 type slowParker struct {
 	*store.Store
 	refused chan struct{}
 }
 
 func (s *slowParker) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error {
-	// Who confirms has been through a renewal.
+	// A confirmation always follows a failed renewal.
 	err := s.Store.ConfirmLease(ctx, lease, ttl)
 	if errors.Is(err, protocol.ErrLeaseLost) {
 		signalOnce(s.refused)
@@ -152,7 +152,7 @@ func signalOnce(c chan struct{}) {
 	}
 }
 
-func TestARenewalThatCrossesAParkIsNotTakenForALostLease(t *testing.T) {
+func TestRenewalRefusedDuringParkIsNotALostLease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
@@ -160,13 +160,13 @@ func TestARenewalThatCrossesAParkIsNotTakenForALostLease(t *testing.T) {
 	st := &slowParker{Store: b.open(t, "worker", 4), refused: make(chan struct{}, 1)}
 	b.startWith(t, cfg, st, worker.Metrics{LeaseRenewed: func(outcome string) {
 		if outcome == "lost" {
-			signalOnce(st.refused) // let the test end, and fail
+			signalOnce(st.refused) // unblock the park, so that the test fails instead of hanging
 		}
 	}}, calls(1))
 	run := b.create(t, store.NewTask{Workflow: "calls"})
 	eventually(t, "the park to be reported", func() bool { return b.log.count("run parked", run.String()) == 1 },
 		func() any { return b.log.all() })
 	if n := b.log.count("lease renewal refused"); n != 0 {
-		t.Errorf("the park was taken for a loss:\n%s", b.log.all())
+		t.Errorf("the park was reported as a lost lease:\n%s", b.log.all())
 	}
 }

@@ -11,11 +11,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-var moving = store.Actor{Name: "ann", Reason: "the warehouse is moving"}
+var pausedBy = store.Actor{Name: "ann", Reason: "the warehouse is moving"}
 
-// A worker that is busy with a paused queue goes on with the others, and finishes
-// what it has begun.
-func TestARunInAPausedQueueFinishesAndOneThatParksWaitsUntilItIsResumed(t *testing.T) {
+// The worker also keeps serving its other queues.
+func TestPausedQueueFinishesRunningRunsAndHoldsWokenOnes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
@@ -36,7 +35,7 @@ func TestARunInAPausedQueueFinishesAndOneThatParksWaitsUntilItIsResumed(t *testi
 	parks := b.create(t, store.NewTask{Workflow: "calls", Queue: "bulk"})
 	b.await(t, long, "the long run to be executed", func(r row) bool { return r.Owned })
 	b.await(t, parks, "the other to be parked", func(row) bool { return strings.HasSuffix(b.kinds(t, parks), "park") })
-	if _, err := b.operator.PauseQueue(t.Context(), "bulk", moving); err != nil {
+	if _, err := b.operator.PauseQueue(t.Context(), "bulk", pausedBy); err != nil {
 		t.Fatal(err)
 	}
 	fresh := b.create(t, store.NewTask{Workflow: "quick", Queue: "bulk"})
@@ -44,14 +43,14 @@ func TestARunInAPausedQueueFinishesAndOneThatParksWaitsUntilItIsResumed(t *testi
 	b.await(t, parks, "the other to be woken", func(r row) bool { return r.Queued })
 	close(finish)
 	b.awaitStatus(t, long, protocol.RunSucceeded)
-	// The worker has looked at its queues since.
+	// This run proves that the worker has polled since the wake-up.
 	b.awaitStatus(t, b.create(t, store.NewTask{Workflow: "quick"}), protocol.RunSucceeded)
 	for name, r := range map[string]row{"the woken one": b.run(t, parks), "a new one": b.run(t, fresh)} {
 		if r.Owned || !r.Queued || r.Epoch > 1 {
 			t.Errorf("%s: %+v in a paused queue", name, r)
 		}
 	}
-	if err := b.operator.ResumeQueue(t.Context(), "bulk", moving); err != nil {
+	if err := b.operator.ResumeQueue(t.Context(), "bulk", pausedBy); err != nil {
 		t.Fatal(err)
 	}
 	b.awaitStatus(t, fresh, protocol.RunSucceeded)

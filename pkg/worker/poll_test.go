@@ -13,18 +13,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// empty is a queue without runs, which stalls for a while: what sixteen idle
-// workers see of a database whose queue is locked for three seconds. Only its
-// timing matters here.
-type empty struct {
+// emptyQueue is a store without runs that records when it is polled. It stalls at first, like a
+// database whose queue table is locked.
+type emptyQueue struct {
 	worker.Store
-	stall time.Time // calls before it return at it
+	stall time.Time // calls block until this time
 
 	mu    sync.Mutex // guards polls
 	polls []time.Time
 }
 
-func (e *empty) AcquireRuns(context.Context, store.AcquireRequest) ([]store.Acquired, error) {
+func (e *emptyQueue) AcquireRuns(context.Context, store.AcquireRequest) ([]store.Acquired, error) {
 	e.mu.Lock()
 	e.polls = append(e.polls, time.Now())
 	e.mu.Unlock()
@@ -34,19 +33,21 @@ func (e *empty) AcquireRuns(context.Context, store.AcquireRequest) ([]store.Acqu
 	return nil, nil
 }
 
-func (e *empty) RequeueExpired(context.Context, int) ([]store.RequeueOutcome, error) { return nil, nil }
+func (e *emptyQueue) RequeueExpired(context.Context, int) ([]store.RequeueOutcome, error) {
+	return nil, nil
+}
 
-func (e *empty) Listen(ctx context.Context, _ string, _ func(store.Hint)) error {
+func (e *emptyQueue) Listen(ctx context.Context, _ string, _ func(store.Hint)) error {
 	<-ctx.Done()
 	return nil
 }
 
-func TestPollersThatAStallHasBroughtIntoStepFallOutOfIt(t *testing.T) {
+func TestPollsSpreadOutAfterDatabaseStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const workers, poll, bucket = 16, time.Second, 50 * time.Millisecond
 		released := time.Now().Add(3 * time.Second)
-		st := &empty{stall: released}
+		st := &emptyQueue{stall: released}
 		ctx, stop := context.WithCancel(t.Context())
 		var done sync.WaitGroup
 		for range workers {

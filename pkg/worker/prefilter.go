@@ -5,48 +5,47 @@ import (
 	"time"
 )
 
-// Turn is a prefilter's answer.
+// Turn is the decision of a [Prefilter].
 type Turn int
 
 const (
-	// TurnTaken: ask the queue, and then say what came of it.
+	// TurnTaken means that the caller should poll the queue and report the result.
 	TurnTaken Turn = iota
-	// TurnBusy: somebody else is asking it.
+	// TurnBusy means that another worker is polling the queue.
 	TurnBusy
-	// TurnDrained: somebody has just asked it for more than there was.
+	// TurnDrained means that another worker has just emptied the queue.
 	TurnDrained
 )
 
-// Prefilter keeps workers from asking the queue all at the same time, for example when
-// one hint woke all of them. It is a matter of load and of nothing else: whatever it
-// answers, a run is taken under the database's lease only, and a worker that has not
-// asked for PollInterval asks without its leave.
+// Prefilter keeps workers from polling the queue at the same time, for example after one
+// notification has woken them all. It affects only load. A run is always acquired under a database
+// lease, and a worker that has not polled for PollInterval polls regardless.
 //
-// Implementations must be safe for concurrent use and come back soon; no answer is
-// theirs to interpret.
+// Implementations must be safe for concurrent use and return quickly. If their backend does not
+// respond, they choose the Turn themselves.
 type Prefilter interface {
-	// Enter asks for a turn. After TurnTaken the caller calls done once, with whether
-	// the queue had less than was asked for; after the others done is nil.
+	// Enter requests a turn. After TurnTaken, the caller calls done once; drained reports whether
+	// the queue had fewer runs than requested. For the other results, done is nil.
 	Enter(ctx context.Context) (turn Turn, done func(drained bool))
-	// Overruled is told when a worker asks without a turn, because it has waited for
-	// long enough.
+	// Overruled is called when a worker polls without a turn because it has waited for
+	// PollInterval.
 	Overruled()
 }
 
-// turn says whether to ask the queue now.
-func (w *Worker) turn(ctx context.Context) (Turn, func(drained bool)) {
+// requestTurn decides whether to poll the queue now.
+func (w *Worker) requestTurn(ctx context.Context) (Turn, func(drained bool)) {
 	if w.cfg.Prefilter == nil {
 		return TurnTaken, func(bool) {}
 	}
 	turn, done := w.cfg.Prefilter.Enter(ctx)
 	now := time.Now()
 	if turn != TurnTaken {
-		if now.Sub(w.asked) < w.cfg.PollInterval {
+		if now.Sub(w.lastPoll) < w.cfg.PollInterval {
 			return turn, nil
 		}
 		w.cfg.Prefilter.Overruled()
 		done = func(bool) {}
 	}
-	w.asked = now
+	w.lastPoll = now
 	return TurnTaken, done
 }

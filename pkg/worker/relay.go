@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// relay passes child updates on as soon as a session may have written one. The sweep is the fallback.
+// relay delivers child updates to their parents whenever a session may have written one. The sweep
+// is the fallback.
 func (w *Worker) relay(ctx context.Context) {
 	if w.store.events == nil {
 		return

@@ -12,15 +12,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// counted is a store that counts who renews leases.
-type counted struct {
+// renewalCounter counts renewals by writes and by heartbeats.
+type renewalCounter struct {
 	*store.Store
 
-	renewing, keeping atomic.Int32 // writes
-	beats             atomic.Int32
+	renewing, keeping atomic.Int32 // writes that renew the lease, and writes with KeepExpiry
+	heartbeats        atomic.Int32
 }
 
-func (c *counted) Commit(ctx context.Context, w store.Write) store.WriteResult {
+func (c *renewalCounter) Commit(ctx context.Context, w store.Write) store.WriteResult {
 	if w.KeepExpiry {
 		c.keeping.Add(1)
 	} else {
@@ -29,19 +29,19 @@ func (c *counted) Commit(ctx context.Context, w store.Write) store.WriteResult {
 	return c.Store.Commit(ctx, w)
 }
 
-func (c *counted) RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]store.RenewOutcome, error) {
-	c.beats.Add(1)
+func (c *renewalCounter) RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]store.RenewOutcome, error) {
+	c.heartbeats.Add(1)
 	return c.Store.RenewLeases(ctx, leases, ttl)
 }
 
-// A write that leaves the lease's end alone confirms nothing. A worker that counted it as
-// a renewal would trust a lease that has run out.
-func TestARunThatOnlyWritesKeepsItsLeaseByFewOfItsWrites(t *testing.T) {
+// A write with KeepExpiry does not renew the lease. A worker that counted it as a renewal would
+// trust an expired lease.
+func TestOnlySomeWritesRenewTheLease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
 	cfg.LeaseTTL, cfg.HeartbeatInterval, cfg.HeartbeatTimeout = 5*time.Second, time.Second, time.Second
-	st := &counted{Store: b.open(t, "worker", 4)}
+	st := &renewalCounter{Store: b.open(t, "worker", 4)}
 	began := protocol.Now()
 	b.start(t, cfg, st, workflow.New("busy", func(ctx context.Context, run *workflow.Run) (any, error) {
 		tick := time.NewTicker(10 * time.Millisecond)
@@ -59,10 +59,10 @@ func TestARunThatOnlyWritesKeepsItsLeaseByFewOfItsWrites(t *testing.T) {
 	if r.Epoch != 1 {
 		t.Errorf("the lease was lost: epoch %d", r.Epoch)
 	}
-	renewing, keeping, beats := st.renewing.Load(), st.keeping.Load(), st.beats.Load()
-	t.Logf("%d writes renewed the lease, %d left it alone, %d beats", renewing, keeping, beats)
-	if renewing < 2 || keeping == 0 || beats > renewing {
+	renewing, keeping, heartbeats := st.renewing.Load(), st.keeping.Load(), st.heartbeats.Load()
+	t.Logf("%d writes renewed the lease, %d left it alone, %d beats", renewing, keeping, heartbeats)
+	if renewing < 2 || keeping == 0 || heartbeats > renewing {
 		t.Errorf("%d writes renewed the lease, %d left it alone, and %d beats were made, in two lifetimes of 5 s with beats each second",
-			renewing, keeping, beats)
+			renewing, keeping, heartbeats)
 	}
 }

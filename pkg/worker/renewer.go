@@ -13,24 +13,25 @@ import (
 )
 
 const (
-	// renewBatch bounds one renewal call.
+	// renewBatch is the maximum number of leases per call.
 	renewBatch = 300
-	// renewGather lets the beats of one tick come together.
+	// renewGather is how long to collect the heartbeats that are due together.
 	renewGather = 5 * time.Millisecond
 )
 
-// renewer renews the leases of all sessions in few calls. When one session's
-// beat is due, every lease whose own would be in the last eighth of its interval is
-// renewed with it and counts from the same moment: the beats fall into few ticks
-// by themselves. Taking more along would renew 10,000 leases half as often again as
-// they need, since with so many a beat is always due.
+// renewer renews the leases of all sessions in batches.
+//
+// When one heartbeat is due, the batch includes every lease in the last eighth of its heartbeat
+// interval. Their next intervals start together, so the heartbeats converge on a few ticks. A wider
+// window would renew 10,000 leases 50% more often than needed, because with so many leases a
+// heartbeat is always due.
 type renewer struct {
-	store   Store
-	timing  protocol.LeaseTiming
-	metrics Metrics
-	asked   chan struct{}
+	store     Store
+	timing    protocol.LeaseTiming
+	metrics   Metrics
+	requested chan struct{}
 
-	mu      sync.Mutex // guards members and their asks
+	mu      sync.Mutex // guards members and their reply fields
 	members map[protocol.Lease]*member
 }
 
@@ -38,17 +39,17 @@ type renewer struct {
 type member struct {
 	lease protocol.Lease
 	trust *protocol.Trust
-	// ask, if not nil, is where its heartbeat waits for an answer.
-	ask chan error
+	// reply is not nil while the session's heartbeat waits for a result.
+	reply chan error
 }
 
 func newRenewer(st Store, timing protocol.LeaseTiming, metrics Metrics) *renewer {
 	return &renewer{
-		store:   st,
-		timing:  timing,
-		metrics: metrics,
-		asked:   make(chan struct{}, 1),
-		members: make(map[protocol.Lease]*member),
+		store:     st,
+		timing:    timing,
+		metrics:   metrics,
+		requested: make(chan struct{}, 1),
+		members:   make(map[protocol.Lease]*member),
 	}
 }
 
@@ -64,22 +65,21 @@ func (r *renewer) remove(lease protocol.Lease) {
 	delete(r.members, lease)
 }
 
-// renew renews one lease with whatever else is due, and returns the answer
-// about it. It is what a heartbeat calls.
+// renew adds a lease to the next batch and returns its result. Heartbeats call it.
 func (r *renewer) renew(ctx context.Context, lease protocol.Lease) error {
-	ask := make(chan error, 1)
+	reply := make(chan error, 1)
 	r.mu.Lock()
 	m, ok := r.members[lease]
 	if ok {
-		m.ask = ask
+		m.reply = reply
 	}
 	r.mu.Unlock()
 	if !ok {
 		return fmt.Errorf("renew lease of run %s: not a member", lease.RunID)
 	}
-	signal(r.asked)
+	signal(r.requested)
 	select {
-	case err := <-ask:
+	case err := <-reply:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -91,7 +91,7 @@ func (r *renewer) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.asked:
+		case <-r.requested:
 		}
 		if !sleep(ctx, renewGather) {
 			return
@@ -105,14 +105,14 @@ func (r *renewer) run(ctx context.Context) {
 	}
 }
 
-// due lists the leases that are asked for and those that would be soon.
+// due returns the leases whose renewal was requested or soon will be.
 func (r *renewer) due() []*member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	soon := r.timing.TTL - r.timing.Margin - r.timing.Interval*7/8
 	var out []*member
 	for _, m := range r.members {
-		if m.ask != nil || m.trust.Left() < soon {
+		if m.reply != nil || m.trust.Left() < soon {
 			out = append(out, m)
 		}
 	}
@@ -121,20 +121,21 @@ func (r *renewer) due() []*member {
 	return out
 }
 
-// take answers for the asks that there are by now: some have come while earlier calls
-// were made, and would be renewed once more if they were left.
-func (r *renewer) take(due []*member) []chan error {
+// takeReplies removes and returns the reply channels of a batch. It runs just before the call, to
+// include requests that arrived during earlier calls. Those leases would otherwise be renewed
+// twice.
+func (r *renewer) takeReplies(due []*member) []chan error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	asks := make([]chan error, len(due))
+	replies := make([]chan error, len(due))
 	for i, m := range due {
-		asks[i], m.ask = m.ask, nil
+		replies[i], m.reply = m.reply, nil
 	}
-	return asks
+	return replies
 }
 
 func (r *renewer) flush(ctx context.Context, due []*member) {
-	asks := r.take(due)
+	replies := r.takeReplies(due)
 	leases := make([]protocol.Lease, len(due))
 	for i, m := range due {
 		leases[i] = m.lease
@@ -143,28 +144,28 @@ func (r *renewer) flush(ctx context.Context, due []*member) {
 	call, cancel := context.WithTimeout(ctx, r.timing.Timeout)
 	outcomes, err := r.store.RenewLeases(call, leases, r.timing.TTL)
 	cancel()
-	answers := make(map[protocol.Lease]store.RenewOutcome, len(outcomes))
+	byLease := make(map[protocol.Lease]store.RenewOutcome, len(outcomes))
 	for _, o := range outcomes {
-		answers[o.Lease] = o
+		byLease[o.Lease] = o
 		r.metrics.LockWait(o.LockWait)
 	}
 	for i, m := range due {
-		answer, ok := answers[m.lease]
+		outcome, ok := byLease[m.lease]
 		switch {
 		case err != nil:
-			answer.Err = fmt.Errorf("renew leases: %w", err)
+			outcome.Err = fmt.Errorf("renew leases: %w", err)
 		case !ok:
-			answer.Err = fmt.Errorf("renew leases: no answer for run %s: %w", m.lease.RunID, protocol.ErrOutcomeUnknown)
-		case answer.Err == nil:
+			outcome.Err = fmt.Errorf("renew leases: no answer for run %s: %w", m.lease.RunID, protocol.ErrOutcomeUnknown)
+		case outcome.Err == nil:
 			m.trust.Extend(began, r.timing.TTL)
 		}
-		if asks[i] != nil {
-			asks[i] <- answer.Err
+		if replies[i] != nil {
+			replies[i] <- outcome.Err
 			continue
 		}
-		// Nobody waits for this answer. If it was a no, the session's own beat
-		// asks when it is due and is told then.
-		if answer.Err == nil {
+		// No heartbeat waits for this result. After a refusal, the session finds out at its own
+		// next heartbeat.
+		if outcome.Err == nil {
 			r.metrics.LeaseRenewed("success")
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// intentRules is what a worker's tools declare about repeated intents.
+// intentRules holds the settings of a worker's tools that concern repeated intents.
 type intentRules struct {
 	// once has the tools with once_within, and keys the intent_key of the others.
 	once map[string]bool
 	keys map[string]string
-	// changed says that an operation with once_within was registered or has ended.
+	// changed is signalled when an operation with once_within is registered or ends.
 	changed chan struct{}
 }
 
@@ -34,15 +34,16 @@ func newIntentRules(all map[string]tools.Capabilities) *intentRules {
 	return r
 }
 
-// noteCall is told of each operation that begins or ends.
+// noteCall must be called when an operation is registered and when it ends.
 func (r *intentRules) noteCall(tool string) {
 	if r.once[tool] {
 		signal(r.changed)
 	}
 }
 
-// decideRepeats releases or stops the operations that wait for the holder of their intent. Without
-// such a tool it polls rarely: operations may be left from an earlier configuration.
+// decideRepeats releases or stops the operations that wait for the holder of their intent. If no
+// tool has once_within, it still polls rarely, because operations may be left from an earlier
+// configuration.
 func (w *Worker) decideRepeats(ctx context.Context) {
 	if w.store.repeats == nil {
 		return
@@ -70,8 +71,8 @@ func (w *Worker) decideRepeats(ctx context.Context) {
 	}
 }
 
-// checkKeys names what a request lacks for its tool's resource_key, intent_key and once_within.
-// The database refuses the same requests, but cannot say why.
+// checkKeys returns an error if a request lacks what its tool's resource_key, intent_key or
+// once_within needs. The database refuses the same requests, but cannot give the reason.
 func checkKeys(in workflow.Intent, c tools.Capabilities) error {
 	once := c.OnceWithinMS > 0
 	for _, key := range []struct{ name, pointer string }{{"resource_key", c.ResourceKey}, {"intent_key", c.IntentKey}} {

@@ -29,8 +29,8 @@ func (c code) workflow() workflow.Workflow {
 	return workflow.New("w", func(ctx context.Context, r *workflow.Run) (any, error) { return nil, c(ctx, r) })
 }
 
-// shop is one task on workers that park and replay at every wait. Its tool rejects the first request
-// of a step whose id starts with "declined", and answers others with the request.
+// shop is a fixture with one task, on workers that park and replay at every wait. Its tool rejects
+// the first request of a step whose id starts with "declined", and echoes all others.
 type shop struct {
 	*bundle
 	t      *testing.T
@@ -78,7 +78,7 @@ func (s *shop) deploy(wf workflow.Workflow) {
 
 func (s *shop) exec(sql string) {
 	s.t.Helper()
-	if _, err := s.look.Exec(s.t.Context(), "SET LOCAL session_replication_role = replica;"+sql); err != nil {
+	if _, err := s.admin.Exec(s.t.Context(), "SET LOCAL session_replication_role = replica;"+sql); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -259,7 +259,7 @@ func TestStepResultHasTheSameBytesOnReplay(t *testing.T) {
 	s := newShop(t, store.NewTask{})
 	const text = `{"query":"<é\u00e9\/\n\u001f\u007f\u2028😀","n":[1e3,1.50E1,-0,-0.0,-0.5,25e-3,0e2,{},[]],"b":1,"b":null,"aa":true}`
 	var fromPostgreSQL string
-	if err := s.look.QueryRow(t.Context(), "SELECT $1::text::jsonb::text", text).Scan(&fromPostgreSQL); err != nil {
+	if err := s.admin.QueryRow(t.Context(), "SELECT $1::text::jsonb::text", text).Scan(&fromPostgreSQL); err != nil {
 		t.Fatal(err)
 	}
 	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-func TestAPlanRunsThroughItsWavesAndNumbersSurviveEachHop(t *testing.T) {
+func TestPlanPreservesLargeNumbersAcrossSteps(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, echo)
@@ -52,7 +52,7 @@ func decode(t *testing.T, raw json.RawMessage, v any) {
 	}
 }
 
-func TestAPlanFailsWithTheStepThatWasRefusedAfterItsNeighboursHaveEnded(t *testing.T) {
+func TestPlanFailsWithRejectedStepAfterParallelStepsFinish(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, func(c store.ClaimedOperation) json.RawMessage {
@@ -79,15 +79,15 @@ func TestAPlanFailsWithTheStepThatWasRefusedAfterItsNeighboursHaveEnded(t *testi
 func (b *bundle) operations(t *testing.T, run protocol.RunID) string {
 	t.Helper()
 	var out string
-	err := b.look.QueryRow(t.Context(), `SELECT coalesce(string_agg(step_id || ':' || status, ' ' ORDER BY step_id), '')
+	err := b.admin.QueryRow(t.Context(), `SELECT coalesce(string_agg(step_id || ':' || status, ' ' ORDER BY step_id), '')
 		FROM leasehold.tool_operations WHERE run_id = $1`, run.String()).Scan(&out)
 	if err != nil {
-		t.Fatalf("look at operations: %v", err)
+		t.Fatalf("read operations: %v", err)
 	}
 	return out
 }
 
-func TestABrokenPlanFailsBeforeAnythingOfItRuns(t *testing.T) {
+func TestInvalidPlanFailsBeforeAnyStepRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.start(t, fast(), b.open(t, "worker", 4), plan.New())
@@ -99,7 +99,7 @@ func TestABrokenPlanFailsBeforeAnythingOfItRuns(t *testing.T) {
 	}
 }
 
-func TestAnErrorIsRetriedUntilTheAttemptsAreUsedUpAndThenTheDatabaseFailsTheRun(t *testing.T) {
+func TestErrorIsRetriedUntilAttemptsAreExhausted(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int32
@@ -120,7 +120,7 @@ func TestAnErrorIsRetriedUntilTheAttemptsAreUsedUpAndThenTheDatabaseFailsTheRun(
 	}
 }
 
-func TestABusinessFailureFailsTheRunAtOnceWithItsReason(t *testing.T) {
+func TestFailEndsRunWithoutRetry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("no", func(context.Context, *workflow.Run) (any, error) {
@@ -133,7 +133,7 @@ func TestABusinessFailureFailsTheRunAtOnceWithItsReason(t *testing.T) {
 	}
 }
 
-func TestARunOfAnUnknownWorkflowIsLeftAlone(t *testing.T) {
+func TestRunOfUnknownWorkflowIsNotAcquired(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("known", func(context.Context, *workflow.Run) (any, error) { return 1, nil }))
@@ -147,14 +147,14 @@ func TestARunOfAnUnknownWorkflowIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestACallOfAToolThatThisWorkerDoesNotKnowIsLeftToAnotherAndChargesNothing(t *testing.T) {
+func TestMissingToolParksRunWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, echo)
-	ignorant := fast()
-	ignorant.Tools = nil
+	withoutTool := fast()
+	withoutTool.Tools = nil
 	wf := workflow.New("call", func(ctx context.Context, r *workflow.Run) (any, error) { return r.Call(ctx, "a", "echo", 1) })
-	old := b.start(t, ignorant, b.open(t, "worker", 4), wf)
+	old := b.start(t, withoutTool, b.open(t, "worker", 4), wf)
 	run := b.create(t, store.NewTask{Workflow: "call"})
 	b.await(t, run, "the run to be passed on", func(r row) bool {
 		return strings.Contains(b.kinds(t, run), "park") && !r.Owned && r.Attempts == 0
@@ -164,7 +164,7 @@ func TestACallOfAToolThatThisWorkerDoesNotKnowIsLeftToAnotherAndChargesNothing(t
 	b.awaitStatus(t, run, protocol.RunSucceeded)
 }
 
-func TestACancelledRunStaysCancelledAndItsExecutionStops(t *testing.T) {
+func TestCancelStopsExecutionAndRefusesLateStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	began, ended := make(chan struct{}), make(chan error, 1)
@@ -173,7 +173,7 @@ func TestACancelledRunStaysCancelledAndItsExecutionStops(t *testing.T) {
 			close(began)
 			<-ctx.Done()
 			ended <- context.Cause(ctx)
-			return "too late", nil // finished all the same: offered, and refused
+			return "too late", nil // the result is still sent, and the database refuses it
 		})
 	}))
 	run := b.create(t, store.NewTask{Workflow: "long"})

@@ -78,7 +78,7 @@ func (s *session) run() {
 	<-heartbeatDone
 	s.worker.renewer.remove(s.lease.Lease)
 	if err != nil {
-		s.over(err)
+		s.releaseOrAbandon(err)
 	}
 	s.span.End()
 }

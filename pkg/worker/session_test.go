@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// held is a workflow that comes to rest inside a step until it is let go.
+// held is a workflow that blocks inside a step until release is closed.
 type held struct {
 	began   chan protocol.RunID
 	release chan struct{}
@@ -39,12 +39,12 @@ func (h *held) Run(ctx context.Context, r *workflow.Run) (any, error) {
 	})
 }
 
-// seize gives the run's lease to somebody else, as a takeover does after the
-// holder was frozen for longer than its lease.
-func (b *bundle) seize(t *testing.T, run protocol.RunID) {
+// takeOver expires the run's lease and gives it to a new owner, as if the worker had been frozen
+// for longer than its lease.
+func (b *bundle) takeOver(t *testing.T, run protocol.RunID) {
 	t.Helper()
 	st := b.open(t, "worker", 2)
-	if _, err := b.look.Exec(t.Context(),
+	if _, err := b.admin.Exec(t.Context(),
 		`UPDATE leasehold.worker_leases SET expires_at = clock_timestamp() - interval '1 ms' WHERE run_id = $1`, run.String()); err != nil {
 		t.Fatalf("expire lease: %v", err)
 	}
@@ -53,7 +53,7 @@ func (b *bundle) seize(t *testing.T, run protocol.RunID) {
 	}
 }
 
-func TestAnOwnerThatLostItsLeaseIsToldBySomeRefusedCallAndWritesNoOutcome(t *testing.T) {
+func TestRefusedRenewalEndsSessionWithoutOutcome(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
@@ -65,7 +65,7 @@ func TestAnOwnerThatLostItsLeaseIsToldBySomeRefusedCallAndWritesNoOutcome(t *tes
 	}}, h)
 	run := b.create(t, store.NewTask{Workflow: "held"})
 	<-h.began
-	b.seize(t, run)
+	b.takeOver(t, run)
 	after := b.run(t, run)
 	eventually(t, "the renewal to be refused", func() bool {
 		return b.log.count("lease renewal refused", "reason=lease_lost", "run_id="+run.String(), "epoch=1", "revision=1", "owner=") == 1
@@ -81,7 +81,7 @@ func TestAnOwnerThatLostItsLeaseIsToldBySomeRefusedCallAndWritesNoOutcome(t *tes
 	}
 }
 
-func TestAStepThatAFrozenOwnerFinishesLateIsOfferedAndRefusedByTheDatabase(t *testing.T) {
+func TestDatabaseRefusesStepOfStaleWorker(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
@@ -91,7 +91,7 @@ func TestAStepThatAFrozenOwnerFinishesLateIsOfferedAndRefusedByTheDatabase(t *te
 	b.startWith(t, cfg, b.open(t, "worker", 4), worker.Metrics{WriteRejected: func(reason string) { rejected.Store(reason) }}, h)
 	run := b.create(t, store.NewTask{Workflow: "held"})
 	<-h.began
-	b.seize(t, run)
+	b.takeOver(t, run)
 	close(h.release)
 	eventually(t, "the late step to be refused", func() bool {
 		return b.log.count("protected write refused", "reason=lease_lost", "kind=step", "step_id=hold", "epoch=1", "revision=1") == 1
@@ -104,7 +104,7 @@ func TestAStepThatAFrozenOwnerFinishesLateIsOfferedAndRefusedByTheDatabase(t *te
 	}
 }
 
-func TestATakeoverContinuesFromTheJournalAndIsMeasuredFromTheExpiry(t *testing.T) {
+func TestTakeoverReplaysJournalAndReportsItsDuration(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	wf := workflow.New("two", func(ctx context.Context, r *workflow.Run) (any, error) {
@@ -115,7 +115,7 @@ func TestATakeoverContinuesFromTheJournalAndIsMeasuredFromTheExpiry(t *testing.T
 		c, err := workflow.Do(ctx, r, "c", func(context.Context) (string, error) { return "second owner's", nil })
 		return []string{a, c}, err
 	})
-	// The first owner dies after its first step: here, it simply never comes back.
+	// The first owner writes one step and then stops, as if it had crashed.
 	dead := b.open(t, "worker", 2)
 	run := b.create(t, store.NewTask{Workflow: "two"})
 	taken, err := dead.AcquireRuns(t.Context(), store.AcquireRequest{
@@ -149,19 +149,19 @@ func TestATakeoverContinuesFromTheJournalAndIsMeasuredFromTheExpiry(t *testing.T
 	}
 }
 
-// faulty is a real store that loses the answers of some commits.
+// faulty is a store that counts renewals and can lose the responses to commits.
 type faulty struct {
 	*store.Store
-	// answer replaces the answer to a commit that was made.
-	answer func(store.Write, store.WriteResult) store.WriteResult
+	// respond, if not nil, replaces the response to each commit.
+	respond func(store.Write, store.WriteResult) store.WriteResult
 
 	renewals, renewed atomic.Int64
 }
 
 func (f *faulty) Commit(ctx context.Context, w store.Write) store.WriteResult {
 	res := f.Store.Commit(ctx, w)
-	if f.answer != nil {
-		return f.answer(w, res)
+	if f.respond != nil {
+		return f.respond(w, res)
 	}
 	return res
 }
@@ -172,19 +172,19 @@ func (f *faulty) RenewLeases(ctx context.Context, leases []protocol.Lease, ttl t
 	return f.Store.RenewLeases(ctx, leases, ttl)
 }
 
-func TestAWriteWhoseAnswerWasLostIsRecognisedAndMadeOnce(t *testing.T) {
+func TestWriteIsAppliedOnceAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []error{protocol.ErrOutcomeUnknown, protocol.ErrConflict, protocol.ErrBusy} {
 		for _, kind := range []store.WriteKind{store.WriteStep, store.WritePlan, store.WriteComplete} {
 			if kind == store.WriteComplete && errors.Is(lost, protocol.ErrConflict) {
-				continue // the lease went with the write, there is nothing to read back under
+				continue // the write ends the lease, so the journal cannot be read back
 			}
-			t.Run(string(kind)+" answered by "+lost.Error(), func(t *testing.T) {
+			t.Run(string(kind)+" returns "+lost.Error(), func(t *testing.T) {
 				t.Parallel()
 				b := setup(t)
 				b.serve(t, echo)
 				var once atomic.Bool
-				st := &faulty{Store: b.open(t, "worker", 4), answer: func(w store.Write, res store.WriteResult) store.WriteResult {
+				st := &faulty{Store: b.open(t, "worker", 4), respond: func(w store.Write, res store.WriteResult) store.WriteResult {
 					if w.Kind == kind && res.Err == nil && once.CompareAndSwap(false, true) {
 						return store.WriteResult{Err: lost}
 					}
@@ -198,8 +198,8 @@ func TestAWriteWhoseAnswerWasLostIsRecognisedAndMadeOnce(t *testing.T) {
 				}))
 				run := b.create(t, store.NewTask{Workflow: "three"})
 				r := b.awaitStatus(t, run, protocol.RunSucceeded)
-				// The database shows the run before the worker is told.
-				eventually(t, "the answer to be lost", once.Load, func() any { return nil })
+				// The database shows the outcome before the worker receives the response.
+				eventually(t, "the response to be lost", once.Load, func() any { return nil })
 				if kinds := b.kinds(t, run); kinds != "start step plan complete" {
 					t.Errorf("journal is %q", kinds)
 				}
@@ -211,12 +211,12 @@ func TestAWriteWhoseAnswerWasLostIsRecognisedAndMadeOnce(t *testing.T) {
 	}
 }
 
-func TestAWriteThatStaysUnknownEndsTheSessionWithoutAnOutcome(t *testing.T) {
+func TestUnconfirmedCommitEndsSessionWithoutRelease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var silent atomic.Bool
 	silent.Store(true)
-	st := &faulty{Store: b.open(t, "worker", 4), answer: func(_ store.Write, res store.WriteResult) store.WriteResult {
+	st := &faulty{Store: b.open(t, "worker", 4), respond: func(_ store.Write, res store.WriteResult) store.WriteResult {
 		if silent.Load() {
 			return store.WriteResult{Err: protocol.ErrOutcomeUnknown}
 		}
@@ -229,7 +229,7 @@ func TestAWriteThatStaysUnknownEndsTheSessionWithoutAnOutcome(t *testing.T) {
 	run := b.create(t, store.NewTask{Workflow: "one"})
 	<-began
 	b.await(t, run, "the step to be committed", func(r row) bool { return r.Revision == 2 })
-	// The worker cannot know, so the drain must not hand the run back either.
+	// The commit is unconfirmed, so the drain must not release the run.
 	w.stop()
 	w.wait(t)
 	if r := b.run(t, run); r.Status != "running" || r.Queued {
@@ -240,16 +240,16 @@ func TestAWriteThatStaysUnknownEndsTheSessionWithoutAnOutcome(t *testing.T) {
 	}
 }
 
-func TestSomebodyElsesRowAtTheExpectedRevisionStopsTheSession(t *testing.T) {
+func TestRevisionConflictEndsSession(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
 	b.start(t, fast(), b.open(t, "worker", 4), h)
 	run := b.create(t, store.NewTask{Workflow: "held"})
 	<-h.began
-	// A second writer under the same lease: what a copied process would be.
+	// Write under the same lease, as a cloned process would.
 	var owner string
-	if err := b.look.QueryRow(t.Context(), `SELECT owner FROM leasehold.worker_leases WHERE run_id = $1`, run.String()).Scan(&owner); err != nil {
+	if err := b.admin.QueryRow(t.Context(), `SELECT owner FROM leasehold.worker_leases WHERE run_id = $1`, run.String()).Scan(&owner); err != nil {
 		t.Fatal(err)
 	}
 	lease := protocol.Lease{RunID: run, Epoch: 1}
@@ -272,18 +272,18 @@ func TestSomebodyElsesRowAtTheExpectedRevisionStopsTheSession(t *testing.T) {
 	}
 }
 
-func TestManySessionsRenewTheirLeasesInFewCalls(t *testing.T) {
+func TestRenewalsAreBatched(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st := &faulty{Store: b.open(t, "worker", 4)}
 	h := newHeld()
 	b.start(t, fast(), st, h)
 	var runs []protocol.RunID
-	for range 20 { // one after another, so that their beats begin out of step
+	for range 20 { // start them one by one, so that their heartbeats are not aligned
 		runs = append(runs, b.create(t, store.NewTask{Workflow: "held"}))
 		<-h.began
 	}
-	// The first tick brings them together; what counts is what comes after.
+	// The first tick aligns the heartbeats. Count only the calls after it.
 	eventually(t, "the first tick", func() bool { return st.renewed.Load() >= 40 }, func() any { return st.renewed.Load() })
 	from, renewed := st.renewals.Load(), st.renewed.Load()
 	eventually(t, "a hundred renewals", func() bool { return st.renewed.Load() >= renewed+100 }, func() any { return st.renewed.Load() })
@@ -301,7 +301,7 @@ func TestManySessionsRenewTheirLeasesInFewCalls(t *testing.T) {
 	}
 }
 
-func TestABrokenRenewalConnectionCostsNoLease(t *testing.T) {
+func TestLeaseSurvivesBrokenRenewalConnection(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st := &faulty{Store: b.open(t, "worker", 4)}
@@ -311,7 +311,7 @@ func TestABrokenRenewalConnectionCostsNoLease(t *testing.T) {
 	<-h.began
 	eventually(t, "a renewal", func() bool { return st.renewals.Load() > 0 }, func() any { return nil })
 	for range 3 {
-		if _, err := b.look.Exec(t.Context(),
+		if _, err := b.admin.Exec(t.Context(),
 			`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'test worker beats'`); err != nil {
 			t.Fatal(err)
 		}
@@ -325,7 +325,7 @@ func TestABrokenRenewalConnectionCostsNoLease(t *testing.T) {
 	}
 }
 
-func TestLeasesLiveOnWhileTheWritePoolIsBlocked(t *testing.T) {
+func TestLeasesAreRenewedWhileWritesAreBlocked(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
@@ -343,7 +343,7 @@ func TestLeasesLiveOnWhileTheWritePoolIsBlocked(t *testing.T) {
 	for _, r := range runs[:6] {
 		ids = append(ids, r.String())
 	}
-	tx, err := b.look.Begin(t.Context())
+	tx, err := b.admin.Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +351,7 @@ func TestLeasesLiveOnWhileTheWritePoolIsBlocked(t *testing.T) {
 	if _, err := tx.Exec(t.Context(), `SELECT FROM leasehold.agent_runs WHERE run_id = ANY ($1::uuid[]) FOR UPDATE`, ids); err != nil {
 		t.Fatal(err)
 	}
-	close(h.release) // ten writes, six of which cannot go through
+	close(h.release) // ten writes start, and six of them block
 	start := time.Now()
 	eventually(t, "more than a lease lifetime", func() bool {
 		for _, run := range runs {
@@ -374,13 +374,13 @@ func TestLeasesLiveOnWhileTheWritePoolIsBlocked(t *testing.T) {
 	}
 }
 
-func TestCompletionWaitsForAnOperationThatTheCodeHasForgotten(t *testing.T) {
+func TestCompletionWaitsForOperationOfEarlierAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int32
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("forgetful", func(ctx context.Context, r *workflow.Run) (any, error) {
 		if executed.Add(1) > 1 {
-			return "done", nil // the new version of the code does not call any more
+			return "done", nil // the new version of the code makes no call
 		}
 		ctx, stop := context.WithTimeout(ctx, 50*time.Millisecond)
 		defer stop()
@@ -397,7 +397,7 @@ func TestCompletionWaitsForAnOperationThatTheCodeHasForgotten(t *testing.T) {
 	b.awaitStatus(t, run, protocol.RunSucceeded)
 }
 
-func TestAnotherIntentInALaterAttemptIsRefusedAndNeverRegistered(t *testing.T) {
+func TestChangedRequestInLaterAttemptIsNotRegistered(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int64

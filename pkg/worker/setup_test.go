@@ -25,7 +25,7 @@ const limit = time.Minute
 // bundle is a database with the stores of its roles.
 type bundle struct {
 	db       *pgtest.DB
-	look     *pgxpool.Pool // a superuser's, to look at things from outside
+	admin    *pgxpool.Pool // superuser pool for inspecting and altering tables
 	operator *store.Store
 	log      *logbook
 }
@@ -33,7 +33,7 @@ type bundle struct {
 func setup(t *testing.T) *bundle {
 	t.Helper()
 	b := &bundle{db: pgtest.New(t), log: &logbook{}}
-	b.look = b.db.Pool(t, "superuser")
+	b.admin = b.db.Pool(t, "superuser")
 	b.operator = b.open(t, "operator", 2)
 	return b
 }
@@ -50,14 +50,14 @@ func (b *bundle) open(t *testing.T, role string, conns int32) *store.Store {
 	return st
 }
 
-// fast is a configuration whose every duration a test can wait for.
+// fast returns a configuration with durations short enough for tests.
 func fast() worker.Config {
 	c := worker.DefaultConfig()
 	c.Name = "test"
 	c.Slots = 20
 	c.PollInterval = 100 * time.Millisecond
-	// Frequent beats, so that a loss is noticed soon; a long lease and room for
-	// a connection to be made, so that a busy machine does not lose one.
+	// Frequent heartbeats detect a lost lease quickly. The long TTL and timeout keep a busy machine
+	// from losing leases.
 	c.LeaseTTL = 30 * time.Second
 	c.HeartbeatInterval = time.Second
 	c.HeartbeatTimeout = time.Second
@@ -70,9 +70,9 @@ func fast() worker.Config {
 	return c
 }
 
-// running is a worker that runs.
+// running is a started worker.
 type running struct {
-	stop func() // begins the drain
+	stop func() // starts the drain
 	done chan struct{}
 }
 
@@ -128,7 +128,7 @@ func (b *bundle) create(t *testing.T, task store.NewTask) protocol.RunID {
 	return created[0].RunID
 }
 
-// row is a run as the database has it.
+// row is the stored state of a run.
 type row struct {
 	Status          string
 	Revision        int64
@@ -142,7 +142,7 @@ type row struct {
 func (b *bundle) run(t *testing.T, id protocol.RunID) row {
 	t.Helper()
 	var r row
-	err := b.look.QueryRow(t.Context(), `
+	err := b.admin.QueryRow(t.Context(), `
 		SELECT r.status, r.revision, r.attempts, coalesce(r.result, 'null'), coalesce(r.failure, 'null'),
 		       coalesce((SELECT max(epoch) FROM leasehold.lease_journal j WHERE j.run_id = r.run_id), 0),
 		       EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id AND l.owner IS NOT NULL AND l.expires_at > clock_timestamp()),
@@ -150,12 +150,12 @@ func (b *bundle) run(t *testing.T, id protocol.RunID) row {
 		FROM leasehold.agent_runs r WHERE r.run_id = $1`, id.String()).
 		Scan(&r.Status, &r.Revision, &r.Attempts, &r.Result, &r.Failure, &r.Epoch, &r.Owned, &r.Queued)
 	if err != nil {
-		t.Fatalf("look at run: %v", err)
+		t.Fatalf("read run: %v", err)
 	}
 	return r
 }
 
-// await waits until ok holds for the run, and fails the test with what it saw.
+// await waits until ok holds for the run. On timeout, it fails the test with the last state.
 func (b *bundle) await(t *testing.T, id protocol.RunID, what string, ok func(row) bool) row {
 	t.Helper()
 	var last row
@@ -171,7 +171,7 @@ func (b *bundle) awaitStatus(t *testing.T, id protocol.RunID, status protocol.Ru
 	return b.await(t, id, "run to be "+string(status), func(r row) bool { return r.Status == string(status) })
 }
 
-// eventually looks at something until it holds.
+// eventually polls until ok holds. On timeout, it fails the test with the value of seen.
 func eventually(t *testing.T, what string, ok func() bool, seen func() any) {
 	t.Helper()
 	deadline := time.After(limit)
@@ -186,21 +186,21 @@ func eventually(t *testing.T, what string, ok func() bool, seen func() any) {
 	}
 }
 
-// kinds lists the kinds of the run's journal.
+// kinds returns the kinds of the run's journal entries, in order.
 func (b *bundle) kinds(t *testing.T, id protocol.RunID) string {
 	t.Helper()
 	var kinds string
-	err := b.look.QueryRow(t.Context(),
+	err := b.admin.QueryRow(t.Context(),
 		`SELECT coalesce(string_agg(kind, ' ' ORDER BY revision), '') FROM leasehold.run_journal WHERE run_id = $1`, id.String()).Scan(&kinds)
 	if err != nil {
-		t.Fatalf("look at journal: %v", err)
+		t.Fatalf("read journal: %v", err)
 	}
 	return kinds
 }
 
-// serve answers operations as a dispatcher does, through the same functions:
-// answer says what the tool says. It ends with the test.
-func (b *bundle) serve(t *testing.T, answer func(store.ClaimedOperation) json.RawMessage) {
+// serve acts as a dispatcher until the test ends. respond returns the tool's result, or nil for a
+// rejection.
+func (b *bundle) serve(t *testing.T, respond func(store.ClaimedOperation) json.RawMessage) {
 	t.Helper()
 	st := b.open(t, "dispatcher", 2)
 	ctx, stop := context.WithCancel(t.Context())
@@ -224,7 +224,7 @@ func (b *bundle) serve(t *testing.T, answer func(store.ClaimedOperation) json.Ra
 			for i, c := range claimed {
 				results[i] = store.OperationResult{
 					Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest,
-					Status: protocol.OperationSucceeded, Result: answer(c), Basis: string(tools.Succeeded),
+					Status: protocol.OperationSucceeded, Result: respond(c), Basis: string(tools.Succeeded),
 				}
 				if results[i].Result == nil {
 					results[i].Status, results[i].Basis = protocol.OperationFailedFinal, string(tools.Rejected)
@@ -237,7 +237,7 @@ func (b *bundle) serve(t *testing.T, answer func(store.ClaimedOperation) json.Ra
 
 func echo(c store.ClaimedOperation) json.RawMessage { return c.Body }
 
-// logbook keeps what is logged.
+// logbook is a slog.Handler that records log lines.
 type logbook struct {
 	mu    sync.Mutex
 	lines []string
@@ -274,7 +274,7 @@ func (l *logbook) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// count returns how many lines hold all the words.
+// count returns the number of lines that contain all the words.
 func (l *logbook) count(words ...string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// stuckAfter is how long workflow code may run on after its context has ended.
+// stuckAfter is how long workflow code may keep running after its context has ended.
 const stuckAfter = 2 * time.Second
 
-// awaitStop waits for the code of a session whose context has ended. Go cannot stop a goroutine,
-// so code that runs on is counted as stuck, and its slot is used again.
+// awaitStop waits for the workflow code of a session that has ended. Go cannot stop a goroutine, so
+// code that keeps running is counted as stuck, and its slot is reused.
 func (s *session) awaitStop(executed <-chan struct{}) {
 	select {
 	case <-executed:

@@ -7,11 +7,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// sweepBatch bounds one sweep.
+// sweepBatch is the maximum number of runs that one sweep requeues.
 const sweepBatch = 100
 
-// sweep puts runs with expired leases back into the queue now and then while
-// there are free slots: recovery must not depend on the reconciler being up.
+// sweep periodically requeues runs with expired leases while the worker has free slots. Recovery
+// therefore does not depend on a reconciler.
 func (w *Worker) sweep(ctx context.Context) {
 	for sleep(ctx, backoff.Spread(w.cfg.LeaseTTL/4)) {
 		if free, _ := w.capacity(); free == 0 {
@@ -30,7 +30,7 @@ func (w *Worker) sweep(ctx context.Context) {
 			w.cfg.Tracer.LeaseExpired(ctx, protocol.Lease{RunID: r.RunID, Owner: r.Owner, Epoch: r.Epoch}, r.SinceExpiry)
 		}
 		if len(swept) > 0 {
-			signal(w.hint)
+			signal(w.runsQueued)
 		}
 	}
 }

@@ -15,56 +15,57 @@ import (
 )
 
 const (
-	waitFirst = 20 * time.Millisecond // before the first look, if no hints are heard
-	waitHeard = 8 * waitFirst         // if they are
-	waitMost  = time.Second           // between two looks
-	waitBatch = 200                   // operations in one read
+	firstPoll         = 20 * time.Millisecond // delay of a wait's first poll
+	firstPollNotified = 8 * firstPoll         // the same while notifications are arriving
+	maxPollInterval   = time.Second           // longest time between polls
+	readBatch         = 200                   // maximum operations per read
 
-	// readTimeout keeps one silent connection from stopping all waits.
+	// readTimeout keeps one unresponsive connection from blocking all waits.
 	readTimeout = 5 * time.Second
 )
 
 // waiter serves all sessions that wait in memory. It reads an operation when a notification names
 // it, and otherwise polls each wait at growing intervals. Reads that are due together share one
-// query. For events it tells the session, which reads its own mailbox.
+// query. For events, it only wakes the session, which reads its own mailbox.
 type waiter struct {
 	store adaptedStore
 	log   *slog.Logger
 	woken chan struct{}
-	// observe gets the finished operations of each read.
+	// observe receives the operations of each read.
 	observe func([]store.Operation)
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	waits map[*wait]struct{}
-	// named has the open operations, and the runs that wait for events, by their names in
-	// notifications. Of two waits for one name it has the later; the other is only polled.
-	named  map[string]asked
-	hinted []asked   // something is said to have happened to these
-	next   time.Time // no wait is due before it
-	heard  time.Time // when the last hint was
+	// byName maps the names in notifications to open operations and mailboxes. If two waits share a
+	// name, it holds the later one, and the other is only polled.
+	byName       map[string]waitItem
+	notified     []waitItem // operations that a notification has named since the last read
+	next         time.Time  // no poll is due before this time
+	lastNotified time.Time  // time of the last notification
 }
 
 // wait is one session's wait.
 type wait struct {
 	lease protocol.Lease
 	added time.Time
-	// first says that the first arrival ends the wait.
-	first bool
-	// changed is signalled when the wait may be over, or its responses exceed budget, which may be nil.
+	// endsOnFirst is set if the first arrival ends the wait.
+	endsOnFirst bool
+	// changed is signalled when the wait may be over or has exceeded its budget. budget may be nil.
 	changed chan struct{}
 	budget  *store.ResponseBudget
 
-	// events has the names that have not arrived. Only the session uses these two.
+	// events holds the names that have not arrived. Only the session uses events and arrived.
 	events  []string
 	arrived []protocol.Event
 
-	// open has the operations that are not known to be final. Guarded by waiter.mu, like the rest.
+	// open holds the operations that are not known to be final. waiter.mu guards it and the fields
+	// below.
 	open map[protocol.OperationID]struct{}
 	// mailbox is the run's name in notifications, if the wait is for events.
-	mailbox string
-	final   []store.Operation
-	due     time.Time
-	pause   time.Duration
+	mailbox  string
+	final    []store.Operation
+	due      time.Time
+	interval time.Duration
 }
 
 func (wt *wait) addEvents(events []protocol.Event) {
@@ -76,8 +77,8 @@ func (wt *wait) addEvents(events []protocol.Event) {
 	wt.arrived = append(wt.arrived, events...)
 }
 
-// asked is an operation to read and its wait. Without an id it stands for the wait's events.
-type asked struct {
+// waitItem is one thing that a wait is for: its mailbox, or the operation id.
+type waitItem struct {
 	wait *wait
 	id   protocol.OperationID
 }
@@ -85,13 +86,13 @@ type asked struct {
 func newWaiter(st adaptedStore, log *slog.Logger, observe func([]store.Operation)) *waiter {
 	return &waiter{
 		store: st, log: log, observe: observe, woken: make(chan struct{}, 1),
-		waits: make(map[*wait]struct{}), named: make(map[string]asked),
+		waits: make(map[*wait]struct{}), byName: make(map[string]waitItem),
 	}
 }
 
 func (w *waiter) add(lease protocol.Lease, awaited workflow.Awaited, budget *store.ResponseBudget) *wait {
 	wt := &wait{
-		lease: lease, first: awaited.Any, changed: make(chan struct{}, 1), budget: budget, pause: waitFirst,
+		lease: lease, endsOnFirst: awaited.Any, changed: make(chan struct{}, 1), budget: budget, interval: firstPoll,
 		events: slices.Clone(awaited.Events), open: make(map[protocol.OperationID]struct{}, len(awaited.Operations)),
 	}
 	if len(awaited.Operations)+len(awaited.Events) == 0 {
@@ -103,21 +104,21 @@ func (w *waiter) add(lease protocol.Lease, awaited workflow.Awaited, budget *sto
 	defer w.mu.Unlock()
 	if len(wt.events) > 0 {
 		wt.mailbox = store.HintName(protocol.OperationID(lease.RunID.String()))
-		w.named[wt.mailbox] = asked{wait: wt}
+		w.byName[wt.mailbox] = waitItem{wait: wt}
 	}
 	for _, id := range awaited.Operations {
 		wt.open[id] = struct{}{}
-		w.named[store.HintName(id)] = asked{wt, id}
+		w.byName[store.HintName(id)] = waitItem{wt, id}
 	}
-	if now.Sub(w.heard) < waitMost {
-		wt.pause = waitHeard
+	if now.Sub(w.lastNotified) < maxPollInterval {
+		wt.interval = firstPollNotified
 	}
 	w.waits[wt] = struct{}{}
-	w.dueAt(wt, now.Add(backoff.Spread(wt.pause)))
+	w.dueAt(wt, now.Add(backoff.Spread(wt.interval)))
 	return wt
 }
 
-// dueAt sets when wt is looked after at the latest. Guarded by w.mu.
+// dueAt schedules the next poll of wt. The caller holds w.mu.
 func (w *waiter) dueAt(wt *wait, at time.Time) {
 	wt.due = at
 	if at.Before(w.next) {
@@ -136,15 +137,15 @@ func (w *waiter) remove(wt *wait) {
 	delete(w.waits, wt)
 }
 
-// forget stops passing notifications of a name to wt. Guarded by w.mu.
+// forget stops routing notifications with this name to wt. The caller holds w.mu.
 func (w *waiter) forget(wt *wait, name string) {
-	if w.named[name].wait == wt {
-		delete(w.named, name)
+	if w.byName[name].wait == wt {
+		delete(w.byName, name)
 	}
 }
 
-// hurry makes the next read of wt's operations due now.
-func (w *waiter) hurry(wt *wait) {
+// pollNow makes the next poll of wt's operations due immediately.
+func (w *waiter) pollNow(wt *wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(wt.open) > 0 {
@@ -156,11 +157,11 @@ func (w *waiter) hurry(wt *wait) {
 func (w *waiter) arrivals(wt *wait) (ops []store.Operation, over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return wt.final, len(wt.final)+len(wt.arrived) > 0 && (wt.first || len(wt.open)+len(wt.events) == 0)
+	return wt.final, len(wt.final)+len(wt.arrived) > 0 && (wt.endsOnFirst || len(wt.open)+len(wt.events) == 0)
 }
 
-// lacking returns what wt still waits for.
-func (w *waiter) lacking(wt *wait) workflow.Awaited {
+// pending returns what wt still waits for.
+func (w *waiter) pending(wt *wait) workflow.Awaited {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return workflow.Awaited{Operations: slices.Collect(maps.Keys(wt.open)), Events: wt.events}
@@ -168,10 +169,10 @@ func (w *waiter) lacking(wt *wait) workflow.Awaited {
 
 // readNow reads the open operations of wt in the caller's goroutine.
 func (w *waiter) readNow(ctx context.Context, wt *wait) error {
-	for ids := range slices.Chunk(w.lacking(wt).Operations, waitBatch) {
-		due := make([]asked, len(ids))
+	for ids := range slices.Chunk(w.pending(wt).Operations, readBatch) {
+		due := make([]waitItem, len(ids))
 		for i, id := range ids {
-			due[i] = asked{wt, id}
+			due[i] = waitItem{wt, id}
 		}
 		if _, err := w.read(ctx, due); err != nil {
 			return err
@@ -180,44 +181,44 @@ func (w *waiter) readNow(ctx context.Context, wt *wait) error {
 	return nil
 }
 
-// ask adds a to a list of operations to read, or tells its session to read events.
-func ask(due []asked, a asked) []asked {
-	if a.id == "" {
-		signal(a.wait.changed)
+// enqueue appends an operation to a read list. For a mailbox, it wakes the session instead.
+func enqueue(due []waitItem, item waitItem) []waitItem {
+	if item.id == "" {
+		signal(item.wait.changed)
 		return due
 	}
-	return append(due, a)
+	return append(due, item)
 }
 
-// hint says that operations were finished somewhere.
-func (w *waiter) hint(h store.Hint) {
+// notify schedules a read of everything that a notification names.
+func (w *waiter) notify(h store.Hint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.heard = time.Now()
+	w.lastNotified = time.Now()
 	if h.Any() {
-		for _, a := range w.named {
-			w.hinted = ask(w.hinted, a)
+		for _, item := range w.byName {
+			w.notified = enqueue(w.notified, item)
 		}
 	}
 	for name := range h.Names() {
-		if a, ok := w.named[name]; ok {
-			w.hinted = ask(w.hinted, a)
+		if item, ok := w.byName[name]; ok {
+			w.notified = enqueue(w.notified, item)
 		}
 	}
-	if len(w.hinted) > 0 {
+	if len(w.notified) > 0 {
 		signal(w.woken)
 	}
 }
 
 func (w *waiter) run(ctx context.Context) {
-	timer := time.NewTimer(waitMost)
+	timer := time.NewTimer(maxPollInterval)
 	defer timer.Stop()
 	var p pace
 	for {
 		now := time.Now()
-		due, next := w.look(now)
+		due, next := w.collectDue(now)
 		for finished := 0; len(due) > 0; {
-			n := min(len(due), waitBatch)
+			n := min(len(due), readBatch)
 			ended, err := w.read(ctx, due[:n])
 			if err != nil && ctx.Err() == nil {
 				w.log.WarnContext(ctx, "failed to read operations", "error", err)
@@ -241,7 +242,7 @@ func (w *waiter) run(ctx context.Context) {
 func (w *waiter) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.hinted) >= fullCall {
+	if len(w.notified) >= fullCall {
 		return true
 	}
 	recent, since := 0, time.Now().Add(-3*maxLinger)
@@ -250,27 +251,27 @@ func (w *waiter) full() bool {
 			recent++
 		}
 	}
-	return len(w.hinted) >= recent-recent/8
+	return len(w.notified) >= recent-recent/8
 }
 
-// look returns what is due, and how long nothing else will be.
-func (w *waiter) look(now time.Time) ([]asked, time.Duration) {
+// collectDue returns the operations to read now, and the time until the next poll.
+func (w *waiter) collectDue(now time.Time) ([]waitItem, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	due := w.hinted
-	w.hinted = nil
+	due := w.notified
+	w.notified = nil
 	if soon := now.Add(gather); !w.next.After(soon) {
-		w.next = now.Add(waitMost)
+		w.next = now.Add(maxPollInterval)
 		for wt := range w.waits {
 			if !wt.due.After(soon) {
 				for id := range wt.open {
-					due = append(due, asked{wt, id})
+					due = append(due, waitItem{wt, id})
 				}
 				if wt.mailbox != "" {
 					signal(wt.changed)
 				}
-				wt.pause = min(2*wt.pause, waitMost)
-				wt.due = now.Add(backoff.Spread(wt.pause))
+				wt.interval = min(2*wt.interval, maxPollInterval)
+				wt.due = now.Add(backoff.Spread(wt.interval))
 			}
 			if wt.due.Before(w.next) {
 				w.next = wt.due
@@ -280,15 +281,16 @@ func (w *waiter) look(now time.Time) ([]asked, time.Duration) {
 	return due, w.next.Sub(now)
 }
 
-// read returns the number of waits that it has ended.
-func (w *waiter) read(ctx context.Context, due []asked) (finished int, err error) {
+// read reads operations and passes the final ones to their waits. It returns the number of waits
+// that ended.
+func (w *waiter) read(ctx context.Context, due []waitItem) (finished int, err error) {
 	leases := make([]protocol.Lease, 0, len(due))
 	ids := make([]protocol.OperationID, len(due))
-	for i, a := range due {
-		ids[i] = a.id
-		// Operations of one wait stand together.
-		if i == 0 || due[i-1].wait != a.wait {
-			leases = append(leases, a.wait.lease)
+	for i, item := range due {
+		ids[i] = item.id
+		// The operations of one wait are adjacent.
+		if i == 0 || due[i-1].wait != item.wait {
+			leases = append(leases, item.wait.lease)
 		}
 	}
 	call, cancel := context.WithTimeout(ctx, readTimeout)
@@ -306,16 +308,16 @@ func (w *waiter) read(ctx context.Context, due []asked) (finished int, err error
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, a := range due {
-		op, final := byID[a.id]
-		if _, open := a.wait.open[a.id]; !open || !final {
+	for _, item := range due {
+		op, final := byID[item.id]
+		if _, open := item.wait.open[item.id]; !open || !final {
 			continue
 		}
-		w.forget(a.wait, store.HintName(a.id))
-		delete(a.wait.open, a.id)
-		a.wait.final = append(a.wait.final, op)
-		if len(a.wait.open) == 0 || a.wait.first {
-			signal(a.wait.changed)
+		w.forget(item.wait, store.HintName(item.id))
+		delete(item.wait.open, item.id)
+		item.wait.final = append(item.wait.final, op)
+		if len(item.wait.open) == 0 || item.wait.endsOnFirst {
+			signal(item.wait.changed)
 			finished++
 		}
 	}

@@ -1,18 +1,20 @@
-// Package worker executes runs: it takes them from the queue, keeps their
-// leases, runs their workflows and writes what they come to.
+// Package worker executes runs. It acquires them from the queue, renews their leases, runs their
+// workflows and writes their outcomes.
 //
-// It promises: every write of a run bears the lease under which the run was
-// read; no step starts while the lease is in doubt; a lost lease, a doubt about
-// a write or an orderly stop never becomes an outcome of a run; a run that
-// waits longer than a moment is parked and takes no slot or renewal;
-// a stop hands every run back that has come to rest, so that another worker has
-// it at once and no attempt is charged.
+// It guarantees that:
+//   - Every write carries the session's lease and the expected revision, so the database can
+//     refuse a stale worker.
+//   - No step starts while the lease is unconfirmed or its local trust has expired.
+//   - A lost lease, an unconfirmed commit or a drain is never written as the outcome of a run.
+//   - A run that waits for long is parked, and then needs no slot and no renewal.
+//   - A drain releases each run whose code has stopped, unless its last commit is unconfirmed.
+//     Another worker can acquire the run at once, and no attempt is used.
 //
-// It does not promise that user code stops when its lease is lost. Code that
-// ignores its context computes on and is counted as stuck; what it computes is
-// refused by the database.
+// It does not guarantee that workflow code stops when its lease is lost. Code that ignores its
+// context keeps running and is counted as stuck, and the database refuses its writes. The worker
+// never calls a tool: it registers operations, and a dispatcher sends them.
 //
-// A session is one run in one worker, under one lease:
+// A session is one run on one worker, under one lease:
 //
 //	acquire -> read -> execute -> complete | fail | retry | park | release
 //	                      |
@@ -39,35 +41,36 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// errDrained ends what a worker does for a run when the worker itself ends.
+// errDrained ends a session because the worker is shutting down.
 var errDrained = errors.New("worker is draining")
 
-// Worker executes runs of the workflows that it has.
+// Worker executes the runs of a set of workflows.
 type Worker struct {
-	cfg       Config
-	store     adaptedStore
-	workflows map[string]workflow.Workflow
-	names     []string                   // of workflows, sorted
-	promises  map[string]json.RawMessage // the tools' capabilities, as the ledger keeps them
-	log       *slog.Logger
-	metrics   Metrics
+	cfg          Config
+	store        adaptedStore
+	workflows    map[string]workflow.Workflow
+	names        []string                   // sorted keys of workflows
+	capabilities map[string]json.RawMessage // each tool's capabilities, encoded for the ledger
+	log          *slog.Logger
+	metrics      Metrics
 
-	renewer  *renewer
-	waiter   *waiter
-	cache    *cache
-	pressure *pressure
+	renewer    *renewer
+	waiter     *waiter
+	cache      *cache
+	parkPolicy *parkPolicy
 	// alive ends when Run returns, and draining when the drain begins. Run sets both.
 	alive, draining context.Context
 
-	// hint says that there may be runs to take.
-	hint chan struct{}
-	// freed says that a slot has become free.
+	// runsQueued is signalled when there may be runs to acquire.
+	runsQueued chan struct{}
+	// freed is signalled when a slot becomes free.
 	freed chan struct{}
-	// childUpdates says that there may be child updates to relay.
+	// childUpdates is signalled when there may be child updates to relay.
 	childUpdates chan struct{}
 	intents      *intentRules
-	// asked is when the queue was last asked; take's alone.
-	asked time.Time
+	// lastPoll is when the prefilter last allowed a poll or was overruled. Only acquireLoop uses
+	// it.
+	lastPoll time.Time
 
 	mu       sync.Mutex // guards sessions and stuck
 	sessions map[*session]struct{}
@@ -75,8 +78,8 @@ type Worker struct {
 	stuck int
 }
 
-// New returns a worker of the given workflows. Runs of other workflows are
-// never taken: they are somebody else's.
+// New returns a worker for the given workflows. It never acquires runs of other workflows. New logs
+// a warning if st lacks optional methods; see [Store].
 func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, metrics Metrics) (*Worker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -87,11 +90,11 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		workflows:    make(map[string]workflow.Workflow, len(workflows)),
 		log:          log,
 		metrics:      metrics.withDefaults(),
-		hint:         make(chan struct{}, 1),
+		runsQueued:   make(chan struct{}, 1),
 		freed:        make(chan struct{}, 1),
 		childUpdates: make(chan struct{}, 1),
 		intents:      newIntentRules(cfg.Tools),
-		promises:     make(map[string]json.RawMessage, len(cfg.Tools)),
+		capabilities: make(map[string]json.RawMessage, len(cfg.Tools)),
 		sessions:     make(map[*session]struct{}),
 	}
 	for tool, capabilities := range cfg.Tools {
@@ -102,7 +105,7 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		if err != nil {
 			return nil, fmt.Errorf("worker: encode capabilities of tool %q: %w", tool, err)
 		}
-		w.promises[tool] = text
+		w.capabilities[tool] = text
 	}
 	if w.store.repeats == nil && len(w.intents.once) > 0 {
 		return nil, fmt.Errorf("worker: a tool has once_within, but the store has no DecideRepeats: %w", errors.ErrUnsupported)
@@ -111,8 +114,8 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		return nil, err
 	}
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
-	w.cache, w.pressure = newCache(cfg.CacheBytes), newPressure(cfg)
-	w.waiter = newWaiter(w.store, log, w.pressure.observe)
+	w.cache, w.parkPolicy = newCache(cfg.CacheBytes), newParkPolicy(cfg)
+	w.waiter = newWaiter(w.store, log, w.parkPolicy.observe)
 	w.store.warnMissing(log)
 	return w, nil
 }
@@ -137,10 +140,9 @@ func (w *Worker) register(workflows []workflow.Workflow) error {
 	return nil
 }
 
-// Run takes and executes runs until ctx ends, then drains and returns nil. It
-// must be called once.
+// Run acquires and executes runs until ctx ends. It then drains and returns nil. Call it only once.
 func (w *Worker) Run(ctx context.Context) error {
-	// Sessions outlive ctx: draining is letting them finish.
+	// Sessions outlive ctx, so that they can finish during the drain.
 	alive, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	draining, drain := context.WithCancelCause(alive)
 
@@ -148,13 +150,13 @@ func (w *Worker) Run(ctx context.Context) error {
 	var services sync.WaitGroup
 	services.Go(func() { w.renewer.run(alive) })
 	services.Go(func() { w.waiter.run(alive) })
-	services.Go(func() { w.listen(alive, store.ChannelResults, w.waiter.hint) })
-	services.Go(func() { w.listen(ctx, store.ChannelRuns, func(store.Hint) { signal(w.hint) }) })
+	services.Go(func() { w.listen(alive, store.ChannelResults, w.waiter.notify) })
+	services.Go(func() { w.listen(ctx, store.ChannelRuns, func(store.Hint) { signal(w.runsQueued) }) })
 	services.Go(func() { w.relay(alive) })
 	services.Go(func() { w.decideRepeats(alive) })
 	services.Go(func() { w.sweep(ctx) })
 
-	w.take(ctx)
+	w.acquireLoop(ctx)
 	drain(errDrained)
 	w.log.InfoContext(alive, "worker is draining", "runs", w.inUse())
 	w.drain()
@@ -166,13 +168,13 @@ func (w *Worker) Run(ctx context.Context) error {
 	return nil
 }
 
-// listen keeps listening for hints. Without them everything still moves, by
-// polling.
+// listen passes notifications to f, and reconnects until ctx ends. Notifications only reduce
+// latency: polling finds the same work.
 func (w *Worker) listen(ctx context.Context, channel string, f func(store.Hint)) {
 	for ctx.Err() == nil {
 		err := w.store.Listen(ctx, channel, f)
 		pause := time.Second
-		if errors.Is(err, store.ErrNoHints) { // the store has said so
+		if errors.Is(err, store.ErrNoHints) { // the store has logged it
 			pause = time.Minute
 		} else if err != nil && ctx.Err() == nil {
 			w.log.DebugContext(ctx, "listening interrupted", "channel", channel, "error", err)
@@ -181,7 +183,7 @@ func (w *Worker) listen(ctx context.Context, channel string, f func(store.Hint))
 	}
 }
 
-// signal sends without waiting; one pending signal is as good as many.
+// signal sends on c without blocking. Signals coalesce while one is pending.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -189,7 +191,7 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// sleep reports false if ctx ended first.
+// sleep waits for d. It reports false if ctx ended first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -14,14 +14,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// soon is a deadline that is far enough away for a call.
-func soon() Deadline { return NewDeadline(func() time.Duration { return 0 }, time.Minute, time.Second) }
+// distantDeadline returns a deadline that leaves enough time for a call.
+func distantDeadline() Deadline {
+	return NewDeadline(func() time.Duration { return 0 }, time.Minute, time.Second)
+}
 
-func TestACallAfterItsDeadlineDoesNotEnterTheAdapter(t *testing.T) {
+func TestCallSkipsAdapterAfterDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		// A suspend stops Go's clock but not the other one: here no time passes
-		// for the timers at all.
+		// A suspension stops Go's timers, but not the deadline's clock. Only the latter advances
+		// here.
 		var suspended atomic.Int64
 		deadline := NewDeadline(func() time.Duration { return time.Duration(suspended.Load()) }, 30*time.Second, 2*time.Second)
 		entered := false
@@ -33,13 +35,13 @@ func TestACallAfterItsDeadlineDoesNotEnterTheAdapter(t *testing.T) {
 		suspended.Store(int64(28 * time.Second))
 		v := Call(t.Context(), quiet(), tool, tools.Request{}, deadline)
 		if entered || v.Kind != tools.NotSent || !v.Local || v.Status != protocol.OperationUnknown {
-			t.Fatalf("entered %v, verdict %+v: want not entered, not sent, by our own doing", entered, v)
+			t.Fatalf("entered %v, verdict %+v: want not entered, not sent and local", entered, v)
 		}
 		synctest.Wait()
 	})
 }
 
-func TestAnAdapterThatChecksLastSeesADeadlineThatPassedInASuspend(t *testing.T) {
+func TestContextReportsDeadlineThatPassedDuringSuspend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var suspended atomic.Int64
@@ -48,26 +50,26 @@ func TestAnAdapterThatChecksLastSeesADeadlineThatPassedInASuspend(t *testing.T) 
 			if ctx.Err() != nil {
 				t.Error("the context had ended before the suspend")
 			}
-			suspended.Store(int64(time.Hour)) // while the connection is being made
+			suspended.Store(int64(time.Hour)) // as if suspended while connecting
 			if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				t.Errorf("after an hour's suspend the adapter's last check says %v", ctx.Err())
 			}
-			<-ctx.Done() // and what is derived from it ends soon
+			<-ctx.Done() // Done closes soon afterwards
 			return tools.Outcome{Kind: tools.NotSent}
 		}})
 		v := Call(t.Context(), quiet(), tool, tools.Request{}, deadline)
 		if v.Kind != tools.NotSent || !v.Local {
-			t.Errorf("verdict %+v: want not sent, by our own doing", v)
+			t.Errorf("verdict %+v: want not sent and local", v)
 		}
 	})
 }
 
-// slow is an adapter that says how long one call takes.
+// slow is an adapter that declares a request timeout.
 type slow struct{ adapter }
 
 func (slow) RequestTimeout() time.Duration { return 10 * time.Second }
 
-func TestACallThatWouldHaveToBeCutOffIsNotBegun(t *testing.T) {
+func TestCallSkipsAdapterIfRequestTimeoutExceedsDeadline(t *testing.T) {
 	t.Parallel()
 	entered := 0
 	tool := toolOf(slow{adapter{call: func(context.Context, tools.Request) tools.Outcome {
@@ -84,11 +86,11 @@ func TestACallThatWouldHaveToBeCutOffIsNotBegun(t *testing.T) {
 	}
 }
 
-func TestAPanicIsDoubtAndItsValueStaysOutOfTheLedger(t *testing.T) {
+func TestPanicYieldsUnknownWithoutItsValueInEvidence(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	tool := toolOf(adapter{call: func(context.Context, tools.Request) tools.Outcome { panic("token=s3cret") }})
-	v := Call(t.Context(), jsonLog(&log), tool, tools.Request{OperationID: "op-1"}, soon())
+	v := Call(t.Context(), jsonLog(&log), tool, tools.Request{OperationID: "op-1"}, distantDeadline())
 	if v.Kind != tools.Unknown || v.Status != protocol.OperationUnknown || v.Local {
 		t.Errorf("verdict %+v: want unknown", v)
 	}
@@ -100,47 +102,47 @@ func TestAPanicIsDoubtAndItsValueStaysOutOfTheLedger(t *testing.T) {
 	}
 }
 
-func TestVerdicts(t *testing.T) {
+func TestVerdictForEachOutcomeKind(t *testing.T) {
 	t.Parallel()
 	const unknown, succeeded, failed = protocol.OperationUnknown, protocol.OperationSucceeded, protocol.OperationFailedFinal
 	for name, tc := range map[string]struct {
-		query  bool
-		told   tools.Kind
-		kind   tools.Kind
-		status protocol.OperationStatus
-		person bool
+		query    bool
+		returned tools.Kind
+		kind     tools.Kind
+		status   protocol.OperationStatus
+		review   bool
 	}{
-		"a success is a fact":                       {told: tools.Succeeded, kind: tools.Succeeded, status: succeeded},
-		"a rejection is a fact":                     {told: tools.Rejected, kind: tools.Rejected, status: failed},
-		"not sent is never prepared again":          {told: tools.NotSent, kind: tools.NotSent, status: unknown},
-		"not executed is not a failure":             {told: tools.NotExecuted, kind: tools.NotExecuted, status: unknown},
-		"in progress is doubt":                      {told: tools.InProgress, kind: tools.InProgress, status: unknown},
-		"a key conflict needs a person":             {told: tools.KeyConflict, kind: tools.KeyConflict, status: unknown, person: true},
-		"no answer is doubt":                        {told: tools.Unknown, kind: tools.Unknown, status: unknown},
-		"a call cannot prove absence":               {told: tools.Absent, kind: tools.Unknown, status: unknown},
-		"no outcome at all is doubt":                {told: "", kind: tools.Unknown, status: unknown},
-		"an invented kind is doubt":                 {told: "fine", kind: tools.Unknown, status: unknown},
-		"a query may find nothing":                  {query: true, told: tools.Absent, kind: tools.Absent, status: unknown},
-		"a throttled query proves nothing":          {query: true, told: tools.NotExecuted, kind: tools.Unknown, status: unknown},
-		"a query that was not sent proves nothing":  {query: true, told: tools.NotSent, kind: tools.Unknown, status: unknown},
-		"a query may find the effect":               {query: true, told: tools.Succeeded, kind: tools.Succeeded, status: succeeded},
-		"a query may find the refusal of an intent": {query: true, told: tools.Rejected, kind: tools.Rejected, status: failed},
+		"success is final":                         {returned: tools.Succeeded, kind: tools.Succeeded, status: succeeded},
+		"rejection is final":                       {returned: tools.Rejected, kind: tools.Rejected, status: failed},
+		"not sent is never prepared again":         {returned: tools.NotSent, kind: tools.NotSent, status: unknown},
+		"not executed is not a failure":            {returned: tools.NotExecuted, kind: tools.NotExecuted, status: unknown},
+		"in progress is unknown":                   {returned: tools.InProgress, kind: tools.InProgress, status: unknown},
+		"a key conflict needs review":              {returned: tools.KeyConflict, kind: tools.KeyConflict, status: unknown, review: true},
+		"no response is unknown":                   {returned: tools.Unknown, kind: tools.Unknown, status: unknown},
+		"a call cannot prove absence":              {returned: tools.Absent, kind: tools.Unknown, status: unknown},
+		"empty kind is unknown":                    {returned: "", kind: tools.Unknown, status: unknown},
+		"invalid kind is unknown":                  {returned: "fine", kind: tools.Unknown, status: unknown},
+		"a query may find nothing":                 {query: true, returned: tools.Absent, kind: tools.Absent, status: unknown},
+		"a throttled query proves nothing":         {query: true, returned: tools.NotExecuted, kind: tools.Unknown, status: unknown},
+		"a query that was not sent proves nothing": {query: true, returned: tools.NotSent, kind: tools.Unknown, status: unknown},
+		"a query may find the effect":              {query: true, returned: tools.Succeeded, kind: tools.Succeeded, status: succeeded},
+		"a query may find a rejection":             {query: true, returned: tools.Rejected, kind: tools.Rejected, status: failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ask := Call
+			send := Call
 			if tc.query {
-				ask = Query
+				send = Query
 			}
-			v := ask(t.Context(), quiet(), answering(tools.Outcome{Kind: tc.told}), tools.Request{}, soon())
-			if v.Kind != tc.kind || v.Status != tc.status || (v.Attention != "") != tc.person {
-				t.Errorf("kind %q status %q attention %q, want %q %q %v", v.Kind, v.Status, v.Attention, tc.kind, tc.status, tc.person)
+			v := send(t.Context(), quiet(), returning(tools.Outcome{Kind: tc.returned}), tools.Request{}, distantDeadline())
+			if v.Kind != tc.kind || v.Status != tc.status || (v.Attention != "") != tc.review {
+				t.Errorf("kind %q status %q attention %q, want %q %q %v", v.Kind, v.Status, v.Attention, tc.kind, tc.status, tc.review)
 			}
 		})
 	}
 }
 
-func TestAVerdictHoldsNothingThatTheLedgerCannotStore(t *testing.T) {
+func TestVerdictEncodesUnstorableBytes(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		raw  string
@@ -153,10 +155,10 @@ func TestAVerdictHoldsNothingThatTheLedgerCannotStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			v := Call(t.Context(), quiet(), answering(tools.Outcome{
+			v := Call(t.Context(), quiet(), returning(tools.Outcome{
 				Kind: tools.Succeeded, Result: json.RawMessage(tc.raw), Answer: json.RawMessage(tc.raw),
 				RemoteID: "r\x00\xff", Detail: "d\x00",
-			}), tools.Request{}, soon())
+			}), tools.Request{}, distantDeadline())
 			if string(v.Result) != tc.want {
 				t.Errorf("result %s, want %s", v.Result, tc.want)
 			}
@@ -167,10 +169,10 @@ func TestAVerdictHoldsNothingThatTheLedgerCannotStore(t *testing.T) {
 	}
 }
 
-func TestAnAdapterWithoutAQueryIsNotAsked(t *testing.T) {
+func TestQueryWithoutQuerierYieldsUnknown(t *testing.T) {
 	t.Parallel()
 	type callOnly struct{ tools.Adapter }
-	v := Query(t.Context(), quiet(), toolOf(callOnly{adapter{}}), tools.Request{}, soon())
+	v := Query(t.Context(), quiet(), toolOf(callOnly{adapter{}}), tools.Request{}, distantDeadline())
 	if v.Kind != tools.Unknown || v.Status != protocol.OperationUnknown || !v.Local {
 		t.Errorf("verdict %+v", v)
 	}

@@ -6,34 +6,31 @@ import (
 	"time"
 )
 
-// Deadline is the end of the right to send: the claim (or grant) call's
-// beginning, plus its lifetime, less a margin. The database's own deadline is
-// counted from a later instant, so this one is never later.
+// Deadline is the time by which sending must end: the start of the claim or grant call, plus the
+// TTL, minus a margin. The database counts from a later instant, so its deadline is never earlier.
 type Deadline struct {
 	elapsed func() time.Duration
 	limit   time.Duration
 }
 
-// NewDeadline returns the deadline of a right that lasts ttl from an instant
-// that began before the database was asked for it. elapsed says how long ago
-// that was, time in which this machine was suspended included.
+// NewDeadline returns the deadline of a claim or grant. elapsed returns the time since just before
+// it was requested, including any time that the machine was suspended.
 func NewDeadline(elapsed func() time.Duration, ttl, margin time.Duration) Deadline {
 	return Deadline{elapsed: elapsed, limit: ttl - margin}
 }
 
-// Left is how long the right lasts; zero or less when it is over.
+// Left returns the time until the deadline. It is zero or negative afterwards.
 func (d Deadline) Left() time.Duration { return d.limit - d.elapsed() }
 
-// recheck is how often a call in flight looks at the clock that counts
-// suspended time. Go's timers stop while a machine sleeps, so a timer armed for
-// the whole of a deadline would fire too late by as much as it slept.
+// recheck is how often a call in flight checks its deadline. Go's timers stop while the machine is
+// suspended, so a single timer would fire late by the length of the suspension.
 const recheck = time.Second
 
-// context returns ctx, ended at the deadline.
+// context returns a copy of ctx that ends at the deadline.
 func (d Deadline) context(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, max(0, d.Left()))
 	var (
-		mu    sync.Mutex // guards timer, which may fire before it is known
+		mu    sync.Mutex // guards timer, whose function may run before it is assigned
 		timer *time.Timer
 	)
 	mu.Lock()
@@ -56,9 +53,8 @@ func (d Deadline) context(ctx context.Context) (context.Context, context.CancelF
 	return deadlineContext{Context: ctx, deadline: d}, stop
 }
 
-// deadlineContext answers Err from the clock and not from a timer: in the first
-// moment after a resume the timers have not run yet, and that is exactly when
-// an adapter makes its last check before the first byte.
+// deadlineContext computes Err from the clock instead of a timer. Just after the machine resumes,
+// timers have not fired yet, and an adapter may be making its last check before it sends.
 type deadlineContext struct {
 	context.Context
 

@@ -1,16 +1,14 @@
-// Package sending is what the two roles that call tools have in common: the
-// dispatcher, which sends an operation for the first time, and the reconciler,
-// which asks about it or sends it again under a grant.
+// Package sending holds the code that the dispatcher and the reconciler share for claiming work and
+// calling tools.
 //
-// It promises that an adapter is not entered once the right to send has run
-// out, however long this process was paused in between (Deadline); that one
-// call becomes exactly one Verdict, whatever the adapter does, a panic
-// included (Call, Query); that nothing in a Verdict is something the ledger
-// cannot store; that no more calls are in flight than there are slots (Slots);
-// and that a drain ends (Flights).
+// It guarantees that:
+//   - No adapter is called after the send deadline, however long the process was paused ([Deadline]).
+//   - Each adapter call that returns or panics yields exactly one [Verdict] ([Call], [Query]).
+//   - The text and JSON in a Verdict are encoded so that PostgreSQL accepts them.
+//   - No more operations are requested than there are free slots ([Slots]).
+//   - A drain ends within its time limits ([CallGroup]).
 //
-// It does not promise that a request whose deadline passed after the adapter
-// was entered never left: that check belongs to the adapter, which makes it
-// last, immediately before its first byte. It keeps nothing: whether a Verdict
-// reaches the ledger is for the role to see to.
+// It does not guarantee that a request stays unsent if the deadline passes inside the adapter. The
+// adapter must check its context immediately before it sends the first byte. The package stores no
+// verdicts; that is the caller's job.
 package sending

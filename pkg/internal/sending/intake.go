@@ -9,42 +9,41 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// Intake takes work from the ledger as slots allow: at once while there is
-// more, and else on a hint, on a freed slot, when a tool's rate allows more, or at
-// the next poll. Polling alone
-// is enough: hints are a courtesy that a pooler may not carry.
+// Intake is the loop that claims operations for free slots. It claims again immediately while there
+// is more work. Otherwise it waits for a notification, a freed slot, a rate limit or the next poll.
+// Polling alone is sufficient, because a pooler may not deliver notifications.
 type Intake struct {
 	Slots *Slots
-	// Batch bounds what is asked for in one call.
+	// Batch is the maximum number of operations per claim.
 	Batch int
-	// Poll is how often the ledger is asked without a hint.
+	// Poll is the mean time between polls.
 	Poll time.Duration
-	// Limit is how many calls of a tool may be in flight now; nil means all of
-	// its slots.
+	// Limit returns how many calls of a tool may be in flight now. Nil means all of the tool's
+	// slots.
 	Limit func(tool string) int
-	// Full reports that nothing more can be taken on; nil means never.
+	// Full reports whether claiming must stop for now. It may be nil.
 	Full func() bool
-	// Take asks for what is offered and starts what it gets. It returns how
-	// much of each tool that was. It takes the slots, too.
-	Take func(ctx context.Context, offer map[string]int) (got map[string]int, err error)
-	// Find returns the tools that have work. If it is set, a poll calls it when one
-	// call of Take cannot ask for all tools.
+	// Claim claims up to offer[tool] operations of each tool, takes their slots and starts them. It
+	// returns their number by tool.
+	Claim func(ctx context.Context, offer map[string]int) (got map[string]int, err error)
+	// Find, if not nil, returns the tools that have work. A poll calls it when one claim cannot
+	// include all tools.
 	Find func(ctx context.Context) ([]string, error)
-	// Linger spaces the calls of Take under load, so that each gets more.
+	// Linger delays claims under load, so that each gets more operations.
 	Linger bool
-	// Hint receives when any tool may have work; nil is allowed. For one tool, use Slots.Wake.
-	Hint <-chan struct{}
-	// Beat is called with each pass, whether the database answers or not.
+	// Notified receives when any tool may have work. It may be nil. For one tool, use Slots.Wake.
+	Notified <-chan struct{}
+	// Beat is called in each iteration, even if the database is down.
 	Beat   func()
 	Logger *slog.Logger
-	// Turn is held from an offer until its slots are taken. It is needed only with TryWith.
-	Turn *sync.Mutex
+	// ClaimMu is held from an offer until its slots are taken. Set it only if you use TryWith.
+	ClaimMu *sync.Mutex
 }
 
-// Run takes work until ctx ends.
+// Run claims operations until ctx ends.
 func (in Intake) Run(ctx context.Context) {
-	if in.Turn == nil {
-		in.Turn = new(sync.Mutex)
+	if in.ClaimMu == nil {
+		in.ClaimMu = new(sync.Mutex)
 	}
 	poll := time.NewTimer(backoff.Spread(in.Poll))
 	defer poll.Stop()
@@ -57,18 +56,18 @@ func (in Intake) Run(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		in.Beat()
 		var (
-			asked bool
-			got   int
-			err   error
+			claimed bool
+			got     int
+			err     error
 		)
 		if refill {
 			err = in.refill(ctx)
 			refill = err != nil
 		}
 		if err == nil {
-			in.Turn.Lock()
-			asked, got, err = in.once(ctx)
-			in.Turn.Unlock()
+			in.ClaimMu.Lock()
+			claimed, got, err = in.once(ctx)
+			in.ClaimMu.Unlock()
 		}
 		if err != nil {
 			failures++
@@ -79,36 +78,35 @@ func (in Intake) Run(ctx context.Context) {
 			continue
 		}
 		failures = 0
-		if asked && in.Linger {
+		if claimed && in.Linger {
 			in.linger(ctx, spacing.after(got, time.Now()))
 		}
-		var paced <-chan time.Time
-		if asked { // there may be more work, or tools that were not asked
+		var retry <-chan time.Time
+		if claimed { // there may be more work, or tools that the offer left out
 			// The loop still passes through the select. Otherwise one busy tool would keep it from
-			// the polls and notifications that bring the dry tools back.
-			paced = now
-		} else if soon := in.Slots.Soon(); soon > 0 {
-			paced = time.After(soon)
+			// the polls and notifications that reactivate idle tools.
+			retry = now
+		} else if delay := in.Slots.NextRetry(); delay > 0 {
+			retry = time.After(delay)
 		}
 		select {
 		case <-ctx.Done():
-		case <-paced:
+		case <-retry:
 		case <-in.Slots.Freed():
-		case <-in.Hint:
+		case <-in.Notified:
 			refill = true
 		case <-poll.C:
-			// Drawn anew each time: processes that a stall has brought into step
-			// do not stay in step.
+			// Each interval is random, so that processes do not stay synchronized after a stall.
 			poll.Reset(backoff.Spread(in.Poll))
 			refill = true
 		}
 	}
 }
 
-// refill marks the tools that may have work.
+// refill activates the tools that may have work.
 func (in Intake) refill(ctx context.Context) error {
 	if in.Find == nil || in.Slots.fitsOneOffer(in.Batch) {
-		in.Slots.Refill()
+		in.Slots.WakeAll()
 		return nil
 	}
 	names, err := in.Find(ctx)
@@ -118,23 +116,24 @@ func (in Intake) refill(ctx context.Context) error {
 	return err
 }
 
-// TryWith makes one pass with take in place of Take, unless another pass is in progress.
-// take frees a resource or fleet slot of the released tools. Run reports the errors of its own passes.
-func (in Intake) TryWith(ctx context.Context, released []string, take func(context.Context, map[string]int) (map[string]int, error)) {
-	if in.Turn.TryLock() {
-		defer in.Turn.Unlock()
+// TryWith makes one pass with claim in place of Claim, unless another pass is in progress. claim
+// must free a resource or fleet slot of each released tool. TryWith discards errors; Run reports
+// those of its own passes.
+func (in Intake) TryWith(ctx context.Context, released []string, claim func(context.Context, map[string]int) (map[string]int, error)) {
+	if in.ClaimMu.TryLock() {
+		defer in.ClaimMu.Unlock()
 		for _, tool := range released {
-			in.Slots.Release(tool) // during our turn, or Run would claim before anything is freed
+			in.Slots.Release(tool) // under the lock, or Run would claim before anything is freed
 		}
-		if in.Take = take; ctx.Err() == nil {
+		if in.Claim = claim; ctx.Err() == nil {
 			_, _, _ = in.once(ctx)
-			in.Slots.signal() // Run sets the timers of rates and deferrals
+			in.Slots.signal() // wake Run, which sets the timers for rate limits and deferrals
 		}
 	}
 }
 
-// once makes one pass. It reports whether it called Take, and how much that got.
-func (in Intake) once(ctx context.Context) (asked bool, total int, err error) {
+// once makes one pass. It reports whether it called Claim, and how many operations that returned.
+func (in Intake) once(ctx context.Context) (claimed bool, total int, err error) {
 	if in.Full != nil && in.Full() {
 		return false, 0, nil
 	}
@@ -142,11 +141,11 @@ func (in Intake) once(ctx context.Context) (asked bool, total int, err error) {
 	if len(offer) == 0 {
 		return false, 0, nil
 	}
-	got, err := in.Take(ctx, offer)
+	got, err := in.Claim(ctx, offer)
 	if err != nil {
 		return true, 0, err
 	}
-	in.Slots.Took(offer, got)
+	in.Slots.RecordClaim(offer, got)
 	for _, n := range got {
 		total += n
 	}

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// queue is work for one tool, and a record of when it was asked for.
+// queue simulates the operations of one tool, and records the time of each claim.
 type queue struct {
-	mu    sync.Mutex
-	work  int
-	down  bool
-	asked []time.Time
-	took  []int
+	mu     sync.Mutex
+	work   int
+	down   bool
+	claims []time.Time
+	took   []int
 }
 
 func (q *queue) take(s *Slots) func(context.Context, map[string]int) (map[string]int, error) {
 	return func(_ context.Context, offer map[string]int) (map[string]int, error) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.asked = append(q.asked, time.Now())
+		q.claims = append(q.claims, time.Now())
 		if q.down {
-			return nil, errors.New("the database is away")
+			return nil, errors.New("the database is down")
 		}
 		n := min(q.work, offer["pay"])
 		q.work -= n
@@ -41,12 +41,12 @@ func (q *queue) take(s *Slots) func(context.Context, map[string]int) (map[string
 
 func (q *queue) intake(s *Slots) Intake {
 	return Intake{
-		Slots: s, Batch: 50, Poll: time.Second, Take: q.take(s),
+		Slots: s, Batch: 50, Poll: time.Second, Claim: q.take(s),
 		Beat: func() {}, Logger: quiet(),
 	}
 }
 
-func TestAnIntakeTakesWhatThereIsUpToItsSlotsAndGoesOnAsSlotsAreFreed(t *testing.T) {
+func TestIntakeClaimsAsSlotsBecomeFree(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
@@ -54,17 +54,17 @@ func TestAnIntakeTakesWhatThereIsUpToItsSlotsAndGoesOnAsSlotsAreFreed(t *testing
 		q := &queue{work: 6}
 		go q.intake(s).Run(ctx)
 		synctest.Wait()
-		if q.work != 2 || len(q.asked) != 1 {
-			t.Fatalf("%d left after %d calls: a full house is not asked for more", q.work, len(q.asked))
+		if q.work != 2 || len(q.claims) != 1 {
+			t.Fatalf("%d left after %d calls: want no claim without a free slot", q.work, len(q.claims))
 		}
 		began := time.Now()
-		s.Give("pay")
+		s.Free("pay")
 		synctest.Wait()
 		if q.work != 1 || time.Since(began) != 0 {
 			t.Errorf("%d left after a slot was freed", q.work)
 		}
-		s.Give("pay")
-		s.Give("pay")
+		s.Free("pay")
+		s.Free("pay")
 		synctest.Wait()
 		if q.work != 0 {
 			t.Errorf("%d left after all were freed", q.work)
@@ -74,36 +74,36 @@ func TestAnIntakeTakesWhatThereIsUpToItsSlotsAndGoesOnAsSlotsAreFreed(t *testing
 	})
 }
 
-func TestAnIdleIntakeAsksOnceInAPollWithoutHintsAndAtOnceWithOne(t *testing.T) {
+func TestIdleIntakePollsAndReactsToNotifications(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		s := NewSlots(registry(t, map[string]int{"pay": 4}), 0)
 		q := &queue{}
 		in := q.intake(s)
-		hint := make(chan struct{}, 1)
-		in.Hint = hint
+		notified := make(chan struct{}, 1)
+		in.Notified = notified
 		go in.Run(ctx)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if n := len(q.asked); n < 45 || n > 85 {
+		if n := len(q.claims); n < 45 || n > 85 {
 			t.Errorf("asked %d times in a minute at a poll of 1 s", n)
 		}
 		q.mu.Lock()
 		q.work = 1
 		q.mu.Unlock()
 		began := time.Now()
-		hint <- struct{}{}
+		notified <- struct{}{}
 		synctest.Wait()
 		if q.work != 0 || time.Since(began) != 0 {
-			t.Error("a hint was not followed at once")
+			t.Error("the notification caused no immediate claim")
 		}
 		stop()
 		synctest.Wait()
 	})
 }
 
-func TestAnIntakeThatIsFullAsksForNothing(t *testing.T) {
+func TestFullIntakeDoesNotClaim(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
@@ -114,30 +114,30 @@ func TestAnIntakeThatIsFullAsksForNothing(t *testing.T) {
 		time.Sleep(time.Minute)
 		stop()
 		synctest.Wait()
-		if len(q.asked) != 0 {
-			t.Errorf("asked %d times", len(q.asked))
+		if len(q.claims) != 0 {
+			t.Errorf("asked %d times", len(q.claims))
 		}
 	})
 }
 
-// riverqueue/river#1150: after a short stall all fetch timers fired together,
-// were re-armed from the same instant, and hit the database together for good.
-func TestPollersThatAStallBroughtIntoStepDoNotStayInStep(t *testing.T) {
+// In riverqueue/river#1150, all fetch timers fired together after a short stall. They were reset at
+// the same instant, and stayed synchronized from then on.
+func TestPollsSpreadOutAfterDatabaseStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const pollers = 16
 		ctx, stop := context.WithCancel(t.Context())
-		stall := make(chan struct{}) // somebody holds an exclusive lock on the table
+		stall := make(chan struct{}) // simulates an exclusive lock on the table
 		var mu sync.Mutex
-		var asked []time.Time
+		var claims []time.Time
 		for range pollers {
 			s := NewSlots(registry(t, map[string]int{"pay": 4}), 0)
 			in := (&queue{}).intake(s)
-			in.Take = func(context.Context, map[string]int) (map[string]int, error) {
+			in.Claim = func(context.Context, map[string]int) (map[string]int, error) {
 				<-stall
 				mu.Lock()
 				defer mu.Unlock()
-				asked = append(asked, time.Now())
+				claims = append(claims, time.Now())
 				return nil, nil
 			}
 			go in.Run(ctx)
@@ -151,7 +151,7 @@ func TestPollersThatAStallBroughtIntoStepDoNotStayInStep(t *testing.T) {
 
 		buckets := make(map[time.Duration]int)
 		total := 0
-		for _, at := range asked {
+		for _, at := range claims {
 			since := at.Sub(released)
 			if since < 5*time.Second {
 				continue
@@ -170,7 +170,7 @@ func TestPollersThatAStallBroughtIntoStepDoNotStayInStep(t *testing.T) {
 	})
 }
 
-func TestAnIntakeBacksOffWhileTheDatabaseIsAwayAndDoesNotGiveUp(t *testing.T) {
+func TestIntakeBacksOffDuringOutageAndRecovers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
@@ -179,7 +179,7 @@ func TestAnIntakeBacksOffWhileTheDatabaseIsAwayAndDoesNotGiveUp(t *testing.T) {
 		go q.intake(s).Run(ctx)
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if n := len(q.asked); n < 900 || n > 1900 {
+		if n := len(q.claims); n < 900 || n > 1900 {
 			t.Errorf("asked %d times in an hour without a database, at a cap of 4 s", n)
 		}
 		q.mu.Lock()
@@ -201,7 +201,7 @@ func TestBusyToolDoesNotStarveOneThatWasIdle(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		in, polls := new(queue).intake(NewSlots(registry(t, map[string]int{"busy": 4, "idle": 4}), 0)), 0
-		in.Take = func(_ context.Context, offer map[string]int) (map[string]int, error) {
+		in.Claim = func(_ context.Context, offer map[string]int) (map[string]int, error) {
 			<-time.After(10 * time.Millisecond)
 			polls += min(offer["idle"], 1)
 			return map[string]int{"busy": offer["busy"]}, nil

@@ -35,7 +35,7 @@ func feed(t *testing.T, each int) (claims int) {
 		if q.work != 0 {
 			t.Errorf("%d operations were left", q.work)
 		}
-		claims = len(q.asked)
+		claims = len(q.claims)
 	})
 	return claims
 }
@@ -99,22 +99,22 @@ func TestIntakeFindsWorkAmongManyTools(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, stop := context.WithCancel(t.Context())
-				s, q, hint := NewSlots(reg, 0), &queue{}, make(chan struct{})
+				s, q, notified := NewSlots(reg, 0), &queue{}, make(chan struct{})
 				in := q.intake(s)
-				in.Find, in.Hint, in.Linger = tt.find, hint, true
+				in.Find, in.Notified, in.Linger = tt.find, notified, true
 				go in.Run(ctx)
 				time.Sleep(2 * idleGap)
 				q.mu.Lock()
-				q.work, q.asked = 1, nil
+				q.work, q.claims = 1, nil
 				q.mu.Unlock()
 				if tt.wake {
 					s.Wake("pay")
 				} else {
-					hint <- struct{}{}
+					notified <- struct{}{}
 				}
 				synctest.Wait()
-				if q.left() != 0 || len(q.asked) > tt.claims {
-					t.Errorf("%d left after %d claims", q.left(), len(q.asked))
+				if q.left() != 0 || len(q.claims) > tt.claims {
+					t.Errorf("%d left after %d claims", q.left(), len(q.claims))
 				}
 				stop()
 				synctest.Wait()
@@ -129,9 +129,9 @@ func TestWaitsAreAttributedToTheirLimit(t *testing.T) {
 		s := NewSlots(registry(t, map[string]int{"full": 1, "fleet": 1, "crowded": 1, "idle": 1}), 1)
 		s.Take("full")
 		s.Defer("fleet", store.LimitFleetRate, 2*time.Second)
-		s.Took(map[string]int{"fleet": 1, "idle": 1}, nil)
-		if offer := s.Offer(10, nil); len(offer) != 0 || s.Soon() != 2*time.Second {
-			t.Errorf("offer %v, again in %s", offer, s.Soon())
+		s.RecordClaim(map[string]int{"fleet": 1, "idle": 1}, nil)
+		if offer := s.Offer(10, nil); len(offer) != 0 || s.NextRetry() != 2*time.Second {
+			t.Errorf("offer %v, again in %s", offer, s.NextRetry())
 		}
 		time.Sleep(time.Second)
 		want := map[store.Bottleneck]time.Duration{

@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// adapter is a tool whose answers a test writes down.
+// adapter is a tools.Adapter and tools.Querier made of functions.
 type adapter struct {
 	call  func(ctx context.Context, req tools.Request) tools.Outcome
 	query func(ctx context.Context, req tools.Request) tools.Outcome
@@ -31,16 +31,16 @@ func toolOf(a tools.Adapter) tools.Tool {
 	return tools.Tool{Name: "pay", Kind: "test", Adapter: a, Slots: 4}
 }
 
-func answering(o tools.Outcome) tools.Tool {
-	answer := func(context.Context, tools.Request) tools.Outcome { return o }
-	return toolOf(adapter{call: answer, query: answer})
+func returning(o tools.Outcome) tools.Tool {
+	respond := func(context.Context, tools.Request) tools.Outcome { return o }
+	return toolOf(adapter{call: respond, query: respond})
 }
 
 func registry(t *testing.T, slots map[string]int) *tools.Registry {
 	t.Helper()
 	var list []tools.Tool
 	for name, n := range slots {
-		tool := answering(tools.Outcome{Kind: tools.Succeeded})
+		tool := returning(tools.Outcome{Kind: tools.Succeeded})
 		tool.Name, tool.Slots = name, n
 		tool.Capabilities = tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1000}
 		list = append(list, tool)

@@ -11,47 +11,47 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Pauser stops new calls of tools that cannot be reached or asked to be left
-// alone. What is claimed can only become a doubt; what stays prepared can still
-// be cancelled, and is sent first-hand once the tool is back.
+// Pauser stops new calls to tools that are unreachable or have requested a delay. An operation that
+// was claimed then would only become unknown. One that stays prepared can still be cancelled, and a
+// dispatcher sends it when the tool recovers.
 type Pauser struct {
 	cfg PauserConfig
 
 	mu    sync.Mutex
-	tools map[string]*trouble // guarded by mu
+	tools map[string]*pauseState // guarded by mu
 }
 
-// PauserConfig says how a pauser shares what it learns.
+// PauserConfig configures a [Pauser].
 type PauserConfig struct {
 	// Share stops all processes from claiming the tool for d.
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
-	// Paused hears of each pause that this process decided.
+	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)
-	// Backoff is the pause after the n-th failure in a row, n from 1.
+	// Backoff returns the pause after n consecutive failures, starting at n = 1.
 	Backoff func(n int) time.Duration
-	// Longest bounds what a tool may ask for.
+	// Longest limits the pause that a tool can request.
 	Longest time.Duration
 	// Timeout bounds one call of Share.
 	Timeout time.Duration
 	Logger  *slog.Logger
 }
 
-// NewPauser returns a pauser that knows of no trouble.
+// NewPauser returns a Pauser with no paused tools.
 func NewPauser(cfg PauserConfig) *Pauser {
-	return &Pauser{cfg: cfg, tools: make(map[string]*trouble)}
+	return &Pauser{cfg: cfg, tools: make(map[string]*pauseState)}
 }
 
-// trouble is what is wrong with one tool, as far as this process saw.
-type trouble struct {
-	// failures counts pauses in a row; it returns to 0 with the first answer.
+// pauseState holds the recent failures of one tool, as seen by this process.
+type pauseState struct {
+	// failures counts consecutive pauses. The first response from the tool resets it.
 	failures int
-	// since is when the current pause was decided, until when it ends.
+	// since is when the last failure was counted, and until is the end of the pause.
 	since, until time.Time
 }
 
-// Limit says how many calls of the tool may be in flight: none in a pause, one
-// after it until that one was answered (the rest of the queue should not have
-// to find out too), and all of its slots otherwise.
+// Limit returns how many calls of a tool may be in flight. That is none during a pause, and then a
+// single probe until the tool responds, so that the rest of the queue stays prepared. Otherwise it
+// is slots.
 func (p *Pauser) Limit(tool string, slots int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,23 +65,23 @@ func (p *Pauser) Limit(tool string, slots int) int {
 	return 1
 }
 
-// Observe learns from one call that began at the given time. It returns how
-// long the operation itself should be left alone.
+// Observe records the verdict of a call that started at began, and may pause the tool. It returns
+// the delay before the operation's next attempt.
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
 	refused := v.Kind == tools.NotSent || v.Kind == tools.NotExecuted
 	switch {
 	case v.Local || v.Kind == tools.Unknown:
-		// Neither a sign of life nor a proof that calling is useless.
+		// This shows neither that the tool is up nor that it is down.
 		return v.RetryAfter
 	case v.RequestScoped:
 		return p.cfg.Backoff(1)
 	case !refused:
-		p.answered(tool)
+		p.reset(tool)
 		return v.RetryAfter
 	}
-	pause, left := p.refused(tool, v, began, time.Now())
+	pause, left := p.recordRefusal(tool, v, began, time.Now())
 	if pause > 0 {
-		p.announce(ctx, tool, pause, v.Detail)
+		p.share(ctx, tool, pause, v.Detail)
 	}
 	return max(left, v.RetryAfter)
 }
@@ -107,40 +107,40 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	return attempt > 1
 }
 
-func (p *Pauser) answered(tool string) {
+func (p *Pauser) reset(tool string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.tools, tool)
 }
 
-// refused returns how long to pause the tool from now on (0: nothing changes)
-// and how much of its pause is left.
-func (p *Pauser) refused(tool string, v Verdict, began, now time.Time) (pause, left time.Duration) {
+// recordRefusal returns the tool's new pause, which is 0 if it is unchanged, and the time until the
+// pause ends.
+func (p *Pauser) recordRefusal(tool string, v Verdict, began, now time.Time) (pause, left time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.tools[tool]
 	if t == nil {
-		t = &trouble{}
+		t = &pauseState{}
 		p.tools[tool] = t
 	}
-	asked := min(v.RetryAfter, p.cfg.Longest)
-	// Thirty calls that were in flight when the tool went away are one failure,
-	// not thirty: only a call that began after the last decision counts.
+	delay := min(v.RetryAfter, p.cfg.Longest)
+	// Calls that were in flight together when the tool went down count as one failure. Only a call
+	// that started after the last counted failure adds another.
 	if t.failures == 0 || !began.Before(t.since) {
 		t.failures++
 		t.since = now
-		asked = max(asked, p.cfg.Backoff(t.failures))
+		delay = max(delay, p.cfg.Backoff(t.failures))
 	}
-	if until := now.Add(asked); until.After(t.until) {
+	if until := now.Add(delay); until.After(t.until) {
 		t.until = until
-		pause = asked
+		pause = delay
 	}
 	return pause, max(0, t.until.Sub(now))
 }
 
-// announce shares the pause. If that fails the pause holds in this process all
-// the same, and others find out for themselves.
-func (p *Pauser) announce(ctx context.Context, tool string, d time.Duration, reason string) {
+// share reports and stores a pause. If storing fails, the pause still applies in this process, and
+// other processes detect the failure themselves.
+func (p *Pauser) share(ctx context.Context, tool string, d time.Duration, reason string) {
 	p.cfg.Paused(tool, d)
 	p.cfg.Logger.WarnContext(ctx, "claiming of a tool is paused",
 		"tool", tool, "pause", d.String(), "reason", reason)

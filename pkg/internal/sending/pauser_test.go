@@ -38,7 +38,7 @@ func (p *pauses) observe(t *testing.T, kind tools.Kind, after time.Duration, beg
 	return p.pauser.Observe(t.Context(), "pay", Verdict{Kind: kind, RetryAfter: after}, began)
 }
 
-func TestManyCallsThatFailTogetherAreOneFailure(t *testing.T) {
+func TestConcurrentFailuresCauseOnePause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPauses()
@@ -55,12 +55,12 @@ func TestManyCallsThatFailTogetherAreOneFailure(t *testing.T) {
 	})
 }
 
-func TestAfterAPauseOneCallFindsOutForAll(t *testing.T) {
+func TestPauserAllowsOneProbeAfterPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPauses()
 		if n := p.pauser.Limit("pay", 8); n != 8 {
-			t.Fatalf("limit %d without trouble", n)
+			t.Fatalf("limit %d before any failure", n)
 		}
 		p.observe(t, tools.NotSent, 0, time.Now())
 		if n := p.pauser.Limit("pay", 8); n != 0 {
@@ -82,7 +82,7 @@ func TestAfterAPauseOneCallFindsOutForAll(t *testing.T) {
 	})
 }
 
-func TestAToolsOwnDelayIsKeptWithinALimit(t *testing.T) {
+func TestPauserCapsRetryAfter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newPauses()
@@ -98,7 +98,7 @@ func TestAToolsOwnDelayIsKeptWithinALimit(t *testing.T) {
 	})
 }
 
-func TestOurOwnLatenessAndTimeoutsDoNotPauseATool(t *testing.T) {
+func TestLocalAndUnknownVerdictsDoNotPauseTool(t *testing.T) {
 	t.Parallel()
 	p := newPauses()
 	p.pauser.Observe(t.Context(), "pay", Verdict{Kind: tools.NotSent, Local: true}, time.Now())
@@ -108,10 +108,10 @@ func TestOurOwnLatenessAndTimeoutsDoNotPauseATool(t *testing.T) {
 	}
 }
 
-func TestAPauseThatCannotBeSharedHoldsHere(t *testing.T) {
+func TestPauseAppliesLocallyIfSharingFails(t *testing.T) {
 	t.Parallel()
 	p := newPauses()
-	p.err = errors.New("the database is away")
+	p.err = errors.New("the database is down")
 	p.observe(t, tools.NotSent, 0, time.Now())
 	if p.pauser.Limit("pay", 8) != 0 {
 		t.Error("the pause does not hold")

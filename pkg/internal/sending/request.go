@@ -10,13 +10,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// AttentionDigest is why a person is needed when the ledger's request is no
-// longer the one that was planned: nobody may guess which of the two is meant.
+// AttentionDigest is the reason for manual review when the stored request differs from the planned
+// one. Only an operator can decide which one was intended.
 const AttentionDigest = "the stored request does not match its digest"
 
-// NewRequest returns what an adapter gets to see of an operation, or an error
-// if what is stored is not what was planned. jsonb writes a document its own
-// way, so the body is brought back into the canonical form that was digested.
+// NewRequest builds the adapter's request for an operation. It returns an error if the stored body
+// does not match the planned digest. jsonb reformats documents, so the body is first converted back
+// to the canonical form that was digested.
 func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 	body, digest, err := protocol.DigestRequest(op.Body)
 	if err != nil {
@@ -27,7 +27,7 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 			op.Claim.OperationID, digest, op.Digest)
 	}
 	var encoding protocol.RequestEncoding
-	_ = json.Unmarshal(op.Capabilities, &encoding) // without a snapshot, the canonical form
+	_ = json.Unmarshal(op.Capabilities, &encoding) // without a snapshot, the canonical form applies
 	if body, err = encoding.Encode(body); err != nil {
 		return tools.Request{}, fmt.Errorf("encode request of %s: %w", op.Claim.OperationID, err)
 	}
@@ -46,15 +46,14 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 	}, nil
 }
 
-// Corrupt is the verdict on an operation whose request is not the planned one.
+// Corrupt returns the verdict for an operation that [NewRequest] rejected.
 func Corrupt(err error) Verdict {
-	v := forCall.refuse("not sent: " + err.Error())
+	v := forCall.skip("not sent: " + err.Error())
 	v.Attention = AttentionDigest
 	return v
 }
 
-// RequestTimeout is how long one call of the tool can take at most, where its
-// adapter says so.
+// RequestTimeout returns the maximum duration of a call, if the tool's adapter declares one.
 func RequestTimeout(tool tools.Tool) (time.Duration, bool) {
 	limited, ok := tool.Adapter.(tools.Bounded)
 	if !ok {

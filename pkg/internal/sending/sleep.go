@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d, or less if ctx ends.
+// Sleep waits for d or until ctx ends.
 func Sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -10,34 +10,35 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Slots counts the calls that may start now: for each tool, and over all, and if
-// it is Paced, for each tool's rate. It
-// also remembers which tools had nothing more to give when last asked, so that
-// a limit over all tools is not spent on asking for work that is not there.
+// Slots computes how many calls may start now, from the per-tool slots, the total slots and
+// optionally the tools' rate limits.
+//
+// A tool whose last claim came back short is idle. Offers leave it out until it is woken, so that
+// the total is not spent on tools without work.
 type Slots struct {
 	freed chan struct{}
 
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	total int
 	names []string
 	free  map[string]int
 	size  map[string]int
-	// wanted holds the tools that may have work. The others are dry.
-	wanted map[string]bool
-	// woken joins wanted at the next offer, so that a claim in progress cannot undo a
-	// wake-up. True also ends a deferral for fleet slots.
+	// active holds the tools that may have work. The others are idle.
+	active map[string]bool
+	// woken is merged into active at the next offer, so that a claim in progress cannot undo a
+	// wake-up. The value true also ends a deferral for fleet slots.
 	woken    map[string]bool
 	deferred map[string]deferral
-	waits    waits
-	// paces are of the tools with a rate; held hears for how long one held its
-	// tool back, and soon is when the first of those that do will not.
-	paces map[string]*pace
-	held  func(tool string, d time.Duration)
-	soon  time.Duration
-	// last is the tool that was dealt to last. The next offer begins after it.
+	waits    limitWaits
+	// rates holds the tools with a rate limit, and held is told how long a limit blocked its tool.
+	// nextRetry is the time from the last offer until the first blocked tool can be offered again.
+	rates     map[string]*toolRate
+	held      func(tool string, d time.Duration)
+	nextRetry time.Duration
+	// last is the tool that received the last slot. The next offer starts after it.
 	last string
-	// unasked is set if the last offer left out a tool that had room.
-	unasked bool
+	// truncated is set if the last offer left out a tool that had room.
+	truncated bool
 }
 
 // deferral keeps a tool out of offers because of a fleet-wide limit.
@@ -46,8 +47,8 @@ type deferral struct {
 	until time.Time
 }
 
-// NewSlots returns the slots of the given tools: their own numbers, and total
-// over all of them (0 means no limit over all).
+// NewSlots returns the slots of the registry's tools. total limits the calls across all tools; 0
+// means no such limit.
 func NewSlots(reg *tools.Registry, total int) *Slots {
 	s := &Slots{
 		freed: make(chan struct{}, 1),
@@ -55,7 +56,7 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 		free:  make(map[string]int),
 		size:  make(map[string]int),
 
-		wanted:   make(map[string]bool),
+		active:   make(map[string]bool),
 		woken:    make(map[string]bool),
 		deferred: make(map[string]deferral),
 	}
@@ -64,7 +65,7 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 		tool, _ := reg.Get(name)
 		n := max(1, tool.Slots)
 		s.free[name], s.size[name] = n, n
-		s.wanted[name] = true
+		s.active[name] = true
 		sum += n
 	}
 	s.total = total
@@ -74,36 +75,35 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 	return s
 }
 
-// Paced makes Offer keep to the rates of the tools: it offers no more of a tool
-// than may start at once. held, if not nil, is told for how long work that may
-// have been there was not asked for. It is called before s is used.
-func (s *Slots) Paced(reg *tools.Registry, held func(tool string, d time.Duration)) *Slots {
-	s.paces, s.held = make(map[string]*pace), held
+// WithRates makes Offer respect the tools' rate limits. held, if not nil, receives the time for
+// which a limit blocked a tool that may have had work. Call WithRates before using s.
+func (s *Slots) WithRates(reg *tools.Registry, held func(tool string, d time.Duration)) *Slots {
+	s.rates, s.held = make(map[string]*toolRate), held
 	for _, name := range s.names {
 		if tool, _ := reg.Get(name); tool.Rate.Limited() {
-			s.paces[name] = newPace(tool.Rate)
+			s.rates[name] = newToolRate(tool.Rate)
 		}
 	}
 	return s
 }
 
-// Soon is how long until a tool that a rate or a deferral holds back may be offered again;
-// 0 if there was none at the last offer.
-func (s *Slots) Soon() time.Duration {
+// NextRetry returns the time until a rate-limited or deferred tool can be offered again, or 0 if
+// the last offer found no such tool.
+func (s *Slots) NextRetry() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.soon
+	return s.nextRetry
 }
 
 func (s *Slots) retryIn(d time.Duration) {
-	if s.soon == 0 || d < s.soon {
-		s.soon = d
+	if s.nextRetry == 0 || d < s.nextRetry {
+		s.nextRetry = d
 	}
 }
 
-// keepPace bounds n, the calls of a tool that there are slots for, by its rate.
-func (s *Slots) keepPace(name string, n int, now time.Time) int {
-	p := s.paces[name]
+// limitByRate reduces n, the number of free slots of a tool, to what its rate limit allows.
+func (s *Slots) limitByRate(name string, n int, now time.Time) int {
+	p := s.rates[name]
 	if p == nil {
 		return n
 	}
@@ -123,26 +123,25 @@ func (s *Slots) keepPace(name string, n int, now time.Time) int {
 	return n
 }
 
-// Offer shares out what is free now among the tools that are not dry, most at
-// the highest. limit says how many calls a tool may have in flight at present
-// (nil: as many as it has slots). The shares together never exceed what is free
-// over all. An empty map means that nothing can be started, or that all tools
-// are dry.
+// Offer divides the free slots among the active tools, and returns each tool's share. The shares
+// add up to no more than most or the free total. limit returns how many calls a tool may have in
+// flight now; nil means all of its slots. The result is empty if no call can start or all tools are
+// idle.
 func (s *Slots) Offer(most int, limit func(tool string) int) map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	for name, released := range s.woken {
-		s.wanted[name] = true
+		s.active[name] = true
 		if released && s.deferred[name].limit == store.LimitFleetSlots {
 			delete(s.deferred, name)
 		}
 	}
 	clear(s.woken)
 	s.waits.settle(now)
-	s.soon = 0
-	room := make(map[string]int, len(s.wanted))
-	for name := range s.wanted {
+	s.nextRetry = 0
+	room := make(map[string]int, len(s.active))
+	for name := range s.active {
 		n, by := s.room(name, limit, now)
 		if n > 0 {
 			room[name] = n
@@ -151,7 +150,7 @@ func (s *Slots) Offer(most int, limit func(tool string) int) map[string]int {
 		}
 	}
 	shares := s.share(room, min(s.total, most))
-	s.unasked = len(shares) < len(room)
+	s.truncated = len(shares) < len(room)
 	return shares
 }
 
@@ -177,10 +176,10 @@ func (s *Slots) room(name string, limit func(tool string) int, now time.Time) (i
 			return 0, ""
 		}
 	}
-	return s.keepPace(name, n, now), store.LimitRate
+	return s.limitByRate(name, n, now), store.LimitRate
 }
 
-// share deals total out one at a time, the way cards are dealt.
+// share distributes total among the tools, round-robin.
 func (s *Slots) share(room map[string]int, total int) map[string]int {
 	names := slices.Sorted(maps.Keys(room))
 	first, found := slices.BinarySearch(names, s.last)
@@ -188,27 +187,27 @@ func (s *Slots) share(room map[string]int, total int) map[string]int {
 		first++
 	}
 	shares := make(map[string]int, min(len(room), max(total, 0)))
-	for left, dealt := total, true; left > 0 && dealt; {
-		dealt = false
+	for left, assigned := total, true; left > 0 && assigned; {
+		assigned = false
 		for i := 0; i < len(names) && left > 0; i++ {
 			if name := names[(first+i)%len(names)]; shares[name] < room[name] {
 				shares[name]++
 				left--
-				s.last, dealt = name, true
+				s.last, assigned = name, true
 			}
 		}
 	}
 	return shares
 }
 
-// Unasked reports whether the last offer had to leave out a tool that may have work.
-func (s *Slots) Unasked() bool {
+// Truncated reports whether the last offer had to leave out a tool that may have work.
+func (s *Slots) Truncated() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.unasked
+	return s.truncated
 }
 
-// fitsOneOffer reports whether one offer of at most most calls can include every tool.
+// fitsOneOffer reports whether an offer that is limited to most calls can include every tool.
 func (s *Slots) fitsOneOffer(most int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,7 +218,7 @@ func (s *Slots) fitsOneOffer(most int) bool {
 func (s *Slots) halfFree(batch int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for name := range s.wanted {
+	for name := range s.active {
 		if _, deferred := s.deferred[name]; !deferred && 2*s.free[name] >= min(batch, s.size[name]) {
 			return true
 		}
@@ -227,20 +226,20 @@ func (s *Slots) halfFree(batch int) bool {
 	return false
 }
 
-// Take uses one slot of the tool. It may go below zero: what the database has
-// handed over is ours and must be dealt with.
+// Take uses one slot of a tool. The count may become negative, because an operation that was
+// claimed must be processed.
 func (s *Slots) Take(tool string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free[tool]--
 	s.total--
-	if p := s.paces[tool]; p != nil {
+	if p := s.rates[tool]; p != nil {
 		p.start(time.Now())
 	}
 }
 
-// Give returns one slot of the tool.
-func (s *Slots) Give(tool string) {
+// Free returns one slot of a tool.
+func (s *Slots) Free(tool string) {
 	s.mu.Lock()
 	s.free[tool]++
 	s.total++
@@ -255,34 +254,34 @@ func (s *Slots) signal() {
 	}
 }
 
-// Freed receives after slots were given back or a tool was woken; many may stand for one.
+// Freed returns a channel that receives after a slot is freed or a tool is woken. Signals coalesce.
 func (s *Slots) Freed() <-chan struct{} { return s.freed }
 
-// Took says what came of an offer: a tool that gave less than it was asked for
-// is dry until it is woken, unless it was deferred.
-func (s *Slots) Took(offer, got map[string]int) {
+// RecordClaim records the result of an offer. A tool that returned fewer operations than offered
+// becomes idle, unless it was deferred.
+func (s *Slots) RecordClaim(offer, got map[string]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tool, asked := range offer {
 		if _, deferred := s.deferred[tool]; got[tool] < asked && !deferred {
-			delete(s.wanted, tool)
+			delete(s.active, tool)
 		}
 	}
 }
 
-// Refill forgets which tools were dry.
-func (s *Slots) Refill() {
+// WakeAll makes all tools active.
+func (s *Slots) WakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range s.names {
-		s.wanted[name] = true
+		s.active[name] = true
 	}
 }
 
-// Wake says that a tool may have work. An unknown name is ignored.
+// Wake marks a tool as possibly having work. It ignores an unknown name.
 func (s *Slots) Wake(tool string) { s.wake(tool, false) }
 
-// Release says that a stored result has freed one of the tool's resources or fleet slots.
+// Release wakes a tool after a stored result has freed one of its resources or fleet slots.
 func (s *Slots) Release(tool string) { s.wake(tool, true) }
 
 func (s *Slots) wake(tool string, released bool) {

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAnOfferNeverExceedsWhatIsFree(t *testing.T) {
+func TestOfferNeverExceedsFreeSlots(t *testing.T) {
 	t.Parallel()
 	reg := registry(t, map[string]int{"a": 1, "b": 3, "c": 8})
 	rapid.Check(t, func(t *rapid.T) {
@@ -44,21 +44,21 @@ func TestAnOfferNeverExceedsWhatIsFree(t *testing.T) {
 				}
 				busy[tool] += n
 			}
-			s.Took(offer, got)
+			s.RecordClaim(offer, got)
 			for tool, n := range maps.Clone(busy) {
 				for range rapid.IntRange(0, n).Draw(t, "back") {
-					s.Give(tool)
+					s.Free(tool)
 					busy[tool]--
 				}
 			}
 			if rapid.Bool().Draw(t, "refill") {
-				s.Refill()
+				s.WakeAll()
 			}
 		}
 	})
 }
 
-func TestAToolThatGaveLessThanAskedIsNotAskedAgainUntilRefilled(t *testing.T) {
+func TestOfferSkipsIdleToolUntilWoken(t *testing.T) {
 	t.Parallel()
 	s := NewSlots(registry(t, map[string]int{"idle": 2, "busy": 2}), 2)
 	offer := s.Offer(10, nil)
@@ -66,20 +66,20 @@ func TestAToolThatGaveLessThanAskedIsNotAskedAgainUntilRefilled(t *testing.T) {
 		t.Fatalf("two slots over all for two tools: %v", offer)
 	}
 	s.Take("busy")
-	s.Took(offer, map[string]int{"busy": 1})
-	for range 4 { // whoever's turn it is
+	s.RecordClaim(offer, map[string]int{"busy": 1})
+	for range 4 { // at every round-robin position
 		if offer = s.Offer(10, nil); offer["idle"] != 0 || offer["busy"] != 1 {
 			t.Errorf("the last slot goes to the tool that has work, not %v", offer)
 		}
 	}
-	s.Refill()
-	s.Give("busy")
+	s.WakeAll()
+	s.Free("busy")
 	if offer = s.Offer(10, nil); offer["idle"] != 1 {
 		t.Errorf("after a refill the idle tool is asked again: %v", offer)
 	}
 }
 
-func TestALimitLowersOneToolsShareOnly(t *testing.T) {
+func TestLimitAffectsOnlyItsTool(t *testing.T) {
 	t.Parallel()
 	s := NewSlots(registry(t, map[string]int{"sick": 4, "well": 4}), 0)
 	s.Take("sick")

@@ -7,16 +7,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Text makes s fit for a text column: a remote's own id or error line may hold
-// bytes that PostgreSQL refuses, and one such byte would keep the answer, and
-// every answer in its batch, out of the ledger.
+// Text replaces the bytes of s that a PostgreSQL text column rejects. One such byte in a remote id
+// or error message would fail the write of the result and of its whole batch.
 func Text(s string) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\x00", "\uFFFD")
 }
 
-// document encodes raw for jsonb. What is no JSON text is kept as a JSON
-// string: an adapter that hands on a remote's HTML page as its result must not
-// cost us the fact that the effect exists.
+// document encodes raw for jsonb. Invalid JSON is stored as a JSON string, so that a success is
+// still recorded if an adapter returns an HTML page as its result.
 func document(raw json.RawMessage) json.RawMessage {
 	if len(raw) == 0 {
 		return nil

@@ -10,77 +10,76 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// AttentionKeyConflict is why a person is needed when a remote knows our key
-// for something else: sending again cannot help and neither can waiting.
+// AttentionKeyConflict is the reason for manual review when the remote service has seen the key
+// with another request. Neither resending nor waiting can resolve that.
 const AttentionKeyConflict = "the tool knows this operation's key for another request"
 
-// longestRetryAfter bounds what a remote can ask for: a nonsensical header must
-// not put an operation out of sight for years.
+// longestRetryAfter limits the delay that a remote service can request, so that a bad header cannot
+// postpone an operation for years.
 const longestRetryAfter = 24 * time.Hour
 
-// Verdict is what one call or query comes to in the ledger's terms.
+// Verdict is the outcome of a call, query or cancellation, in the form that the ledger stores.
 type Verdict struct {
-	// Kind is the outcome's kind, or Unknown where the adapter returned one
-	// that it must not.
+	// Kind is the kind that the adapter returned, or Unknown if that kind is invalid for the
+	// request.
 	Kind tools.Kind
-	// Status is succeeded and failed_final for facts about the effect; unknown
-	// for all else, "not sent" included: nothing returns to prepared.
+	// Status is succeeded or failed_final if the outcome is proven, and otherwise unknown. That
+	// includes NotSent, because an operation never returns to prepared.
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
-	// Evidence is the material behind Kind, as a JSON object.
+	// Evidence is a JSON object with the data that supports Kind.
 	Evidence json.RawMessage
-	// Detail is the same for a person, in one line.
+	// Detail is a one-line summary for operators.
 	Detail string
-	// Attention, if not empty, says why only a person can end this doubt.
+	// Attention, if not empty, is the reason why the operation needs manual review.
 	Attention string
-	// RetryAfter is how long the remote asked to be left alone.
+	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
-	// Local: it came about by our own stopping or lateness and says nothing
-	// about the tool.
+	// Local is set if this process caused the outcome, for example by a shutdown or a missed
+	// deadline. The outcome then says nothing about the tool.
 	Local bool
-	// RequestScoped: the request was not executed for a reason that need not apply
-	// to the tool's other requests.
+	// RequestScoped is set if the request was not executed for a reason that need not apply to the
+	// tool's other requests.
 	RequestScoped bool
-	// Took is how long the adapter worked; 0 if it was not entered.
+	// Took is the duration of the adapter call, or 0 if there was none.
 	Took time.Duration
 }
 
-// manner is how a tool is approached. Not every kind is an answer to both: a
-// call that claims absence would conclude what only a query may, and a query
-// that was not sent says nothing about whether the operation was. To ask for a
-// cancellation is a question in this respect.
-type manner int
+// requestKind determines which outcomes are valid. Only a query can report Absent. Only a call can
+// report NotSent or NotExecuted, because an unsent query says nothing about the operation. A
+// cancellation counts as a query.
+type requestKind int
 
 const (
-	forCall manner = iota
+	forCall requestKind = iota
 	forQuery
 )
 
-func (m manner) allows(k tools.Kind) bool {
+func (r requestKind) allows(k tools.Kind) bool {
 	switch k {
 	case tools.Succeeded, tools.Rejected, tools.InProgress, tools.KeyConflict, tools.Unknown:
 		return true
 	case tools.NotSent, tools.NotExecuted:
-		return m == forCall
+		return r == forCall
 	case tools.Absent:
-		return m == forQuery
+		return r == forQuery
 	}
 	return false
 }
 
-// refuse is the verdict if we do not enter the adapter.
-func (m manner) refuse(detail string) Verdict {
+// skip returns the verdict for a request that was not passed to the adapter.
+func (r requestKind) skip(detail string) Verdict {
 	kind := tools.NotSent
-	if m == forQuery {
+	if r == forQuery {
 		kind = tools.Unknown
 	}
-	v := m.judge(tools.Outcome{Kind: kind, Detail: detail})
+	v := r.verdict(tools.Outcome{Kind: kind, Detail: detail})
 	v.Local = true
 	return v
 }
 
-func (m manner) judge(o tools.Outcome) Verdict {
+func (r requestKind) verdict(o tools.Outcome) Verdict {
 	v := Verdict{
 		Kind:       o.Kind,
 		Status:     protocol.OperationUnknown,
@@ -88,7 +87,7 @@ func (m manner) judge(o tools.Outcome) Verdict {
 		Detail:     Text(o.Detail),
 		RetryAfter: min(max(0, o.RetryAfter), longestRetryAfter),
 	}
-	if !m.allows(o.Kind) {
+	if !r.allows(o.Kind) {
 		v.Kind = tools.Unknown
 		v.Detail = strings.TrimSpace(
 			fmt.Sprintf("the adapter returned the invalid outcome %q. %s", Text(string(o.Kind)), v.Detail))
@@ -108,9 +107,8 @@ func (m manner) judge(o tools.Outcome) Verdict {
 	return v
 }
 
-// evidence packs what a person will want to see. It never fails: evidence that
-// cannot be encoded is still worth more as text than not at all. The SQL function
-// rejection_covers_all reads the member "replayed".
+// evidence encodes the details of an outcome for operators. If encoding fails, it returns a
+// placeholder. The SQL function rejection_covers_all reads the member "replayed".
 func evidence(detail string, answer json.RawMessage, replayed bool) json.RawMessage {
 	b, err := json.Marshal(struct {
 		Detail   string          `json:"detail,omitempty"`

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// One call writes at most this much; a single larger result goes by itself.
+// Limits of one batch of conclusions. A conclusion above batchBytes is written alone.
 const (
 	batchResults = 100
 	batchBytes   = 1 << 20
@@ -55,7 +55,7 @@ func (r *Reconciler) write(ctx context.Context, batch []conclusion) ([]error, er
 	return errs, nil
 }
 
-// settled hears what the ledger made of a conclusion.
+// settled handles the database's final response to a conclusion.
 func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 	log := r.log.With("operation_id", c.Claim.OperationID, "owner", c.Claim.Owner, "revision", c.Claim.Revision,
 		"tool", c.tool, "status", c.Status, "basis", c.Basis)
@@ -77,7 +77,7 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 		return // the span ends with the replacement
 	case final:
 		log.ErrorContext(ctx, "failed to store reconciliation result", "error", err)
-		r.writer.Add(c.withoutFact(attentionUnstorable, err, attentionUnstorable, 0))
+		r.writer.Add(c.asUnknown(attentionUnstorable, err, attentionUnstorable, 0))
 		return
 	default:
 		// The operation stays unknown, and is due again when the claim expires.
@@ -94,7 +94,7 @@ func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c concl
 	if c.rounds >= tools.RoundsBeforePerson {
 		attention = attentionRefused
 	}
-	open := c.withoutFact(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
+	open := c.asUnknown(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
 	if c.Basis != string(tools.Rejected) {
 		log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
 		return open

@@ -8,54 +8,54 @@ import (
 	"time"
 )
 
-func TestACallThatEndsInTimeIsNotCutOff(t *testing.T) {
+func TestDrainWaitsForCallWithinLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		f := NewFlights(ctx)
+		g := NewCallGroup(ctx)
 		var cut error
-		f.Go(func(ctx context.Context) {
+		g.Go(func(ctx context.Context) {
 			time.Sleep(4 * time.Second)
 			cut = ctx.Err()
 		})
-		stop() // the signal that stops the claiming
+		stop() // the role's shutdown must not cancel the call
 		began := time.Now()
-		if left := f.Land(5*time.Second, time.Second); left != 0 || cut != nil {
+		if left := g.Drain(5*time.Second, time.Second); left != 0 || cut != nil {
 			t.Errorf("%d left, cut off with %v", left, cut)
 		}
 		if took := time.Since(began); took != 4*time.Second {
-			t.Errorf("landing took %s", took)
+			t.Errorf("Drain took %s", took)
 		}
 	})
 }
 
-func TestACallThatDoesNotEndIsCutOffWithTheDrainAsItsCause(t *testing.T) {
+func TestDrainCancelsSlowCallWithErrDrain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFlights(t.Context())
+		g := NewCallGroup(t.Context())
 		var cause error
-		f.Go(func(ctx context.Context) {
+		g.Go(func(ctx context.Context) {
 			<-ctx.Done()
 			cause = context.Cause(ctx)
 		})
-		if left := f.Land(5*time.Second, time.Second); left != 0 || !errors.Is(cause, ErrDrain) {
+		if left := g.Drain(5*time.Second, time.Second); left != 0 || !errors.Is(cause, ErrDrain) {
 			t.Errorf("%d left, cause %v", left, cause)
 		}
 	})
 }
 
-func TestACallThatIgnoresItsContextDoesNotHoldTheProcess(t *testing.T) {
+func TestDrainReturnsIfCallIgnoresCancellation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := NewFlights(t.Context())
+		g := NewCallGroup(t.Context())
 		release := make(chan struct{})
-		f.Go(func(context.Context) { <-release })
+		g.Go(func(context.Context) { <-release })
 		began := time.Now()
-		if left := f.Land(5*time.Second, time.Second); left != 1 {
+		if left := g.Drain(5*time.Second, time.Second); left != 1 {
 			t.Errorf("%d left, want the one that ignores its context", left)
 		}
 		if took := time.Since(began); took != 6*time.Second {
-			t.Errorf("landing took %s, want limit plus grace", took)
+			t.Errorf("Drain took %s, want limit plus grace", took)
 		}
 		close(release)
 	})

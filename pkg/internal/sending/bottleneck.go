@@ -6,19 +6,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// waits measures how long each limit kept each tool out of offers.
-type waits struct {
-	current []store.Bottleneck // at the last offer
+// limitWaits measures how long each limit kept each tool out of offers.
+type limitWaits struct {
+	current []store.Bottleneck // the limits in effect at the last offer
 	since   time.Time
 	total   map[store.Bottleneck]time.Duration
 }
 
-func (w *waits) begin(tool string, limit store.ToolLimit) {
+func (w *limitWaits) begin(tool string, limit store.ToolLimit) {
 	w.current = append(w.current, store.Bottleneck{Tool: tool, Limit: limit})
 }
 
 // count adds the time since the last count to the current waits.
-func (w *waits) count(now time.Time) {
+func (w *limitWaits) count(now time.Time) {
 	for _, b := range w.current {
 		if w.total == nil {
 			w.total = make(map[store.Bottleneck]time.Duration)
@@ -29,7 +29,7 @@ func (w *waits) count(now time.Time) {
 }
 
 // settle ends the current waits.
-func (w *waits) settle(now time.Time) {
+func (w *limitWaits) settle(now time.Time) {
 	w.count(now)
 	w.current = w.current[:0]
 }

@@ -10,24 +10,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// intake is the dispatcher's way of taking work: it starts a send for each
-// operation claimed.
-func (d *Dispatcher) intake(flights *sending.Flights) sending.Intake {
+// intake returns the claim loop. It starts a send for each claimed operation.
+func (d *Dispatcher) intake(calls *sending.CallGroup) sending.Intake {
 	return sending.Intake{
 		Slots: d.slots,
 		Batch: d.cfg.ClaimBatch,
 		Poll:  d.cfg.Poll,
 		Limit: d.limit,
-		Full:  d.full,
-		Take: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
-			return d.claim(ctx, offer, flights, d.store.ClaimOperations)
+		Full:  d.backlogFull,
+		Claim: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
+			return d.claim(ctx, offer, calls, d.store.ClaimOperations)
 		},
-		Find:   d.finder(),
-		Linger: true,
-		Hint:   d.hint,
-		Beat:   func() { d.hooks.Beat("claim") },
-		Logger: d.log,
-		Turn:   new(sync.Mutex),
+		Find:     d.finder(),
+		Linger:   true,
+		Notified: d.notified,
+		Beat:     func() { d.hooks.Beat("claim") },
+		Logger:   d.log,
+		ClaimMu:  new(sync.Mutex),
 	}
 }
 
@@ -43,18 +42,20 @@ func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
 	}
 }
 
-// claim makes one claim and starts what it got: only what the database has
-// confirmed to us. The call does not end with ctx: giving up on a claim that
-// may have been committed leaves its operations to run out, for nothing.
-// first makes the first try; a lost reply is recovered with ClaimOperations.
+// claim claims operations and starts a send for each one that the database has confirmed. It
+// returns their number by tool. first makes the first try, and a lost response is recovered with
+// ClaimOperations.
+//
+// A call in progress ignores the end of ctx. Abandoning a claim that may have committed would leave
+// its operations unsent until the claim expires.
 func (d *Dispatcher) claim(
-	ctx context.Context, offer map[string]int, flights *sending.Flights,
+	ctx context.Context, offer map[string]int, calls *sending.CallGroup,
 	first func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error),
 ) (map[string]int, error) {
 	request := store.ClaimRequest{
 		Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL, Limits: d.fleet, Limited: d.slots.Defer,
 	}
-	// From before the call: the database counts from a later instant.
+	// The deadline counts from before the call, so it precedes the database's.
 	began := protocol.Now()
 	claimed, err := sending.Confirm(ctx, d.cfg.ClaimTTL, func(repeat bool) ([]store.ClaimedOperation, error) {
 		try := first
@@ -78,7 +79,7 @@ func (d *Dispatcher) claim(
 		got[op.Tool]++
 		d.slots.Take(op.Tool)
 		d.hooks.Waited(op.Tool, op.Waited)
-		flights.Go(func(ctx context.Context) { d.send(ctx, op, deadline) })
+		calls.Go(func(ctx context.Context) { d.send(ctx, op, deadline) })
 	}
 	return got, nil
 }
@@ -88,9 +89,10 @@ func (d *Dispatcher) limit(tool string) int {
 	return d.pauser.Limit(tool, max(1, t.Slots))
 }
 
-// full: sending more would only make more answers that cannot be kept.
-func (d *Dispatcher) full() bool {
-	d.backlogged.Store(true) // first, so that a result stored meanwhile still wakes the dispatcher
+// backlogFull reports whether too many results are waiting to be stored. Claiming stops while they
+// are.
+func (d *Dispatcher) backlogFull() bool {
+	d.backlogged.Store(true) // set first, so that a result stored meanwhile still wakes the dispatcher
 	results, bytes := d.writer.Backlog()
 	d.hooks.Backlog(results, bytes)
 	full := results >= d.cfg.BacklogResults || bytes >= d.cfg.BacklogBytes

@@ -11,18 +11,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// unasked is how many of its own intervals a sweep waits at most while nobody has
-// told it that there is work: a look that is wrong costs so much.
-const unasked = 30
+// fallbackIntervals is the number of intervals after which a loop queries the database even if its
+// trigger is not set. It bounds the delay if the watch misses work.
+const fallbackIntervals = 30
 
-// sweep is one thing that is done again and again.
+// sweep is a periodic job.
 type sweep struct {
 	name  string
 	every time.Duration
-	// due, if not nil, is where the watch tells that there is work; without, the
-	// sweep asks the ledger each time.
-	due *due
-	// once makes one pass; more says that another one has work at once.
+	// due, if not nil, is set by the watch when there is work. If it is nil, the sweep runs at
+	// every interval.
+	due *trigger
+	// once makes one pass. more requests another pass immediately.
 	once func(ctx context.Context) (more bool, err error)
 }
 
@@ -30,9 +30,9 @@ func (r *Reconciler) sweeps() []sweep {
 	list := []sweep{
 		{"expire claims", r.cfg.SweepEvery, r.claimsDue, r.expireClaims},
 		{"requeue runs", r.cfg.SweepEvery, r.leasesDue, r.requeueRuns},
-		{"clamp leases", r.cfg.SweepEvery, r.clockSet, r.clampLeases},
+		{"clamp leases", r.cfg.SweepEvery, r.clockJumped, r.clampLeases},
 		{"fire schedules", r.cfg.SweepEvery, r.schedulesDue, r.fireSchedules},
-		{"measure ledger", r.cfg.StatsEvery, nil, r.measure},
+		{"measure ledger", r.cfg.StatsEvery, nil, r.reportStats},
 	}
 	if r.cfg.Retention.Ends() {
 		p := &archivePass{r: r}
@@ -41,12 +41,12 @@ func (r *Reconciler) sweeps() []sweep {
 	return list
 }
 
-// run repeats s until ctx ends. Each wait is drawn anew, so that reconcilers
-// which a stall has brought into step do not stay in step.
+// run repeats s until ctx ends. Each interval is random, so that reconcilers do not stay
+// synchronized after a stall.
 func (r *Reconciler) run(ctx context.Context, s sweep) {
 	for failures := 0; ctx.Err() == nil; {
 		r.hooks.Beat(s.name)
-		if s.due != nil && !s.due.take(unasked*s.every) {
+		if s.due != nil && !s.due.consume(fallbackIntervals*s.every) {
 			s.due.wait(ctx, backoff.Spread(s.every))
 			continue
 		}
@@ -54,7 +54,7 @@ func (r *Reconciler) run(ctx context.Context, s sweep) {
 		more, err := s.once(call)
 		stop()
 		if s.due != nil && (more || err != nil) {
-			s.due.tell()
+			s.due.set()
 		}
 		switch {
 		case err != nil && ctx.Err() == nil:
@@ -109,9 +109,9 @@ func (r *Reconciler) requeueRuns(ctx context.Context) (more bool, err error) {
 	return len(outcomes) >= r.cfg.SweepLimit, nil
 }
 
-// clampLeases shortens what a step back of the database's clock has made too long. It
-// is asked for when the watch sees a step, at the start and now and then: the step may
-// have been before our time.
+// clampLeases shortens leases that are too long because the database's clock was set back. It runs
+// when the watch detects a jump. It also runs at start-up and periodically, because a jump may have
+// preceded this process.
 func (r *Reconciler) clampLeases(ctx context.Context) (more bool, err error) {
 	clamped, err := r.store.ClampLeases(ctx, r.cfg.SweepLimit)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// observed returns the pressure of a default worker that has seen one call of "tool".
-func observed(queued, service time.Duration, backlog bool) *pressure {
-	p, now := newPressure(DefaultConfig()), time.Now()
+// observed returns the policy of a default worker that has seen one call of "tool".
+func observed(queued, service time.Duration, backlog bool) *parkPolicy {
+	p, now := newParkPolicy(DefaultConfig()), time.Now()
 	p.observe([]store.Operation{{Tool: "tool", CreatedAt: now, FirstSentAt: now.Add(queued), UpdatedAt: now.Add(queued + service)}})
 	p.backlog.Store(backlog)
 	return p

@@ -10,18 +10,18 @@ import (
 
 // These are relative to ParkAfter and Slots.
 const (
-	// longWait: a call keeps a slot that no other run needs for this many times ParkAfter.
+	// A call may keep a slot that no other run needs for longWait times ParkAfter.
 	longWait = 5
-	// slowTool: a tool is slow if it takes more than ParkAfter divided by this to respond.
+	// A tool is slow if it takes more than ParkAfter/slowTool to respond.
 	slowTool = 8
 	// overcommit bounds the runs that are parked on a slow tool before ParkAfter, per slot.
 	overcommit = 8
 )
 
-// pressure decides when a run that waits for a call gives up its slot. Parking doubles the cost
-// of a step. It pays if other runs need the slot and the wait is spent in the tool; if it is spent
-// in a queue, starting more runs only lengthens that queue.
-type pressure struct {
+// parkPolicy decides when a run that waits for a call gives up its slot. Parking doubles the cost
+// of a step. It is worthwhile if other runs need the slot and the wait is spent in the tool. If the
+// wait is spent in a queue, starting more runs only lengthens that queue.
+type parkPolicy struct {
 	parkAfter time.Duration
 	slots     int
 	// backlog is set while the last acquisition filled every slot that it offered.
@@ -39,12 +39,12 @@ type toolLatency struct {
 	nextPark time.Time
 }
 
-func newPressure(cfg Config) *pressure {
-	return &pressure{parkAfter: cfg.ParkAfter, slots: cfg.Slots, tools: map[string]*toolLatency{}}
+func newParkPolicy(cfg Config) *parkPolicy {
+	return &parkPolicy{parkAfter: cfg.ParkAfter, slots: cfg.Slots, tools: map[string]*toolLatency{}}
 }
 
 // observe records the latency of finished operations.
-func (p *pressure) observe(ops []store.Operation) {
+func (p *parkPolicy) observe(ops []store.Operation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, op := range ops {
@@ -63,9 +63,9 @@ func (p *pressure) observe(ops []store.Operation) {
 	}
 }
 
-// shouldPark reports whether to park a run that has waited so long for tool, which may be empty.
-// Otherwise it returns when to ask again.
-func (p *pressure) shouldPark(tool string, waited time.Duration) (bool, time.Duration) {
+// shouldPark reports whether to park a run that has waited this long for tool, which may be empty.
+// If not, it also returns the delay until the next check.
+func (p *parkPolicy) shouldPark(tool string, waited time.Duration) (bool, time.Duration) {
 	backlog := p.backlog.Load()
 	if waited >= longWait*p.parkAfter || backlog && waited >= p.parkAfter {
 		return true, 0
@@ -76,7 +76,7 @@ func (p *pressure) shouldPark(tool string, waited time.Duration) (bool, time.Dur
 	if l == nil || l.service < p.parkAfter/slowTool {
 		return false, p.parkAfter
 	}
-	// By Little's law, this pace keeps at most overcommit runs per slot parked.
+	// By Little's law, this rate keeps at most overcommit runs per slot parked.
 	if now := time.Now(); backlog && !now.Before(l.nextPark) {
 		gap := l.total / time.Duration(overcommit*p.slots)
 		if burst := now.Add(-gap * time.Duration(p.slots)); l.nextPark.Before(burst) {

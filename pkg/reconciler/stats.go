@@ -9,18 +9,17 @@ import (
 	"time"
 )
 
-// measure reports the state of the ledger. Names of tools that this process
-// does not have are folded into one number: they come from the database, and a
-// label must not grow with what somebody planned.
-func (r *Reconciler) measure(ctx context.Context) (more bool, err error) {
+// reportStats passes the ledger's statistics to Hooks.Stats. It adds up the tools that this process
+// does not have, for the reason given at [OtherTools].
+func (r *Reconciler) reportStats(ctx context.Context) (more bool, err error) {
 	stats, err := r.store.LedgerStats(ctx)
 	if err != nil {
 		return false, fmt.Errorf("measure ledger: %w", err)
 	}
 	var other Unrouted
 	var prepared, unknown []string
-	stats.PreparedByTool, prepared, other.Prepared = r.routed(stats.PreparedByTool)
-	stats.UnknownByTool, unknown, other.Unknown = r.routed(stats.UnknownByTool)
+	stats.PreparedByTool, prepared, other.Prepared = r.splitByTool(stats.PreparedByTool)
+	stats.UnknownByTool, unknown, other.Unknown = r.splitByTool(stats.UnknownByTool)
 	maps.DeleteFunc(stats.PausedTools, func(name string, _ time.Duration) bool { return !slices.Contains(r.tools.Names(), name) })
 	r.hooks.Stats(stats, other)
 	if other != (Unrouted{}) {
@@ -31,9 +30,9 @@ func (r *Reconciler) measure(ctx context.Context) (more bool, err error) {
 	return false, nil
 }
 
-// routed returns the counts of known tools (all of them, zeros included, so
-// that a gauge goes back to zero), and the names and total of the others.
-func (r *Reconciler) routed(byTool map[string]int64) (known map[string]int64, others []string, total int64) {
+// splitByTool returns the counts of this process's tools, and the names and total of the others.
+// known includes zeros, so that gauges return to zero.
+func (r *Reconciler) splitByTool(byTool map[string]int64) (known map[string]int64, others []string, total int64) {
 	known = make(map[string]int64)
 	for _, name := range r.tools.Names() {
 		known[name] = byTool[name]

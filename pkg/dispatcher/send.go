@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// send makes the one attempt of one claim and hands over what came of it.
+// send makes the single attempt for a claim, and queues the result for storage.
 func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadline sending.Deadline) {
-	defer d.slots.Give(op.Tool)
+	defer d.slots.Free(op.Tool)
 	began := time.Now()
 	ctx, span := d.cfg.Tracer.Call(ctx, "call", tracing.Call{
 		RunID: op.RunID, OperationID: op.Claim.OperationID, StepID: op.StepID,
@@ -60,7 +60,7 @@ func (d *Dispatcher) call(ctx context.Context, op store.ClaimedOperation, deadli
 		return sending.Corrupt(err)
 	}
 	request.TraceParent = tracing.TraceParent(ctx)
-	// Always there: only tools of the registry are asked for.
+	// The tool exists, because only the registry's tools are claimed.
 	tool, _ := d.tools.Get(op.Tool)
 	return sending.Call(ctx, d.log, tool, request, deadline)
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// paced are the slots of one tool with this rate.
-func paced(t *testing.T, slots int, r tools.Rate, held func(string, time.Duration)) *Slots {
+// rateLimited returns the slots of one tool with rate r.
+func rateLimited(t *testing.T, slots int, r tools.Rate, held func(string, time.Duration)) *Slots {
 	t.Helper()
-	tool := answering(tools.Outcome{Kind: tools.Succeeded})
+	tool := returning(tools.Outcome{Kind: tools.Succeeded})
 	tool.Name, tool.Slots, tool.Rate = "pay", slots, r
 	tool.Capabilities = tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1000}
 	reg, err := tools.NewRegistry(tool)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewSlots(reg, 0).Paced(reg, held)
+	return NewSlots(reg, 0).WithRates(reg, held)
 }
 
-func TestOfAToolThatHasARateNoMoreIsClaimedThanMayStart(t *testing.T) {
+func TestClaimsRespectRateLimit(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		rate  tools.Rate
 		burst int
-		after map[time.Duration]int // how many were claimed by then
+		after map[time.Duration]int // expected number of claimed operations after each duration
 	}{
 		{"whole", tools.Rate{PerSecond: 10, Burst: 3}, 3, map[time.Duration]int{time.Second: 13, 2 * time.Second: 23}},
 		{"a burst that was left out", tools.Rate{PerSecond: 10}, 10, map[time.Duration]int{time.Second: 20}},
@@ -41,7 +41,7 @@ func TestOfAToolThatHasARateNoMoreIsClaimedThanMayStart(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					ctx, stop := context.WithCancel(t.Context())
 					defer stop()
-					s := paced(t, 1000, tt.rate, nil)
+					s := rateLimited(t, 1000, tt.rate, nil)
 					q := &queue{work: 5000}
 					go q.intake(s).Run(ctx)
 					synctest.Wait()
@@ -51,7 +51,7 @@ func TestOfAToolThatHasARateNoMoreIsClaimedThanMayStart(t *testing.T) {
 					time.Sleep(after)
 					synctest.Wait()
 					got := 5000 - q.left()
-					// What a hundredth of a second has may come in the next.
+					// The operations of the last 10 ms may still be waiting for the next claim.
 					if slack := 1 + int(tt.rate.PerSecond/100); got > want || got < want-slack {
 						t.Errorf("%d after %s, want %d", got, after, want)
 					}
@@ -63,11 +63,11 @@ func TestOfAToolThatHasARateNoMoreIsClaimedThanMayStart(t *testing.T) {
 	}
 }
 
-// A process that slept while its tool waited must not make up for it in one go.
-func TestAQuietTimeIsWorthOneBurstAndNoMore(t *testing.T) {
+// A process that was asleep must not send its whole backlog at once.
+func TestIdleTimeAccumulatesOnlyOneBurst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := paced(t, 100, tools.Rate{PerSecond: 50, Burst: 4}, nil)
+		s := rateLimited(t, 100, tools.Rate{PerSecond: 50, Burst: 4}, nil)
 		time.Sleep(time.Hour)
 		if offer := s.Offer(100, nil); offer["pay"] != 4 {
 			t.Errorf("offer %v", offer)
@@ -75,18 +75,18 @@ func TestAQuietTimeIsWorthOneBurstAndNoMore(t *testing.T) {
 	})
 }
 
-func TestHowLongARateHeldAToolBackIsTold(t *testing.T) {
+func TestRateLimitDelayIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var held time.Duration
-		s := paced(t, 10, tools.Rate{PerSecond: 2, Burst: 1}, func(_ string, d time.Duration) { held += d })
+		s := rateLimited(t, 10, tools.Rate{PerSecond: 2, Burst: 1}, func(_ string, d time.Duration) { held += d })
 		s.Take("pay")
-		if offer := s.Offer(10, nil); len(offer) != 0 || s.Soon() != 500*time.Millisecond {
-			t.Errorf("offer %v, soon %s", offer, s.Soon())
+		if offer := s.Offer(10, nil); len(offer) != 0 || s.NextRetry() != 500*time.Millisecond {
+			t.Errorf("offer %v, soon %s", offer, s.NextRetry())
 		}
 		time.Sleep(500 * time.Millisecond)
-		if offer := s.Offer(10, nil); offer["pay"] != 1 || s.Soon() != 0 {
-			t.Errorf("offer %v, soon %s", offer, s.Soon())
+		if offer := s.Offer(10, nil); offer["pay"] != 1 || s.NextRetry() != 0 {
+			t.Errorf("offer %v, soon %s", offer, s.NextRetry())
 		}
 		if held != 500*time.Millisecond {
 			t.Errorf("told of %s", held)

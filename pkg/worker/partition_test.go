@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// blackhole is a real store that a network without FIN can cut off: calls go
-// in and nothing comes back.
+// blackhole is a store that can simulate a network partition: once cut is set, calls block until
+// their context ends.
 type blackhole struct {
 	*store.Store
 	cut atomic.Bool
@@ -54,7 +54,7 @@ func (b *blackhole) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl 
 	return b.Store.ConfirmLease(ctx, lease, ttl)
 }
 
-func TestAWorkerCutOffFromTheDatabaseStopsWorkingWhenItsTrustEnds(t *testing.T) {
+func TestPartitionedWorkerCancelsStepWithinLeaseTTL(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st := &blackhole{Store: b.open(t, "worker", 4)}
@@ -77,7 +77,7 @@ func TestAWorkerCutOffFromTheDatabaseStopsWorkingWhenItsTrustEnds(t *testing.T) 
 		if err == nil {
 			return nil, errors.New("the step was not stopped")
 		}
-		// Code that carries on regardless starts nothing.
+		// Code that continues anyway cannot start another step.
 		_, err = r.Do(ctx, "next", func(context.Context) (any, error) { later.Add(1); return 1, nil })
 		return nil, err
 	}))
@@ -95,50 +95,49 @@ func TestAWorkerCutOffFromTheDatabaseStopsWorkingWhenItsTrustEnds(t *testing.T) 
 	if later.Load() != 0 || b.kinds(t, run) != "start" {
 		t.Errorf("%d steps started afterwards, journal %q", later.Load(), b.kinds(t, run))
 	}
-	// Somebody who reaches the database takes it over and ends it.
+	// A worker that can reach the database takes the run over and completes it.
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("calls", func(context.Context, *workflow.Run) (any, error) { return "second", nil }))
 	if r := b.awaitStatus(t, run, protocol.RunSucceeded); r.Epoch != 2 || string(r.Result) != `"second"` {
 		t.Errorf("run is %+v", r)
 	}
 }
 
-// doubtful is a real store whose renewals get no answer and whose
-// confirmations come when they are let through.
-type doubtful struct {
+// unconfirmedStore fails every renewal, and blocks confirmations until unblock is closed.
+type unconfirmedStore struct {
 	*store.Store
-	asked   chan struct{}
-	through chan struct{}
+	confirming chan struct{}
+	unblock    chan struct{}
 }
 
-func (d *doubtful) RenewLeases(context.Context, []protocol.Lease, time.Duration) ([]store.RenewOutcome, error) {
+func (d *unconfirmedStore) RenewLeases(context.Context, []protocol.Lease, time.Duration) ([]store.RenewOutcome, error) {
 	return nil, errors.New("connection reset")
 }
 
-func (d *doubtful) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error {
+func (d *unconfirmedStore) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error {
 	select {
-	case d.asked <- struct{}{}:
+	case d.confirming <- struct{}{}:
 	default:
 	}
 	select {
-	case <-d.through:
+	case <-d.unblock:
 		return d.Store.ConfirmLease(ctx, lease, ttl)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func TestNoStepStartsWhileARenewalIsUnconfirmedAndItStartsOnceItIs(t *testing.T) {
+func TestStepWaitsUntilRenewalIsConfirmed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	st := &doubtful{Store: b.open(t, "worker", 4), asked: make(chan struct{}, 1), through: make(chan struct{})}
-	const resting, let, early = 0, 1, 2
+	st := &unconfirmedStore{Store: b.open(t, "worker", 4), confirming: make(chan struct{}, 1), unblock: make(chan struct{})}
+	const waiting, confirmed, early = 0, 1, 2
 	var state atomic.Int32
 	b.start(t, fast(), st, workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
-		<-st.asked // the renewal has failed; its confirmation is under way
-		// Time enough for a step that does not wait.
-		time.AfterFunc(200*time.Millisecond, func() { state.CompareAndSwap(resting, let); close(st.through) })
+		<-st.confirming // the renewal has failed, and its confirmation has started
+		// A step that did not wait for the confirmation would start within this time.
+		time.AfterFunc(200*time.Millisecond, func() { state.CompareAndSwap(waiting, confirmed); close(st.unblock) })
 		return r.Do(ctx, "a", func(context.Context) (any, error) {
-			state.CompareAndSwap(resting, early)
+			state.CompareAndSwap(waiting, early)
 			return 1, nil
 		})
 	}))
@@ -146,12 +145,12 @@ func TestNoStepStartsWhileARenewalIsUnconfirmedAndItStartsOnceItIs(t *testing.T)
 	if r := b.awaitStatus(t, run, protocol.RunSucceeded); r.Epoch != 1 {
 		t.Errorf("epoch is %d, want 1", r.Epoch)
 	}
-	if state.Load() != let {
-		t.Error("the step started while the lease was in doubt")
+	if state.Load() != confirmed {
+		t.Error("the step started while the lease was unconfirmed")
 	}
 }
 
-func TestABusyRunNeedsNoRenewals(t *testing.T) {
+func TestFrequentWritesReplaceRenewals(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st := &faulty{Store: b.open(t, "worker", 4)}

@@ -1,0 +1,70 @@
+package sending
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// CallGroup tracks a role's calls in flight. The calls outlive the context that stops the role,
+// because interrupting a sent request would make its outcome unknown.
+type CallGroup struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	wg     sync.WaitGroup
+
+	mu      sync.Mutex
+	running int // guarded by mu
+}
+
+// NewCallGroup returns an empty group. Its calls inherit the values of ctx, but not its
+// cancellation.
+func NewCallGroup(ctx context.Context) *CallGroup {
+	g := &CallGroup{}
+	g.ctx, g.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	return g
+}
+
+// Go runs fn in a new goroutine.
+func (g *CallGroup) Go(fn func(ctx context.Context)) {
+	g.count(1)
+	g.wg.Go(func() {
+		defer g.count(-1)
+		fn(g.ctx)
+	})
+}
+
+// Drain waits for the calls in flight. After limit, it cancels them with [ErrDrain]. After a
+// further grace it returns, so that an adapter that ignores its context cannot block shutdown. It
+// returns the number of calls that are still running. Do not call Go afterwards.
+func (g *CallGroup) Drain(limit, grace time.Duration) int {
+	done := make(chan struct{})
+	go func() {
+		g.wg.Wait()
+		close(done)
+	}()
+	if !within(done, limit) {
+		g.cancel(ErrDrain)
+		within(done, grace)
+	}
+	g.cancel(ErrDrain)
+	return g.count(0)
+}
+
+func within(done <-chan struct{}, limit time.Duration) bool {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	select {
+	case <-done:
+		return true
+	case <-timer.C:
+		return false
+	}
+}
+
+func (g *CallGroup) count(n int) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.running += n
+	return g.running
+}

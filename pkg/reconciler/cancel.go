@@ -1,0 +1,25 @@
+package reconciler
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
+)
+
+// cancel sends a cancellation request to the tool, if the database grants it. After the grant,
+// earlier evidence no longer proves that the effect exists.
+func (r *Reconciler) cancel(ctx context.Context, rd round, f tools.Facts, request tools.Request) (conclusion, bool) {
+	granted := protocol.Now()
+	claim, refused := r.grant(ctx, rd, "cancelling", r.store.GrantCancel)
+	if refused != nil {
+		return refused.conclusion, refused.claimHeld
+	}
+	rd.op.Claim = claim
+	v := r.callTool(ctx, "cancel", rd, request, r.deadline(granted), sending.Cancel)
+	r.hooks.Cancelled(rd.op.Tool, string(v.Kind), v.Took, tracing.Kept(ctx))
+	f.Cancelled, f.RetryAfter = v.Kind, v.RetryAfter
+	return r.conclude(ctx, rd, f, tools.Converge(rd.capabilities, f), v, request)
+}

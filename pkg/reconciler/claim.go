@@ -1,0 +1,121 @@
+package reconciler
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
+)
+
+// intake returns the claim loop. It starts a round for each claimed operation. It ignores tool
+// pauses: a late response can resolve an operation without a call, and the database refuses resends
+// during a pause anyway.
+func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
+	return sending.Intake{
+		Slots:    r.slots,
+		Batch:    r.cfg.Batch,
+		Poll:     r.cfg.Poll,
+		Full:     r.backlogFull,
+		Notified: r.notified,
+		Find:     r.finder(),
+		Claim: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
+			return r.claim(ctx, offer, calls)
+		},
+		Beat:   func() { r.hooks.Beat("take doubts") },
+		Logger: r.log,
+	}
+}
+
+// finder returns the query for tools with due operations, or nil if the store has none.
+func (r *Reconciler) finder() func(context.Context) ([]string, error) {
+	if r.store.finder == nil {
+		return nil
+	}
+	return func(ctx context.Context) ([]string, error) {
+		call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
+		defer stop()
+		names, err := r.store.finder.DueTools(call)
+		if len(names) > 0 {
+			r.unknownDue.set()
+		}
+		return names, err
+	}
+}
+
+// claim claims unknown operations and starts a round for each. The call ignores the end of ctx,
+// because an interrupted claim could block its operations until it expires.
+func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup) (map[string]int, error) {
+	if !r.unknownDue.consume(fallbackIntervals * r.cfg.Poll) {
+		return nil, nil // the watch has found no due operation
+	}
+	owner := protocol.NewOwner()
+	before := protocol.Now()
+	call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
+	ops, err := r.store.TakeDoubts(call, owner, offer, r.cfg.ClaimTTL)
+	stop()
+	after := protocol.Now()
+	r.hooks.Taken(len(ops), before.Elapsed(), err)
+	if err != nil || len(ops) > 0 || r.slots.Truncated() {
+		r.unknownDue.set() // there may be more
+	}
+	if err != nil {
+		return nil, fmt.Errorf("take up doubts for owner %s: %w", owner, err)
+	}
+	got := make(map[string]int, len(offer))
+	for _, d := range ops {
+		got[d.Tool]++
+		r.slots.Take(d.Tool)
+		calls.Go(func(ctx context.Context) {
+			defer r.slots.Free(d.Tool)
+			ctx, span := r.cfg.Tracer.Doubt(ctx, spanOf(d.ClaimedOperation))
+			c, ok := r.runRound(ctx, r.newRound(d, before, after))
+			if !ok {
+				span.End()
+				return
+			}
+			c.span = span // settled ends it
+			r.writer.Add(c)
+		})
+	}
+	return got, nil
+}
+
+// spanOf returns the span attributes of an operation.
+func spanOf(op store.ClaimedOperation) tracing.Call {
+	return tracing.Call{
+		RunID: op.RunID, OperationID: op.Claim.OperationID, StepID: op.StepID, Tool: op.Tool, Attempt: op.Attempt,
+	}
+}
+
+// callTool makes one request to the round's tool. The request has its own span and carries that
+// span's trace context.
+func (r *Reconciler) callTool(
+	ctx context.Context, verb string, rd round, request tools.Request, deadline sending.Deadline,
+	do func(context.Context, *slog.Logger, tools.Tool, tools.Request, sending.Deadline) sending.Verdict,
+) sending.Verdict {
+	attrs := spanOf(rd.op.ClaimedOperation)
+	attrs.Attempt = request.Attempt
+	ctx, span := r.cfg.Tracer.Call(ctx, verb, attrs)
+	defer span.End()
+	request.TraceParent = tracing.TraceParent(ctx)
+	v := do(ctx, r.log, rd.tool, request, deadline)
+	span.Answered(string(v.Kind), v.Status == protocol.OperationUnknown)
+	return v
+}
+
+// backlogFull reports whether too many conclusions are waiting to be stored. Claiming stops while
+// they are.
+func (r *Reconciler) backlogFull() bool {
+	results, bytes := r.writer.Backlog()
+	return results >= r.cfg.BacklogResults || bytes >= r.cfg.BacklogBytes
+}
+
+// deadline returns the send deadline of a claim or grant that was requested at the given instant.
+func (r *Reconciler) deadline(before protocol.Instant) sending.Deadline {
+	return sending.NewDeadline(before.Elapsed, r.cfg.ClaimTTL, r.cfg.Margin)
+}

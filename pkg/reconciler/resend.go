@@ -1,0 +1,101 @@
+package reconciler
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
+)
+
+// resend sends the operation again with the same id, if the database grants it.
+func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, request tools.Request) (conclusion, bool) {
+	granted, requestGrant := protocol.Now(), r.store.GrantResend
+	if limits, ok := r.fleet[rd.op.Tool]; ok {
+		requestGrant = r.limitedGrant(limits, &granted)
+	}
+	claim, refused := r.grant(ctx, rd, "sending again", requestGrant)
+	if refused != nil {
+		refused.conclusion.Attention = step.Attention
+		return refused.conclusion, refused.claimHeld
+	}
+	rd.op.Claim = claim
+	request.Attempt = rd.op.Attempt + 1
+	began := time.Now()
+	v := r.callTool(ctx, "resend", rd, request, r.deadline(granted), sending.Call)
+	r.hooks.Resent(rd.op.Tool, string(v.Kind), v.Took, tracing.Kept(ctx))
+	left := r.pauser.Observe(ctx, rd.op.Tool, v, began)
+	r.log.InfoContext(ctx, "operation was sent again",
+		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
+		"tool", rd.op.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
+
+	// A rejection is proposed as a failure. If it does not cover the earlier
+	// attempts, the database refuses it and settled records it as evidence.
+	c := rd.resent(v, max(left, r.backoff(rd)))
+	if !c.Status.Final() && c.Attention == "" {
+		c.Attention = step.Attention
+	}
+	return c, true
+}
+
+// grantFunc is a store method that grants a resend or a cancellation.
+type grantFunc = func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error)
+
+// fleetRetry must be well below the second for which a refusal reserves room.
+const fleetRetry = 100 * time.Millisecond
+
+// limitedGrant returns a function that requests a resend within fleet-wide limits. While the limits
+// leave no room, it retries for a short time. Each refusal proves that the grant starts later, so
+// it advances granted.
+func (r *Reconciler) limitedGrant(limits store.FleetLimits, granted *protocol.Instant) grantFunc {
+	// Retries must end before the call times out, which would leave the outcome unknown.
+	retryFor := min(r.cfg.StoreTimeout/2, r.cfg.ClaimTTL/4)
+	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
+		for began := protocol.Now(); ; sending.Sleep(ctx, backoff.Spread(fleetRetry)) {
+			requested := protocol.Now()
+			claim, err := r.store.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
+			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= retryFor {
+				return claim, err
+			}
+			*granted = requested
+		}
+	}
+}
+
+// refusal is the end of a round whose grant was refused. If claimHeld is false, the claim was lost
+// and there is nothing to store.
+type refusal struct {
+	conclusion conclusion
+	claimHeld  bool
+}
+
+// grant requests the database's permission for a resend or cancellation.
+func (r *Reconciler) grant(
+	ctx context.Context, rd round, what string, requestGrant grantFunc,
+) (protocol.Claim, *refusal) {
+	// The database recognises a repeated call by its id.
+	id := protocol.NewCallID()
+	claim, err := sending.Confirm(ctx, r.cfg.ClaimTTL, func(bool) (protocol.Claim, error) {
+		call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
+		defer stop()
+		return requestGrant(call, rd.op.Claim, id, r.cfg.ClaimTTL)
+	})
+	switch {
+	case errors.Is(err, protocol.ErrClaimLost):
+		r.log.InfoContext(ctx, "reconciliation claim was lost",
+			"operation_id", rd.op.Claim.OperationID, "owner", rd.op.Claim.Owner)
+		return claim, &refusal{}
+	case err != nil:
+		// The grant was refused or is unconfirmed. In both cases nothing may be sent.
+		r.hooks.Refused(rd.op.Tool)
+		r.log.InfoContext(ctx, "resend authorization was refused",
+			"operation_id", rd.op.Claim.OperationID, "owner", rd.op.Claim.Owner, "asked", what, "error", err)
+		return claim, &refusal{conclusion: rd.notGranted(what, err, r.backoff(rd)), claimHeld: true}
+	}
+	return claim, nil
+}

@@ -1,0 +1,160 @@
+package reconciler
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
+)
+
+// round is one attempt to resolve an unknown operation, under one claim.
+type round struct {
+	op store.Doubt
+	// The database made the claim, and computed the delays in op, between before and after.
+	// Deadlines count from before, and minimum waits count from after, so that both err on the safe
+	// side.
+	before, after protocol.Instant
+	tool          tools.Tool
+	// capabilities is the snapshot from the operation's registration. If that cannot be parsed,
+	// capabilities is zero, which leads to manual review.
+	capabilities tools.Capabilities
+	// steady is how long the database's clock is known to have run without a jump larger than
+	// maxJump.
+	steady, maxJump time.Duration
+}
+
+func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant) round {
+	tool, _ := r.tools.Get(d.Tool) // it exists, because only the registry's tools are claimed
+	capabilities, err := tools.ParseCapabilities(d.Capabilities)
+	if err != nil {
+		r.log.Error("stored capabilities cannot be used",
+			"operation_id", d.Claim.OperationID, "run_id", d.RunID, "error", err)
+		capabilities = tools.Capabilities{}
+	}
+	rd := round{op: d, before: before, after: after, tool: tool, capabilities: capabilities}
+	rd.steady, rd.maxJump = r.clock.read(d.TakenAt, before, after)
+	return rd
+}
+
+// facts returns the current input for tools.Converge.
+func (rd round) facts() tools.Facts {
+	d := rd.op
+	return tools.Facts{
+		Basis:         tools.Kind(d.LastBasis),
+		CoversAll:     rd.coversAll(),
+		RunLive:       d.RunLive,
+		ResendAfter:   d.ResendAfter - rd.after.Elapsed(),
+		RetentionLeft: d.RetentionLeft - rd.before.Elapsed(),
+		SettleLeft:    max(d.SettleLeft+rd.maxJump, rd.clockWait()) - rd.after.Elapsed(),
+		Cancelling:    d.Cancelling,
+		Authorized:    d.Authorized,
+		Rounds:        d.Rounds - 1,
+	}
+}
+
+// clockWait returns how long the database's clock must still run without a jump before absence
+// counts as proof. The clock must have been steady since the send, or for as long as it takes after
+// a send until no sender can be alive and a query sees the effect.
+func (rd round) clockWait() time.Duration {
+	d := rd.op
+	return min(d.SinceSend, d.SinceSend+d.SettleLeft) - rd.steady
+}
+
+// coversAll reports whether the newest evidence applies to every attempt. Whether
+// a rejection covers several attempts is decided by the database when it is
+// recorded, so one that left the operation unknown does not.
+func (rd round) coversAll() bool {
+	if basis := tools.Kind(rd.op.LastBasis); basis == tools.NotSent || basis == tools.NotExecuted {
+		return rd.op.NoneExecuted
+	}
+	return rd.op.Attempt <= 1
+}
+
+// runRound decides the next step for an operation with tools.Converge, and performs it. It returns
+// false if the claim was lost, in which case there is nothing to store.
+func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) {
+	facts := rd.facts()
+	if late := rd.op.Late; late != nil {
+		// The database reports a late rejection only if every attempt is covered.
+		switch {
+		case facts.Cancelling && late.Status == protocol.OperationSucceeded:
+			facts.Basis = tools.Succeeded // the cancellation may since have undone the effect
+		case facts.Cancelling && facts.ResendAfter > 0:
+		default:
+			return rd.fromLateResponse(*late), true
+		}
+	}
+	request, err := sending.NewRequest(rd.op.ClaimedOperation)
+	if err != nil {
+		r.log.ErrorContext(ctx, "operation is corrupt and was not sent",
+			"operation_id", rd.op.Claim.OperationID, "run_id", rd.op.RunID, "error", err)
+		return rd.corrupt(sending.Corrupt(err)), true
+	}
+
+	var reply sending.Verdict
+	step := tools.Converge(rd.capabilities, facts)
+	if step.Do == tools.ActionQuery || step.Do == tools.ActionPoll {
+		reply = r.callTool(ctx, "query", rd, request, r.deadline(rd.before), sending.Query)
+		r.hooks.Queried(rd.op.Tool, string(reply.Kind), reply.Took, tracing.Kept(ctx))
+		// The other delays keep their values from before the query. A query that began inside the
+		// settle window proves nothing, however long it took.
+		facts.RetentionLeft = rd.facts().RetentionLeft
+		facts.Asked, facts.RetryAfter = reply.Kind, reply.RetryAfter
+		step = tools.Converge(rd.capabilities, facts)
+	}
+	if step.Do == tools.ActionCancel {
+		return r.cancel(ctx, rd, facts, request)
+	}
+	return r.conclude(ctx, rd, facts, step, reply, request)
+}
+
+// conclude performs the step that tools.Converge chose, and returns its conclusion.
+func (r *Reconciler) conclude(
+	ctx context.Context, rd round, facts tools.Facts, step tools.Step, reply sending.Verdict, request tools.Request,
+) (conclusion, bool) {
+	r.logStep(ctx, rd, facts, step)
+	switch step.Do {
+	case tools.ActionConcludeSucceeded:
+		return rd.succeeded(facts, reply), true
+	case tools.ActionConcludeFailed:
+		return rd.failed(facts, step, reply), true
+	case tools.ActionResend:
+		return r.resend(ctx, rd, step, request)
+	case tools.ActionPerson:
+		return rd.forReview(facts, step, reply), true
+	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel:
+	}
+	return rd.postpone(facts, step, reply, r.delay(rd, facts, step)), true
+}
+
+// delay returns the time until the operation's next round. A known wait, such as the time until no
+// sender can be alive, is used exactly. After an inconclusive response, the backoff grows with the
+// number of rounds, which the ledger stores.
+func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step) time.Duration {
+	if f.Asked == "" && f.Cancelled == "" && s.Wait > 0 {
+		return s.Wait
+	}
+	return max(s.Wait, r.backoff(rd))
+}
+
+func (r *Reconciler) backoff(rd round) time.Duration {
+	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, rd.op.Rounds)
+}
+
+func (r *Reconciler) logStep(ctx context.Context, rd round, f tools.Facts, s tools.Step) {
+	log := r.log.With(
+		"operation_id", rd.op.Claim.OperationID, "run_id", rd.op.RunID,
+		"owner", rd.op.Claim.Owner, "revision", rd.op.Claim.Revision,
+		"tool", rd.op.Tool, "basis", f.Basis, "asked", f.Asked, "cancelled", f.Cancelled,
+		"rounds", rd.op.Rounds, "step", s.Do, "reason", s.Reason)
+	if s.Attention != "" {
+		log.WarnContext(ctx, "operation needs manual review", "attention", s.Attention)
+		return
+	}
+	log.InfoContext(ctx, "operation is still unknown", "wait", s.Wait.String())
+}
