@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -22,7 +23,7 @@ func (d *Dispatcher) intake(calls *sending.CallGroup) sending.Intake {
 			return d.claim(ctx, offer, calls, d.store.ClaimOperations)
 		},
 		Find:     d.finder(),
-		Linger:   true,
+		Pacing:   batch.Operations,
 		Notified: d.notified,
 		Beat:     func() { d.hooks.Beat("claim") },
 		Logger:   d.log,

@@ -19,19 +19,19 @@ type exchange func([]result) (outcomes []store.OperationOutcome, got map[string]
 // newExchange returns the dispatcher's exchange. It stops claiming when ctx ends.
 func (d *Dispatcher) newExchange(ctx context.Context, in sending.Intake, calls *sending.CallGroup) exchange {
 	in.Batch = min(in.Batch, maxExchange)
-	return func(batch []result) (outcomes []store.OperationOutcome, got map[string]int) {
+	return func(items []result) (outcomes []store.OperationOutcome, got map[string]int) {
 		if d.store.unwrapped == nil {
 			return nil, nil
 		}
 		var released []string
-		for _, r := range batch {
+		for _, r := range items {
 			if r.frees {
 				released = append(released, r.tool)
 			}
 		}
 		in.TryWith(ctx, released, func(ctx context.Context, offer map[string]int) (_ map[string]int, err error) {
 			got, err = d.claim(ctx, offer, calls, func(ctx context.Context, r store.ClaimRequest) (claimed []store.ClaimedOperation, err error) {
-				outcomes, claimed, err = d.store.unwrapped.CompleteAndClaim(ctx, storeResults(batch), r)
+				outcomes, claimed, err = d.store.unwrapped.CompleteAndClaim(ctx, storeResults(items), r)
 				return claimed, err
 			})
 			return got, err

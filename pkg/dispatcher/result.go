@@ -7,16 +7,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
-	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-)
-
-// Limits of one batch of results. A result above batchBytes is written alone.
-const (
-	batchResults = 100
-	batchBytes   = 1 << 20
 )
 
 // attentionUnstorable is the reason for manual review when a response cannot be stored.
@@ -44,22 +38,22 @@ func (d *Dispatcher) writerConfig() ledgerwriter.Config[result] {
 		Backoff: func(n int) time.Duration {
 			return backoff.Delay(20*time.Millisecond, 2*time.Second, n)
 		},
-		Linger:   sending.Linger,
-		MaxItems: batchResults,
-		MaxBytes: batchBytes,
+		Linger:   batch.Operations.Linger,
+		MaxItems: batch.MaxItems,
+		MaxBytes: batch.MaxBytes,
 		Timeout:  d.cfg.StoreTimeout,
 		Flushed:  d.hooks.Flushed,
 		Logger:   d.log,
 	}
 }
 
-func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error) {
+func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error) {
 	d.hooks.Beat("write")
-	outcomes, got := d.exchange(batch)
+	outcomes, got := d.exchange(items)
 	if outcomes == nil {
 		got = nil // a recovered claim may not have seen these results
 		var err error
-		if outcomes, err = d.store.CompleteOperations(ctx, storeResults(batch)); err != nil {
+		if outcomes, err = d.store.CompleteOperations(ctx, storeResults(items)); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +62,7 @@ func (d *Dispatcher) write(ctx context.Context, batch []result) ([]error, error)
 		errs[i] = o.Err
 		// A claim in the same transaction could already use what the result freed. If that claim
 		// got nothing, try again: another dispatcher may have held the resource's lock.
-		if r := batch[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
+		if r := items[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
 			d.slots.Release(r.tool)
 		}
 	}
@@ -142,9 +136,9 @@ func (d *Dispatcher) recordEvidence(ctx context.Context, results []result) {
 	}
 }
 
-func storeResults(batch []result) []store.OperationResult {
-	results := make([]store.OperationResult, len(batch))
-	for i, r := range batch {
+func storeResults(items []result) []store.OperationResult {
+	results := make([]store.OperationResult, len(items))
+	for i, r := range items {
 		results[i] = r.OperationResult
 	}
 	return results

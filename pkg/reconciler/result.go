@@ -7,16 +7,11 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
-)
-
-// Limits of one batch of conclusions. A conclusion above batchBytes is written alone.
-const (
-	batchResults = 100
-	batchBytes   = 1 << 20
 )
 
 func (r *Reconciler) writerConfig() ledgerwriter.Config[conclusion] {
@@ -30,18 +25,18 @@ func (r *Reconciler) writerConfig() ledgerwriter.Config[conclusion] {
 		Backoff: func(n int) time.Duration {
 			return backoff.Delay(20*time.Millisecond, 2*time.Second, n)
 		},
-		MaxItems: batchResults,
-		MaxBytes: batchBytes,
+		MaxItems: batch.MaxItems,
+		MaxBytes: batch.MaxBytes,
 		Timeout:  r.cfg.StoreTimeout,
 		Flushed:  r.hooks.Flushed,
 		Logger:   r.log,
 	}
 }
 
-func (r *Reconciler) write(ctx context.Context, batch []conclusion) ([]error, error) {
+func (r *Reconciler) write(ctx context.Context, items []conclusion) ([]error, error) {
 	r.hooks.Beat("write")
-	resolutions := make([]store.Resolution, len(batch))
-	for i, c := range batch {
+	resolutions := make([]store.Resolution, len(items))
+	for i, c := range items {
 		resolutions[i] = c.Resolution
 	}
 	outcomes, err := r.store.ResolveOperations(ctx, resolutions)

@@ -6,34 +6,32 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// acquireBatch is the maximum number of runs per acquisition. It keeps the transaction short.
-const acquireBatch = 100
-
 // acquireLoop acquires runs for the free slots until ctx ends.
 func (w *Worker) acquireLoop(ctx context.Context) {
-	var p pace
+	pacer := batch.Pacer{Policy: batch.Runs}
 	for ctx.Err() == nil {
 		free, healthy := w.capacity()
 		if healthy {
 			w.metrics.Beat()
 		}
-		want := min(free, acquireBatch)
+		want := min(free, batch.MaxItems)
 		got := 0
 		if want > 0 {
 			turn, done := w.requestTurn(ctx)
 			if turn == TurnBusy {
-				sleep(ctx, backoff.Spread(gather))
+				sleep(ctx, backoff.Spread(batch.ShortDelay))
 				continue
 			}
 			if turn == TurnTaken {
 				began := time.Now()
 				got = w.acquire(ctx, want)
-				p.called(began, got)
+				pacer.Record(began, got)
 				w.parkPolicy.backlog.Store(got == want)
 				done(got < want)
 			}
@@ -44,12 +42,12 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 		// A full result suggests that more runs are queued, so the next free slot triggers a call.
 		// Otherwise a free slot triggers none: with an empty queue, each finished run would cost a
 		// call.
-		w.awaitRuns(ctx, got == want, &p)
+		w.awaitRuns(ctx, got == want, &pacer)
 	}
 }
 
 // awaitRuns blocks until the next acquisition is due. If more is set, a freed slot ends the wait.
-func (w *Worker) awaitRuns(ctx context.Context, more bool, p *pace) {
+func (w *Worker) awaitRuns(ctx context.Context, more bool, pacer *batch.Pacer) {
 	timer := time.NewTimer(backoff.Spread(w.cfg.PollInterval))
 	defer timer.Stop()
 	freed := w.freed
@@ -62,9 +60,9 @@ func (w *Worker) awaitRuns(ctx context.Context, more bool, p *pace) {
 	case <-w.runsQueued:
 	case <-freed:
 	}
-	p.wait(ctx, w.freed, func() bool {
+	pacer.Wait(ctx, w.freed, func() bool {
 		free, _ := w.capacity()
-		return free >= min((w.cfg.Slots+1)/2, fullCall)
+		return free >= min((w.cfg.Slots+1)/2, batch.FullItems)
 	})
 }
 

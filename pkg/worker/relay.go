@@ -2,7 +2,8 @@ package worker
 
 import (
 	"context"
-	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
 // relay delivers child updates to their parents whenever a session may have written one. The sweep
@@ -20,6 +21,6 @@ func (w *Worker) relay(ctx context.Context) {
 		if err := w.store.events.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
 			w.log.WarnContext(ctx, "child updates not relayed", "error", err)
 		}
-		sleep(ctx, 10*time.Millisecond) // children that end together share the next call
+		sleep(ctx, batch.ShortDelay) // children that end together share the next call
 	}
 }

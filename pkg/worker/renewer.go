@@ -25,6 +25,8 @@ const (
 // interval. Their next intervals start together, so the heartbeats converge on a few ticks. A wider
 // window would renew 10,000 leases 50% more often than needed, because with so many leases a
 // heartbeat is always due.
+//
+// It does not use batch.Batcher, because a batch includes leases that no caller has submitted.
 type renewer struct {
 	store     Store
 	timing    protocol.LeaseTiming
@@ -96,11 +98,8 @@ func (r *renewer) run(ctx context.Context) {
 		if !sleep(ctx, renewGather) {
 			return
 		}
-		due := r.due()
-		for len(due) > 0 {
-			n := min(len(due), renewBatch)
-			r.flush(ctx, due[:n])
-			due = due[n:]
+		for due := range slices.Chunk(r.due(), renewBatch) {
+			r.flush(ctx, due)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -77,10 +78,11 @@ func (wt *wait) addEvents(events []protocol.Event) {
 	wt.arrived = append(wt.arrived, events...)
 }
 
-// waitItem is one thing that a wait is for: its mailbox, or the operation id.
+// waitItem is one thing that a wait is for: its mailbox or an operation.
 type waitItem struct {
-	wait *wait
-	id   protocol.OperationID
+	wait      *wait
+	isMailbox bool
+	id        protocol.OperationID // unset for a mailbox
 }
 
 func newWaiter(st adaptedStore, log *slog.Logger, observe func([]store.Operation)) *waiter {
@@ -104,11 +106,11 @@ func (w *waiter) add(lease protocol.Lease, awaited workflow.Awaited, budget *sto
 	defer w.mu.Unlock()
 	if len(wt.events) > 0 {
 		wt.mailbox = store.HintName(protocol.OperationID(lease.RunID.String()))
-		w.byName[wt.mailbox] = waitItem{wait: wt}
+		w.byName[wt.mailbox] = waitItem{wait: wt, isMailbox: true}
 	}
 	for _, id := range awaited.Operations {
 		wt.open[id] = struct{}{}
-		w.byName[store.HintName(id)] = waitItem{wt, id}
+		w.byName[store.HintName(id)] = waitItem{wait: wt, id: id}
 	}
 	if now.Sub(w.lastNotified) < maxPollInterval {
 		wt.interval = firstPollNotified
@@ -172,7 +174,7 @@ func (w *waiter) readNow(ctx context.Context, wt *wait) error {
 	for ids := range slices.Chunk(w.pending(wt).Operations, readBatch) {
 		due := make([]waitItem, len(ids))
 		for i, id := range ids {
-			due[i] = waitItem{wt, id}
+			due[i] = waitItem{wait: wt, id: id}
 		}
 		if _, err := w.read(ctx, due); err != nil {
 			return err
@@ -183,7 +185,7 @@ func (w *waiter) readNow(ctx context.Context, wt *wait) error {
 
 // enqueue appends an operation to a read list. For a mailbox, it wakes the session instead.
 func enqueue(due []waitItem, item waitItem) []waitItem {
-	if item.id == "" {
+	if item.isMailbox {
 		signal(item.wait.changed)
 		return due
 	}
@@ -213,18 +215,18 @@ func (w *waiter) notify(h store.Hint) {
 func (w *waiter) run(ctx context.Context) {
 	timer := time.NewTimer(maxPollInterval)
 	defer timer.Stop()
-	var p pace
+	pacer := batch.Pacer{Policy: batch.Runs}
 	for {
 		now := time.Now()
 		due, next := w.collectDue(now)
-		for finished := 0; len(due) > 0; {
-			n := min(len(due), readBatch)
-			ended, err := w.read(ctx, due[:n])
+		finished := 0
+		for items := range slices.Chunk(due, readBatch) {
+			ended, err := w.read(ctx, items)
 			if err != nil && ctx.Err() == nil {
 				w.log.WarnContext(ctx, "failed to read operations", "error", err)
 			}
-			due, finished = due[n:], finished+ended
-			p.called(now, finished)
+			finished += ended
+			pacer.Record(now, finished)
 		}
 		timer.Reset(next)
 		select {
@@ -233,7 +235,7 @@ func (w *waiter) run(ctx context.Context) {
 		case <-timer.C:
 		case <-w.woken:
 		}
-		p.wait(ctx, w.woken, w.full)
+		pacer.Wait(ctx, w.woken, w.full)
 	}
 }
 
@@ -242,10 +244,10 @@ func (w *waiter) run(ctx context.Context) {
 func (w *waiter) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.notified) >= fullCall {
+	if len(w.notified) >= batch.FullItems {
 		return true
 	}
-	recent, since := 0, time.Now().Add(-3*maxLinger)
+	recent, since := 0, time.Now().Add(-3*batch.Runs.MaxLinger)
 	for wt := range w.waits {
 		if wt.added.After(since) {
 			recent++
@@ -260,12 +262,12 @@ func (w *waiter) collectDue(now time.Time) ([]waitItem, time.Duration) {
 	defer w.mu.Unlock()
 	due := w.notified
 	w.notified = nil
-	if soon := now.Add(gather); !w.next.After(soon) {
+	if soon := now.Add(batch.ShortDelay); !w.next.After(soon) {
 		w.next = now.Add(maxPollInterval)
 		for wt := range w.waits {
 			if !wt.due.After(soon) {
 				for id := range wt.open {
-					due = append(due, waitItem{wt, id})
+					due = append(due, waitItem{wait: wt, id: id})
 				}
 				if wt.mailbox != "" {
 					signal(wt.changed)

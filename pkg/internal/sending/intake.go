@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
 // Intake is the loop that claims operations for free slots. It claims again immediately while there
@@ -29,8 +30,8 @@ type Intake struct {
 	// Find, if not nil, returns the tools that have work. A poll calls it when one claim cannot
 	// include all tools.
 	Find func(ctx context.Context) ([]string, error)
-	// Linger delays claims under load, so that each gets more operations.
-	Linger bool
+	// Pacing delays claims under load, so that each gets more operations. Zero means no delay.
+	Pacing batch.Policy
 	// Notified receives when any tool may have work. It may be nil. For one tool, use Slots.Wake.
 	Notified <-chan struct{}
 	// Beat is called in each iteration, even if the database is down.
@@ -47,12 +48,7 @@ func (in Intake) Run(ctx context.Context) {
 	}
 	poll := time.NewTimer(backoff.Spread(in.Poll))
 	defer poll.Stop()
-	now := make(chan time.Time)
-	close(now)
-	var (
-		spacing claimSpacing
-		refill  bool
-	)
+	pacer, refill := batch.Pacer{Policy: in.Pacing}, false
 	for failures := 0; ctx.Err() == nil; {
 		in.Beat()
 		var (
@@ -64,6 +60,7 @@ func (in Intake) Run(ctx context.Context) {
 			err = in.refill(ctx)
 			refill = err != nil
 		}
+		began := time.Now()
 		if err == nil {
 			in.ClaimMu.Lock()
 			claimed, got, err = in.once(ctx)
@@ -78,29 +75,40 @@ func (in Intake) Run(ctx context.Context) {
 			continue
 		}
 		failures = 0
-		if claimed && in.Linger {
-			in.linger(ctx, spacing.after(got, time.Now()))
+		if claimed {
+			pacer.Record(began, got)
+			pacer.Wait(ctx, in.Slots.Freed(), func() bool { return in.Slots.halfFree(in.Batch) })
 		}
-		var retry <-chan time.Time
-		if claimed { // there may be more work, or tools that the offer left out
-			// The loop still passes through the select. Otherwise one busy tool would keep it from
-			// the polls and notifications that reactivate idle tools.
-			retry = now
-		} else if delay := in.Slots.NextRetry(); delay > 0 {
-			retry = time.After(delay)
-		}
-		select {
-		case <-ctx.Done():
-		case <-retry:
-		case <-in.Slots.Freed():
-		case <-in.Notified:
-			refill = true
-		case <-poll.C:
-			// Each interval is random, so that processes do not stay synchronized after a stall.
-			poll.Reset(backoff.Spread(in.Poll))
-			refill = true
-		}
+		refill = in.awaitWork(ctx, poll, claimed)
 	}
+}
+
+// awaitWork blocks until the next pass is due. It reports whether idle tools may have new work.
+//
+// After a claim there may be more work, or tools that the offer left out, so it does not block.
+// It still passes through the select. Otherwise one busy tool would keep the loop from the polls
+// and notifications that reactivate idle tools.
+func (in Intake) awaitWork(ctx context.Context, poll *time.Timer, claimed bool) (refill bool) {
+	var retry <-chan time.Time
+	if claimed {
+		now := make(chan time.Time)
+		close(now)
+		retry = now
+	} else if delay := in.Slots.NextRetry(); delay > 0 {
+		retry = time.After(delay)
+	}
+	select {
+	case <-ctx.Done():
+	case <-retry:
+	case <-in.Slots.Freed():
+	case <-in.Notified:
+		return true
+	case <-poll.C:
+		// Each interval is random, so that processes do not stay synchronized after a stall.
+		poll.Reset(backoff.Spread(in.Poll))
+		return true
+	}
+	return false
 }
 
 // refill activates the tools that may have work.

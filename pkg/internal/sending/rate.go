@@ -5,17 +5,16 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
-
-// rateInterval is the shortest time between claims for a tool at its rate limit. At 1,000 calls per
-// second, operations are claimed ten at a time instead of singly.
-const rateInterval = 10 * time.Millisecond
 
 // toolRate is the rate limit of one tool. It limits how many operations are claimed, and never
 // delays a call: the claim could expire during that delay.
 type toolRate struct {
-	limiter     *rate.Limiter
+	limiter *rate.Limiter
+	// minInterval is the shortest time between claims at the limit. At 1,000 calls per second,
+	// operations are claimed ten at a time instead of singly.
 	minInterval time.Duration
 	// since is when the limit began to block the tool, or zero if it is not blocked.
 	since time.Time
@@ -26,7 +25,7 @@ func newToolRate(r tools.Rate) *toolRate {
 	refill := time.Duration(float64(r.Burst) / r.PerSecond * float64(time.Second))
 	return &toolRate{
 		limiter:     rate.NewLimiter(rate.Limit(r.PerSecond), r.Burst),
-		minInterval: min(rateInterval, refill),
+		minInterval: min(batch.ShortDelay, refill),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -19,7 +20,7 @@ func feed(t *testing.T, each int) (claims int) {
 		ctx, stop := context.WithCancel(t.Context())
 		s, q := NewSlots(registry(t, map[string]int{"pay": 100_000}), 0), &queue{work: 2 * each}
 		in := q.intake(s)
-		in.Linger, in.Batch = true, 200
+		in.Pacing, in.Batch = batch.Operations, 200
 		go in.Run(ctx)
 		for range 10_000 {
 			time.Sleep(100 * time.Microsecond)
@@ -28,7 +29,7 @@ func feed(t *testing.T, each int) (claims int) {
 			q.mu.Unlock()
 			s.Wake("pay")
 		}
-		time.Sleep(maxLinger)
+		time.Sleep(batch.Operations.MaxLinger)
 		synctest.Wait()
 		stop()
 		synctest.Wait()
@@ -60,7 +61,7 @@ func TestIntakeDoesNotLingerForASequentialRunOrABacklog(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		s, q := NewSlots(registry(t, map[string]int{"pay": 1000}), 0), &queue{}
 		in := q.intake(s)
-		in.Linger = true
+		in.Pacing = batch.Operations
 		go in.Run(ctx)
 		for _, n := range []int{1, 1, 1, 1, 1, 500} {
 			for _, work := range []int{0, n} { // a park notifies without new work
@@ -101,9 +102,9 @@ func TestIntakeFindsWorkAmongManyTools(t *testing.T) {
 				ctx, stop := context.WithCancel(t.Context())
 				s, q, notified := NewSlots(reg, 0), &queue{}, make(chan struct{})
 				in := q.intake(s)
-				in.Find, in.Notified, in.Linger = tt.find, notified, true
+				in.Find, in.Notified, in.Pacing = tt.find, notified, batch.Operations
 				go in.Run(ctx)
-				time.Sleep(2 * idleGap)
+				time.Sleep(200 * time.Millisecond) // the pacer forgets the empty claims of the start
 				q.mu.Lock()
 				q.work, q.claims = 1, nil
 				q.mu.Unlock()
