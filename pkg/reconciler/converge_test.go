@@ -256,7 +256,7 @@ func TestAuthorizedResendIsSentOnce(t *testing.T) {
 	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, true)
 	b.Cancel(id)
 	b.remote.After(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		panic(http.ErrAbortHandler) // the second answer is lost as well
+		panic(http.ErrAbortHandler) // the second response is lost too
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
 	inReview := func() bool { return b.Column(id, "attention") != "null" && b.Column(id, "reconcile_owner") == "null" }

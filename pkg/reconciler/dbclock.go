@@ -64,8 +64,7 @@ func (c *dbClock) read(at time.Time, before, after protocol.Instant) (steady, ma
 // took returns the duration of the query that made the reading.
 func (a reading) took() time.Duration { return a.before.Elapsed() - a.after.Elapsed() }
 
-// jumpTo estimates how much further the database's clock advanced than the local one between a and
-// b.
+// jumpTo estimates how much the database's clock gained on the local one between a and b.
 func (a reading) jumpTo(b reading) time.Duration {
 	least, most := a.after.Elapsed()-b.before.Elapsed(), a.before.Elapsed()-b.after.Elapsed()
 	return b.at.Sub(a.at) - (least+most)/2

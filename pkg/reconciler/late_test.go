@@ -92,7 +92,7 @@ func TestCallbackResolvesOperationBeforeNextPoll(t *testing.T) {
 	b := setup(t)
 	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, false)
 	cfg := fast()
-	cfg.Poll = 10 * time.Second // too slow to matter: only Hint triggers the rounds below
+	cfg.Poll = 10 * time.Second // long, so that only Hint can explain a fast result
 	r := b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil))
 	ledgertest.Run(t, r)
 	r.Hint()

@@ -46,7 +46,8 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 // grantFunc is a store method that grants a resend or a cancellation.
 type grantFunc = func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error)
 
-// fleetRetry must be well below the second for which a refusal reserves room.
+// fleetRetry is the delay between requests for a limited grant. A refusal reserves capacity for
+// one second, so it must be well below that.
 const fleetRetry = 100 * time.Millisecond
 
 // limitedGrant returns a function that requests a resend within fleet-wide limits. While the limits

@@ -76,7 +76,7 @@ func (s *session) writeWithRetries(ctx context.Context, w store.Write) (store.Wr
 	}
 }
 
-// unclassifiedTries is the number of tries for a write whose error is none of protocol's.
+// unclassifiedTries is the number of tries for a write whose error has no sentinel in protocol.
 const unclassifiedTries = 4
 
 // isUndecided reports whether a write should be retried with the same call id: it did not run, or

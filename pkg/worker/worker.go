@@ -6,7 +6,7 @@
 //     refuse a stale worker.
 //   - No step starts while the lease is unconfirmed or its local trust has expired.
 //   - A lost lease, an unconfirmed commit or a drain is never written as the outcome of a run.
-//   - A run that waits for long is parked, and then needs no slot and no renewal.
+//   - A run is parked during a long wait, and then needs no slot and no renewal.
 //   - A drain releases each run whose code has stopped, unless its last commit is unconfirmed.
 //     Another worker can acquire the run at once, and no attempt is used.
 //

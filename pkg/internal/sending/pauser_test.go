@@ -88,7 +88,7 @@ func TestPauserCapsRetryAfter(t *testing.T) {
 		p := newPauses()
 		began := time.Now()
 		p.observe(t, tools.NotExecuted, 90*time.Second, began)
-		// Another call of the same burst was told to wait longer.
+		// Another call of the same burst gets a longer Retry-After.
 		if left := p.observe(t, tools.NotExecuted, 20*time.Hour, began); left != 20*time.Hour {
 			t.Errorf("the operation is left alone for %s, the tool asked for 20 h", left)
 		}

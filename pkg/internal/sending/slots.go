@@ -30,7 +30,7 @@ type Slots struct {
 	woken    map[string]bool
 	deferred map[string]deferral
 	waits    limitWaits
-	// rates holds the tools with a rate limit, and held is told how long a limit blocked its tool.
+	// rates holds the tools with a rate limit, and held receives how long a limit blocked its tool.
 	// nextRetry is the time from the last offer until the first blocked tool can be offered again.
 	rates     map[string]*toolRate
 	held      func(tool string, d time.Duration)
@@ -262,8 +262,8 @@ func (s *Slots) Freed() <-chan struct{} { return s.freed }
 func (s *Slots) RecordClaim(offer, got map[string]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for tool, asked := range offer {
-		if _, deferred := s.deferred[tool]; got[tool] < asked && !deferred {
+	for tool, offered := range offer {
+		if _, deferred := s.deferred[tool]; got[tool] < offered && !deferred {
 			delete(s.active, tool)
 		}
 	}
