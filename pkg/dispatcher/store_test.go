@@ -2,6 +2,7 @@ package dispatcher_test
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +36,8 @@ func TestNewLogsMissingStoreMethods(t *testing.T) {
 
 func TestMinimalStoreSendsOperations(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
+	b, c := setup(t), keyed()
+	c.ResourceKey = "/account" // each result frees the resource, so a claim is due with it
 	ledgertest.Run(t, b.dispatcher(t, fast(), minimalStore{b.Dispatcher}, b.remote.Tool(t, "pay", keyed(), 1, nil)))
-	b.allSucceed(b.Plan("pay", keyed(), `{"n":1}`, `{"n":2}`))
+	b.allSucceed(b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 10)...))
 }
