@@ -18,8 +18,8 @@ const (
 	OnCancelCancel   = "cancel"
 )
 
-// longest is the longest duration in milliseconds that a time.Duration holds.
-const longest = math.MaxInt64 / int64(time.Millisecond)
+// maxDurationMS is the largest time.Duration, in milliseconds.
+const maxDurationMS = math.MaxInt64 / int64(time.Millisecond)
 
 // Retention returns RetentionMS as a duration. Zero means unknown.
 func (c Capabilities) Retention() time.Duration {
@@ -68,13 +68,13 @@ func (c Capabilities) Validate() error {
 		name string
 		ms   int64
 	}{{"retention", c.RetentionMS}, {"max_request", c.MaxRequestMS}, {"settle", c.SettleMS}} {
-		if d.ms < 0 || d.ms > longest {
+		if d.ms < 0 || d.ms > maxDurationMS {
 			refuse("%s: %dms is not a usable duration", d.name, d.ms)
 		}
 	}
 	if c.MaxRequestMS == 0 {
-		// Without it no re-send would ever be safe, since nobody could say when
-		// the last sender is surely gone.
+		// Without this bound an earlier attempt could always be in flight, so no resend would be
+		// safe.
 		refuse("max_request: must be above zero")
 	}
 
@@ -82,8 +82,8 @@ func (c Capabilities) Validate() error {
 		refuse("retention: needs class %q", ClassIdempotencyKey)
 	}
 	if c.RetentionMS > 0 && c.RetentionMS/2 <= (c.MaxRequestMS+c.SettleMS)/2 {
-		// A key that is forgotten before the first moment at which it may be
-		// used again is worth nothing; better to say so than to look safe.
+		// A key that expires before the earliest allowed resend gives no protection, although the
+		// tool would look safe.
 		refuse("retention: must be longer than max_request and settle together, or absent (unknown)")
 	}
 	if c.RejectsMismatch && c.Class != ClassIdempotencyKey {
@@ -98,7 +98,7 @@ func (c Capabilities) Validate() error {
 	if err := protocol.ValidatePointer(c.IntentKey); err != nil {
 		refuse("intent_key: %v", err)
 	}
-	if c.OnceWithinMS != 0 && (c.OnceWithinMS < time.Second.Milliseconds() || c.OnceWithinMS > longest) {
+	if c.OnceWithinMS != 0 && (c.OnceWithinMS < time.Second.Milliseconds() || c.OnceWithinMS > maxDurationMS) {
 		refuse("once_within: must be at least 1s, or absent")
 	}
 	if c.OnceWithinMS != 0 && c.ReadOnly {
@@ -117,7 +117,7 @@ func (c Capabilities) Validate() error {
 func (c Capabilities) Snapshot() json.RawMessage {
 	b, err := json.Marshal(c)
 	if err != nil {
-		// Strings, integers and booleans: there is nothing in it that can fail.
+		// Strings, integers and booleans always encode.
 		panic(fmt.Sprintf("encode capabilities: %v", err))
 	}
 	return b
@@ -157,7 +157,7 @@ type CapabilityConfig struct {
 
 // Capabilities converts c. query reports whether the tool supports queries.
 func (c CapabilityConfig) Capabilities(query bool) Capabilities {
-	// A window below a millisecond must not read as none.
+	// Do not round a window below one millisecond to zero, which would disable it.
 	window := cmp.Or(c.OnceWithin.Milliseconds(), int64(cmp.Compare(c.OnceWithin, 0)))
 	return Capabilities{
 		Class:           Class(c.Class),

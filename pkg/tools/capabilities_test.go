@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestContradictingCapabilitiesAreRefusedByTheNameOfTheKey(t *testing.T) {
+func TestValidateNamesKeyOfInvalidCapability(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -53,7 +53,7 @@ func TestContradictingCapabilitiesAreRefusedByTheNameOfTheKey(t *testing.T) {
 	}
 }
 
-func TestEveryContradictionIsReportedAtOnce(t *testing.T) {
+func TestValidateReportsAllCapabilityErrors(t *testing.T) {
 	t.Parallel()
 	err := tools.Capabilities{Class: tools.ClassNone, Query: true, OnCancel: "x", RetentionMS: -1}.Validate()
 	for _, want := range []string{"class:", "on_cancel:", "retention:", "max_request:"} {
@@ -63,7 +63,7 @@ func TestEveryContradictionIsReportedAtOnce(t *testing.T) {
 	}
 }
 
-func TestASnapshotReadsBackAsWhatWasDeclared(t *testing.T) {
+func TestSnapshotRoundTrip(t *testing.T) {
 	t.Parallel()
 	want := tools.Capabilities{
 		Class: tools.ClassIdempotencyKey, Query: true, ReadOnly: true,
@@ -82,8 +82,8 @@ func TestASnapshotReadsBackAsWhatWasDeclared(t *testing.T) {
 	}
 }
 
-// The keys are read by SQL functions and by releases to come.
-func TestTheSnapshotsKeysNeverChange(t *testing.T) {
+// SQL functions and future releases read these keys.
+func TestSnapshotKeysAreStable(t *testing.T) {
 	t.Parallel()
 	got := string(tools.Capabilities{
 		Class: tools.ClassIdempotencyKey, Query: true, ReadOnly: true,
@@ -97,7 +97,7 @@ func TestTheSnapshotsKeysNeverChange(t *testing.T) {
 	}
 }
 
-func TestASnapshotOfALaterReleaseIsReadAndAnImpossibleOneIsNot(t *testing.T) {
+func TestParseCapabilitiesIgnoresUnknownKeysAndRejectsInvalidSnapshot(t *testing.T) {
 	t.Parallel()
 	if _, err := tools.ParseCapabilities(json.RawMessage(`{"class":"none","max_request_ms":5,"teleports":true}`)); err != nil {
 		t.Errorf("unknown key: %v", err)

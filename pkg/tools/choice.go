@@ -68,7 +68,7 @@ func Choices(c Capabilities, d Desk) []Choice {
 	case "dispatching":
 		return []Choice{{Decision: DecideAmend, Why: "the request is being sent"}}
 	case "unknown":
-		return []Choice{happened(), didNotHappen(d), query(c, d), again(c, d), settle(d)}
+		return []Choice{happened(), didNotHappen(d), query(c, d), resendChoice(c, d), settle(d)}
 	}
 	if d.Contradicted {
 		return []Choice{{Decision: DecideAcknowledge, Allowed: true, Why: "the recorded outcome does not change; make any correction at the remote service"}}
@@ -105,7 +105,7 @@ func query(c Capabilities, d Desk) Choice {
 	return Choice{Decision: DecideQuery, Allowed: true}
 }
 
-func again(c Capabilities, d Desk) Choice {
+func resendChoice(c Capabilities, d Desk) Choice {
 	no := func(why string) Choice { return Choice{Decision: DecideResend, Why: why} }
 	switch {
 	case d.Settled:
@@ -124,15 +124,15 @@ func again(c Capabilities, d Desk) Choice {
 		yes.Why = "the resend waits until no attempt is in flight and the tool is not paused"
 	}
 	notExecuted := d.CoversAll && (d.Basis == NotSent || d.Basis == NotExecuted)
-	if !notExecuted && !c.recognises(d.RetentionLeft) {
+	if !notExecuted && !c.deduplicates(d.RetentionLeft) {
 		yes.AcceptDuplicate = true
 		yes.Why = "the remote service may not deduplicate this request, so a resend can cause a second effect"
 	}
 	return yes
 }
 
-// recognises: the tool tells a repeated request from a new one.
-func (c Capabilities) recognises(retentionLeft time.Duration) bool {
+// deduplicates reports whether a resend cannot cause a second effect.
+func (c Capabilities) deduplicates(retentionLeft time.Duration) bool {
 	switch c.Class {
 	case ClassIdempotencyKey:
 		return c.ReadOnly || retentionLeft > 0

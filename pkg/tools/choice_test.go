@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// words are choices in short: a decision, with ! where it may not be made, + where
-// a second effect must be accepted, and ~ where it takes effect later.
+// words abbreviates choices. Each decision is marked with ! if it is not allowed, + if the operator
+// must accept a duplicate, and ~ if it takes effect later.
 func words(list []tools.Choice) string {
 	var out []string
 	for _, c := range list {
@@ -29,7 +29,7 @@ func words(list []tools.Choice) string {
 	return strings.Join(out, " ")
 }
 
-func TestAPersonIsOfferedWhatIsLegalAndToldWhyTheRestIsNot(t *testing.T) {
+func TestChoicesListAllowedDecisionsAndExplainOthers(t *testing.T) {
 	t.Parallel()
 	key, none, query := column(keyOnly), column(nothing), column(byQuery)
 	unknown := func(change func(*tools.Desk)) tools.Desk {

@@ -93,9 +93,9 @@ func Converge(c Capabilities, f Facts) Step {
 		s.Attention = s.Reason
 	case ActionConcludeSucceeded, ActionConcludeFailed:
 	case ActionQuery, ActionPoll, ActionResend, ActionCancel, ActionWait:
-		// An intent that the tool says it is working on is no cause for alarm, but
-		// a call that does not come may never, and a question that gets no answer
-		// may get none again.
+		// An operation that the remote service reports as in progress needs no attention. It does
+		// if only a callback can resolve it, since the callback may be lost, or if this round's
+		// query was inconclusive.
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
 		if f.Rounds >= RoundsBeforePerson && !working {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
@@ -106,13 +106,13 @@ func Converge(c Capabilities, f Facts) Step {
 
 func decide(c Capabilities, f Facts) Step {
 	if err := c.Validate(); err != nil {
-		return person("the operation's stored capabilities are invalid")
+		return manualReview("the operation's stored capabilities are invalid")
 	}
 	if f.Cancelled != "" {
 		return afterCancel(f)
 	}
 	if f.Cancelling && f.ResendAfter > 0 {
-		// Whatever is seen now may be gone in a moment.
+		// The cancellation could still undo any effect that is observed now.
 		return wait(f.ResendAfter, "a cancellation request may still be in flight")
 	}
 	if f.Asked != "" {
@@ -124,10 +124,10 @@ func decide(c Capabilities, f Facts) Step {
 		case !f.Cancelling:
 			return Step{Do: ActionConcludeSucceeded, Reason: "the remote service confirmed the effect"}
 		case !c.Query:
-			return person("the remote service confirmed the effect, but a cancellation was also requested")
+			return manualReview("the remote service confirmed the effect, but a cancellation was also requested")
 		}
 	case KeyConflict:
-		return person("the key was used for a different request")
+		return manualReview("the key was used for a different request")
 	case Rejected:
 		if f.CoversAll || c.ReadOnly {
 			return failed("the remote service rejected the request")
@@ -149,7 +149,7 @@ func decide(c Capabilities, f Facts) Step {
 	case Absent, Unknown, "":
 	}
 	if c.ReadOnly {
-		return harmless(c, f)
+		return readOnlyStep(c, f)
 	}
 	if c.Query {
 		return Step{Do: ActionQuery, Reason: "the tool supports queries"}
@@ -157,13 +157,13 @@ func decide(c Capabilities, f Facts) Step {
 	if f.Authorized {
 		return resend(f, "an operator authorized a resend")
 	}
-	return unanswered(c, f, "the idempotency key makes a resend safe")
+	return withoutQuery(c, f, "the idempotency key makes a resend safe")
 }
 
-// afterQuery decides by what a query has just answered.
+// afterQuery returns the next step after this round's query.
 func afterQuery(c Capabilities, f Facts) Step {
 	if f.Basis == KeyConflict && f.Asked != Succeeded {
-		return person("the key was used for a different request")
+		return manualReview("the key was used for a different request")
 	}
 	switch f.Asked {
 	case Succeeded:
@@ -171,7 +171,7 @@ func afterQuery(c Capabilities, f Facts) Step {
 	case Rejected:
 		return failed("a query showed that the request was rejected")
 	case KeyConflict:
-		return person("the identifier belongs to a different request")
+		return manualReview("the identifier belongs to a different request")
 	case InProgress:
 		if mayCancel(c, f) {
 			return cancel(f, "the request is still in progress and the run has ended")
@@ -180,17 +180,17 @@ func afterQuery(c Capabilities, f Facts) Step {
 	case Absent:
 		return absent(c, f)
 	case NotSent, NotExecuted, Unknown:
-		// These speak of the question, not of the operation: a throttled query
-		// must not pass for a proof that nothing was executed.
+		// These outcomes describe the query, not the operation. A throttled query does not prove
+		// that the operation was not executed.
 	}
 	if c.ReadOnly {
-		return harmless(c, f)
+		return readOnlyStep(c, f)
 	}
 	if f.Authorized {
 		return resend(f, "the query was inconclusive and an operator authorized a resend")
 	}
 	if c.Class == ClassIdempotencyKey {
-		if s := unanswered(c, f, "the query was inconclusive; the idempotency key makes a resend safe"); s.Do == ActionResend {
+		if s := withoutQuery(c, f, "the query was inconclusive; the idempotency key makes a resend safe"); s.Do == ActionResend {
 			return s
 		}
 	}
@@ -200,7 +200,7 @@ func afterQuery(c Capabilities, f Facts) Step {
 	return wait(f.RetryAfter, "the query was inconclusive")
 }
 
-// afterCancel decides by what the tool said when it was asked to give it up.
+// afterCancel returns the next step after this round's cancellation request.
 func afterCancel(f Facts) Step {
 	switch f.Cancelled {
 	case Succeeded:
@@ -208,7 +208,7 @@ func afterCancel(f Facts) Step {
 	case Rejected:
 		return failed("the remote service cancelled the request")
 	case KeyConflict:
-		return person("the identifier belongs to a different request")
+		return manualReview("the identifier belongs to a different request")
 	case InProgress:
 		return wait(f.RetryAfter, "the cancellation is in progress")
 	case Absent:
@@ -218,8 +218,8 @@ func afterCancel(f Facts) Step {
 	return wait(f.RetryAfter, "the cancellation was inconclusive")
 }
 
-// absent decides when a query has found nothing. That alone proves nothing: the
-// effect may not be visible yet, or its sender may still be on the way.
+// absent returns the next step after a query found nothing. That alone is no proof: the effect may
+// not be visible yet, or an attempt may still be in flight.
 func absent(c Capabilities, f Facts) Step {
 	if early := max(f.SettleLeft, f.ResendAfter, f.RetryAfter); early > 0 {
 		return wait(early, "the query found nothing, but the effect may not be visible yet or an attempt may be in flight")
@@ -228,7 +228,7 @@ func absent(c Capabilities, f Facts) Step {
 		return resend(f, "the query found nothing and an operator authorized a resend")
 	}
 	if c.ReadOnly {
-		return harmless(c, f)
+		return readOnlyStep(c, f)
 	}
 	// After a rejected resend, another one would only be rejected again.
 	if mayResend(c, f) && f.Basis != Rejected {
@@ -251,7 +251,7 @@ func absent(c Capabilities, f Facts) Step {
 	return wait(0, "the query found nothing, which does not prove absence for this tool")
 }
 
-// notExecuted decides when every attempt is proven to have had no effect.
+// notExecuted returns the next step when every attempt is proven to have had no effect.
 func notExecuted(c Capabilities, f Facts) Step {
 	if !mayResend(c, f) {
 		return failed("the request was not executed and the run has ended")
@@ -259,8 +259,8 @@ func notExecuted(c Capabilities, f Facts) Step {
 	return resend(f, "the request has not been executed")
 }
 
-// harmless decides for a tool without effects.
-func harmless(c Capabilities, f Facts) Step {
+// readOnlyStep returns the next step for a read-only tool.
+func readOnlyStep(c Capabilities, f Facts) Step {
 	if !mayResend(c, f) {
 		return failed("the tool is read-only and the run has ended")
 	}
@@ -268,36 +268,36 @@ func harmless(c Capabilities, f Facts) Step {
 	return resend(f, "the tool is read-only")
 }
 
-// unanswered decides without a query when the request may have been executed.
-func unanswered(c Capabilities, f Facts, reason string) Step {
+// withoutQuery returns the next step when the request may have been executed and no query can tell.
+func withoutQuery(c Capabilities, f Facts, reason string) Step {
 	switch {
 	case mayCancel(c, f):
 		return cancel(f, "the outcome is unknown and the run has ended")
 	case f.Basis == Rejected:
-		return person("the remote service rejected one attempt, but another attempt may have taken effect")
+		return manualReview("the remote service rejected one attempt, but another attempt may have taken effect")
 	case c.Class != ClassIdempotencyKey:
-		return person("the outcome is unknown and a resend could duplicate the effect")
+		return manualReview("the outcome is unknown and a resend could duplicate the effect")
 	case !mayResend(c, f):
-		return person("the outcome is unknown and the run has ended")
+		return manualReview("the outcome is unknown and the run has ended")
 	case f.RetentionLeft <= max(f.ResendAfter, f.RetryAfter, 0):
-		return person("the outcome is unknown and the idempotency key may have expired")
+		return manualReview("the outcome is unknown and the idempotency key may have expired")
 	}
 	return resend(f, reason)
 }
 
-// mayResend: a run that has ended has withdrawn its consent, unless the tool's
-// intents were declared to outlive it.
+// mayResend reports whether the run's state allows a resend. After the run has ended, that needs an
+// operator's authorization or on_cancel: complete.
 func mayResend(c Capabilities, f Facts) bool {
 	return f.RunLive || f.Authorized || c.OnCancel == OnCancelComplete
 }
 
-// mayCancel: a run that has ended wants nothing any more, and the tool can be
-// told so.
+// mayCancel reports whether to request cancellation: the run has ended, the tool has on_cancel:
+// cancel, and no operator has authorized a resend.
 func mayCancel(c Capabilities, f Facts) bool {
 	return !f.RunLive && !f.Authorized && c.OnCancel == OnCancelCancel
 }
 
-// cancel waits until no sender can be alive: a request that arrives after its
+// cancel returns ActionCancel once no attempt can be in flight. A request that arrived after its
 // own cancellation would be executed.
 func cancel(f Facts, reason string) Step {
 	if early := max(f.ResendAfter, f.RetryAfter); early > 0 {
@@ -317,6 +317,6 @@ func wait(d time.Duration, reason string) Step {
 	return Step{Do: ActionWait, Wait: max(d, 0), Reason: reason}
 }
 
-func person(reason string) Step { return Step{Do: ActionPerson, Reason: reason} }
+func manualReview(reason string) Step { return Step{Do: ActionPerson, Reason: reason} }
 
 func failed(reason string) Step { return Step{Do: ActionConcludeFailed, Reason: reason} }

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// The columns of the decision table: each class as it is usually declared.
+// The columns of the decision table: a typical declaration of each class.
 const (
 	keyQuery = iota // idempotency key, can be queried
 	keyOnly         // idempotency key, no query
@@ -46,7 +46,7 @@ const (
 	person  = tools.ActionPerson
 	succeed = tools.ActionConcludeSucceeded
 	fail    = tools.ActionConcludeFailed
-	never   = "" // this class cannot come to be in this situation
+	never   = "" // the situation cannot occur for this class
 )
 
 type situation struct {
@@ -56,8 +56,8 @@ type situation struct {
 	want  [columns]tools.Action
 }
 
-// situations holds every evidence that a doubt may come with. The base is a
-// live run, one attempt long ago, well inside retention, not asked yet.
+// situations lists every kind of evidence for an unknown operation. Each starts from a live run
+// with one old attempt, well within retention and not yet queried.
 func situations() []situation {
 	asked := func(k tools.Kind) func(*tools.Facts) { return func(f *tools.Facts) { f.Asked = k } }
 	basis := func(k tools.Kind) func(*tools.Facts) { return func(f *tools.Facts) { f.Basis = k } }
@@ -90,7 +90,7 @@ func situations() []situation {
 	}
 
 	return []situation{
-		// What the sender heard.
+		// Outcomes of the call.
 		{"no evidence", basis(""), nil, [columns]tools.Action{query, resend, query, query, person}},
 		{"no response", basis(tools.Unknown), nil, [columns]tools.Action{query, resend, query, query, person}},
 		{"no response, attempt may be in flight", early(basis(tools.Unknown)), nil, [columns]tools.Action{query, wait, query, query, person}},
@@ -134,7 +134,7 @@ func situations() []situation {
 		{"second attempt rejected, first unknown", again(basis(tools.Rejected)), nil, [columns]tools.Action{query, person, query, query, person}},
 		{"an earlier query found nothing", basis(tools.Absent), nil, [columns]tools.Action{query, resend, query, query, person}},
 
-		// What a query has answered in this round.
+		// Outcomes of this round's query.
 		{"query: succeeded", asked(tools.Succeeded), nil, [columns]tools.Action{succeed, never, succeed, succeed, never}},
 		{"query: rejected", asked(tools.Rejected), nil, [columns]tools.Action{fail, never, fail, fail, never}},
 		{"query: in progress", asked(tools.InProgress), nil, [columns]tools.Action{wait, never, wait, wait, never}},
@@ -164,7 +164,7 @@ func situations() []situation {
 			[columns]tools.Action{wait, never, wait, wait, never},
 		},
 
-		// A person wants it to be sent once more.
+		// An operator has authorized a resend.
 		{"no response, resend authorized", authorized(basis(tools.Unknown)), nil, [columns]tools.Action{query, resend, query, query, resend}},
 		{"no response, resend authorized, attempt may be in flight", early(authorized(basis(tools.Unknown))), nil, [columns]tools.Action{query, wait, query, query, wait}},
 		{"no response, resend authorized, run ended", ended(authorized(basis(tools.Unknown))), nil, [columns]tools.Action{query, resend, query, query, resend}},
@@ -177,7 +177,7 @@ func situations() []situation {
 		{"query: no response, resend authorized", authorized(asked(tools.Unknown)), nil, [columns]tools.Action{resend, never, resend, resend, never}},
 		{"query: absent, resend authorized", authorized(asked(tools.Absent)), nil, [columns]tools.Action{resend, never, resend, resend, never}},
 
-		// A tool that can be asked to give an operation up, once its run has ended.
+		// Tools with on_cancel: cancel.
 		{"run live, on_cancel=cancel", basis(tools.Unknown), cancels, [columns]tools.Action{query, resend, query, query, person}},
 		{"no response, run ended, on_cancel=cancel", ended(basis(tools.Unknown)), cancels, [columns]tools.Action{query, cancel, query, query, cancel}},
 		{"no response, run ended, on_cancel=cancel, attempt may be in flight", early(ended(basis(tools.Unknown))), cancels, [columns]tools.Action{query, wait, query, query, wait}},
@@ -216,7 +216,7 @@ func (s situation) capabilities(i int) tools.Capabilities {
 	return c
 }
 
-func TestEveryClassHasANextStepForEveryEvidence(t *testing.T) {
+func TestConvergeDecisionTable(t *testing.T) {
 	t.Parallel()
 	for _, s := range situations() {
 		t.Run(s.name, func(t *testing.T) {
@@ -244,7 +244,7 @@ func TestEveryClassHasANextStepForEveryEvidence(t *testing.T) {
 	}
 }
 
-func TestAWaitLastsUntilTheLatestOfItsReasons(t *testing.T) {
+func TestConvergeWaitsForLongestDelay(t *testing.T) {
 	t.Parallel()
 	f := tools.Facts{
 		Basis: tools.NotExecuted, CoversAll: true, RunLive: true,
@@ -259,7 +259,7 @@ func TestAWaitLastsUntilTheLatestOfItsReasons(t *testing.T) {
 	}
 }
 
-func TestManyRoundsTellAPersonAndNeverConclude(t *testing.T) {
+func TestConvergeEscalatesAfterManyRoundsWithoutConcluding(t *testing.T) {
 	t.Parallel()
 	for _, s := range situations() {
 		for i, want := range s.want {
@@ -276,7 +276,7 @@ func TestManyRoundsTellAPersonAndNeverConclude(t *testing.T) {
 				}
 				working := f.Basis == tools.InProgress || f.Asked == tools.InProgress || f.Cancelled == tools.InProgress
 				if c := s.capabilities(i); c.CallsBack && !c.Query {
-					working = false // the call may have been lost
+					working = false // the callback may have been lost
 				}
 				concluded := got.Do == succeed || got.Do == fail
 				if !working && !concluded && got.Attention == "" {
@@ -287,7 +287,7 @@ func TestManyRoundsTellAPersonAndNeverConclude(t *testing.T) {
 	}
 }
 
-func TestUnusableCapabilitiesGoToAPerson(t *testing.T) {
+func TestConvergeRequiresReviewForInvalidCapabilities(t *testing.T) {
 	t.Parallel()
 	for _, c := range []tools.Capabilities{
 		{},
@@ -301,9 +301,8 @@ func TestUnusableCapabilitiesGoToAPerson(t *testing.T) {
 	}
 }
 
-// Whatever the facts are, the rules that keep an effect from being doubled or
-// declared away hold.
-func TestNoFactsEverLeadToAnUnsafeStep(t *testing.T) {
+// For any facts, Converge must not risk a duplicate effect or report an existing effect as failed.
+func TestConvergeIsSafeForRandomFacts(t *testing.T) {
 	t.Parallel()
 	kinds := []tools.Kind{
 		"", tools.Succeeded, tools.Rejected, tools.NotSent, tools.NotExecuted,

@@ -15,16 +15,16 @@ var update = flag.Bool("update", false, "write the tables of this package into d
 
 const docs = "../../docs/reference/tools/reconciliation.md"
 
-// The table that people decide by is the one that the reconciler decides by.
-func TestDocsDecisionTableIsWhatConvergeDecides(t *testing.T) {
+// The decision table in the docs is generated from Converge.
+func TestDocsDecisionTableMatchesConverge(t *testing.T) {
 	t.Parallel()
-	holdDocs(t, "decisions", decisionTable())
+	checkDocs(t, "decisions", decisionTable())
 }
 
 var writing sync.Mutex // guards the file
 
-// holdDocs holds a part of the docs against a table, or writes it.
-func holdDocs(t *testing.T, part, table string) {
+// checkDocs compares a generated section of the docs with table, or updates the section.
+func checkDocs(t *testing.T, part, table string) {
 	t.Helper()
 	writing.Lock()
 	defer writing.Unlock()

@@ -9,17 +9,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// pager is the smallest adapter: one call, one outcome. A real one passes
-// req.OperationID to its remote, where an operator can find it again.
+// pager is a minimal adapter. A real adapter would also send req.OperationID, so that an operator
+// can find the effect at the remote service.
 type pager struct{ send func(text string) error }
 
 func (p pager) Call(ctx context.Context, req tools.Request) tools.Outcome {
-	// The last look at the deadline, immediately before anything can happen.
+	// Check the deadline immediately before sending.
 	if err := ctx.Err(); err != nil {
 		return tools.Outcome{Kind: tools.NotSent, Detail: err.Error()}
 	}
 	if err := p.send(string(req.Body)); err != nil {
-		// It may have been sent. Saying "failed" here would be a lie.
+		// The message may have been sent, so the outcome is unknown, not failed.
 		return tools.Outcome{Kind: tools.Unknown, Detail: err.Error()}
 	}
 	return tools.Outcome{Kind: tools.Succeeded}
@@ -38,7 +38,7 @@ func ExampleNewRegistry() {
 	// tool "pager": declares a query, but its adapter tools_test.pager does not implement Querier
 }
 
-// A kind of tool with settings of its own; a main appends it to the Tools of
+// This factory defines a kind of tool with its own settings. To use it, append it to the Tools of
 // runner.Builtins().
 func ExampleFactory() {
 	type settings struct {
@@ -66,8 +66,8 @@ func ExampleFactory() {
 	// number: is missing
 }
 
-// The answer to a charge was lost. The tool deduplicates by key for a day and
-// cannot be asked; the first sender may still be alive for another 20 seconds.
+// The response to a charge was lost. The tool deduplicates by key for a day and has no query. The
+// first attempt may be in flight for another 20 seconds.
 func ExampleConverge() {
 	caps := tools.Capabilities{
 		Class: tools.ClassIdempotencyKey, RetentionMS: 86_400_000, MaxRequestMS: 30_000,

@@ -18,7 +18,7 @@ type Guard interface {
 	Keep(id protocol.OperationID, o Outcome) Outcome
 }
 
-// errSealed keeps ciphertext away from a tool that could take it for a value.
+// errSealed stops ciphertext from being sent to a tool as if it were the value.
 var errSealed = errors.New("the request has an encrypted field that is not in this process's data.request policy for the tool")
 
 // RefuseSealed returns an error if body still contains an encrypted value.

@@ -29,7 +29,7 @@ func Legal(c Capabilities) Legality {
 	}
 	l.Deadline = l.Resend
 	if c.Query {
-		l.Deadline = Always // it goes on asking
+		l.Deadline = Always // queries continue indefinitely
 	}
 	return l
 }

@@ -13,7 +13,7 @@ import (
 
 const day = 24 * time.Hour
 
-// promises are what tools declare, as the table in the docs has them.
+// promises returns the capability declarations of the table in the docs.
 func promises() []struct {
 	name string
 	caps tools.Capabilities
@@ -47,7 +47,7 @@ func promises() []struct {
 	}
 }
 
-func TestWhatIsLegalFollowsFromThePromise(t *testing.T) {
+func TestLegalFollowsFromCapabilities(t *testing.T) {
 	t.Parallel()
 	for _, p := range promises() {
 		if got := tools.Legal(p.caps); got != p.want {
@@ -56,9 +56,8 @@ func TestWhatIsLegalFollowsFromThePromise(t *testing.T) {
 	}
 }
 
-// What Converge does with a request that may have been executed stays within
-// what is legal.
-func TestConvergeStaysWithinWhatIsLegal(t *testing.T) {
+// For a request that may have been executed, Converge must stay within Legal.
+func TestConvergeStaysWithinLegality(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		c := rapid.SampledFrom(promises()).Draw(t, "promise").caps
@@ -91,7 +90,7 @@ func TestConvergeStaysWithinWhatIsLegal(t *testing.T) {
 	})
 }
 
-func TestDocsLegalityTableIsWhatFollowsFromThePromise(t *testing.T) {
+func TestDocsLegalityTableMatchesLegal(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	b.WriteString("| Capabilities | Resend | Fails without a rejection | Automatic recovery |\n|---|---|---|---|\n")
@@ -103,7 +102,7 @@ func TestDocsLegalityTableIsWhatFollowsFromThePromise(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.name, window(l.Resend, "never", "always"), fail, window(l.Deadline, "none: manual review", "until resolved"))
 	}
-	holdDocs(t, "legality", b.String())
+	checkDocs(t, "legality", b.String())
 }
 
 func window(d time.Duration, none, always string) string {

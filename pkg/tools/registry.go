@@ -119,7 +119,7 @@ func (r *Registry) Close() error {
 // Names returns the names of all tools, sorted.
 func (r *Registry) Names() []string { return slices.Clone(r.names) }
 
-// A name is a metric label, a column of the ledger and part of a plan file.
+// Tool names appear in metric labels, the ledger and plan files.
 var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 func (t Tool) validate() error {
@@ -139,8 +139,7 @@ func (t Tool) validate() error {
 	if t.Adapter == nil {
 		errs = append(errs, errors.New("has no adapter"))
 	}
-	// A declaration without the method behind it would be found out at the one
-	// moment when it is needed: with an effect in doubt.
+	// Otherwise a missing method would be discovered only when an unknown operation needs it.
 	if _, ok := t.Adapter.(Querier); (t.Capabilities.Query || t.Capabilities.Polls) && t.Adapter != nil && !ok {
 		errs = append(errs, fmt.Errorf("declares a query, but its adapter %T does not implement Querier", t.Adapter))
 	}

@@ -29,7 +29,7 @@ func plain(name string) tools.Tool {
 	}
 }
 
-func TestARegistryRefusesWhatCannotBeKept(t *testing.T) {
+func TestNewRegistryRejectsInvalidTool(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -59,7 +59,7 @@ func TestARegistryRefusesWhatCannotBeKept(t *testing.T) {
 	}
 }
 
-func TestATwiceDefinedToolIsRefusedByName(t *testing.T) {
+func TestNewRegistryRejectsDuplicateName(t *testing.T) {
 	t.Parallel()
 	_, err := tools.NewRegistry(plain("mail"), plain("pay"), plain("mail"))
 	if err == nil || !strings.Contains(err.Error(), `"mail" is defined twice`) {
@@ -67,7 +67,7 @@ func TestATwiceDefinedToolIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestARegistryFindsItsToolsAndGivesNothingAway(t *testing.T) {
+func TestRegistryFindsToolsAndCopiesNames(t *testing.T) {
 	t.Parallel()
 	queryable := tools.Tool{
 		Name: "a.query", Slots: 2, Adapter: asker{},

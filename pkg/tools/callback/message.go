@@ -31,7 +31,7 @@ type Message struct {
 	Outcome tools.Kind `json:"outcome"`
 	// RemoteID is the remote service's ID for the effect.
 	RemoteID string `json:"remote_id,omitempty"`
-	// Result is what the run gets as the operation's result. Any JSON.
+	// Result is the operation's result. It may be any JSON value.
 	Result json.RawMessage `json:"result,omitempty"`
 	// RequestDigest is the optional hex SHA-256 of the canonical request, before
 	// templates.
@@ -59,7 +59,7 @@ func (m Message) Encode() ([]byte, error) {
 func Parse(body []byte) (Message, error) {
 	var m Message
 	seen := map[string]bool{}
-	// The result may hold whatever a remote calls JSON; see protocol.ToStorable.
+	// The result may contain duplicate keys and invalid UTF-8. See protocol.ToStorable.
 	d := jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if t, err := d.ReadToken(); err != nil || t.Kind() != jsontext.KindBeginObject {
 		return Message{}, fmt.Errorf("%w: body is not a JSON object", protocol.ErrInvalid)
@@ -118,7 +118,7 @@ func (m *Message) set(key string, value jsontext.Value) error {
 	return err
 }
 
-// A digest has one spelling: it is compared as text.
+// Digests are compared as text, so only lower case is accepted.
 var digest = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 func (m Message) validate() error {
@@ -131,7 +131,7 @@ func (m Message) validate() error {
 	switch m.Outcome {
 	case tools.Succeeded, tools.Rejected, tools.InProgress:
 	case tools.NotSent, tools.NotExecuted, tools.KeyConflict, tools.Absent, tools.Unknown:
-		// A remote cannot know what our sender did, and "perhaps" is no news.
+		// A remote service cannot know what the sender did, and unknown adds no information.
 		fallthrough
 	default:
 		return fmt.Errorf("%w: outcome must be %s, %s or %s, not %q", protocol.ErrInvalid,
@@ -146,8 +146,7 @@ func (m Message) validate() error {
 	return nil
 }
 
-// printable is s without what a log or a text column cannot hold, and not longer
-// than anybody reads.
+// printable replaces the characters that a log or text column cannot hold, and truncates s.
 func printable(s string) string {
 	out := make([]rune, 0, len(s))
 	for _, r := range s {

@@ -25,7 +25,7 @@ func message() callback.Message {
 	}
 }
 
-func TestWhatIsEncodedIsReadBack(t *testing.T) {
+func TestMessageRoundTrip(t *testing.T) {
 	t.Parallel()
 	raw, err := message().Encode()
 	if err != nil {
@@ -46,7 +46,7 @@ func TestWhatIsEncodedIsReadBack(t *testing.T) {
 	}
 }
 
-func TestABodyThatCouldBeMisreadIsRefusedByItsKey(t *testing.T) {
+func TestParseRejectsAmbiguousBodyAndNamesKey(t *testing.T) {
 	t.Parallel()
 	const rest = `"operation_id":"` + string(operation) + `","run_id":"` + run + `"`
 	for _, c := range []struct {
@@ -81,7 +81,7 @@ func TestABodyThatCouldBeMisreadIsRefusedByItsKey(t *testing.T) {
 	}
 }
 
-func TestASignedRequestPassesItsVerifier(t *testing.T) {
+func TestNewRequestPassesVerification(t *testing.T) {
 	t.Parallel()
 	req, err := callback.NewRequest(t.Context(), "https://leasehold.example/", tool, secret(), signed(), message())
 	if err != nil {
@@ -100,7 +100,7 @@ func TestASignedRequestPassesItsVerifier(t *testing.T) {
 	}
 }
 
-func TestAMessageThatWouldBeRefusedIsNotSent(t *testing.T) {
+func TestNewRequestRejectsInvalidMessage(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*callback.Message){
 		"no run":          func(m *callback.Message) { m.RunID = protocol.RunID{} },
@@ -118,7 +118,7 @@ func TestAMessageThatWouldBeRefusedIsNotSent(t *testing.T) {
 	}
 }
 
-// FuzzParse: what is read can be written, and is then read as the same.
+// FuzzParse checks that a parsed message survives a round trip through Encode.
 func FuzzParse(f *testing.F) {
 	raw, err := message().Encode()
 	if err != nil {

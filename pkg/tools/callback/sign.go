@@ -25,9 +25,9 @@ const (
 // PathPrefix begins the path of every callback.
 const PathPrefix = "/callbacks/"
 
-// The first line of what is signed. A later version has another, so no
-// signature can be taken for one of the other version.
-const signedAs = "leasehold-callback-v1"
+// signingPrefix is the first line of the signed text. It includes the version, so that a signature
+// is valid for one version only.
+const signingPrefix = "leasehold-callback-v1"
 
 const scheme = "v1="
 
@@ -42,7 +42,7 @@ func Sign(secret []byte, tool string, at time.Time, id protocol.OperationID, bod
 
 func mac(secret []byte, tool, timestamp string, id protocol.OperationID, body []byte) []byte {
 	h := hmac.New(sha256.New, secret)
-	for _, line := range []string{signedAs, tool, timestamp, http.MethodPost, Path(id)} {
+	for _, line := range []string{signingPrefix, tool, timestamp, http.MethodPost, Path(id)} {
 		h.Write([]byte(line))
 		h.Write([]byte{'\n'})
 	}
@@ -54,7 +54,7 @@ func mac(secret []byte, tool, timestamp string, id protocol.OperationID, body []
 // timestamp and secret.
 func Fingerprint(tool string, id protocol.OperationID, body []byte) string {
 	h := sha256.New()
-	for _, line := range []string{signedAs, tool, Path(id)} {
+	for _, line := range []string{signingPrefix, tool, Path(id)} {
 		h.Write([]byte(line))
 		h.Write([]byte{'\n'})
 	}

@@ -20,7 +20,7 @@ const DefaultWindow = 5 * time.Minute
 // offline guessing.
 const MinSecret = 16
 
-// maxSignatures bounds how many signatures of one message are looked at.
+// maxSignatures limits the number of signatures in one message.
 const maxSignatures = 4
 
 var (
@@ -43,39 +43,40 @@ type Verifier struct {
 // Verify checks a callback's signature and timestamp. Errors wrap [ErrSignature]
 // or [ErrStale] and reveal neither the secret nor the expected signature.
 func (v Verifier) Verify(header http.Header, id protocol.OperationID, body []byte, now time.Time) error {
-	if tool, err := one(header, HeaderTool); err != nil || tool != v.Tool {
+	if tool, err := singleHeader(header, HeaderTool); err != nil || tool != v.Tool {
 		return fmt.Errorf("%w: it is not the tool that %s names", ErrSignature, HeaderTool)
 	}
-	// A line break in it could make a part of the body pass for a part of the id.
+	// With a line break in the ID, bytes could move between the ID and the body without changing
+	// the signature.
 	if _, err := protocol.ParseOperationID(id); err != nil {
 		return fmt.Errorf("%w: %w", ErrSignature, err)
 	}
-	timestamp, err := one(header, HeaderTimestamp)
+	timestamp, err := singleHeader(header, HeaderTimestamp)
 	if err != nil {
 		return err
 	}
-	// One spelling of a time: what is signed is the text.
+	// The signature covers the timestamp's text, so only its canonical form is accepted.
 	seconds, err := strconv.ParseInt(timestamp, 10, 64)
 	if err != nil || strconv.FormatInt(seconds, 10) != timestamp {
 		return fmt.Errorf("%w: %s is not a whole number of seconds", ErrSignature, HeaderTimestamp)
 	}
-	signatures, err := one(header, HeaderSignature)
+	signatures, err := singleHeader(header, HeaderSignature)
 	if err != nil {
 		return err
 	}
-	if !v.made(signatures, timestamp, id, body) {
+	if !v.matches(signatures, timestamp, id, body) {
 		return ErrSignature
 	}
-	// Judged last: that a time is wrong is told only to whom the tool trusts.
+	// Check the time last, so that only an authenticated sender learns that it is wrong.
 	if at := time.Unix(seconds, 0); at.Before(now.Add(-v.Window)) || at.After(now.Add(v.Window)) {
 		return fmt.Errorf("%w: allowed are %s", ErrStale, v.Window)
 	}
 	return nil
 }
 
-// made compares with every secret, whichever fits, so that the time it takes
-// says nothing.
-func (v Verifier) made(signatures, timestamp string, id protocol.OperationID, body []byte) bool {
+// matches reports whether any signature is valid. It always tries every secret, so that its timing
+// reveals nothing.
+func (v Verifier) matches(signatures, timestamp string, id protocol.OperationID, body []byte) bool {
 	given := strings.Split(signatures, ",")
 	if len(given) > maxSignatures {
 		return false
@@ -83,7 +84,7 @@ func (v Verifier) made(signatures, timestamp string, id protocol.OperationID, bo
 	found := false
 	for _, secret := range v.Secrets {
 		if len(secret) < MinSecret {
-			continue // an empty one, above all, is anybody's
+			continue // a short or empty secret can be guessed
 		}
 		want := mac(secret, v.Tool, timestamp, id, body)
 		for _, s := range given {
@@ -97,9 +98,9 @@ func (v Verifier) made(signatures, timestamp string, id protocol.OperationID, bo
 	return found
 }
 
-// one reads a header that must be there once: of two, a proxy and we might each
-// believe another.
-func one(header http.Header, name string) (string, error) {
+// singleHeader returns a header that must appear exactly once. With two values, a proxy and this
+// process could each use a different one.
+func singleHeader(header http.Header, name string) (string, error) {
 	values := header.Values(name)
 	if len(values) != 1 || values[0] == "" {
 		return "", fmt.Errorf("%w: header %s must be given once", ErrSignature, name)

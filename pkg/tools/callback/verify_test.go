@@ -21,9 +21,9 @@ const (
 func secret() []byte    { return []byte("0123456789abcdef0123456789abcdef") }
 func signed() time.Time { return time.Unix(1796115650, 0) }
 
-// Frozen: tools in other languages are written against it. The value was made
-// with openssl, by the lines in docs/guides/callbacks.md.
-func TestTheSignatureIsTheOneThatOtherLanguagesMake(t *testing.T) {
+// Senders in other languages depend on this value, so it must not change. It was computed with the
+// openssl commands in docs/guides/callbacks.md.
+func TestSignatureMatchesOpenSSL(t *testing.T) {
 	t.Parallel()
 	const want = "v1=971523f8438b35015e4fe299498578c5fc91dfe0b08e31aa9cba46049eeb9195"
 	if got := callback.Sign(secret(), tool, signed(), operation, []byte(body)); got != want {
@@ -35,7 +35,7 @@ func TestTheSignatureIsTheOneThatOtherLanguagesMake(t *testing.T) {
 	}
 }
 
-// received is a request as it arrives.
+// received is an incoming callback request.
 type received struct {
 	header http.Header
 	id     protocol.OperationID
@@ -54,7 +54,7 @@ func fresh() received {
 	}
 }
 
-func TestAMessageIsBelievedOnlyAsItWasSigned(t *testing.T) {
+func TestVerifyRejectsAlteredMessage(t *testing.T) {
 	t.Parallel()
 	other := []byte("another secret of good length")
 	old := callback.Sign(other, tool, signed(), operation, []byte(body))
@@ -111,7 +111,7 @@ func TestAMessageIsBelievedOnlyAsItWasSigned(t *testing.T) {
 	}
 }
 
-func TestEachSecretInForceIsBelievedAndNoOther(t *testing.T) {
+func TestVerifyAcceptsOnlyConfiguredSecrets(t *testing.T) {
 	t.Parallel()
 	next := []byte("the next secret, also long enough")
 	for _, c := range []struct {
@@ -135,8 +135,8 @@ func TestEachSecretInForceIsBelievedAndNoOther(t *testing.T) {
 	}
 }
 
-// Whatever a file that turned out empty holds must not be a secret.
-func TestAShortSecretIsNobodys(t *testing.T) {
+// The content of an empty secret file must not be accepted as a secret.
+func TestVerifyIgnoresShortSecret(t *testing.T) {
 	t.Parallel()
 	for _, short := range []string{"", "\n", "fifteen letters"} {
 		r := fresh()
@@ -148,7 +148,7 @@ func TestAShortSecretIsNobodys(t *testing.T) {
 	}
 }
 
-func TestAMessageIsTheSameHoweverOftenItIsSigned(t *testing.T) {
+func TestFingerprintDependsOnToolOperationAndBody(t *testing.T) {
 	t.Parallel()
 	first := callback.Fingerprint(tool, operation, []byte(body))
 	for name, other := range map[string]string{
@@ -162,9 +162,8 @@ func TestAMessageIsTheSameHoweverOftenItIsSigned(t *testing.T) {
 	}
 }
 
-// FuzzVerify: a message is believed if and only if one of its signatures is the
-// one that the secret makes for exactly this message, at a time inside the
-// window.
+// FuzzVerify checks that a message is accepted if and only if one of its signatures is valid for
+// exactly this message and its timestamp is inside the window.
 func FuzzVerify(f *testing.F) {
 	right := fresh()
 	f.Add(tool, "1796115650", right.header.Get(callback.HeaderSignature), string(operation), body, int64(0))

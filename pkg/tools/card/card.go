@@ -76,20 +76,20 @@ func (c Card) Lookup(s Subject) string {
 		}
 		text, ok := scalar(s.Request, pointer)
 		if !ok {
-			return "" // a word for why there is none leads nowhere
+			return "" // text is a placeholder, which would make a dead link
 		}
 		return text
 	})
 }
 
-// The words for what a sentence has no value for.
+// The placeholders for values that a summary cannot show.
 const (
 	hidden  = "(hidden)"
 	missing = "(none)"
 )
 
-// longest is how much of a value a sentence repeats.
-const longest = 80
+// maxValueRunes limits the length of a value in a summary.
+const maxValueRunes = 80
 
 // Value formats the value at a JSON Pointer of a masked request for a summary.
 func Value(request json.RawMessage, pointer string) string {
@@ -98,17 +98,17 @@ func Value(request json.RawMessage, pointer string) string {
 		return text
 	}
 	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsGraphic(r) }), " ")
-	if runes := []rune(text); len(runes) > longest {
-		text = string(runes[:longest]) + "…"
+	if runes := []rune(text); len(runes) > maxValueRunes {
+		text = string(runes[:maxValueRunes]) + "…"
 	}
 	return text
 }
 
-// scalar is a string, number or boolean; false comes with the word for why there is
-// none.
+// scalar returns the string, number or boolean at pointer. If there is none, it returns a
+// placeholder and false.
 func scalar(request json.RawMessage, pointer string) (string, bool) {
 	value, err := protocol.Lookup(request, pointer)
-	// What is hidden may be more than what was asked for.
+	// The lookup also fails if a parent of the field is masked.
 	for at := pointer; err != nil && at != ""; {
 		at = at[:strings.LastIndexByte(at, '/')]
 		var above json.RawMessage
@@ -199,8 +199,9 @@ type part struct {
 	name, pointer string // of a placeholder
 }
 
-// parse reads placeholders as the tools' own addresses have them: ${remote_id}, or
-// ${request/customer/name} with a JSON Pointer. Without names any will do.
+// parse splits a template into literals and placeholders. The syntax is that of tool URLs:
+// ${remote_id}, or ${request/customer/name} with a JSON Pointer. If names is empty, any name is
+// allowed.
 func parse(src string, names ...string) ([]part, error) {
 	var parts []part
 	for {

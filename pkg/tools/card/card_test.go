@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
-func TestASentenceHasTheRequestsOwnWordsAndNoHiddenOne(t *testing.T) {
+func TestSentenceShowsRequestValuesExceptMaskedOnes(t *testing.T) {
 	t.Parallel()
 	request := json.RawMessage(`{"amount":12345678901234567890,"to":"ann\n<b>","card":{"$masked":"omit-from-logs"},"list":[1],"nil":null,"long":"` + strings.Repeat("é", 100) + `"}`)
 	for summary, want := range map[string]string{
@@ -29,7 +29,7 @@ func TestASentenceHasTheRequestsOwnWordsAndNoHiddenOne(t *testing.T) {
 	}
 }
 
-func TestNoValueLeavesItsPlaceInAnAddress(t *testing.T) {
+func TestLookupEscapesValues(t *testing.T) {
 	t.Parallel()
 	s := card.Subject{OperationID: "default/1/pay/1", RemoteID: "../x?y#z", Request: json.RawMessage(`{"to":"a&b=c","card":{"$masked":"encrypt"},"up":".."}`)}
 	for template, want := range map[string]string{

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-func TestCopiesOfAnyNumberOfValuesAreCut(t *testing.T) {
+func TestCopiesRedactsManyValues(t *testing.T) {
 	t.Parallel()
 	values := []string{"Ann & Bob", `say "hi"`, "123", "12", "abcdef", "abcdefgh", "ghijkl"}
 	for i := range 1000 {

@@ -48,7 +48,7 @@ func setup(t *testing.T) bundle {
 	}}
 }
 
-// seal is what a worker with the public half registers.
+// seal encrypts a request as a worker does, without the private keyset.
 func (b bundle) seal(k datapolicy.Keysets, body string, as *protocol.Sealing) (json.RawMessage, string, *protocol.Sealing) {
 	b.t.Helper()
 	k.Open = nil
@@ -72,7 +72,7 @@ func (b bundle) open(k datapolicy.Keysets, body json.RawMessage, id protocol.Ope
 
 const request = `{"amount":1,"card":{"number":"4000056655665556"}}`
 
-func TestAnIntentKeepsItsDigestAcrossTheRotationOfEveryKeyAndEachChangeOfThePolicy(t *testing.T) {
+func TestDigestSurvivesKeyRotationAndPolicyChange(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	body, digest, how := b.seal(b.first, request, nil)
@@ -88,7 +88,7 @@ func TestAnIntentKeepsItsDigestAcrossTheRotationOfEveryKeyAndEachChangeOfThePoli
 		t.Fatal(err)
 	}
 	second.Digest = newerDigestKey(t, b.first.Digest)
-	b.policy.Request = nil // the intent knows how it was sealed
+	b.policy.Request = nil // the recorded Sealing overrides the policy
 	rotated, same, _ := b.seal(second, request, how)
 	if same != digest {
 		t.Errorf("after the rotation the digest is %s, was %s", same, digest)
@@ -129,7 +129,7 @@ func newerDigestKey(t *testing.T, old []byte) []byte {
 	return []byte(out.String())
 }
 
-func TestASealedValueOpensOnlyForItsTenantInADeclaredFieldUnaltered(t *testing.T) {
+func TestOpenRejectsOtherTenantUndeclaredFieldAndAlteredValue(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	body, _, _ := b.seal(b.first, request, nil)
@@ -139,7 +139,7 @@ func TestASealedValueOpensOnlyForItsTenantInADeclaredFieldUnaltered(t *testing.T
 	}
 	value, _ := protocol.ParseSealed(sealed)
 	otherMAC, last := value, "00"
-	if strings.HasSuffix(value.MAC, last) { // one in 256 does
+	if strings.HasSuffix(value.MAC, last) { // true for one MAC in 256
 		last = "11"
 	}
 	otherMAC.MAC = value.MAC[:len(value.MAC)-2] + last
@@ -158,7 +158,7 @@ func TestASealedValueOpensOnlyForItsTenantInADeclaredFieldUnaltered(t *testing.T
 	}
 }
 
-func TestAnAnswerIsKeptWithoutWhatIsHidden(t *testing.T) {
+func TestGuardRedactsHiddenValuesFromOutcome(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	body, _, _ := b.seal(b.first, request, nil)
@@ -184,7 +184,7 @@ func TestAnAnswerIsKeptWithoutWhatIsHidden(t *testing.T) {
 	}
 }
 
-func TestAMaskThatWasEditedAroundStandsForTheStoredValue(t *testing.T) {
+func TestRestoreReplacesMasksWithStoredValues(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	body, digest, _ := b.seal(b.first, request, nil)
@@ -202,7 +202,7 @@ func TestAMaskThatWasEditedAroundStandsForTheStoredValue(t *testing.T) {
 	}
 }
 
-func TestAPlanIsSealedWhereItsToolsTakeTheirValuesFrom(t *testing.T) {
+func TestSealPlanEncryptsInlineAndReferencedValues(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	sealer := datapolicy.NewRequests(keysOf(t, b.first), map[string]*datapolicy.Policy{"pay": b.policy})
@@ -221,7 +221,7 @@ func TestAPlanIsSealedWhereItsToolsTakeTheirValuesFrom(t *testing.T) {
 	}
 }
 
-func TestAKeysetIsOpenedByTheLinkedServiceThatItsURINames(t *testing.T) {
+func TestKeysetIsDecryptedByKMSThatMatchesURI(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h, err := keyset.NewHandle(aead.AES256GCMKeyTemplate())

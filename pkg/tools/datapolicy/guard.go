@@ -17,13 +17,12 @@ type guard struct {
 	keys   *Keys
 }
 
-// maskedValue stands where something was taken out for good.
+// maskedValue replaces a value that was permanently removed.
 const maskedValue = `{"$masked":"mask"}`
 
-// Open implements tools.Guard. Sealed values are opened in the fields that the
-// policy encrypts and nowhere else: otherwise a run could put somebody's secret
-// into a field that the tool shows to the world. A value in such a field that is
-// in plain was registered before the policy was there, and is sent as it is.
+// Open implements tools.Guard. It decrypts only the fields that the policy encrypts. Otherwise a
+// run could copy another's secret into a field that the tool publishes. A plain value in an
+// encrypted field was registered before the policy existed, and is sent unchanged.
 func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tools.Outcome, error) {
 	parts, err := protocol.ParseOperationID(req.OperationID)
 	if err != nil {
@@ -58,7 +57,7 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 	if err := tools.RefuseSealed(req.Body); err != nil {
 		return req, nil, err
 	}
-	// A value that came out of a tool's result was never brought into this form.
+	// A decrypted value that came from a tool's result is not in canonical form yet.
 	if req.Body, err = protocol.Canonical(req.Body); err == nil {
 		req.Body, err = req.Encoding.Encode(req.Body)
 	}
@@ -91,8 +90,8 @@ func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o t
 	return o
 }
 
-// apply treats a document as rules say and learns what they hide. What cannot be
-// treated is not kept: the fact that there was an answer does not depend on it.
+// apply applies rules to doc and adds the hidden values to known. If a rule cannot be applied, the
+// content is dropped. The outcome remains valid without it.
 func (g *guard) apply(
 	rules map[string]Action, id protocol.OperationID, tenant, part string, doc json.RawMessage, known *secrets,
 ) json.RawMessage {

@@ -89,7 +89,7 @@ func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
 	if s.KMSURI == "" {
 		h, err := insecurecleartextkeyset.Read(read)
 		if err != nil {
-			// Tink's own error is left out: it may quote what it could not read.
+			// Omit Tink's error, which may quote the keyset.
 			return nil, errors.New("data.open_keyset: is not a Tink keyset of private keys for hybrid decryption, in JSON; one that a KMS has encrypted needs data.kms_uri")
 		}
 		return h, nil
@@ -104,7 +104,7 @@ func (s Source) openKeyset(ctx context.Context) (*keyset.Handle, error) {
 		if err != nil {
 			return nil, fmt.Errorf("data.kms_uri: %w", err)
 		}
-		// Bound to nothing, like one that Tink's own tool has made.
+		// Use no associated data, as tinkey does.
 		h, err := keyset.ReadWithContext(ctx, read, kek, nil)
 		if err != nil {
 			return nil, errors.New("data.open_keyset: could not be decrypted with the key of data.kms_uri")
@@ -123,11 +123,11 @@ func (k *Keys) Seals() bool { return k != nil && k.seal != nil && k.digest != ni
 // Opens reports whether k can both encrypt and decrypt.
 func (k *Keys) Opens() bool { return k.Seals() && k.open != nil }
 
-// purposeOf is what a value of a document is sealed for.
+// purposeOf returns the purpose label of an encrypted value: its document and location.
 func purposeOf(document, pointer string) string { return escape(document) + "#" + escape(pointer) }
 
-// seal seals a value. digestKey 0 is the primary one. tenant and purpose are bound
-// to it, so it cannot be passed for another tenant's.
+// sealValue encrypts a value. A digestKey of 0 selects the primary key. The ciphertext is bound to
+// tenant and purpose, so that another tenant cannot use it.
 func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKey uint32) (json.RawMessage, error) {
 	if !k.Seals() {
 		return nil, errors.New("no encryption keys are configured")
@@ -150,8 +150,8 @@ func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKe
 	return s.Encode(), nil
 }
 
-// openValue opens what was sealed for a tenant, by any key of the keyset, and
-// checks that it is what its commitment, and so the digest, says.
+// openValue decrypts a tenant's value with any key of the keyset. It checks the value against its
+// commitment, which the request digest covers.
 func (k *Keys) openValue(tenant string, s protocol.Sealed) (json.RawMessage, error) {
 	if !k.Opens() {
 		return nil, errors.New("this process has no decryption key (data.open_keyset, data.digest_keyset)")
@@ -176,7 +176,7 @@ func (k *Keys) openValue(tenant string, s protocol.Sealed) (json.RawMessage, err
 	return value, nil
 }
 
-// commit is deterministic: it is what the digest of a request covers of a value.
+// commit returns the deterministic MAC that represents an encrypted value in the request digest.
 func (k *Keys) commit(tenant, purpose string, value []byte, digestKey uint32) (string, error) {
 	key, ok := k.digest.PRFs[digestKey]
 	if !ok {

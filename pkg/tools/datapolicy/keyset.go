@@ -27,7 +27,7 @@ func NewKeysets() (Keysets, error) {
 	if err != nil {
 		return Keysets{}, fmt.Errorf("make key: %w", err)
 	}
-	k, err := halves(open)
+	k, err := encodeKeyPair(open)
 	if err != nil {
 		return Keysets{}, err
 	}
@@ -53,11 +53,11 @@ func Rotate(openKeyset []byte) (Keysets, error) {
 	if err != nil {
 		return Keysets{}, fmt.Errorf("add key: %w", err)
 	}
-	return halves(h)
+	return encodeKeyPair(h)
 }
 
-// halves writes a keyset and its public half.
-func halves(open *keyset.Handle) (k Keysets, err error) {
+// encodeKeyPair encodes a private keyset and its public keyset.
+func encodeKeyPair(open *keyset.Handle) (k Keysets, err error) {
 	public, err := open.Public()
 	if err != nil {
 		return k, fmt.Errorf("derive public keyset: %w", err)

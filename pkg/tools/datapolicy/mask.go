@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// What a person sees in the place of what is hidden from them. Each says why it is
-// hidden, and none can be taken for a value.
+// The placeholders that operators see for hidden values. Each names the action that hides the
+// value, and none looks like a real value.
 const (
 	maskedSealed = `{"$masked":"encrypt"}`
 	maskedOmit   = `{"$masked":"omit-from-logs"}`
@@ -30,7 +30,7 @@ func Mask(doc json.RawMessage, fields ...string) json.RawMessage {
 		masked, err := protocol.Replace(shown, field, func(json.RawMessage) (json.RawMessage, error) {
 			return json.RawMessage(maskedOmit), nil
 		})
-		if err == nil { // else it is not there
+		if err == nil { // an error means that the field is missing
 			shown = masked
 		}
 	}
@@ -45,7 +45,7 @@ func (c *Copies) Learn(doc json.RawMessage, fields ...string) {
 	for _, field := range fields {
 		value, err := protocol.Lookup(doc, field)
 		if err != nil {
-			continue // it is not there
+			continue // the field is missing
 		}
 		c.of.learn(scalars(value))
 	}

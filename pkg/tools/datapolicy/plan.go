@@ -30,7 +30,7 @@ func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawM
 	if err := json.Unmarshal(input, &plan); err != nil {
 		return nil, fmt.Errorf("plan: %w: %w", protocol.ErrInvalid, err)
 	}
-	// encrypt has the purpose of each place.
+	// encrypt maps each location to encrypt to its purpose.
 	encrypt := map[string]string{}
 	index := protocol.NewIndex(input)
 	for i, st := range plan.Steps {
@@ -79,8 +79,8 @@ func (r *Requests) sealInput(tenant, purpose string, value json.RawMessage) (jso
 	if _, done := protocol.ParseSealed(value); done {
 		return value, nil
 	}
-	// In the form in which it would be stored, so that it is the same task
-	// however its file spells it.
+	// Encrypt the canonical form, so that the formatting of the task file does not change the
+	// task's identity.
 	value, err := protocol.Canonical(value)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (r *Requests) addPlaces(purposes map[string]string, task protocol.TaskID, i
 	}
 }
 
-// follow walks from a request down to a field, through references to the input.
+// follow returns the location in the input of a request's field, following references.
 func follow(input *protocol.Index, request, field string) (string, bool) {
 	at := request
 	for _, step := range strings.SplitAfter(field+"/", "/") {

@@ -112,7 +112,7 @@ func (p *Policy) Encrypts() (field string, seals bool) {
 	return "", false
 }
 
-// evidence is the rules for the adapter's answer in force.
+// evidence returns the effective rules for the raw response.
 func (p *Policy) evidence() map[string]Action {
 	if len(p.Evidence) > 0 {
 		return p.Evidence
@@ -125,7 +125,7 @@ func (p *Policy) evidence() map[string]Action {
 	return nil
 }
 
-// with lists the fields that have an action, sorted.
+// with returns the sorted fields that have action a.
 func with(rules map[string]Action, a Action) []string {
 	var fields []string
 	for _, field := range slices.Sorted(maps.Keys(rules)) {

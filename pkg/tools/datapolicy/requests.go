@@ -89,7 +89,7 @@ func (r *Requests) Seal(
 	return body, &how, nil
 }
 
-// isReference tells {"$ref": "..."} from everything else.
+// isReference reports whether value has the form {"$ref": "..."}.
 func isReference(value json.RawMessage) bool {
 	refs, err := protocol.References(value)
 	if err != nil || len(refs) != 1 {
@@ -99,5 +99,5 @@ func isReference(value json.RawMessage) bool {
 	return json.Unmarshal(value, &one) == nil && len(one) == 1 && one["$ref"] != nil
 }
 
-// escape leaves of a text what a sealed value may say that it is for.
+// escape percent-encodes s for use in a purpose label. It keeps slashes.
 func escape(s string) string { return strings.ReplaceAll(url.PathEscape(s), "%2F", "/") }

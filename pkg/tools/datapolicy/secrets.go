@@ -11,11 +11,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// secrets is what is to be hidden of one call: a tool may repeat in its answer
-// what it was sent, and repeats in the raw answer what is in the result.
+// secrets holds the values to redact from one call's outcome. A response can echo the request, and
+// the raw response repeats the result.
 type secrets struct {
-	hidden scrubber // what is encrypted or masked
-	all    scrubber // and what is stored but shown to nobody
+	hidden scrubber // encrypted and masked values
+	all    scrubber // those, and values that are stored but never displayed
 }
 
 func newSecrets() *secrets { return &secrets{} }
@@ -28,11 +28,11 @@ func (s *secrets) learn(value json.RawMessage, a Action) {
 	}
 }
 
-// scrubber replaces whole copies of what it has learnt. What is too short to be
-// looked for inside a text is found where it is all of a value.
+// scrubber replaces complete copies of the values that it has learned. A short value is replaced
+// only where it is a whole string or number.
 type scrubber struct {
 	exact map[string]bool
-	// forms has the spellings that are looked for inside a text, and lengths their lengths by prefix.
+	// forms holds the encodings to search for inside a text, and lengths their lengths by prefix.
 	// The cost of a search therefore hardly depends on their number.
 	forms   map[string]bool
 	lengths map[string][]int
@@ -40,9 +40,9 @@ type scrubber struct {
 
 const (
 	scrubbed = "***"
-	// shortest keeps a 0 or an "ok" from being taken for a copy.
+	// shortest is the minimum length of a redacted value, so that 0 and "ok" are left alone.
 	shortest = 3
-	// shortestInside is the same for a part of a text.
+	// shortestInside is the minimum length of a value that is redacted inside a longer text.
 	shortestInside = 6
 )
 
@@ -108,18 +108,17 @@ func (s *scrubber) document(doc json.RawMessage) json.RawMessage {
 	})
 }
 
-// plain is what a token says.
+// plain returns a token's text without JSON quoting.
 func plain(token []byte) string {
 	if token[0] != '"' {
 		return string(token)
 	}
-	text, _ := jsontext.AppendUnquote(nil, token) // a lone surrogate is U+FFFD then
+	text, _ := jsontext.AppendUnquote(nil, token) // a lone surrogate becomes U+FFFD
 	return string(text)
 }
 
-// each offers the strings and numbers of a JSON text to f and puts what it returns
-// in their place; nil leaves them. Sealed values are left alone: they tell nothing,
-// and what they are for may look like a copy of anything.
+// each replaces every string and number in doc with the result of f, unless that is nil. It skips
+// encrypted values: they reveal nothing, and their purpose label could match a secret by chance.
 func each(doc json.RawMessage, f func(token []byte) []byte) json.RawMessage {
 	out, err := protocol.ReplaceEach(doc, func(_ string, value json.RawMessage) (json.RawMessage, error) {
 		if _, sealed := protocol.ParseSealed(value); sealed {
@@ -132,7 +131,7 @@ func each(doc json.RawMessage, f func(token []byte) []byte) json.RawMessage {
 		return f(value), nil
 	})
 	if err != nil {
-		return json.RawMessage(maskedValue) // no JSON text, so nobody can say what is in it
+		return json.RawMessage(maskedValue) // invalid JSON could contain anything
 	}
 	return out
 }

@@ -8,24 +8,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// adapter calls a tool that cannot be asked.
+// adapter calls a tool without a query.
 type adapter struct {
 	*checked
 
 	known *secret.Redactor
 }
 
-// asker calls a tool that can: only it has the method, since a method is taken
-// for a promise.
-type asker struct{ *adapter }
+// querier adds Query to adapter. It is a separate type because having the method declares the
+// capability.
+type querier struct{ *adapter }
 
 var (
 	_ tools.Adapter = (*adapter)(nil)
-	_ tools.Querier = asker{}
+	_ tools.Querier = querier{}
 )
 
-// RequestTimeout is the longest that one call may take; the claim that it is
-// made under must be longer.
+// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
 func (a *adapter) RequestTimeout() time.Duration { return a.Timeout + a.Grace + drain }
 
 // Call implements tools.Adapter.
@@ -34,9 +33,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 }
 
 // Query implements tools.Querier.
-func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
+func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	o := a.run(ctx, a.checked.Config.Query, modeQuery, req)
-	// A question that was not asked leaves the operation where it was.
+	// A query that did not run says nothing about the operation.
 	if o.Kind == tools.NotSent || o.Kind == tools.NotExecuted {
 		o.Kind = tools.Unknown
 	}
@@ -49,7 +48,7 @@ func (a *adapter) run(ctx context.Context, argv []string, mode string, req tools
 		var environ []string
 		if environ, err = a.environ(a.known); err == nil {
 			if req.TraceParent != "" {
-				// OpenTelemetry's name for it in an environment.
+				// TRACEPARENT is OpenTelemetry's name for the variable.
 				environ = append(environ, "TRACEPARENT="+req.TraceParent)
 			}
 			return a.judge(mode, a.execute(ctx, argv, environ, input))

@@ -12,14 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// variable is an environment variable that is ready to be read.
+// variable is a validated environment variable.
 type variable struct {
 	name   string
 	value  string
-	secret secret.Source // nil if value is all
+	secret secret.Source // nil for a literal value
 }
 
-// checked is a configuration without mistakes.
+// checked is a validated configuration.
 type checked struct {
 	*Config
 
@@ -27,8 +27,7 @@ type checked struct {
 	caps tools.Capabilities
 }
 
-// check opens no secret and looks at no file: a worker, which only plans, has
-// neither.
+// check validates cfg. It reads no secrets or files, because workers do not have them.
 func check(cfg *Config) (*checked, error) {
 	c := &checked{Config: cfg, caps: tools.CapabilityConfig(cfg.Capabilities).Capabilities(len(cfg.Query) > 0)}
 	var errs []error
@@ -45,7 +44,7 @@ func check(cfg *Config) (*checked, error) {
 			if strings.ContainsRune(arg, 0) {
 				refuse("%s[%d]: holds a NUL", argv.key, i)
 			}
-			// What a bare name finds depends on who starts the process.
+			// A bare name would resolve differently depending on the caller's PATH.
 			if i == 0 && !filepath.IsAbs(arg) {
 				refuse("%s[0]: %q is not an absolute path", argv.key, arg)
 			}
@@ -97,7 +96,7 @@ func (v Variable) check() (variable, error) {
 	case strings.ContainsRune(v.Value, 0):
 		return made, errors.New("holds a NUL")
 	case v.ValueEnv == "" && v.ValueFile == "":
-		return made, nil // an empty value is a value
+		return made, nil // an empty value is valid
 	case v.Value != "":
 		return made, errors.New("needs exactly one of value, value_env and value_file")
 	}
@@ -106,7 +105,7 @@ func (v Variable) check() (variable, error) {
 	return made, err
 }
 
-// environ is the whole environment of one command.
+// environ returns the complete environment of a command.
 func (c *checked) environ(known *secret.Redactor) ([]string, error) {
 	environ := []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
 	for i, v := range c.env {
@@ -121,7 +120,7 @@ func (c *checked) environ(known *secret.Redactor) ([]string, error) {
 			}
 			known.Learn(value)
 		}
-		environ = append(environ, v.name+"="+value) // the last of a name counts
+		environ = append(environ, v.name+"="+value) // the last entry for a name wins
 	}
 	return environ, nil
 }

@@ -9,8 +9,7 @@ import (
 
 // Config is the config section of a tool of kind exec.
 type Config struct {
-	// Command is the program, by its absolute path, and its arguments. No shell
-	// reads it.
+	// Command is the program's absolute path and its arguments. It is run without a shell.
 	Command []string `yaml:"command"`
 	// Query is an optional command that looks up an operation.
 	Query []string `yaml:"query"`

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/exectool"
 )
 
-func TestAMistakeIsNamedByItsKey(t *testing.T) {
+func TestConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, section, want string }{
 		{"no command", `{}`, "command: is missing"},
@@ -37,7 +37,7 @@ func TestAMistakeIsNamedByItsKey(t *testing.T) {
 	}
 }
 
-func TestWhoOnlyPlansNeedsNeitherTheProgramNorItsSecrets(t *testing.T) {
+func TestDescribeNeedsNoProgramOrSecrets(t *testing.T) {
 	t.Parallel()
 	cfg := decode(t, `{command: [/nowhere/prog], dir: /nowhere, env: [{name: A, value_file: /nowhere/key}]}`)
 	if _, err := exectool.Factory().Describe(cfg); err != nil {

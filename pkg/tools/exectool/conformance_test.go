@@ -14,9 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// The script is one as somebody would write it over an API: it hands the
-// operation id on as a key, reads what it must, and says that it does not know
-// where it does not.
+// The script is a typical API wrapper. It passes the operation ID as the idempotency key, reads the
+// response, and reports unknown when it cannot tell the outcome.
 func TestScriptsConform(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {

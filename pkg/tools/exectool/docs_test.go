@@ -14,12 +14,12 @@ var update = flag.Bool("update", false, "write the table of exit codes into docs
 
 const docs = "../../../docs/reference/tools/exec.md"
 
-func TestDocsTableOfExitCodesIsWhatTheAdapterReads(t *testing.T) {
+func TestDocsExitCodeTableMatchesAdapter(t *testing.T) {
 	t.Parallel()
 	doctest.Generated(t, docs, "exits", exitTable(t), *update)
 }
 
-// exitTable is what the adapter makes of a command that exits with each code.
+// exitTable renders the adapter's outcome for each exit code.
 func exitTable(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("| Exit code | Call | Query |\n|---|---|---|\n")
@@ -37,7 +37,7 @@ func exitTable(t *testing.T) string {
 	return b.String()
 }
 
-func TestEveryCommandInTheDocsIsOneThatWorks(t *testing.T) {
+func TestDocsExamplesAreValid(t *testing.T) {
 	t.Parallel()
 	examples := doctest.Tools(t, doctest.Read(t, docs), exectool.Kind)
 	for _, made := range examples {

@@ -21,7 +21,7 @@ const (
 	ExitUnknown = 198
 )
 
-// meaning is what an exit code says in a mode; Unknown for all that say nothing.
+// meaning returns the outcome of an exit code in a mode. Unrecognised codes are Unknown.
 func meaning(mode string, code int) tools.Kind {
 	switch {
 	case code == ExitSucceeded:

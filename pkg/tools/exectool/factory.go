@@ -36,7 +36,7 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	if err != nil {
 		return nil, tools.Capabilities{}, err
 	}
-	// What would otherwise be found out with the first operation.
+	// Report missing programs and secrets now instead of at the first operation.
 	known := &secret.Redactor{}
 	_, envErr := c.environ(known)
 	errs := []error{envErr, program("command", cfg.Command), program("query", cfg.Query), program("list", cfg.List), directory(cfg.Dir)}
@@ -46,9 +46,9 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	a := &adapter{checked: c, known: known}
 	switch lists := (lists{a}); {
 	case c.caps.Query && len(cfg.List) > 0:
-		return askerLister{asker{a}, lists}, c.caps, nil
+		return querierLister{querier{a}, lists}, c.caps, nil
 	case c.caps.Query:
-		return asker{a}, c.caps, nil
+		return querier{a}, c.caps, nil
 	case len(cfg.List) > 0:
 		return adapterLister{a, lists}, c.caps, nil
 	}

@@ -16,7 +16,7 @@ const (
 	modeList  = "list"
 )
 
-// input is what a command reads.
+// input is the JSON that a command receives on standard input.
 type input struct {
 	Mode        string          `json:"mode"`
 	OperationID string          `json:"operation_id"`
@@ -32,8 +32,8 @@ type input struct {
 	Request     json.RawMessage `json:"request"`
 }
 
-// encode makes one line of JSON in which the request stands byte for byte, so
-// that its digest can be verified and no number has changed.
+// encode returns the input as one line of JSON. The request is copied byte for byte, so that its
+// digest can be verified and its numbers are unchanged.
 func encode(mode string, req tools.Request) ([]byte, error) {
 	in := input{
 		Mode: mode, OperationID: string(req.OperationID), RunID: req.RunID.String(), StepID: string(req.StepID),

@@ -13,48 +13,48 @@ import (
 )
 
 const (
-	// listTimeout is how long a list may take. No claim waits for it.
+	// listTimeout limits a list command. It can be long because no claim is held.
 	listTimeout = 10 * time.Minute
-	// listLimit is how many bytes a list may have.
+	// listLimit is the maximum size of a list, in bytes.
 	listLimit = 64 << 20
 )
 
-// lists is what a tool has that can list: only it has the method, since a method is
-// taken for a promise.
+// lists adds List to an adapter. It is a separate type because having the method declares the
+// capability.
 type lists struct{ of *adapter }
 
-// The tools that can list, by what else they can.
+// The combinations of List with the other optional methods.
 type (
 	adapterLister struct {
 		*adapter
 		lists
 	}
-	askerLister struct {
-		asker
+	querierLister struct {
+		querier
 		lists
 	}
 )
 
 var (
 	_ tools.Lister  = adapterLister{}
-	_ tools.Querier = askerLister{}
+	_ tools.Querier = querierLister{}
 )
 
-// List implements tools.Lister: the command writes one JSON array, so that one which
-// broke off in the middle is found out.
+// List implements tools.Lister. The command writes one JSON array, so that truncated output is
+// detected.
 func (l lists) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	a := l.of
-	// Constants: there is nothing to refuse.
+	// The configuration is constant and valid, so ignore validation errors.
 	reader := listing.New(paging.Config{OperationID: "/operation_id", RemoteID: "/remote_id", At: "/at", Whole: true}, false,
 		func(string, string, ...any) {})
 	return reader.Walk(since, a.known, func(json.RawMessage) (listing.Page, error) {
-		doc, err := a.listed(ctx, tool, since)
+		doc, err := a.runList(ctx, tool, since)
 		return listing.Page{Doc: doc}, err
 	}, found)
 }
 
-// listed runs the command.
-func (a *adapter) listed(ctx context.Context, tool string, since time.Time) (json.RawMessage, error) {
+// runList runs the list command and returns its output.
+func (a *adapter) runList(ctx context.Context, tool string, since time.Time) (json.RawMessage, error) {
 	input, err := json.Marshal(struct {
 		Mode  string    `json:"mode"`
 		Tool  string    `json:"tool"`

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/exectool"
 )
 
-// list is what a shell script says that it has done.
+// list returns the effects that a shell script lists.
 func list(t *testing.T, text string) ([]tools.Effect, error) {
 	t.Helper()
 	made := script(t, "exit 1", func(c *exectool.Config) { c.List = []string{"/bin/sh", "-c", text} })
@@ -24,7 +24,7 @@ func list(t *testing.T, text string) ([]tools.Effect, error) {
 	return got, err
 }
 
-func TestACommandIsAskedForWhatItDidAndWhatIsNotOursIsPassedOver(t *testing.T) {
+func TestListRunsCommandAndSkipsForeignEntries(t *testing.T) {
 	t.Parallel()
 	const id = "acme/0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60/charge/1"
 	got, err := list(t, `
@@ -40,8 +40,8 @@ func TestACommandIsAskedForWhatItDidAndWhatIsNotOursIsPassedOver(t *testing.T) {
 	}
 }
 
-// What is not on a list looks as if it had not happened.
-func TestAListOfACommandThatMayLackSomeIsAnError(t *testing.T) {
+// An effect that is missing from a list would look as if it had not happened.
+func TestListRejectsIncompleteOutput(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, text, says string }{
 		{"it failed", "echo '[]'; echo no connection >&2; exit 3", "exit status 3: no connection"},
@@ -60,7 +60,7 @@ func TestAListOfACommandThatMayLackSomeIsAnError(t *testing.T) {
 	}
 }
 
-func TestACommandWithoutAListHasNoMethodForIt(t *testing.T) {
+func TestAdapterWithoutListIsNotLister(t *testing.T) {
 	t.Parallel()
 	if _, can := script(t, "exit 1", nil).(tools.Lister); can {
 		t.Error("a tool that cannot list says that it can")

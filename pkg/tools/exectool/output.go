@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// head keeps the beginning of an output and reads the rest away, so that the
-// command never waits for us.
+// head keeps the start of an output and discards the rest, so that the command never blocks on a
+// full pipe.
 type head struct {
 	limit int
 	bytes []byte
@@ -21,7 +21,7 @@ func (h *head) ReadFrom(r *os.File) (int64, error) {
 	})
 }
 
-// tail keeps the end.
+// tail keeps the end of an output.
 type tail struct {
 	limit int
 	bytes []byte

@@ -13,18 +13,17 @@ import (
 )
 
 const (
-	// tailSize is how much of stderr is kept: its end, where the error is.
+	// tailSize is how much of the end of stderr is kept. Errors usually come last.
 	tailSize = 4 << 10
-	// drain is how long output is read after the last process of the group is
-	// gone. What is in the pipe is there at once; only somebody who left the
-	// group can still hold it open.
+	// drain is how long output is read after the process group has exited. Buffered output is
+	// available at once. Only a process that left the group can keep the pipe open.
 	drain = 500 * time.Millisecond
 )
 
-// execution is what became of one command.
+// execution is the result of running one command.
 type execution struct {
-	unstarted error // not nil: there was never a process
-	ended     error // why it was ended from here; nil if it ended by itself
+	unstarted error // why no process was started, or nil
+	ended     error // why the adapter terminated the command, or nil
 	code      int   // -1 after a signal
 	state     string
 	stdout    head
@@ -32,16 +31,16 @@ type execution struct {
 	took      time.Duration
 }
 
-// execute starts a command and returns when its process group is gone.
+// execute runs a command and returns when its process group has exited.
 //
-// Its goroutine keeps its thread until then: Pdeathsig is sent when the *thread*
-// that started the child ends, which the Go runtime does at will otherwise.
+// It locks its goroutine to the thread until then. Pdeathsig is sent when the thread that started
+// the child exits, and the Go runtime may otherwise end that thread at any time.
 func (a *adapter) execute(ctx context.Context, argv, environ []string, input []byte) (x execution) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
 	x.stdout.limit, x.stderr.limit = a.MaxAnswer, tailSize
-	// No context: its end is a signal to the whole group, see watch.
+	// CommandContext would signal only one process. watch signals the whole group.
 	cmd := exec.Command(argv[0], argv[1:]...) //nolint:noctx // see above
 	cmd.Dir, cmd.Env = a.Dir, environ
 	var ours, theirs [3]*os.File
@@ -69,8 +68,8 @@ func (a *adapter) execute(ctx context.Context, argv, environ []string, input []b
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	began := time.Now()
-	// The last look, at the context we were given: it also knows of time in
-	// which the machine was suspended.
+	// Check the original context immediately before starting. Unlike a derived context, it accounts
+	// for system suspend.
 	if err := ctx.Err(); err != nil {
 		closeAll(theirs)
 		x.unstarted = context.Cause(ctx)
@@ -102,8 +101,8 @@ func (a *adapter) execute(ctx context.Context, argv, environ []string, input []b
 	return x
 }
 
-// watch waits for the command, ends it when ctx does, and sees to it that no
-// process of its group is left.
+// watch waits for the command and terminates it when ctx ends. No process of the group is left when
+// it returns.
 func (a *adapter) watch(ctx context.Context, group *procgroup.Group) (ended error) {
 	over := make(chan struct{})
 	var watcher sync.WaitGroup
@@ -123,7 +122,7 @@ func (a *adapter) watch(ctx context.Context, group *procgroup.Group) (ended erro
 			group.Kill()
 		}
 	})
-	_ = group.Wait() // its error is the state, which is read there
+	_ = group.Wait() // the caller reads the exit status from ProcessState
 	close(over)
 	watcher.Wait()
 	return ended

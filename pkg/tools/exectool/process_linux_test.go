@@ -28,12 +28,12 @@ func gone(t *testing.T, path string) bool {
 	if syscall.Kill(pid, 0) != nil {
 		return true
 	}
-	// Whoever adopts orphans may not reap them at once.
+	// An orphan can remain a zombie until its new parent reaps it.
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	return err != nil || strings.Contains(string(stat), ") Z ")
 }
 
-func TestACommandThatTakesTooLongIsDoubtAndIsAskedToEndFirst(t *testing.T) {
+func TestTimeoutSendsSIGTERMAndIsUnknown(t *testing.T) {
 	t.Parallel()
 	asked := inTemp(t, "asked")
 	o := call(t, script(t, `trap 'touch `+asked+`; echo {}; exit 0' TERM; echo warned >&2; while :; do sleep 0.05; done`, inShort))
@@ -43,7 +43,7 @@ func TestACommandThatTakesTooLongIsDoubtAndIsAskedToEndFirst(t *testing.T) {
 	}
 }
 
-func TestACommandThatIgnoresTheRequestToEndIsKilledWithItsChildren(t *testing.T) {
+func TestCommandIgnoringSIGTERMIsKilledWithChildren(t *testing.T) {
 	t.Parallel()
 	pid := inTemp(t, "pid")
 	began := time.Now()
@@ -54,7 +54,7 @@ func TestACommandThatIgnoresTheRequestToEndIsKilledWithItsChildren(t *testing.T)
 	until(t, "its child has ended", func() bool { return gone(t, pid) })
 }
 
-func TestAChildInTheBackgroundNeitherHoldsTheCallNorOutlivesIt(t *testing.T) {
+func TestBackgroundChildIsKilledWhenCommandExits(t *testing.T) {
 	t.Parallel()
 	pid := inTemp(t, "pid")
 	o := call(t, script(t, `sleep 600 & echo $! >`+pid+`; echo '{"id":1}'`, func(c *exectool.Config) { c.Timeout = limit / 2; c.Grace = time.Second }))
@@ -62,7 +62,7 @@ func TestAChildInTheBackgroundNeitherHoldsTheCallNorOutlivesIt(t *testing.T) {
 	until(t, "the child has ended", func() bool { return gone(t, pid) })
 }
 
-func TestAChildThatLeftTheGroupDoesNotHoldTheCall(t *testing.T) {
+func TestChildOutsideProcessGroupDoesNotBlockCall(t *testing.T) {
 	t.Parallel()
 	pid := inTemp(t, "pid")
 	began := time.Now()
@@ -80,7 +80,7 @@ func TestAChildThatLeftTheGroupDoesNotHoldTheCall(t *testing.T) {
 	}
 }
 
-func TestACommandThatDoesNotReadALargeRequestDoesNotHoldTheCall(t *testing.T) {
+func TestUnreadInputDoesNotBlockCall(t *testing.T) {
 	t.Parallel()
 	made := script(t, `echo {}`, nil)
 	mustBe(t, made.Call(t.Context(), request(`{"a":"`+strings.Repeat("x", 1<<20)+`"}`)), tools.Succeeded)

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// adapter calls a tool that cannot be asked.
+// adapter calls a tool without a query.
 type adapter struct {
 	*spec
 
@@ -23,30 +23,29 @@ type adapter struct {
 	timeout   time.Duration
 	maxAnswer int64
 	known     *secret.Redactor
-	evidence  []string // headers
+	evidence  []string // the response headers to store
 }
 
-// asker calls a tool that can: only it has the method, since a method is taken
-// for a promise.
-type asker struct{ *adapter }
+// querier adds Query to adapter. It is a separate type because having the method declares the
+// capability.
+type querier struct{ *adapter }
 
-// canceller calls a tool that can be asked to give an operation up.
+// canceller adds Cancel to adapter.
 type canceller struct{ *adapter }
 
-// askerCanceller calls a tool that can be asked both.
-type askerCanceller struct{ asker }
+// querierCanceller adds Query and Cancel to adapter.
+type querierCanceller struct{ querier }
 
 var (
 	_ tools.Adapter = (*adapter)(nil)
-	_ tools.Querier = asker{}
+	_ tools.Querier = querier{}
 
 	_ tools.Canceller = canceller{}
-	_ tools.Querier   = askerCanceller{}
-	_ tools.Canceller = askerCanceller{}
+	_ tools.Querier   = querierCanceller{}
+	_ tools.Canceller = querierCanceller{}
 )
 
-// RequestTimeout is the longest that one request may take; the claim that it
-// is made under must be longer.
+// RequestTimeout returns the maximum duration of a request. The claim TTL must be longer.
 func (a *adapter) RequestTimeout() time.Duration {
 	return a.timeout + a.client.TokenTimeout()
 }
@@ -86,16 +85,16 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 }
 
 // Query implements tools.Querier.
-func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
+func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	if a.spec.poll != nil {
-		if o, said := a.askAddress(ctx, req); said || a.query == nil {
+		if o, said := a.pollJob(ctx, req); said || a.query == nil {
 			return o
 		}
 	}
 	return a.ask(ctx, a.query, req, queryByHTTP)
 }
 
-// ask sends a request that is not the operation's own.
+// ask sends a query or a cancellation request.
 func (a *adapter) ask(
 	ctx context.Context, e *endpoint, req tools.Request, http func(int) (tools.Kind, string),
 ) tools.Outcome {
@@ -103,7 +102,7 @@ func (a *adapter) ask(
 	if err != nil {
 		return tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}
 	}
-	hreq, err := e.build(v, a.known, a.askMarks(v))
+	hreq, err := e.build(v, a.known, a.queryMarks(v))
 	if err != nil {
 		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
 	}
@@ -112,25 +111,24 @@ func (a *adapter) ask(
 	if err != nil {
 		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
 	}
-	o := e.judgeAsked(x, v, http)
+	o := e.judgeQuery(x, v, http)
 	o.Answer = a.answer(hreq, x)
 	return a.redact(o)
 }
 
-// trace lets the remote take part in the run's trace, unless the configuration has
-// a header of that name.
+// trace adds the Traceparent header, unless the configuration sets it.
 func trace(hreq sendonce.Request, req tools.Request) {
 	if req.TraceParent != "" && hreq.Header.Get("Traceparent") == "" {
 		hreq.Header.Set("Traceparent", req.TraceParent)
 	}
 }
 
-// unsendable is the outcome of a request that could not even be made.
+// unsendable returns the outcome of a request that could not be built.
 func unsendable(err error, attempt int) tools.Outcome {
 	o := tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + err.Error()}
-	// What can never be sent is refused for good, by us in the remote's place:
-	// trying for ever would leave its run waiting for ever. On a later attempt
-	// the same words would also judge the earlier one, of which we know nothing.
+	// Reject a request that can never be sent, because retrying would block its run for ever. Do so
+	// only on the first attempt: later, a rejection would also cover earlier attempts, whose
+	// outcome is not known here.
 	if errors.Is(err, errUnfit) && attempt <= 1 {
 		o.Kind = tools.Rejected
 		o.Result = quoteObject("error", o.Detail)
@@ -144,7 +142,7 @@ func (a *adapter) redact(o tools.Outcome) tools.Outcome {
 	return o
 }
 
-// judgeCall says what the exchange of a call tells about the effect.
+// judgeCall classifies the response to a call.
 func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outcome {
 	if o, over := unanswered(x); over {
 		return o
@@ -154,7 +152,7 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if replayed {
 		attempt = 1 // it is the response to the first attempt that was executed
 	}
-	o := a.call.judge(x, v, doubting(x, func(status int) (tools.Kind, string) {
+	o := a.call.judge(x, v, distrustProxy(x, func(status int) (tools.Kind, string) {
 		return byHTTP(status, a.caps.Class, attempt)
 	}))
 	o.Replayed = replayed
@@ -162,21 +160,20 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	return o
 }
 
-func (e endpoint) judgeAsked(x response, v values, http func(int) (tools.Kind, string)) tools.Outcome {
+func (e endpoint) judgeQuery(x response, v values, http func(int) (tools.Kind, string)) tools.Outcome {
 	o, over := unanswered(x)
 	if !over {
-		o = e.judge(x, v, doubting(x, http))
+		o = e.judge(x, v, distrustProxy(x, http))
 		o.RetryAfter = retryafter.Read(x.Header, x.Began.Add(x.Took))
 	}
-	// A question that was not sent, or not executed, leaves the operation where
-	// it was.
+	// A query that was not sent or not executed says nothing about the operation.
 	if o.Kind == tools.NotSent || o.Kind == tools.NotExecuted {
 		o.Kind = tools.Unknown
 	}
 	return o
 }
 
-// unanswered is the outcome of an exchange without a whole answer.
+// unanswered returns the outcome of an exchange without a complete response, and whether x is one.
 func unanswered(x response) (tools.Outcome, bool) {
 	switch {
 	case x.Err == nil:
@@ -191,8 +188,10 @@ func unanswered(x response) (tools.Outcome, bool) {
 	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no response: " + x.Err.Error()}, true
 }
 
-// shows reports whether an answer to a query with this status shows an effect.
-func shows(status int) bool { return status >= 200 && status < 300 && status != http.StatusAccepted }
+// showsEffect reports whether a query response with this status can contain the effect.
+func showsEffect(status int) bool {
+	return status >= 200 && status < 300 && status != http.StatusAccepted
+}
 
 func status(x response) string {
 	return fmt.Sprintf("HTTP %d %s", x.Status, http.StatusText(x.Status))

@@ -40,8 +40,7 @@ type OAuth2 struct {
 	Timeout time.Duration `yaml:"timeout"`
 }
 
-// ownHeaders refuses headers that would contradict auth, or tell the tool what is
-// for the proxy.
+// ownHeaders rejects headers that conflict with auth or would send proxy credentials to the tool.
 func (c *checker) ownHeaders(cfg *Config) {
 	auth := cfg.Auth != Auth{}
 	type use struct{ key, name string }

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestWhoWeAreIsRefusedAtStartUpByTheNameOfTheSetting(t *testing.T) {
+func TestAuthConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	const url = "url: https://host/\n"
 	for _, tt := range []struct{ name, section, want string }{
@@ -58,7 +58,7 @@ func TestWhoWeAreIsRefusedAtStartUpByTheNameOfTheSetting(t *testing.T) {
 	}
 }
 
-func TestASecretThatIsNotThereIsFoundOutAtStartUp(t *testing.T) {
+func TestMissingSecretFailsAtStartup(t *testing.T) {
 	t.Parallel()
 	broken := wiretest.File(t, "broken", []byte("two\nlines"))
 	for _, tt := range []struct{ section, want string }{
@@ -77,19 +77,19 @@ func TestASecretThatIsNotThereIsFoundOutAtStartUp(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %s", tt.section, err, tt.want)
 		}
-		// A worker, which has no secrets, can tell what the tool promises.
+		// Describe must still work, because workers have no secrets.
 		if _, err := httptool.Factory().Describe(decode(t, section)); err != nil {
 			t.Errorf("%s: a worker cannot read it: %v", tt.section, err)
 		}
 	}
 }
 
-// everything is all that an outcome leaves in ledger and log.
+// everything returns all parts of an outcome that are stored or logged.
 func everything(o tools.Outcome) string {
 	return fmt.Sprintf("%s %s %s %s %s", o.Kind, o.Detail, o.RemoteID, o.Result, o.Answer)
 }
 
-// echo answers with the request's credentials, as error pages do.
+// echo responds with the request's credentials, as some error pages do.
 func echo(status int) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -99,7 +99,7 @@ func echo(status int) http.HandlerFunc {
 	}
 }
 
-func TestCredentialsGoWithEachRequestAreReadAnewAndAreNeverKept(t *testing.T) {
+func TestCredentialsAreRereadPerRequestAndRedacted(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, section string
@@ -137,7 +137,7 @@ func TestCredentialsGoWithEachRequestAreReadAnewAndAreNeverKept(t *testing.T) {
 	}
 }
 
-func TestASecretThatVanishedLaterIsNotSentAndSaysWhich(t *testing.T) {
+func TestSecretMissingAtCallTimeIsNotSent(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(http.StatusOK, `{}`))
 	file := wiretest.File(t, "secret", []byte("first-password"))
@@ -150,7 +150,7 @@ func TestASecretThatVanishedLaterIsNotSentAndSaysWhich(t *testing.T) {
 	}
 }
 
-func TestHalfASecretAtTheEndOfAnAnswerThatIsTooLongIsCutOutToo(t *testing.T) {
+func TestPartialSecretInTruncatedResponseIsRedacted(t *testing.T) {
 	t.Parallel()
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusInternalServerError)

@@ -30,7 +30,7 @@ func (a canceller) Cancel(ctx context.Context, req tools.Request) tools.Outcome 
 }
 
 // Cancel implements tools.Canceller.
-func (a askerCanceller) Cancel(ctx context.Context, req tools.Request) tools.Outcome {
+func (a querierCanceller) Cancel(ctx context.Context, req tools.Request) tools.Outcome {
 	return canceller{a.adapter}.Cancel(ctx, req)
 }
 
@@ -49,9 +49,9 @@ func (c *checker) cancel(cfg *Config, allowed []string) endpoint {
 	return e
 }
 
-// cancelByHTTP is what an answer means where no rule says otherwise. HTTP has no
-// word for "given up": one API answers 200 to a cancellation that it has done,
-// and another to one that it has noted.
+// cancelByHTTP classifies a cancellation response that no rule matches. No status means
+// "cancelled": some APIs return 200 when they have cancelled, others when they have only received
+// the request.
 func cancelByHTTP(status int) (tools.Kind, string) {
 	switch status {
 	case http.StatusAccepted:

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestTheAnswerToACancellationSaysOnlyWhatItsRulesSay(t *testing.T) {
+func TestCancelResponseIsConclusiveOnlyByRule(t *testing.T) {
 	t.Parallel()
 	const config = "url: $/charges\nkey: {header: Idempotency-Key}\nremote_id: /id\ncapabilities: {class: idempotency_key, on_cancel: cancel}\n" +
 		"cancel:\n  url: '$/charges/${remote_id}/cancel'\n  answers:\n" +
@@ -54,7 +54,7 @@ func TestTheAnswerToACancellationSaysOnlyWhatItsRulesSay(t *testing.T) {
 	}
 }
 
-func TestACancellationAfterItsDeadlineDoesNotLeave(t *testing.T) {
+func TestCancelIsNotSentAfterDeadline(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(200, `{"s":"x"}`))
 	made := tool(t, strings.ReplaceAll("url: $/a\ncapabilities: {class: operation_query, on_cancel: cancel}\nquery: {url: $/a}\n"+
@@ -70,7 +70,7 @@ func TestACancellationAfterItsDeadlineDoesNotLeave(t *testing.T) {
 	}
 }
 
-func TestACancellationThatCanProveNothingIsRefusedAtStartUp(t *testing.T) {
+func TestInvalidCancelConfigFailsAtStartup(t *testing.T) {
 	t.Parallel()
 	const base = "url: https://x.example/a\ncapabilities: {class: none, on_cancel: cancel}\n"
 	for name, tc := range map[string]struct{ config, want string }{

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// checker collects mistakes, each with the YAML key it is about.
+// checker collects configuration errors, each prefixed with its YAML key.
 type checker struct{ errs []error }
 
 func (c *checker) add(key string, err error) {
@@ -23,8 +23,8 @@ func (c *checker) refuse(key, format string, args ...any) {
 	c.add(key, fmt.Errorf(format, args...))
 }
 
-// url checks everything before the path. No placeholder may stand there: an
-// operation's request must not choose which host gets the tool's credentials.
+// url validates a URL template. Placeholders are not allowed before the path, because a request
+// must not choose the host that receives the tool's credentials.
 func (c *checker) url(key, raw string, allowed []string) template {
 	if raw == "" {
 		c.refuse(key, "is missing")
@@ -69,8 +69,8 @@ func (c *checker) place(key string, p Place) Place {
 	return p
 }
 
-// Headers that belong to the connection. Setting Expect would add a wait and a
-// second chance to lose the request.
+// ownHeader reports whether the transport controls a header. Expect is included because it would
+// add a wait and another way to lose the request.
 func ownHeader(name string) bool {
 	switch http.CanonicalHeaderKey(name) {
 	case "Connection", "Content-Length", "Content-Type", "Expect", "Host", "Keep-Alive",
@@ -119,14 +119,13 @@ func (c *checker) paramList(key string, list []Param, allowed []string, name fun
 	return out
 }
 
-// The formats of a key. Each is frozen: see protocol.ShortKey.
+// The key formats. Their output must never change. See protocol.ShortKey.
 const (
 	formatRaw    = "raw"
 	formatQuoted = "quoted"
 	formatUUID   = "uuid"
 	formatShort  = "short"
-	// formatUUID4 is uuid with a 4 for its version, for remotes that take no
-	// other.
+	// formatUUID4 is formatUUID with version 4, for services that accept no other version.
 	formatUUID4    = "uuid4"
 	formatDNSLabel = "dns_label"
 )

@@ -15,15 +15,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// spec is a configuration that was checked and made ready for use.
+// spec is a validated and compiled configuration.
 type spec struct {
 	call  endpoint
-	query *endpoint // nil if the tool cannot be asked
-	// cancel is nil if an operation cannot be given up.
+	query *endpoint // nil without a query
+	// cancel is nil if the tool does not support cancellation.
 	cancel *endpoint
-	// poll is nil if what the tool has accepted cannot be asked about.
+	// poll is nil if the tool does not support polling.
 	poll *poll
-	// list is nil if the tool cannot say what it has done.
+	// list is nil if the tool does not support listing.
 	list *list
 	caps tools.Capabilities
 
@@ -31,31 +31,31 @@ type spec struct {
 	incarnation, epoch      Place
 	keyOf                   func(protocol.OperationID) (string, error)
 	marks                   []placed
-	evidence                []string // headers
+	evidence                []string // the response headers to store
 	replayHeader            string
 	remoteIDIsPath          bool
 }
 
-// endpoint is one kind of request and how to read its answers.
+// endpoint describes one kind of request and how to classify its responses.
 type endpoint struct {
 	method      string
 	url         template
 	headers     []param
 	ownHeaders  int // how many of the last headers override the tool's
 	params      []param
-	body        *template // nil: the operation's request as it is
+	body        *template // nil sends the operation's request unchanged
 	contentType string
 	form        bool
 
-	asks        bool            // it is the query's or the cancellation's
-	search      *verdict.Search // query only: where the effect is in an answer
-	owner       owner           // query only: how to tell whose it is; nil for not at all
+	asks        bool            // set for requests other than the call
+	search      *verdict.Search // query only: locates the effect in a response
+	owner       owner           // query only: checks ownership; nil skips the check
 	rules       []rule
 	conventions []convention
 	fields      verdict.Fields
 }
 
-// compile checks cfg. It reads no secret and opens nothing.
+// compile validates and compiles cfg. It reads no secrets and opens no files or connections.
 func compile(cfg *Config) (*spec, error) {
 	c := &checker{}
 	cfg = cfg.expand(c)
@@ -89,10 +89,10 @@ func compile(cfg *Config) (*spec, error) {
 		c.pointer("query.more", q.More)
 		e.search = &verdict.Search{Found: q.Found, More: q.More, MissingIsAbsent: q.MissingIsAbsent}
 		e.owner = c.owner("query.owner", q.Owner, identity)
-		s.query = e.beside(s.call)
+		s.query = e.inherit(s.call)
 	}
 	if cfg.Cancel != nil {
-		s.cancel = c.cancel(cfg, append(identity, exprRemote)).beside(s.call)
+		s.cancel = c.cancel(cfg, append(identity, exprRemote)).inherit(s.call)
 	}
 	if cfg.Poll != nil {
 		s.poll = c.poll(cfg, s.call, identity)
@@ -113,7 +113,7 @@ func compile(cfg *Config) (*spec, error) {
 	s.addConventions(cfg)
 	s.marks = c.marks(cfg.Marks, identity)
 	c.places(s)
-	c.promise(cfg, s)
+	c.capabilities(cfg, s)
 	c.limits(cfg)
 	c.ownHeaders(cfg)
 	settings := cfg.clientSettings(s)
@@ -124,16 +124,16 @@ func compile(cfg *Config) (*spec, error) {
 	return s, errors.Join(c.errs...)
 }
 
-// beside adds to an endpoint what every request to the tool carries.
-func (e endpoint) beside(call endpoint) *endpoint {
+// inherit adds the call's headers and parameters to e.
+func (e endpoint) inherit(call endpoint) *endpoint {
 	e.ownHeaders = len(e.headers)
 	e.headers = append(slices.Clone(call.headers), e.headers...)
 	e.params = append(slices.Clone(call.params), e.params...)
 	return &e
 }
 
-// places refuses identities in a body that there is not or that is no object,
-// and two of them at the one place of a mark.
+// places rejects identity fields in a body that is absent or is not an object, and marks whose
+// location is already in use.
 func (c *checker) places(s *spec) {
 	type named struct {
 		key string
@@ -170,8 +170,8 @@ func (c *checker) places(s *spec) {
 	}
 }
 
-// bodyless: there is no template, and the operation's request is not sent
-// either. A query never sends it: at the wrong URL it would be the effect.
+// bodyless reports whether the request has no body. A query never sends the operation's request,
+// because at the wrong URL that would cause the effect.
 func (e endpoint) bodyless() bool {
 	if e.body != nil {
 		return false
@@ -179,8 +179,8 @@ func (e endpoint) bodyless() bool {
 	return e.asks || e.method == http.MethodGet || e.method == http.MethodHead || e.method == http.MethodDelete
 }
 
-// promise checks that what the tool promises can be kept by how it is called.
-func (c *checker) promise(cfg *Config, s *spec) {
+// capabilities checks that the configured requests support the declared capabilities.
+func (c *checker) capabilities(cfg *Config, s *spec) {
 	if err := s.caps.Validate(); err != nil {
 		var joined interface{ Unwrap() []error }
 		if errors.As(err, &joined) {
@@ -287,7 +287,7 @@ func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []strin
 	return e
 }
 
-// sample fills a JSON template with values that are right at any place.
+// sample fills a JSON template with dummy values that are valid in any position.
 func sample(t template) string {
 	var b strings.Builder
 	for _, p := range t.parts {

@@ -181,8 +181,7 @@ type Promise struct {
 	OnceWithin      time.Duration `yaml:"once_within"`
 }
 
-// defaults are those that hold under any preset; the others are filled in once
-// it is known (see Config.expand).
+// defaults returns the defaults that do not depend on the preset. Config.expand fills in the rest.
 func defaults() *Config {
 	return &Config{
 		OperationID:    Place{Header: "X-Operation-Id"},

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestAMistakeIsRefusedByTheNameOfItsKey(t *testing.T) {
+func TestConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	const url = "url: http://127.0.0.1/x\n"
 	for _, tc := range []struct{ name, config, want string }{
@@ -82,7 +82,7 @@ func TestAMistakeIsRefusedByTheNameOfItsKey(t *testing.T) {
 	}
 }
 
-func TestAllMistakesAreReportedAtOnce(t *testing.T) {
+func TestAllConfigErrorsAreReported(t *testing.T) {
 	t.Parallel()
 	_, err := httptool.Factory().Describe(decode(t, "method: X\nresult: y\ncapabilities: {class: z, on_cancel: w}"))
 	for _, want := range []string{"method:", "url:", "result:", "capabilities: class:", "capabilities: on_cancel:"} {
@@ -92,9 +92,8 @@ func TestAllMistakesAreReportedAtOnce(t *testing.T) {
 	}
 }
 
-// A process that only plans operations knows what its tools promise without
-// being trusted with their credentials.
-func TestWhatAToolPromisesIsKnownWithoutItsSecrets(t *testing.T) {
+// Workers need a tool's capabilities but are not given its credentials.
+func TestDescribeNeedsNoSecrets(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "nowhere")
 	junk := filepath.Join(t.TempDir(), "junk")
@@ -123,7 +122,7 @@ func TestWhatAToolPromisesIsKnownWithoutItsSecrets(t *testing.T) {
 	}
 }
 
-func TestADescribedToolPromisesWhatItWasConfiguredTo(t *testing.T) {
+func TestDescribeReturnsConfiguredCapabilities(t *testing.T) {
 	t.Parallel()
 	got, err := httptool.Factory().Describe(decode(t, `
 url: http://127.0.0.1/

@@ -12,8 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// convention is a preset, as an operator would write it, and the remote of its
-// kind.
+// convention pairs a typical configuration of a preset with a fake service that follows it.
 type convention struct {
 	name, preset string
 	config       string // %[1]s is the remote's address
@@ -77,7 +76,7 @@ func conventions() []convention {
 	}
 }
 
-// accepting are tools that are polled, with and without another way to be asked.
+// accepting returns the tools that use polling, with and without a query.
 func accepting() []convention {
 	const poll = "url: %[1]s/things\npoll: {answers: [{pointer: /status, in: [Succeeded], means: succeeded}," +
 		" {pointer: /status, in: [Running], means: in_progress}], remote_id: /resource/id}\n"
@@ -100,7 +99,7 @@ func accepting() []convention {
 	}
 }
 
-func TestAcceptedWorkIsPolledToItsEnd(t *testing.T) {
+func TestAcceptedRequestIsPolledToCompletion(t *testing.T) {
 	t.Parallel()
 	for _, c := range accepting() {
 		t.Run(c.name, func(t *testing.T) {
@@ -116,15 +115,15 @@ func TestAcceptedWorkIsPolledToItsEnd(t *testing.T) {
 	}
 }
 
-// updating reads the flag of the docs' own test.
+// updating returns the -update flag, which the docs test defines.
 func updating() bool { return flag.Lookup("update").Value.String() == "true" }
 
-// file is where the matrix of a convention is kept.
+// file returns the path of the convention's golden matrix.
 func (c convention) file(kind string) string {
 	return "testdata/conformance/" + kind + "_" + strings.NewReplacer(", ", "_", " ", "_", "-", "_").Replace(c.name) + ".txt"
 }
 
-// variant tells the configurations of one preset apart.
+// variant returns the suffix that distinguishes configurations of one preset.
 func (c convention) variant() string { return strings.TrimPrefix(c.name, c.preset) }
 
 func (c convention) suite() toolstest.Suite {
@@ -137,7 +136,7 @@ func (c convention) suite() toolstest.Suite {
 	}
 }
 
-func TestEveryPresetEndsWhereItsCapabilitiesAllow(t *testing.T) {
+func TestPresetsConform(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
 	for _, c := range conventions() {
@@ -155,7 +154,7 @@ func TestEveryPresetEndsWhereItsCapabilitiesAllow(t *testing.T) {
 			if applied < 10 {
 				t.Errorf("only %d scenarios applied", applied)
 			}
-			anothersIsForAPerson(t, c.preset, m)
+			checkConflictNeedsReview(t, c.preset, m)
 		})
 	}
 	for _, name := range httptool.Presets() {
@@ -165,14 +164,14 @@ func TestEveryPresetEndsWhereItsCapabilitiesAllow(t *testing.T) {
 	}
 }
 
-// What the kit allows and these presets promise beyond it: a key or a name that
-// is used for something else is a person's business, neither success nor failure.
-func anothersIsForAPerson(t *testing.T, preset string, m toolstest.Matrix) {
+// checkConflictNeedsReview checks a guarantee of these presets that the kit does not require: a key
+// or name that belongs to another request leads to manual review, not to success or failure.
+func checkConflictNeedsReview(t *testing.T, preset string, m toolstest.Matrix) {
 	t.Helper()
 	switch preset {
 	case "stripe", "ietf", "aws", "kubernetes", "s3":
 	default:
-		return // nobody compares
+		return // these presets do not compare requests
 	}
 	for _, row := range m {
 		if row.Applies && (row.Scenario == "foreign_owner" || row.Scenario == "parameter_mismatch") && row.Final != toolstest.Person {

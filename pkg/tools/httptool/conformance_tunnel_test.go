@@ -13,10 +13,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// Whatever stands between us and a tool, nothing that the tool does may look like
-// something else: each fault of the kit strikes behind a tunnel, mutual TLS and an
-// access token.
-func TestBehindATunnelMutualTLSAndATokenEveryFaultIsWhatItWas(t *testing.T) {
+// Every fault of the kit must have the same outcome behind a proxy tunnel, mutual TLS and an access
+// token as it has on a direct connection.
+func TestConformsWithProxyMutualTLSAndToken(t *testing.T) {
 	t.Parallel()
 	day := 24 * time.Hour
 	for _, tt := range []struct {
@@ -44,8 +43,8 @@ func TestBehindATunnelMutualTLSAndATokenEveryFaultIsWhatItWas(t *testing.T) {
 	}
 }
 
-// behind makes a tool of a remote that is reached as https://tool.example, with a
-// certificate and a token, and through a proxy.
+// behind returns a tool that reaches remote as https://tool.example through a proxy, with a client
+// certificate and a token.
 func behind(t *testing.T, tb testing.TB, remote http.Handler, more string) tools.Tool {
 	t.Helper()
 	ca := wiretest.NewCA(tb)

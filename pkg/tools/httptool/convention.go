@@ -94,7 +94,7 @@ var separators = strings.NewReplacer("_", "", "-", "", " ", "")
 // mentions limits a rule to the responses that can have its fields, so that the
 // status still decides an unrelated response that is oversized or malformed.
 func mentions(x response, names ...string) bool {
-	return shows(x.Status) && slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(x.Body, []byte(`"`+name+`"`)) })
+	return showsEffect(x.Status) && slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(x.Body, []byte(`"`+name+`"`)) })
 }
 
 func builtin(name string, applies bool, classify func(*fieldReader) tools.Kind) verdict.Rule {
@@ -115,7 +115,7 @@ func multiStatus(x response) verdict.Rule {
 
 // doneFlag reads the "done" field of a tool that is polled.
 func doneFlag(x response) verdict.Rule {
-	return builtin("the done field", shows(x.Status), func(f *fieldReader) tools.Kind {
+	return builtin("the done field", showsEffect(x.Status), func(f *fieldReader) tools.Kind {
 		switch done := f.text("/done"); {
 		case done == "false":
 			return tools.InProgress
@@ -128,7 +128,7 @@ func doneFlag(x response) verdict.Rule {
 
 // monitorStatus keeps a poll without rules from taking every 200 for success.
 func monitorStatus(x response) verdict.Rule {
-	return builtin("the job's state", shows(x.Status), func(f *fieldReader) tools.Kind {
+	return builtin("the job's state", showsEffect(x.Status), func(f *fieldReader) tools.Kind {
 		status, state := f.state("/status"), f.state("/state")
 		kind, recognised := jobState(cmp.Or(status, state))
 		if other, ok := jobState(state); ok && kind == tools.Succeeded {

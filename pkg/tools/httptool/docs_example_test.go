@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestEveryToolInTheDocsIsOneThatWorks(t *testing.T) {
+func TestDocsExamplesAreValid(t *testing.T) {
 	t.Parallel()
 	const docs = "../../../docs/"
 	examples := doctest.Tools(t, doctest.Read(t, docs+"reference/tools/http*.md",

@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write the table of answers into docs/re
 
 const docs = "../../../docs/reference/tools/"
 
-func TestDocsTablesAreWhatTheAdapterReadsAndWhatPresetsAre(t *testing.T) {
+func TestDocsStatusAndPresetTablesMatchAdapter(t *testing.T) {
 	t.Parallel()
 	doctest.Generated(t, docs+"http.md", "answers", answerTable(), *update)
 	doctest.Generated(t, docs+"http-presets.md", "presets", presetTable(), *update)
@@ -78,7 +78,7 @@ func promiseCell(c Promise) string {
 	return strings.Join(list, ", ")
 }
 
-// answerTable groups the statuses that mean the same everywhere.
+// answerTable renders the outcome of each status, grouping statuses with equal outcomes.
 func answerTable() string {
 	var rows []string
 	of := make(map[string][]string)

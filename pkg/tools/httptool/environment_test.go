@@ -15,12 +15,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// asClient has a test be a process that makes the tool of this section and calls
-// it once: proxies and authorities of the environment are read once in the life of
-// a process.
+// asClient makes the test binary build a tool from the variable's config section and call it once.
+// A subprocess is needed because Go reads proxy and CA settings from the environment only once.
 const asClient = "LEASEHOLD_TEST_TOOL_SECTION"
 
-// isClient reports whether this is that process, and does what it is for.
+// isClient reports whether this is the subprocess, and if so makes the call.
 func isClient(t *testing.T) bool {
 	t.Helper()
 	section := os.Getenv(asClient)
@@ -31,7 +30,7 @@ func isClient(t *testing.T) bool {
 	return true
 }
 
-// client runs the calling test as that process and returns what it printed.
+// client runs the calling test in a subprocess and returns its output.
 func client(t *testing.T, section, variable, value string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
@@ -43,15 +42,15 @@ func client(t *testing.T, section, variable, value string) string {
 	return string(out)
 }
 
-func TestTheEnvironmentIsFollowedIfToldSoAndNeverUnasked(t *testing.T) {
+func TestProxyEnvironmentIsUsedOnlyWhenEnabled(t *testing.T) {
 	t.Parallel()
 	if isClient(t) {
 		return
 	}
 	h := hide(t, says(http.StatusOK, `{}`))
 	proxy := wiretest.NewProxy(t, wiretest.Manners{})
-	// An address of this machine that does not look like one: those are never
-	// proxied by the environment.
+	// Use a local address that does not look like loopback, because the environment's proxy never
+	// applies to loopback.
 	_, port, err := net.SplitHostPort(h.server.Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -83,8 +82,8 @@ func TestTheEnvironmentIsFollowedIfToldSoAndNeverUnasked(t *testing.T) {
 	}
 }
 
-// A public provider issues the tokens of an API whose authority is our own.
-func TestATokenServerMayBeTrustedByTheSystemWhileTheToolIsByItsFileAlone(t *testing.T) {
+// A public provider issues the tokens for an API that uses a private CA.
+func TestTokenServerUsesSystemRootsWhileToolUsesCAFile(t *testing.T) {
 	t.Parallel()
 	if isClient(t) {
 		return

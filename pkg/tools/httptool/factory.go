@@ -63,23 +63,23 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, tools.Capabilities{}, err // the client has opened nothing yet
 	}
-	return a.able(), s.caps, nil
+	return a.withOptionalMethods(), s.caps, nil
 }
 
-// able returns a with the methods that its configuration has a use for, and no
-// others: a method is taken for a promise.
-func (a *adapter) able() tools.Adapter {
+// withOptionalMethods wraps a in a type that has exactly the configured optional methods, because
+// having a method declares the capability.
+func (a *adapter) withOptionalMethods() tools.Adapter {
 	asks, cancels := a.query != nil || a.poll != nil, a.spec.cancel != nil
 	l := lists{a}
 	switch lists := a.list != nil; {
 	case asks && cancels && lists:
-		return askerCancellerLister{askerCanceller{asker{a}}, l}
+		return querierCancellerLister{querierCanceller{querier{a}}, l}
 	case asks && cancels:
-		return askerCanceller{asker{a}}
+		return querierCanceller{querier{a}}
 	case asks && lists:
-		return askerLister{asker{a}, l}
+		return querierLister{querier{a}, l}
 	case asks:
-		return asker{a}
+		return querier{a}
 	case cancels && lists:
 		return cancellerLister{canceller{a}, l}
 	case cancels:

@@ -21,8 +21,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// fuzzTool is a tool of one class, without rules or with two that read bodies.
-func fuzzTool(t testing.TB, url string, class tools.Class, rules bool) asker {
+// fuzzTool returns a tool of the given class, optionally with two rules that read the body.
+func fuzzTool(t testing.TB, url string, class tools.Class, rules bool) querier {
 	t.Helper()
 	cfg := defaults()
 	cfg.URL, cfg.RemoteID = url, "/id"
@@ -46,7 +46,7 @@ func fuzzTool(t testing.TB, url string, class tools.Class, rules bool) asker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	made := a.(asker)
+	made := a.(querier)
 	t.Cleanup(func() { _ = made.Close() })
 	return made
 }
@@ -64,9 +64,8 @@ func fuzzRequest(t testing.TB, attempt int) tools.Request {
 	}
 }
 
-// FuzzJudgeAnswer: only a whole answer with a status that says so is a fact
-// about the effect. A lost, cut, server-side or redirected answer is a doubt, and
-// a doubt is never called a refusal.
+// FuzzJudgeAnswer checks that only a complete response with a conclusive status resolves an
+// operation. A lost or truncated response, a server error or a redirect is unknown, never rejected.
 func FuzzJudgeAnswer(f *testing.F) {
 	bodies := []string{``, `{}`, `{"state":"FAILED"}`, `{"state":"FAIL`, `{"id":"x","error":{"code":"in_flight"}}`, `null`, "\xff", `<html>`}
 	for i, status := range []int{0, 200, 201, 202, 204, 301, 307, 400, 401, 404, 409, 412, 422, 425, 429, 500, 502, 503, 504, 599} {
@@ -75,7 +74,7 @@ func FuzzJudgeAnswer(f *testing.F) {
 		}
 	}
 	classes := []tools.Class{tools.ClassIdempotencyKey, tools.ClassDeterministicID, tools.ClassOperationQuery}
-	made := make(map[bool][]asker)
+	made := make(map[bool][]querier)
 	for _, rules := range []bool{false, true} {
 		for _, class := range classes {
 			made[rules] = append(made[rules], fuzzTool(f, "http://127.0.0.1/", class, rules))
@@ -98,7 +97,7 @@ func FuzzJudgeAnswer(f *testing.F) {
 					t.Fatal(err)
 				}
 				wantFactsOnly(t, a.decode(x).Exchange, a.judgeCall(a.decode(x), v, req), rules)
-				wantQueryFactsOnly(t, a.decode(x).Exchange, a.query.judgeAsked(a.decode(x), v, queryByHTTP))
+				wantQueryFactsOnly(t, a.decode(x).Exchange, a.query.judgeQuery(a.decode(x), v, queryByHTTP))
 			}
 		}
 	})
@@ -138,7 +137,7 @@ func wantQueryFactsOnly(t *testing.T, x sendonce.Exchange, o tools.Outcome) {
 	case tools.NotSent, tools.NotExecuted, tools.Rejected:
 		t.Fatalf("%+v: a question is called %s", x, o.Kind)
 	case tools.Absent:
-		if x.Err != nil || (x.Status != http.StatusNotFound || x.Proxied) && !(shows(x.Status) && isEmptyList(verdict.Complete(x.Body))) {
+		if x.Err != nil || (x.Status != http.StatusNotFound || x.Proxied) && !(showsEffect(x.Status) && isEmptyList(verdict.Complete(x.Body))) {
 			t.Fatalf("%+v is called %s", x, o.Kind)
 		}
 	case tools.Succeeded:
@@ -156,9 +155,8 @@ func wantShape(t *testing.T, o tools.Outcome) {
 	}
 }
 
-// FuzzAnswerOnTheWire: a remote that answers with any bytes and then closes. A
-// refusal or a success is believed only if a second reader finds the same whole
-// answer in those bytes.
+// FuzzAnswerOnTheWire has a server send arbitrary bytes and close. The outcome may be rejected or
+// succeeded only if a second parser finds the same complete response in those bytes.
 func FuzzAnswerOnTheWire(f *testing.F) {
 	for _, s := range []string{
 		"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}",
@@ -191,7 +189,7 @@ func FuzzAnswerOnTheWire(f *testing.F) {
 	})
 }
 
-// readAnswer reads the first final answer in the bytes.
+// readAnswer parses the first final response in raw.
 func readAnswer(raw []byte) (status int, whole bool) {
 	r := bufio.NewReader(bytes.NewReader(raw))
 	for {
@@ -208,8 +206,7 @@ func readAnswer(raw []byte) (status int, whole bool) {
 	}
 }
 
-// wire reads one request of each connection, answers with the next reply and
-// closes.
+// wire is a server that reads one request per connection, sends the next reply and closes.
 type wire struct {
 	net.Listener
 	reply chan []byte

@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// A tool of each class, described by hand.
-func TestAPlainConfigurationOfEachClassConforms(t *testing.T) {
+// These tools use no preset.
+func TestEachClassConformsWithoutPreset(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	marked := func(w http.ResponseWriter, e toolstest.Effect) {
 		var sent struct{ Mark string }
-		_ = json.Unmarshal(e.Body, &sent) // somebody else's has none
+		_ = json.Unmarshal(e.Body, &sent) // another client's effect has no mark
 		toolstest.Answer(w, http.StatusOK, map[string]string{"id": e.ID, "mark": sent.Mark})
 	}
 	for _, c := range []struct {

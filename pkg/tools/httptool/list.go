@@ -35,14 +35,14 @@ type List struct {
 	Link bool `yaml:"link"`
 }
 
-// list is a List that was checked.
+// list is a validated List.
 type list struct {
 	endpoint
 
 	reader *listing.Reader
 	page   Place
 	link   bool
-	home   url.URL // its scheme and host
+	home   url.URL // only the scheme and host
 }
 
 func (c *checker) list(cfg *Config, call endpoint) *list {
@@ -68,7 +68,7 @@ func (c *checker) list(cfg *Config, call endpoint) *list {
 	case (l.page.Field != "" || l.page.Pointer != "") && (l.form || l.bodyless()):
 		c.refuse("list.page", "field and pointer need a body that is a JSON object")
 	}
-	// What a call carries of its operation a list cannot.
+	// A list belongs to no operation, so drop the headers and parameters that have placeholders.
 	carries := func(p param) bool {
 		return slices.ContainsFunc(p.value.parts, func(t part) bool { return t.expr != "" })
 	}
@@ -79,7 +79,7 @@ func (c *checker) list(cfg *Config, call endpoint) *list {
 	return l
 }
 
-// homeOf is the scheme and host of a checked URL: they are literal.
+// homeOf returns the scheme and host of a validated URL template. They have no placeholders.
 func homeOf(t template) url.URL {
 	if len(t.parts) == 0 {
 		return url.URL{}
@@ -90,40 +90,40 @@ func homeOf(t template) url.URL {
 	return url.URL{Scheme: strings.ToLower(scheme), Host: host}
 }
 
-// lists is what a tool has that can list: only it has the method, since a method is
-// taken for a promise.
+// lists adds List to an adapter. It is a separate type because having the method declares the
+// capability.
 type lists struct{ of *adapter }
 
-// The tools that can list, by what else they can.
+// The combinations of List with the other optional methods.
 type (
 	adapterLister struct {
 		*adapter
 		lists
 	}
-	askerLister struct {
-		asker
+	querierLister struct {
+		querier
 		lists
 	}
 	cancellerLister struct {
 		canceller
 		lists
 	}
-	askerCancellerLister struct {
-		askerCanceller
+	querierCancellerLister struct {
+		querierCanceller
 		lists
 	}
 )
 
 var (
 	_ tools.Lister    = adapterLister{}
-	_ tools.Querier   = askerLister{}
+	_ tools.Querier   = querierLister{}
 	_ tools.Canceller = cancellerLister{}
-	_ tools.Canceller = askerCancellerLister{}
-	_ tools.Querier   = askerCancellerLister{}
+	_ tools.Canceller = querierCancellerLister{}
+	_ tools.Querier   = querierCancellerLister{}
 )
 
-// List implements tools.Lister. Each page has the tool's limits; the list has none
-// of its own, since it may be long.
+// List implements tools.Lister. The tool's limits apply to each page. The whole list has no limit,
+// because it may be long.
 func (l lists) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	a := l.of
 	until := time.Now().Add(listing.Ahead)
@@ -132,16 +132,16 @@ func (l lists) List(ctx context.Context, tool string, since time.Time, found fun
 		exprSince: since.UTC().Format(time.RFC3339), exprSinceUnix: strconv.FormatInt(since.Unix(), 10),
 		exprUntil: until.UTC().Format(time.RFC3339), exprUntilUnix: strconv.FormatInt(until.Unix(), 10),
 	}}
-	var at *url.URL // of the page before
+	var at *url.URL // the URL of the previous page
 	return a.list.reader.Walk(since, a.known, func(token json.RawMessage) (listing.Page, error) {
-		page, from, err := a.listed(ctx, v, token, at)
+		page, from, err := a.fetchPage(ctx, v, token, at)
 		at = from
 		return page, err
 	}, found)
 }
 
-// listed fetches one page.
-func (a *adapter) listed(ctx context.Context, v values, token json.RawMessage, before *url.URL) (listing.Page, *url.URL, error) {
+// fetchPage fetches one page of the list.
+func (a *adapter) fetchPage(ctx context.Context, v values, token json.RawMessage, before *url.URL) (listing.Page, *url.URL, error) {
 	var marks []mark
 	e := a.list.endpoint
 	switch {
@@ -151,7 +151,7 @@ func (a *adapter) listed(ctx context.Context, v values, token json.RawMessage, b
 		if err != nil {
 			return listing.Page{}, nil, err
 		}
-		// All that the first page was asked for is in it.
+		// The next page's URL already contains the first page's parameters.
 		e.url, e.params = template{parts: []part{{literal: next.String()}}}, nil
 	default:
 		marks = []mark{{place: a.list.page, value: listing.Text(token), number: token[0] != '"'}}
@@ -183,12 +183,12 @@ func (a *adapter) listed(ctx context.Context, v values, token json.RawMessage, b
 	return page, hreq.URL, nil
 }
 
-// address is where a page says that the next one is. The tool's credentials go
-// there, so it must be where the list is.
+// address resolves the URL of the next page. It must have the list's origin, because the request
+// carries the tool's credentials.
 func (l *list) address(base *url.URL, text string) (*url.URL, error) {
 	u, err := base.Parse(text)
 	switch {
-	case err != nil || len(text) > longestAddress:
+	case err != nil || len(text) > maxURLLength:
 		return nil, errors.New("the next page's token is not a URL; set list.page")
 	case u.User != nil || origin(u) != origin(&l.home):
 		return nil, errors.New("the next page is at another host")
@@ -197,7 +197,7 @@ func (l *list) address(base *url.URL, text string) (*url.URL, error) {
 	return u, nil
 }
 
-// nextLink is the address of rel="next" in the header Link (RFC 8288, section 3).
+// nextLink returns the rel="next" URL of the Link header (RFC 8288, section 3).
 func nextLink(h http.Header) (string, bool) {
 	for _, line := range h.Values("Link") {
 		for line != "" {

@@ -14,12 +14,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// ours is the n-th operation that the remotes of these tests have carried out.
+// ours returns the ID of the nth operation that the test servers have executed.
 func ours(n int) string { return fmt.Sprintf("acme/%s/charge/%d", run, n) }
 
 var since = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// listed reads the whole list of a tool that cannot do anything else.
+// listed returns all effects of a tool whose only optional method is List.
 func listed(t *testing.T, config, url string) ([]tools.Effect, error) {
 	t.Helper()
 	made := tool(t, strings.ReplaceAll("url: URL/charges\nremote_id: /id\nheaders: [{name: X-Api, value: v2}, {name: X-Op, value: '${operation_id}'}]\n"+config, "URL", url))
@@ -38,7 +38,7 @@ func ids(list []tools.Effect) (out []string) {
 	return out
 }
 
-// entry is one of the remote's.
+// entry returns the nth list entry as JSON.
 func entry(n int) string {
 	return fmt.Sprintf(`{"id":"ch_%d","metadata":{"op":%q},"created":%d}`, n, ours(n), since.Unix()+int64(n))
 }
@@ -51,9 +51,8 @@ func entries(from, to int) string {
 	return "[" + strings.Join(list, ",") + "]"
 }
 
-// Each way in which APIs name the next page, on a remote with five effects in pages
-// of two.
-func TestAListIsReadToItsEndHoweverTheRemoteNamesThePages(t *testing.T) {
+// Each pagination style is tried on a server with five effects in pages of two.
+func TestListFollowsEachPaginationStyle(t *testing.T) {
 	t.Parallel()
 	const read = "operation_id: /metadata/op, at: /created"
 	page := func(from int) (string, bool) { return entries(from, min(from+1, 5)), from+2 <= 5 }
@@ -142,7 +141,7 @@ func TestAListIsReadToItsEndHoweverTheRemoteNamesThePages(t *testing.T) {
 	}
 }
 
-func TestAListSaysForWhichTimeItAsksAndPassesOverWhatIsNotOurs(t *testing.T) {
+func TestListSendsTimeRangeAndSkipsForeignEntries(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(200, `{"issues":[
 		{"number":7,"body":"It broke.\n<!-- leasehold operation `+ours(1)+` -->","at":"2026-01-02T03:04:06Z"},
@@ -164,9 +163,9 @@ func TestAListSaysForWhichTimeItAsksAndPassesOverWhatIsNotOurs(t *testing.T) {
 	}
 }
 
-// What is not on a list looks as if it had not happened, and a person may have it
-// sent again: a list that may lack some is an error.
-func TestAListThatMayLackSomeIsAnError(t *testing.T) {
+// An effect that is missing from a list looks as if it had not happened, and an operator might
+// resend it.
+func TestListRejectsIncompleteResponse(t *testing.T) {
 	t.Parallel()
 	const whole = "items: /data, whole: true"
 	const byToken = "items: /data, next: {token: /next}, page: {param: p}"
@@ -216,7 +215,7 @@ func TestAListThatMayLackSomeIsAnError(t *testing.T) {
 	}
 }
 
-func TestAListHidesItsSecretsAndEndsWithItsCaller(t *testing.T) {
+func TestListRedactsSecretsAndStopsOnCallbackError(t *testing.T) {
 	t.Setenv("LIST_TOKEN", "sesame-open-please")
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
 		says(200, `{"data":[{"id":"`+req.Header.Get("X-Token")+`","metadata":{"op":"`+ours(1)+`"}},`+entry(2)+`]}`)(w, req)
@@ -239,8 +238,8 @@ func TestAListHidesItsSecretsAndEndsWithItsCaller(t *testing.T) {
 	}
 }
 
-// A method is taken for a promise: no tool has more of them than its section says.
-func TestAToolHasTheMethodsThatItsSectionSays(t *testing.T) {
+// Having a method declares the capability, so an adapter must have no extra methods.
+func TestAdapterHasOnlyConfiguredMethods(t *testing.T) {
 	t.Parallel()
 	for query, ask := range map[string]bool{"": false, "query: {url: http://127.0.0.1:1/}\n": true} {
 		for cancel, gives := range map[string]bool{"": false, "cancel: {url: http://127.0.0.1:1/, answers: [{status: [200], means: rejected}]}\n": true} {
@@ -264,7 +263,7 @@ func TestAToolHasTheMethodsThatItsSectionSays(t *testing.T) {
 	}
 }
 
-func TestAMistakeInAListIsRefusedByTheNameOfItsKey(t *testing.T) {
+func TestListConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, list, want string }{
 		{"no url", "operation_id: /id, whole: true", "list.url: is missing"},

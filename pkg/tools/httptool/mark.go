@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// placed is a mark that was checked.
+// placed is a validated Mark.
 type placed struct {
 	place Place
 	value template
@@ -28,8 +28,7 @@ func (c *checker) marks(list []Mark, allowed []string) []placed {
 	return out
 }
 
-// addAt adds a member at a JSON Pointer, which protocol.ValidatePointer has
-// approved. Only the objects on its way are written anew.
+// addAt adds a member at a valid JSON Pointer. It re-encodes only the objects on that path.
 func addAt(body []byte, pointer string, value json.RawMessage) ([]byte, error) {
 	step, rest, deeper := strings.Cut(strings.TrimPrefix(pointer, "/"), "/")
 	name := strings.NewReplacer("~0", "~", "~1", "/").Replace(step)

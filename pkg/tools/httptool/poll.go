@@ -34,22 +34,22 @@ type Poll struct {
 	Result   string `yaml:"result"`    // default: the tool's
 }
 
-// longestAddress is more than servers take, and little enough for the ledger.
-const longestAddress = 4096
+// maxURLLength is more than servers accept, and small enough to store in the ledger.
+const maxURLLength = 4096
 
-// poll is a Poll that was checked.
+// poll is a validated Poll.
 type poll struct {
 	endpoint
 
 	byID    bool
-	headers []string // of the answer, that may hold an address
+	headers []string // the response headers that may hold the poll URL
 	hosts   []string
-	home    url.URL // of the call: its scheme and host alone
+	home    url.URL // the scheme and host of the call
 	call    endpoint
 }
 
-// pollKinds are those of a query but absent: an address that has ceased to
-// exist says nothing about the work.
+// pollKinds returns the outcomes of a query, except absent. A poll URL that no longer exists says
+// nothing about the job.
 func pollKinds() []string {
 	return slices.DeleteFunc(queryKinds(), func(k string) bool { return k == string(tools.Absent) })
 }
@@ -59,7 +59,7 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 	allowed := append(slices.Clone(identity), exprRemote)
 	p := &poll{byID: of.URL != "", hosts: of.Hosts, call: call}
 	from := endpointConfig{
-		// An address takes the URL's place.
+		// The stored poll URL replaces this placeholder.
 		method: http.MethodGet, url: cmp.Or(of.URL, "https://address/"), contentType: "application/json",
 		answers: of.Answers, remoteID: cmp.Or(of.RemoteID, cfg.RemoteID), result: cmp.Or(of.Result, cfg.Result),
 	}
@@ -67,7 +67,7 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 	p.asks = true
 	p.endpoint.headers = call.headers
 	if q := cfg.Query; q != nil && strings.Contains(q.URL+q.Body, "${"+exprRemote+"}") {
-		// It would ask for an effect by the name of the work, and find none.
+		// The query would look up the effect by the job's ID and find nothing.
 		c.refuse("query", "cannot use ${%s} beside poll, which keeps its own address or id there", exprRemote)
 	}
 	if x := cfg.Cancel; x != nil && !p.byID && strings.Contains(x.URL+x.Body, "${"+exprRemote+"}") {
@@ -108,11 +108,10 @@ var (
 	errElsewhere = errors.New("it names another host, which poll.hosts does not allow")
 )
 
-// remember puts what an answer in progress says about where to ask into the
-// outcome, whose remote id the ledger keeps.
+// remember sets o.RemoteID, which the ledger stores, to the poll URL of an in-progress response.
 func (p *poll) remember(o *tools.Outcome, base *url.URL, h http.Header) {
 	if p.byID {
-		return // the pointer of remote_id has seen to it
+		return // the remote_id pointer has already set it
 	}
 	for _, name := range p.headers {
 		value := h.Get(name)
@@ -141,7 +140,7 @@ func (p *poll) rememberResource(o *tools.Outcome, x response, v values) {
 	if p.byID || monitored || azureState(&fieldReader{body: x.payload}) != tools.InProgress {
 		return
 	}
-	if address := p.resource(v); address != "" && len(address) <= longestAddress {
+	if address := p.resource(v); address != "" && len(address) <= maxURLLength {
 		o.RemoteID = address
 	}
 }
@@ -158,21 +157,21 @@ func (p *poll) resource(v values) string {
 	return address
 }
 
-// admit says whether an address may be asked, and whether it is at home, where
-// the tool's credentials belong.
+// admit returns an error if u may not be polled. home reports whether u has the call's origin, and
+// so may receive the tool's credentials.
 func (p *poll) admit(u *url.URL) (home bool, err error) {
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
 		return false, errors.New("it is not an HTTP URL")
 	case u.User != nil:
 		return false, errors.New("it holds a password")
-	case len(u.String()) > longestAddress:
-		return false, fmt.Errorf("it is longer than %d bytes", longestAddress)
+	case len(u.String()) > maxURLLength:
+		return false, fmt.Errorf("it is longer than %d bytes", maxURLLength)
 	case origin(u) == origin(&p.home):
 		return true, nil
 	}
 	listed := slices.ContainsFunc(p.hosts, func(host string) bool {
-		// A call that was encrypted is not asked about in the clear.
+		// A call over https is never polled over http.
 		return origin(u) == origin(&url.URL{Scheme: p.home.Scheme, Host: host})
 	})
 	if !listed {
@@ -181,7 +180,7 @@ func (p *poll) admit(u *url.URL) (home bool, err error) {
 	return false, nil
 }
 
-// origin is scheme, host and port (RFC 6454).
+// origin returns the scheme, host and port of u (RFC 6454).
 func origin(u *url.URL) string {
 	port := u.Port()
 	if port == "" {
@@ -190,9 +189,9 @@ func origin(u *url.URL) string {
 	return u.Scheme + "://" + strings.ToLower(u.Hostname()) + ":" + port
 }
 
-// request is the question about req and whether it goes home, or why there is
-// none. What is stored as an address is checked again: the configuration may be
-// another by now, and a remote id may be anybody's word.
+// request builds the poll request for req and reports whether it goes to the call's origin. It
+// validates the stored URL again, because the configuration may have changed and the remote ID is
+// untrusted.
 func (p *poll) request(req tools.Request, v values, known *secret.Redactor, marks []mark) (_ sendonce.Request, home bool, _ error) {
 	if req.RemoteID == "" {
 		return sendonce.Request{}, false, errNoAddress
@@ -219,9 +218,9 @@ func (p *poll) request(req tools.Request, v values, known *secret.Redactor, mark
 	return made, home, err
 }
 
-// askAddress asks about accepted work. It returns false if that said nothing, so
-// that a tool which can be asked otherwise is.
-func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
+// pollJob polls an accepted request. It returns false if the poll was inconclusive, so that the
+// caller can fall back to the query.
+func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
 	notAsked := func(err error) (tools.Outcome, bool) {
 		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}), false
 	}
@@ -229,7 +228,7 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 	if err != nil {
 		return notAsked(err)
 	}
-	hreq, home, err := a.poll.request(req, v, a.known, a.askMarks(v))
+	hreq, home, err := a.poll.request(req, v, a.known, a.queryMarks(v))
 	if err != nil {
 		return notAsked(err)
 	}
@@ -245,14 +244,14 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 	}
 	o, over := unanswered(x)
 	if !over {
-		o = a.poll.judge(x, v, doubting(x, a.poll.byHTTP))
+		o = a.poll.judge(x, v, distrustProxy(x, a.poll.byHTTP))
 		o.RetryAfter = retryafter.Read(x.Header, x.Began.Add(x.Took))
 	}
 	o.Answer = a.answer(hreq, x)
 	said := x.Status != http.StatusNotFound && x.Status != http.StatusGone
 	switch o.Kind {
 	case tools.InProgress:
-		// The next question goes to the same place, unless it says otherwise.
+		// Keep the poll URL unless the response gives a new one.
 		o.RemoteID = ""
 		a.poll.remember(&o, hreq.URL, x.Header)
 	case tools.Rejected:
@@ -268,13 +267,13 @@ func (a *adapter) askAddress(ctx context.Context, req tools.Request) (tools.Outc
 	return a.redact(o), said
 }
 
-// byHTTP is what an answer means where no rule says otherwise.
+// byHTTP classifies a poll response that no rule matches.
 func (p *poll) byHTTP(status int) (tools.Kind, string) {
 	switch {
 	case status == http.StatusAccepted:
 		return tools.InProgress, "accepted and in progress"
 	case status >= 200 && status < 300 && p.readsBodies():
-		// A word that no rule knows is no success.
+		// A state that matches no rule must not count as success.
 		return tools.Unknown, "no rule matches this state"
 	case status >= 200 && status < 300:
 		return tools.Succeeded, "done"

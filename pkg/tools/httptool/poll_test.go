@@ -15,7 +15,7 @@ import (
 const pollStates = "[{pointer: /status, in: [done], means: succeeded}, {pointer: /status, in: [broken], means: rejected}," +
 	" {pointer: /status, in: [running], means: in_progress}]"
 
-// secretly is a tool with a credential whose 202 is read by a poll section.
+// secretly returns a tool with a credential and the given poll section.
 func secretly(t *testing.T, url, poll string) tools.Tool {
 	t.Helper()
 	return tool(t, yamlf(`
@@ -27,7 +27,7 @@ poll: %s
 `, url, poll))
 }
 
-func TestWhatAPollAnswersIsAboutTheWorkAndNeverAboutTheAddress(t *testing.T) {
+func TestPollOutcomeDescribesJobNotPollURL(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, poll string
@@ -73,7 +73,7 @@ func TestWhatAPollAnswersIsAboutTheWorkAndNeverAboutTheAddress(t *testing.T) {
 	}
 }
 
-func TestTheDelayBeforeTheNextPollIsReadInBothForms(t *testing.T) {
+func TestPollRetryAfterAcceptsSecondsAndDate(t *testing.T) {
 	t.Parallel()
 	sent := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, value := range []string{"90", sent.Add(90 * time.Second).Format(http.TimeFormat)} {
@@ -95,7 +95,7 @@ func TestTheDelayBeforeTheNextPollIsReadInBothForms(t *testing.T) {
 	}
 }
 
-func TestAnAnswerInProgressSaysWhereToAsk(t *testing.T) {
+func TestInProgressResponseSetsPollURL(t *testing.T) {
 	t.Parallel()
 	other := serve(t, says(200, `{}`))
 	otherHost := strings.TrimPrefix(other.URL, "http://")
@@ -144,9 +144,9 @@ func TestAnAnswerInProgressSaysWhereToAsk(t *testing.T) {
 	}
 }
 
-// The remote id comes out of the ledger, where an older release, another
-// configuration or a callback may have put it.
-func TestAStoredAddressOfAnotherHostIsNeverAsked(t *testing.T) {
+// The remote ID comes from the ledger. An older release, another configuration or a callback may
+// have written it.
+func TestStoredPollURLOfOtherHostIsRejected(t *testing.T) {
 	t.Parallel()
 	home := serve(t, says(202, `{}`))
 	thief := serve(t, says(200, `{}`))
@@ -167,7 +167,7 @@ func TestAStoredAddressOfAnotherHostIsNeverAsked(t *testing.T) {
 	}
 }
 
-func TestAnotherHostThatIsAllowedGetsNoCredentials(t *testing.T) {
+func TestAllowedPollHostGetsNoCredentials(t *testing.T) {
 	t.Parallel()
 	home := serve(t, says(500, `{}`))
 	status := serve(t, says(200, `{"id":"j-1"}`))
@@ -188,9 +188,8 @@ func TestAnotherHostThatIsAllowedGetsNoCredentials(t *testing.T) {
 	}
 }
 
-// What auth says of us, and of which trace we are part, is said to the tool, and to
-// no other host.
-func TestAnotherHostThatIsAllowedIsNotToldWhoWeAre(t *testing.T) {
+// The auth and trace headers go only to the tool's own host.
+func TestAllowedPollHostGetsNoAuthOrTraceHeader(t *testing.T) {
 	t.Parallel()
 	home := serve(t, says(200, `{}`))
 	status := serve(t, says(200, `{}`))
@@ -214,7 +213,7 @@ func TestAnotherHostThatIsAllowedIsNotToldWhoWeAre(t *testing.T) {
 	}
 }
 
-func TestARedirectOfAPollIsNotFollowed(t *testing.T) {
+func TestPollDoesNotFollowRedirect(t *testing.T) {
 	t.Parallel()
 	thief := serve(t, says(200, `{}`))
 	home := serve(t, says(302, ``, "Location", thief.URL+"/"))
@@ -226,7 +225,7 @@ func TestARedirectOfAPollIsNotFollowed(t *testing.T) {
 	}
 }
 
-func TestWorkIsPolledByItsId(t *testing.T) {
+func TestJobIsPolledByID(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(200, `{"status":"done","thing":"t-1"}`))
 	made := tool(t, yamlf(`
@@ -247,8 +246,8 @@ poll: {url: "%[1]s/jobs/${remote_id}", answers: %[2]s, remote_id: /thing, result
 	}
 }
 
-// The record of the work is kept for a day, the thing for ever.
-func TestATimedOutAddressIsNoEndWhereThereIsAQuery(t *testing.T) {
+// The job's record expires after a day, but the resource remains.
+func TestExpiredPollURLFallsBackToQuery(t *testing.T) {
 	t.Parallel()
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
 		if strings.HasPrefix(req.URL.Path, "/status") {
@@ -267,8 +266,8 @@ func TestATimedOutAddressIsNoEndWhereThereIsAQuery(t *testing.T) {
 	}
 }
 
-// The second attempt's work ends as "exists already": by the first one's hand.
-func TestARefusalOfALaterAttemptsWorkIsNotTheRefusalOfTheIntent(t *testing.T) {
+// The second attempt's job fails with "already exists" because the first attempt succeeded.
+func TestRejectedJobOfResendDoesNotRejectOperation(t *testing.T) {
 	t.Parallel()
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
 		if strings.HasPrefix(req.URL.Path, "/status") {
@@ -291,7 +290,7 @@ capabilities: {class: deterministic_id}
 	mustBe(t, ask(t, made, req), tools.Succeeded)
 }
 
-func TestAPollThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidPollConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, config, says string }{
 		{"an id that nobody names", "poll: {url: 'http://x/${remote_id}'}", "poll.url: needs the tool's remote_id"},

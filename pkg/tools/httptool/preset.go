@@ -22,15 +22,12 @@ func Presets() []string {
 	return names
 }
 
-// preset is a convention: the settings that a tool of its kind has, written as
-// its operator would write them. None promises more than the provider (or the
-// text of the convention) documents. What only the operator of a tool can know
-// is left out.
+// preset holds the default settings for an API convention. It declares only what the provider or
+// specification documents, and omits what only the tool's operator can know.
 type preset struct {
 	name   string
 	config Config
-	// item: the query asks for the URL of the call and below it the key; not:
-	// for the URL of the call itself.
+	// item makes the query use the call's URL followed by the key, instead of the call's URL alone.
 	item bool
 	// errorCodes apply to calls; progress also to queries and polls. failures are
 	// like progress, but only for tools that write. canceled are like failures, but
@@ -47,24 +44,23 @@ func findPreset(name string) (preset, bool) {
 	return preset{}, false
 }
 
-// Where an object of Kubernetes says which operation made it, of what request.
+// The Kubernetes annotations that record an object's operation and request digest.
 const (
 	atOperation = "/metadata/annotations/leasehold.dev~1operation-id"
 	atDigest    = "/metadata/annotations/leasehold.dev~1request-digest"
 )
 
-// issueMark is found by a whole comment, so that operation 1 is not found in 10.
+// issueMark is matched as a whole comment, so that operation 1 does not match operation 10.
 const issueMark = "<!-- leasehold operation ${operation_id} -->"
 
 func presets() []preset {
 	yes := true
 	return []preset{
 		{name: "stripe", errorCodes: []convention{stripeError}, failures: []convention{stripeFailure}, canceled: []convention{stripeCanceled}, config: Config{
-			// docs.stripe.com/api/idempotent_requests, API v1: a key has up to 255
-			// characters, is kept for at least 24 hours, and comes back with the
-			// first answer, errors of the server included; a request that was
-			// refused for its parameters or for a concurrent one is not kept.
-			// Requests are forms.
+			// docs.stripe.com/api/idempotent_requests, API v1: a key has up to 255 characters and
+			// is kept for at least 24 hours. A repeated key replays the first response, including
+			// server errors. A request that was refused for its parameters or for a concurrent
+			// request is not stored. Requests are form-encoded.
 			ContentType: "application/x-www-form-urlencoded",
 			Key:         Key{Place: Place{Header: "Idempotency-Key"}, Format: formatRaw},
 			Answers: []Rule{
@@ -78,10 +74,10 @@ func presets() []preset {
 			EvidenceHeaders: []string{"Stripe-Should-Retry"},
 		}},
 		{name: "ietf", config: Config{
-			// draft-ietf-httpapi-idempotency-key-header-07: the key is a String of
-			// RFC 9651, quotes included. 400: it is missing. 409: the first request
-			// is at work. 422: it was used with another payload. How long a key is
-			// kept, and whether payloads are compared, is the server's to publish.
+			// draft-ietf-httpapi-idempotency-key-header-07: the key is a quoted RFC 9651 String.
+			// 400 means that it is missing, 409 that the first request is in progress, and 422 that
+			// it was used with another payload. Each server documents its own retention and whether
+			// it compares payloads.
 			Key: Key{Place: Place{Header: "Idempotency-Key"}, Format: formatQuoted},
 			Answers: []Rule{
 				{Status: []int{http.StatusConflict}, Means: string(tools.InProgress)},
@@ -91,29 +87,28 @@ func presets() []preset {
 			Capabilities: Promise{Class: string(tools.ClassIdempotencyKey)},
 		}},
 		{name: "aws", errorCodes: []convention{awsError}, failures: []convention{awsXMLFailure, awsJSONFailure}, config: Config{
-			// docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html: at
-			// most 64 ASCII characters (other services want at least 33); the same
-			// token with other parameters, region and zone aside, is refused as
-			// IdempotentParameterMismatch. How long a token is kept is each
-			// service's affair.
+			// docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html: a token has at most
+			// 64 ASCII characters, and other services require at least 33. Reusing it with other
+			// parameters, apart from region and zone, fails with IdempotentParameterMismatch.
+			// Retention depends on the service.
 			Key: Key{Place: Place{Param: "ClientToken"}, Format: formatShort, Length: 52},
 			Answers: []Rule{
 				{Status: []int{400, 409}, Contains: []string{"IdempotentParameterMismatch"}, Means: string(tools.KeyConflict)},
-				// What the token made is gone: the effect was there, and a person
-				// has to say what follows.
+				// The token's instance was created and then terminated. An operator must decide
+				// what follows.
 				{Status: []int{400}, Contains: []string{"IdempotentInstanceTerminated"}, Means: string(tools.KeyConflict)},
 			},
 			Capabilities:    Promise{Class: string(tools.ClassIdempotencyKey), RejectsMismatch: &yes},
 			EvidenceHeaders: []string{"X-Amzn-Requestid", "X-Amzn-Errortype"},
 		}},
 		{name: "aip-155", progress: []convention{googleOperation}, config: Config{
-			// google.aip.dev/155: a UUID, often of version 4 only; a repetition gets
-			// the earlier success, or what has become of it since. It is kept for
-			// "any reasonable timeframe", and payloads need not be compared.
+			// google.aip.dev/155: the key is a UUID, often restricted to version 4. A repeated
+			// request returns the earlier success or the resource's current state. Keys are kept
+			// for "any reasonable timeframe", and payloads need not be compared.
 			Key: Key{Place: Place{Param: "request_id"}, Format: formatUUID4},
 			Answers: []Rule{
-				// A resource of this name is there. It may be what an earlier attempt
-				// made, if the request id is forgotten.
+				// A resource with this name exists. An earlier attempt may have created it, if the
+				// request ID has expired.
 				{Status: []int{409}, Pointer: "/error/status", In: []string{"ALREADY_EXISTS", "ABORTED"}, Means: string(tools.Unknown)},
 			},
 			RemoteID:       "/name",
@@ -121,17 +116,16 @@ func presets() []preset {
 			Capabilities:   Promise{Class: string(tools.ClassIdempotencyKey)},
 		}},
 		{name: "kubernetes", item: true, config: Config{
-			// kubernetes.io/docs/concepts/overview/working-with-objects/names: of one
-			// kind there is one object of a name at a time, and another create is
-			// answered 409, reason AlreadyExists. An annotation holds any text; a
-			// label could not hold an operation id.
+			// kubernetes.io/docs/concepts/overview/working-with-objects/names: names are unique
+			// within a kind, and a second create returns 409 with reason AlreadyExists. The
+			// operation ID goes in an annotation, because it is not a valid label value.
 			Key: Key{Place: Place{Pointer: "/metadata/name"}, Format: formatDNSLabel, Prefix: "op"},
 			Marks: []Mark{
 				{Place: Place{Pointer: atOperation}, Value: "${operation_id}"},
 				{Place: Place{Pointer: atDigest}, Value: "${digest}"},
 			},
 			Answers: []Rule{
-				// Whose it is, the query says.
+				// The query determines which operation owns the object.
 				{Status: []int{http.StatusConflict}, Means: string(tools.Unknown)},
 			},
 			RemoteID: "/metadata/uid",
@@ -143,11 +137,10 @@ func presets() []preset {
 			EvidenceHeaders: []string{"Audit-Id"},
 		}},
 		{name: "s3", errorCodes: []convention{awsError}, failures: []convention{awsXMLFailure}, config: Config{
-			// docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html:
-			// with If-None-Match: * the object is made only if there is none of its
-			// name, else 412; 409 ConditionalRequestConflict is a race that was lost
-			// before anything was written, to be tried again. Reads after a write see
-			// it at once.
+			// docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html: If-None-Match:
+			// * creates the object only if the name is free, and otherwise returns 412. 409
+			// ConditionalRequestConflict means that the request lost a race before writing and can
+			// be retried. Reads see a write immediately.
 			Method: http.MethodPut,
 			Key:    Key{Format: formatShort, Length: 52},
 			Marks: []Mark{
@@ -170,8 +163,8 @@ func presets() []preset {
 			EvidenceHeaders: []string{"Etag", "X-Amz-Request-Id", "X-Amz-Version-Id", "X-Amz-Meta-Operation-Id"},
 		}},
 		{name: "issue-tracker", config: Config{
-			// docs.github.com/rest/issues and its like: no key, no name, and a search
-			// whose index lags behind. The list is what to ask.
+			// docs.github.com/rest/issues and similar APIs have no idempotency key or unique name.
+			// Their search index lags, so the query lists the issues instead.
 			Body:     `{"title": ${request/title}, "body": "${request/body}\n\n` + issueMark + `"}`,
 			RemoteID: "/number",
 			Query: &Query{
@@ -179,15 +172,15 @@ func presets() []preset {
 				// GitHub returns 404 for a repository that the token cannot read.
 				Answers: []Rule{{Status: []int{http.StatusNotFound}, Means: string(tools.Unknown)}},
 			},
-			// Edited issues lose their mark: to find none is no proof.
+			// An edit can remove an issue's mark, so absence is no proof.
 			Capabilities: Promise{Class: string(tools.ClassOperationQuery)},
 		}},
 		{name: PresetNone, config: Config{Capabilities: Promise{Class: string(tools.ClassNone)}}},
 	}
 }
 
-// expand returns the configuration that is meant: what it says itself, then
-// what its preset says, then what holds for all. It does not change cfg.
+// expand returns the effective configuration: the explicit settings, then the preset's, then the
+// general defaults. It does not modify cfg.
 func (cfg *Config) expand(c *checker) *Config {
 	out := *cfg
 	if cfg.Query != nil {
@@ -212,7 +205,7 @@ func (cfg *Config) expand(c *checker) *Config {
 	return &out
 }
 
-// fill takes what cfg does not say itself from the preset.
+// fill copies the preset's values into the unset fields of cfg.
 func (p preset) fill(cfg *Config, c *checker) {
 	of := p.config
 	cfg.Method = cmp.Or(cfg.Method, of.Method)
@@ -221,7 +214,7 @@ func (p preset) fill(cfg *Config, c *checker) {
 	cfg.RemoteID = cmp.Or(cfg.RemoteID, of.RemoteID)
 	cfg.RemoteIDIsPath = cmp.Or(cfg.RemoteIDIsPath, of.RemoteIDIsPath)
 	cfg.ReplayHeader = cmp.Or(cfg.ReplayHeader, of.ReplayHeader)
-	if (cfg.Key.Place == Place{}) && !cfg.names() {
+	if (cfg.Key.Place == Place{}) && !cfg.usesKey() {
 		cfg.Key.Place = of.Key.Place
 	}
 	if cfg.Key.Format == "" {
@@ -230,8 +223,7 @@ func (p preset) fill(cfg *Config, c *checker) {
 		cfg.Key.Prefix = cmp.Or(cfg.Key.Prefix, of.Key.Prefix)
 	}
 	cfg.Marks = slices.Concat(of.Marks, cfg.Marks)
-	// The operator's rules come first: they know the tool, the preset only its
-	// kind.
+	// Configured rules take precedence, because they are specific to the tool.
 	cfg.Answers = slices.Concat(cfg.Answers, of.Answers)
 	cfg.EvidenceHeaders = slices.Concat(of.EvidenceHeaders, cfg.EvidenceHeaders)
 	if of.Query != nil {
@@ -247,7 +239,7 @@ func (p preset) fill(cfg *Config, c *checker) {
 		}
 	}
 	if caps.MaxRequest == 0 && p.name != PresetNone {
-		// No provider documents it, and a default would be a promise in its name.
+		// No provider documents max_request, so a default would be an unfounded guarantee.
 		c.refuse("capabilities.max_request", "is missing: preset %s cannot know how long a request may still be executed after its caller stopped waiting", p.name)
 	}
 	looks := func(o Owned) bool { return o.Contains == issueMark }
@@ -273,8 +265,8 @@ func (p preset) fillQuery(cfg *Config) {
 	q.Answers = slices.Concat(q.Answers, of.Answers)
 }
 
-// names reports whether a template of the call holds the key already.
-func (cfg *Config) names() bool {
+// usesKey reports whether a template of the call already contains ${key}.
+func (cfg *Config) usesKey() bool {
 	const placeholder = "${" + exprKey + "}"
 	in := func(p Param) bool { return strings.Contains(p.Value, placeholder) }
 	return strings.Contains(cfg.URL, placeholder) || strings.Contains(cfg.Body, placeholder) ||

@@ -15,7 +15,7 @@ func describe(t *testing.T, section string) (tools.Capabilities, error) {
 	return httptool.Factory().Describe(decode(t, section))
 }
 
-func TestWhatTheToolSaysItselfGoesBeforeItsPreset(t *testing.T) {
+func TestExplicitSettingsOverridePreset(t *testing.T) {
 	t.Parallel()
 	caps, err := describe(t, "preset: stripe\nurl: http://x/\nbody: a=1\ncapabilities: {max_request: 1m}")
 	if err != nil {
@@ -48,7 +48,7 @@ func TestWhatTheToolSaysItselfGoesBeforeItsPreset(t *testing.T) {
 	}
 }
 
-func TestAPresetSendsWhatItsConventionWants(t *testing.T) {
+func TestPresetRequestFormats(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, config, body             string
@@ -105,18 +105,18 @@ func TestAPresetSendsWhatItsConventionWants(t *testing.T) {
 	}
 }
 
-func TestAQueryOfAPresetDoesNotCarryThePreconditionOfTheCall(t *testing.T) {
+func TestPresetQueryOmitsCallPrecondition(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(404, ``))
 	made := tool(t, "preset: s3\nurl: "+r.URL+"/x/${key}\ncapabilities: {max_request: 1m}")
 	mustBe(t, ask(t, made, request(`{}`)), tools.Absent)
-	// With If-None-Match a store answers 304 for every object that exists.
+	// With If-None-Match, the store would return 304 for every existing object.
 	if got := r.seen()[0]; got.Method != http.MethodHead || got.Header.Get("If-None-Match") != "" {
 		t.Errorf("arrived %s %v", got.Method, got.Header)
 	}
 }
 
-func TestAPresetRefusesWhatWouldBreakItsPromise(t *testing.T) {
+func TestPresetRejectsUnsafeSettings(t *testing.T) {
 	t.Parallel()
 	const most = "\ncapabilities: {max_request: 1m}"
 	for _, tc := range []struct{ name, config, says string }{
@@ -150,7 +150,7 @@ func TestAPresetRefusesWhatWouldBreakItsPromise(t *testing.T) {
 	}
 }
 
-func TestAListIsSearchedForTheEntryThatIsThisOperations(t *testing.T) {
+func TestQueryFindsOwnEntryInList(t *testing.T) {
 	t.Parallel()
 	const config = "url: http://127.0.0.1:1/\nquery: {url: $, found: /items, owner: [{pointer: /text, contains: '[${operation_id}]'}]}\n" +
 		"remote_id: /id\ncapabilities: {class: operation_query}"
@@ -183,7 +183,7 @@ func TestAListIsSearchedForTheEntryThatIsThisOperations(t *testing.T) {
 	}
 }
 
-func TestAPresetReadsTheAnswersOfItsConvention(t *testing.T) {
+func TestPresetClassifiesProviderResponses(t *testing.T) {
 	t.Parallel()
 	const most = "\ncapabilities: {max_request: 1m}"
 	const aws = "preset: aws\nurl: $/" + most

@@ -15,7 +15,7 @@ import (
 // 200 and 201 as well as 202.
 func asyncHeader(x response) verdict.Rule {
 	monitor := cmp.Or(x.Header.Get("Azure-Asyncoperation"), x.Header.Get("Operation-Location"))
-	return builtin("the status monitor header", shows(x.Status) && monitor != "", func(*fieldReader) tools.Kind {
+	return builtin("the status monitor header", showsEffect(x.Status) && monitor != "", func(*fieldReader) tools.Kind {
 		// If the body is unreadable, the monitor still has the outcome.
 		if azureState(&fieldReader{body: x.payload}) == tools.Succeeded {
 			return ""
@@ -54,7 +54,7 @@ var operationName = regexp.MustCompile(`(^|/)operations/`)
 // Engine or Cloud SQL. It also goes by the name, because protobuf JSON omits "done"
 // while it is false.
 func googleOperation(x response) verdict.Rule {
-	return builtin("the long-running operation", shows(x.Status), func(f *fieldReader) tools.Kind {
+	return builtin("the long-running operation", showsEffect(x.Status), func(f *fieldReader) tools.Kind {
 		switch done := f.text("/done"); {
 		case strings.HasSuffix(f.text("/kind"), "#operation"):
 			if status := f.text("/status"); status == "PENDING" || status == "RUNNING" {
@@ -173,7 +173,7 @@ var (
 // awsXMLFailure recognises errors that AWS sends as XML with status 200: those of
 // S3's copy, multipart and batch delete calls, and the failed entries of a batch.
 func awsXMLFailure(x response) verdict.Rule {
-	failed := shows(x.Status) && (s3Error.Match(x.Body) || bytes.HasPrefix(bytes.TrimSpace(x.Body), []byte("<")) && xmlFailure.Match(x.Body))
+	failed := showsEffect(x.Status) && (s3Error.Match(x.Body) || bytes.HasPrefix(bytes.TrimSpace(x.Body), []byte("<")) && xmlFailure.Match(x.Body))
 	return builtin("the error in the response", failed, func(*fieldReader) tools.Kind { return tools.Unknown })
 }
 
@@ -186,7 +186,7 @@ var jsonFailure = regexp.MustCompile(
 // function. Both come with status 200.
 func awsJSONFailure(x response) verdict.Rule {
 	raised := x.Header.Get("X-Amz-Function-Error") != ""
-	return builtin("the error in the response", shows(x.Status) && (raised || jsonFailure.Match(x.Body)), func(f *fieldReader) tools.Kind {
+	return builtin("the error in the response", showsEffect(x.Status) && (raised || jsonFailure.Match(x.Body)), func(f *fieldReader) tools.Kind {
 		if raised {
 			return tools.Unknown
 		}

@@ -32,11 +32,10 @@ func (p *Proxy) UnmarshalText(text []byte) error {
 	}
 }
 
-// doubting is how HTTP's own meaning is read of an exchange: what a proxy may have
-// said itself proves nothing. Only a confirmation is believed, if it looks like
-// the tool's (filters answer 200, too, with a page); a configured rule still
-// decides before this is asked.
-func doubting(x response, read func(int) (tools.Kind, string)) func(int) (tools.Kind, string) {
+// distrustProxy wraps a status classifier for a response that may be the proxy's own, and so proves
+// nothing. It accepts a success only if the body is empty or JSON, because filters also return 200
+// with a block page. Configured rules still take precedence.
+func distrustProxy(x response, read func(int) (tools.Kind, string)) func(int) (tools.Kind, string) {
 	if !x.Proxied {
 		return read
 	}

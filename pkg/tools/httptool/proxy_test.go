@@ -15,10 +15,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// hidden is a remote at tool.example, a name that only a proxy can follow, and a
-// token server beside it.
+// hidden is a server at tool.example, a name that only the proxy resolves, and a token server.
 type hidden struct {
-	ca      string // file
+	ca      string // the path of the CA file
 	hosts   map[string]string
 	arrived atomic.Int32
 	server  *httptest.Server
@@ -43,7 +42,7 @@ func hide(t *testing.T, handler http.Handler) *hidden {
 	return h
 }
 
-func TestThroughAProxyFromYAMLAlone(t *testing.T) {
+func TestProxyConfiguredInYAML(t *testing.T) {
 	t.Parallel()
 	const password = "pass-of-the-proxy"
 	issuer := &tokenServer{life: 3600}
@@ -79,8 +78,8 @@ auth: {oauth2: {token_url: https://tool.example/token, client_id: c, client_secr
 	if text := everything(o); strings.Contains(text, password) || strings.Contains(text, "dXM6cGFzcy") {
 		t.Errorf("the proxy's password is in %s", text)
 	}
-	// The token's tunnel and the tool's, each refused or opened once, and neither
-	// carries what is for the other side.
+	// Each tunnel, for the token and for the tool, is refused or opened once. Neither carries the
+	// other's credentials.
 	asked := proxy.Asked()
 	if len(asked) != 3 || h.arrived.Load() != 1 {
 		t.Errorf("the proxy was asked %v, and %d arrived", asked, h.arrived.Load())
@@ -92,9 +91,8 @@ auth: {oauth2: {token_url: https://tool.example/token, client_id: c, client_secr
 	}
 }
 
-// What a proxy says instead of a tunnel proves that nothing was sent, whatever the
-// words would mean from the tool.
-func TestWhatAProxySaysInsteadOfATunnelIsNotTheTools(t *testing.T) {
+// A refused tunnel proves that nothing was sent, whatever the status would mean from the tool.
+func TestRefusedTunnelIsNotSent(t *testing.T) {
 	t.Parallel()
 	h := hide(t, says(http.StatusOK, `{}`))
 	for _, status := range []int{200 + 1, 302, 400, 403, 404, 407, 429, 500, 502, 503} {
@@ -111,7 +109,7 @@ func TestWhatAProxySaysInsteadOfATunnelIsNotTheTools(t *testing.T) {
 	}
 }
 
-func TestAProxyThatDiesUnderARequestLeavesADoubtAndOneArrival(t *testing.T) {
+func TestProxyCrashDuringRequestIsUnknownAndNotResent(t *testing.T) {
 	t.Parallel()
 	var proxy *wiretest.Proxy
 	h := hide(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -129,13 +127,13 @@ func TestAProxyThatDiesUnderARequestLeavesADoubtAndOneArrival(t *testing.T) {
 	mustBe(t, call(t, made, request(`{}`)), tools.NotSent)
 }
 
-func TestOverPlainHTTPNobodyKnowsWhetherAnAnswerIsTheProxysOwn(t *testing.T) {
+func TestPossibleProxyResponseOverPlainHTTPIsUnknown(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(http.StatusOK, `{"id": "e1"}`))
 	hosts := map[string]string{"tool.example:80": strings.TrimPrefix(r.URL, "http://")}
 	for _, tt := range []struct {
 		name   string
-		status int // of the proxy's own; 0 has it pass the request on
+		status int // the proxy's own status; 0 forwards the request
 		rules  string
 		want   tools.Kind
 	}{
@@ -165,7 +163,7 @@ func TestOverPlainHTTPNobodyKnowsWhetherAnAnswerIsTheProxysOwn(t *testing.T) {
 			}
 		})
 	}
-	// A filter's page says 200, too.
+	// A filter's block page also has status 200.
 	filter := serve(t, says(http.StatusOK, `<html>this site is blocked`, "Content-Type", "text/html"))
 	made := tool(t, "url: http://tool.example/\nproxy: {url: "+filter.URL+"}")
 	mustBe(t, call(t, made, request(`{}`)), tools.Unknown)

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAQueryAsksWithoutCausing(t *testing.T) {
+func TestQueryRequestOmitsKeyAndCallBody(t *testing.T) {
 	t.Parallel()
 	const base = "url: $/charges\nkey: {header: Idempotency-Key, field: id}\n" +
 		"headers: [{name: Authorization, value: 'Bearer x'}]\nremote_id: /id\ncapabilities: {class: operation_query}\n"
@@ -63,7 +63,7 @@ func TestAQueryAsksWithoutCausing(t *testing.T) {
 	}
 }
 
-func TestTheAnswerToAQueryIsAboutTheOperationAndNeverAboutTheQuestion(t *testing.T) {
+func TestQueryOutcomeDescribesOperationNotQuery(t *testing.T) {
 	t.Parallel()
 	const found = "  found: /data/0\n"
 	const owner = found + "  answers: [{pointer: /ref, in: ['${operation_id}'], means: succeeded}, {pointer: /ref, means: key_conflict}]\n"
@@ -113,7 +113,7 @@ func TestTheAnswerToAQueryIsAboutTheOperationAndNeverAboutTheQuestion(t *testing
 	}
 }
 
-func TestAQueryThatCannotBeAskedIsNoProof(t *testing.T) {
+func TestUnsentQueryIsUnknown(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, query string }{
 		{"nobody there", "url: http://127.0.0.1:1/"},
@@ -128,10 +128,10 @@ func TestAQueryThatCannotBeAskedIsNoProof(t *testing.T) {
 	}
 }
 
-// A remote whose search lags behind its writes: the call times out, the effect
-// comes later, and for a while the query finds nothing. The capabilities, not
-// the adapter, say what that nothing is worth.
-func TestALaggingQueryFindsNothingAndThenTheEffect(t *testing.T) {
+// The service's search lags behind its writes. The call times out, the effect follows, and for a
+// while the query finds nothing. The capabilities, not the adapter, decide whether that proves
+// absence.
+func TestLaggingQueryReportsAbsentThenSucceeded(t *testing.T) {
 	t.Parallel()
 	var visible atomic.Bool
 	committed := make(chan struct{})
@@ -179,7 +179,7 @@ capabilities: {class: operation_query, settle: 6s, absence_is_proof: true}
 	}
 }
 
-func TestAToolWithoutAQueryHasNoMethodForIt(t *testing.T) {
+func TestAdapterWithoutQueryIsNotQuerier(t *testing.T) {
 	t.Parallel()
 	if _, can := tool(t, "url: http://127.0.0.1:1/").Adapter.(tools.Querier); can {
 		t.Error("a tool that cannot be asked says that it can")

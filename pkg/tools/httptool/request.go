@@ -16,13 +16,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// errUnfit: this operation's request can never be sent through this
-// configuration, on this attempt or any other.
+// errUnfit reports that no attempt can send the operation's request with this configuration.
 var errUnfit = errors.New("the request does not match the tool's configuration")
 
 func unfit(what string, err error) error { return fmt.Errorf("%w: %s: %w", errUnfit, what, err) }
 
-// values gives the placeholders their values for one operation.
+// values returns the placeholder values for an operation.
 func (s *spec) values(req tools.Request) (values, error) {
 	key, err := s.keyOf(req.OperationID)
 	if err != nil {
@@ -45,8 +44,7 @@ func (s *spec) values(req tools.Request) (values, error) {
 	return v, nil
 }
 
-// build makes the request of an endpoint. marks are the identities that go with
-// it. An error that is no errUnfit may be over at the next attempt.
+// build builds a request to e and adds marks to it. An error other than errUnfit may be temporary.
 func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonce.Request, error) {
 	req := sendonce.Request{Method: e.method, Header: make(http.Header)}
 
@@ -136,7 +134,7 @@ func (e endpoint) fill(p param, v values, known *secret.Redactor) (string, error
 	return value, err
 }
 
-// mark is an identity and where it goes.
+// mark is a value, such as an ID or key, and its location in the request.
 type mark struct {
 	place  Place
 	value  string
@@ -162,10 +160,10 @@ func (s *spec) identities(v values) []mark {
 	return []mark{{place: s.operationID, value: v.texts[exprOperation]}, {place: s.runID, value: v.texts[exprRun]}}
 }
 
-// askMarks go with a query: not the key, which would make it a repetition, not
-// the fence, since a question is never late, and no field, since what is asked is
-// the query's own affair.
-func (s *spec) askMarks(v values) []mark {
+// queryMarks returns the marks for a query. It omits the key, which would make the query a resend,
+// and the fence, because a stale query is harmless. It adds no body fields, because the query
+// defines its own body.
+func (s *spec) queryMarks(v values) []mark {
 	list := s.identities(v)
 	for i := range list {
 		list[i].place.Field, list[i].place.Pointer = "", ""
@@ -189,8 +187,8 @@ func (e endpoint) render(v values) ([]byte, error) {
 
 var errFieldTaken = errors.New("the request has a member of this name already")
 
-// addField adds a member to a JSON object without touching the bytes of the
-// others: decoding and encoding it anew would round its numbers.
+// addField adds a member to a JSON object and keeps the bytes of the other members. Re-encoding
+// them would round their numbers.
 func addField(body []byte, name string, value json.RawMessage) ([]byte, error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(body, &members); err != nil || members == nil {

@@ -11,11 +11,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// The numbers that a float64 would change.
+// bigNumbers holds numbers that a float64 would change.
 const bigNumbers = `{"a":9007199254740993,"b":[1499366092322157987,18446744073709551615],` +
 	`"c":{"d":12345678901234567890123,"e":-9007199254740993,"f":50000.0000000000000001,"g":1e-7,"h":0.1}}`
 
-func TestTheOperationsRequestReachesTheRemoteByteForByte(t *testing.T) {
+func TestRequestBodyIsSentUnchanged(t *testing.T) {
 	t.Parallel()
 	for name, body := range map[string]string{
 		"big numbers": bigNumbers,
@@ -42,7 +42,7 @@ func TestTheOperationsRequestReachesTheRemoteByteForByte(t *testing.T) {
 	}
 }
 
-func TestIdentitiesGoWhereTheConfigurationSays(t *testing.T) {
+func TestIDsAreSentAtConfiguredLocations(t *testing.T) {
 	t.Parallel()
 	const escaped = "acme%2F0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60%2Fcharge%2F1"
 	for _, tc := range []struct {
@@ -125,7 +125,7 @@ func TestIdentitiesGoWhereTheConfigurationSays(t *testing.T) {
 	}
 }
 
-func TestPlaceholdersCannotLeaveTheirPlace(t *testing.T) {
+func TestPlaceholderValuesAreEscaped(t *testing.T) {
 	t.Parallel()
 	const body = `{"id":"a/b?c#d e","amount":9007199254740993,"name":"\"}, \"x\": {","list":[1.10,{"k":null}],"yes":true,"star":"ü*&=+"}`
 	for _, tc := range []struct{ name, config, target, sent string }{
@@ -160,7 +160,7 @@ body: '{"n": ${request/amount}, "l": ${request/list}, "s": ${request/name}, "t":
 	}
 }
 
-func TestARequestThatCannotBeMadeIsRefusedAndNothingIsSent(t *testing.T) {
+func TestUnbuildableRequestIsRejectedWithoutSending(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, config, body, says string }{
 		{"missing member", "url: $/${request/id}", `{}`, "url: ${request/id}"},
@@ -186,7 +186,7 @@ func TestARequestThatCannotBeMadeIsRefusedAndNothingIsSent(t *testing.T) {
 			if !strings.Contains(first.Detail, tc.says) || !strings.Contains(string(first.Result), "error") {
 				t.Errorf("detail %q (result %s) does not say %q", first.Detail, first.Result, tc.says)
 			}
-			// Of an earlier attempt the same words prove nothing.
+			// On a resend, the same error says nothing about the earlier attempt.
 			req.Attempt = 2
 			mustBe(t, call(t, made, req), tools.NotSent)
 			if n := len(r.seen()); n != 0 {
@@ -196,7 +196,7 @@ func TestARequestThatCannotBeMadeIsRefusedAndNothingIsSent(t *testing.T) {
 	}
 }
 
-func TestSecretsAreSentAndNeverKept(t *testing.T) {
+func TestSecretsAreSentButNotStored(t *testing.T) {
 	t.Setenv("TEST_TOOL_TOKEN", `env-s3cret "quoted"/+`)
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(s string) {
@@ -206,7 +206,7 @@ func TestSecretsAreSentAndNeverKept(t *testing.T) {
 	}
 	write("file-s3cret\n")
 	r := serve(t, func(w http.ResponseWriter, req *http.Request) {
-		// A remote that tells the world what it was told.
+		// The server echoes the secrets that it receives.
 		w.Header().Set("X-Request-Id", req.Header.Get("Authorization"))
 		says(200, `{"id":"id-`+req.Header.Get("X-Api-Key")+`","url":"`+req.RequestURI+`"}`)(w, req)
 	})

@@ -10,9 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// The kinds that a rule may give to the answer of a request, and of a query.
-// "not sent" is no answer, and what a query was not executed for says nothing
-// about the operation.
+// callKinds and queryKinds return the outcomes that a rule may assign. No response can mean
+// not_sent. Queries also exclude not_executed, which would say nothing about the operation.
 func callKinds() []string {
 	return []string{
 		string(tools.Succeeded), string(tools.Rejected), string(tools.InProgress),
@@ -30,10 +29,10 @@ func queryKinds() []string {
 type rule struct {
 	name    string // its key in the configuration
 	status  []int
-	reads   bool // looks into the body
+	reads   bool // whether the rule reads the body
 	pointer string
 	in      []template
-	texts   []string // one of them is in the answer as it came
+	texts   []string // the raw response must contain one of these
 	means   tools.Kind
 }
 
@@ -94,19 +93,18 @@ func (r rule) bind(x response, v values) verdict.Rule {
 	}}
 }
 
-// readsBodies reports whether the meaning of an answer depends on its body.
+// readsBodies reports whether classifying a response depends on its body.
 func (e endpoint) readsBodies() bool {
 	return e.search != nil && e.search.Found != "" || e.owner.readsBodies() || slices.ContainsFunc(e.rules, func(r rule) bool { return r.reads })
 }
 
-// byHTTP is what an answer to a request means where no rule says otherwise.
+// byHTTP classifies a call's response that no rule matches.
 func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 	switch status {
 	case http.StatusAccepted:
 		return tools.InProgress, "accepted and in progress"
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
-		// Our credentials are at fault, not the intent. It is sent again once
-		// they are in order.
+		// The credentials are at fault, not the request. It is resent once they are fixed.
 		return tools.NotExecuted, "the credentials were refused"
 	case http.StatusTooManyRequests:
 		return tools.NotExecuted, "too many requests"
@@ -127,9 +125,9 @@ func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 		http.StatusRequestURITooLong, http.StatusUnsupportedMediaType,
 		http.StatusRequestHeaderFieldsTooLarge:
 		if attempt > 1 {
-			// A router says these too, without asking the application. Of a first
-			// request that is as good; but the application may have executed an
-			// earlier one before somebody changed the route.
+			// A router can return these without reaching the application. For a first attempt that
+			// still means no effect. But an earlier attempt may have been executed before the route
+			// changed.
 			return tools.Unknown, "the resend was refused, possibly by an intermediary"
 		}
 		return tools.Rejected, "refused"
@@ -143,7 +141,7 @@ func byHTTP(status int, class tools.Class, attempt int) (tools.Kind, string) {
 	return tools.Unknown, "inconclusive response"
 }
 
-// queryByHTTP is the same for the answer to a query.
+// queryByHTTP classifies a query's response that no rule matches.
 func queryByHTTP(status int) (tools.Kind, string) {
 	switch {
 	case status == http.StatusAccepted:

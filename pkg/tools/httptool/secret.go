@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// param is a header or query parameter that is ready to be filled in.
+// param is a validated header or query parameter.
 type param struct {
 	name   string
 	prefix string
@@ -30,8 +30,8 @@ func (p param) render(v values, known *secret.Redactor) (string, error) {
 	return p.prefix + value, nil
 }
 
-// checkSecrets finds out at start-up what would otherwise be found out with the
-// first operation.
+// checkSecrets reads each secret, so that errors appear at start-up instead of at the first
+// operation.
 func checkSecrets(section string, list []param) error {
 	var errs []error
 	for i, p := range list {
@@ -49,8 +49,8 @@ func checkSecrets(section string, list []param) error {
 	return errors.Join(errs...)
 }
 
-// keptHeaders are the values of the named headers without the secrets: remotes
-// echo requests, in error pages above all.
+// keptHeaders returns the named headers with secrets redacted. Services often echo requests,
+// especially in error pages.
 func keptHeaders(h http.Header, names []string, known *secret.Redactor) map[string]string {
 	kept := make(map[string]string)
 	for _, name := range names {

@@ -52,7 +52,7 @@ func decode(t *testing.T, section string) any {
 	return cfg
 }
 
-// tool makes the tool that a section describes.
+// tool builds a tool from a config section.
 func tool(t *testing.T, section string) tools.Tool {
 	t.Helper()
 	adapter, caps, err := httptool.Factory().New("test.tool", decode(t, section), tools.Deps{})
@@ -97,14 +97,14 @@ func ask(t *testing.T, made tools.Tool, req tools.Request) tools.Outcome {
 	return made.Adapter.(tools.Querier).Query(ctx, req)
 }
 
-// arrival is a request as the remote saw it.
+// arrival is a request that the server received.
 type arrival struct {
 	Method, Target string
 	Header         http.Header
 	Body           string
 }
 
-// remote is a real HTTP server that remembers what arrived.
+// remote is an HTTP server that records its requests.
 type remote struct {
 	URL string
 
@@ -112,7 +112,7 @@ type remote struct {
 	arrivals []arrival
 }
 
-// serve answers with what reply writes.
+// serve starts a remote that responds with reply.
 func serve(t *testing.T, reply http.HandlerFunc) *remote {
 	t.Helper()
 	r := &remote{}
@@ -134,7 +134,7 @@ func (r *remote) seen() []arrival {
 	return append([]arrival(nil), r.arrivals...)
 }
 
-// says answers every request with one status and body.
+// says returns a handler that always responds with status and body.
 func says(status int, body string, headers ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		for i := 0; i+1 < len(headers); i += 2 {

@@ -10,11 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A template is text with placeholders such as ${operation_id} or
-// ${request/amount}; $${ stands for ${ itself. What a placeholder turns into
-// depends on where it stands, so that no value can escape from its place: a
-// slash in an id does not become a path of its own, and a quote in a name does
-// not end a JSON string.
+// A template is text with placeholders such as ${operation_id} or ${request/amount}. $${ is a
+// literal ${. Each value is escaped for its position, so that a slash in an ID adds no path segment
+// and a quote in a name does not end a JSON string.
 type template struct{ parts []part }
 
 type part struct {
@@ -23,7 +21,7 @@ type part struct {
 	escape  escape
 }
 
-// escape says how a value is written at its place.
+// escape selects how a value is encoded.
 type escape int
 
 const (
@@ -34,7 +32,7 @@ const (
 	asJSONString               // a part of a JSON string
 )
 
-// placement decides the escape of a placeholder from all literal text before it.
+// placement chooses a placeholder's escape from the literal text before it.
 type placement func(before string) escape
 
 func always(e escape) placement { return func(string) escape { return e } }
@@ -62,8 +60,7 @@ func inJSON(before string) escape {
 	return asJSON
 }
 
-// parseTemplate reads src. allowed names the placeholders that have a value
-// where the template is used.
+// parseTemplate parses src, which may use only the allowed placeholders.
 func parseTemplate(src string, place placement, allowed ...string) (template, error) {
 	var t template
 	var before strings.Builder
@@ -122,7 +119,7 @@ func cutPointer(expr string) (name, pointer string, has bool) {
 	return name, pointer, has
 }
 
-// uses reports whether any of the named placeholders stands in t.
+// uses reports whether t contains any of the named placeholders.
 func (t template) uses(names ...string) bool {
 	for _, p := range t.parts {
 		name, _, _ := cutPointer(p.expr)
@@ -165,15 +162,15 @@ const (
 	exprIncarnation = "incarnation"
 	exprEpoch       = "epoch"
 
-	// Of a list: the time that it is asked for.
+	// The time range of a list.
 	exprSince     = "since"
 	exprSinceUnix = "since_unix"
 	exprUntil     = "until"
 	exprUntilUnix = "until_unix"
 )
 
-// values gives placeholders their values, as JSON tokens: a number keeps its
-// digits on the way from the request into the template.
+// values holds the values of the placeholders. They stay JSON tokens, so that numbers from the
+// request keep their digits.
 type values struct {
 	texts   map[string]string
 	request json.RawMessage
@@ -235,7 +232,7 @@ func (v values) token(expr string) (json.RawMessage, error) {
 	}
 	text, ok := v.texts[name]
 	if !ok {
-		// The remote id, that is: checkExpr has seen to the others.
+		// Only the remote ID can be missing. checkExpr has validated the other names.
 		return nil, errors.New("the remote ID is not known yet")
 	}
 	switch name {
@@ -245,7 +242,7 @@ func (v values) token(expr string) (json.RawMessage, error) {
 	return quote(text), nil
 }
 
-// scalar is the text of a JSON string, number or boolean.
+// scalar returns the text of a JSON string, number or boolean.
 func scalar(token json.RawMessage) (string, error) {
 	if len(token) == 0 {
 		return "", errNotScalar
@@ -263,12 +260,12 @@ func scalar(token json.RawMessage) (string, error) {
 	return string(token), nil
 }
 
-// quote writes s as a JSON string, without the HTML escapes that the standard
-// encoder adds and that a remote's signature check would stumble over.
+// quote encodes s as a JSON string. It omits the standard encoder's HTML escapes, which could break
+// a service's signature check.
 func quote(s string) json.RawMessage {
 	var b strings.Builder
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
-	_ = enc.Encode(s) // a string into memory: nothing can fail
+	_ = enc.Encode(s) // encoding a string to memory cannot fail
 	return json.RawMessage(strings.TrimSuffix(b.String(), "\n"))
 }

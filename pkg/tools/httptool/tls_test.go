@@ -16,19 +16,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// vault is a remote that wants to see a certificate of its authority.
-type vault struct {
+// mtlsServer is a server that requires a client certificate from its CA.
+type mtlsServer struct {
 	ca  *wiretest.CA
 	URL string
 
 	mu    sync.Mutex // guards all below
-	names []string   // of whom it was called by
+	names []string   // the names in the clients' certificates
 	conns map[string]bool
 }
 
-func newVault(t *testing.T, change func(*tls.Config)) *vault {
+func newMTLSServer(t *testing.T, change func(*tls.Config)) *mtlsServer {
 	t.Helper()
-	v := &vault{ca: wiretest.NewCA(t), conns: make(map[string]bool)}
+	v := &mtlsServer{ca: wiretest.NewCA(t), conns: make(map[string]bool)}
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		v.mu.Lock()
@@ -48,31 +48,31 @@ func newVault(t *testing.T, change func(*tls.Config)) *vault {
 	return v
 }
 
-func (v *vault) seen() []string {
+func (v *mtlsServer) seen() []string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return append([]string(nil), v.names...)
 }
 
-// visitor is a tool that shows a certificate, and the files of it.
-type visitor struct {
+// mtlsClient is a tool with a client certificate, and the paths of its files.
+type mtlsClient struct {
 	tools.Tool
 	ca, cert, key string
 }
 
-func (v *vault) visitor(t *testing.T, p wiretest.Pair, more string) visitor {
+func (v *mtlsServer) mtlsClient(t *testing.T, p wiretest.Pair, more string) mtlsClient {
 	t.Helper()
-	m := visitor{ca: wiretest.File(t, "ca", v.ca.PEM), cert: wiretest.File(t, "cert", p.Cert), key: wiretest.File(t, "key", p.Key)}
+	m := mtlsClient{ca: wiretest.File(t, "ca", v.ca.PEM), cert: wiretest.File(t, "cert", p.Cert), key: wiretest.File(t, "key", p.Key)}
 	m.Tool = tool(t, fmt.Sprintf("url: %s/\ntls: {ca_file: %s, cert_file: %s, key_file: %s}\n%s", v.URL, m.ca, m.cert, m.key, more))
 	return m
 }
 
 const keeping = "keep_alive: 10m\ncapabilities: {class: idempotency_key, retention: 1h}\n"
 
-func TestARenewedCertificateIsShownByTheNextRequestAlsoWhereAConnectionWasKept(t *testing.T) {
+func TestRenewedCertificateIsUsedDespiteIdleConnection(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, nil)
-	m := v.visitor(t, v.ca.Issue(t, "first", time.Now().Add(time.Hour)), keeping)
+	v := newMTLSServer(t, nil)
+	m := v.mtlsClient(t, v.ca.Issue(t, "first", time.Now().Add(time.Hour)), keeping)
 	for range 2 {
 		mustBe(t, call(t, m.Tool, request(`{}`)), tools.Succeeded)
 	}
@@ -80,7 +80,7 @@ func TestARenewedCertificateIsShownByTheNextRequestAlsoWhereAConnectionWasKept(t
 		t.Errorf("%d connections: the test proves nothing", len(v.conns))
 	}
 	next := v.ca.Issue(t, "second", time.Now().Add(time.Hour))
-	// Not both at once: some tools write one file after the other.
+	// Some programs write the certificate and the key one after the other.
 	wiretest.Replace(t, m.cert, next.Cert)
 	half := call(t, m.Tool, request(`{}`))
 	mustBe(t, half, tools.NotSent)
@@ -94,10 +94,10 @@ func TestARenewedCertificateIsShownByTheNextRequestAlsoWhereAConnectionWasKept(t
 	}
 }
 
-func TestAnAuthorityThatWasAddedToItsFileIsTrustedByTheNextRequest(t *testing.T) {
+func TestCAFileChangeAppliesToNextRequest(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, nil)
-	m := v.visitor(t, v.ca.Issue(t, "us", time.Now().Add(time.Hour)), keeping)
+	v := newMTLSServer(t, nil)
+	m := v.mtlsClient(t, v.ca.Issue(t, "us", time.Now().Add(time.Hour)), keeping)
 	other := wiretest.NewCA(t)
 	wiretest.Replace(t, m.ca, other.PEM)
 	o := call(t, m.Tool, request(`{}`))
@@ -109,10 +109,10 @@ func TestAnAuthorityThatWasAddedToItsFileIsTrustedByTheNextRequest(t *testing.T)
 	mustBe(t, call(t, m.Tool, request(`{}`)), tools.Succeeded)
 }
 
-func TestACertificateThatHasExpiredIsNotShownAndNothingIsSent(t *testing.T) {
+func TestExpiredClientCertificateIsNotSent(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, nil)
-	m := v.visitor(t, v.ca.Issue(t, "us", time.Now().Add(-time.Minute)), "")
+	v := newMTLSServer(t, nil)
+	m := v.mtlsClient(t, v.ca.Issue(t, "us", time.Now().Add(-time.Minute)), "")
 	o := call(t, m.Tool, request(`{}`))
 	mustBe(t, o, tools.NotSent)
 	if !strings.Contains(o.Detail, "tls.cert_file: has expired at ") || len(v.seen()) != 0 {
@@ -120,13 +120,13 @@ func TestACertificateThatHasExpiredIsNotShownAndNothingIsSent(t *testing.T) {
 	}
 }
 
-// By TLS 1.3 the request has left when the certificate is refused. For a tool of
-// class none that would be a doubt that only a person ends.
-func TestACertificateThatTheToolRefusesIsNoDoubt(t *testing.T) {
+// With TLS 1.3, the request has already been sent when the certificate is refused. An unknown
+// outcome would need manual review for a tool of class none.
+func TestRefusedClientCertificateIsNotUnknown(t *testing.T) {
 	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		v := newVault(t, func(c *tls.Config) { c.MinVersion, c.MaxVersion = version, version })
-		m := v.visitor(t, wiretest.NewCA(t).Issue(t, "somebody", time.Now().Add(time.Hour)), "")
+		v := newMTLSServer(t, func(c *tls.Config) { c.MinVersion, c.MaxVersion = version, version })
+		m := v.mtlsClient(t, wiretest.NewCA(t).Issue(t, "somebody", time.Now().Add(time.Hour)), "")
 		o := call(t, m.Tool, request(`{}`))
 		if o.Kind != tools.NotSent && o.Kind != tools.NotExecuted || len(v.seen()) != 0 {
 			t.Errorf("%s: %s (%s), seen %v", tls.VersionName(version), o.Kind, o.Detail, v.seen())
@@ -134,9 +134,9 @@ func TestACertificateThatTheToolRefusesIsNoDoubt(t *testing.T) {
 	}
 }
 
-func TestNameAndVersionOfTheToolAreThoseThatWereSaid(t *testing.T) {
+func TestServerNameAndMinVersionAreEnforced(t *testing.T) {
 	t.Parallel()
-	old := newVault(t, func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 })
+	old := newMTLSServer(t, func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 })
 	pair := old.ca.Issue(t, "us", time.Now().Add(time.Hour))
 	at := func(more string) tools.Tool {
 		return tool(t, fmt.Sprintf("url: %s/\ntls: {ca_file: %s, cert_file: %s, key_file: %s, %s}", old.URL,
@@ -152,7 +152,7 @@ func TestNameAndVersionOfTheToolAreThoseThatWereSaid(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreNoCertificatesAreFoundOutAtStartUp(t *testing.T) {
+func TestInvalidCertificateFilesFailAtStartup(t *testing.T) {
 	t.Parallel()
 	ca := wiretest.NewCA(t)
 	a, b := ca.Issue(t, "a", time.Now().Add(time.Hour)), ca.Issue(t, "b", time.Now().Add(time.Hour))
@@ -176,9 +176,9 @@ func TestFilesThatAreNoCertificatesAreFoundOutAtStartUp(t *testing.T) {
 
 func TestPEMFilesAcceptBOM(t *testing.T) {
 	t.Parallel()
-	v := newVault(t, nil)
+	v := newMTLSServer(t, nil)
 	p := v.ca.Issue(t, "client", time.Now().Add(time.Hour))
-	m := v.visitor(t, p, "")
+	m := v.mtlsClient(t, p, "")
 	for file, text := range map[string][]byte{m.ca: v.ca.PEM, m.cert: p.Cert, m.key: p.Key} {
 		wiretest.Replace(t, file, append([]byte("\uFEFF"), text...))
 	}

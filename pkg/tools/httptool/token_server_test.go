@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// grant is a request for a token as the token server saw it.
+// grant is a token request that the server received.
 type grant struct {
 	Form          url.Values
 	User, Pass    string
@@ -21,12 +21,12 @@ type grant struct {
 type tokenServer struct {
 	URL string
 
-	mu       sync.Mutex // guards all below
-	grants   []grant
-	now      int // requests that are under way
-	peak     int
-	life     int // expires_in of what it issues; 0 leaves it out
-	misdeeds func(w http.ResponseWriter, r *http.Request, n int) (done bool)
+	mu     sync.Mutex // guards all below
+	grants []grant
+	now    int // requests in flight
+	peak   int
+	life   int // expires_in of its tokens; 0 omits it
+	fault  func(w http.ResponseWriter, r *http.Request, n int) (done bool)
 }
 
 func issue(t *testing.T) *tokenServer {
@@ -46,10 +46,10 @@ func (s *tokenServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n := len(s.grants)
 	s.now++
 	s.peak = max(s.peak, s.now)
-	life, misdeeds := s.life, s.misdeeds
+	life, fault := s.life, s.fault
 	s.mu.Unlock()
 	defer func() { s.mu.Lock(); s.now--; s.mu.Unlock() }()
-	if misdeeds != nil && misdeeds(w, r, n) {
+	if fault != nil && fault(w, r, n) {
 		return
 	}
 	answer := map[string]any{"access_token": tokenNo(n), "token_type": "bearer"}
@@ -65,7 +65,7 @@ func tokenNo(n int) string { return fmt.Sprintf("token-%d-of-all", n) }
 func (s *tokenServer) misbehave(f func(w http.ResponseWriter, r *http.Request, n int) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.misdeeds = f
+	s.fault = f
 }
 
 func (s *tokenServer) asked() []grant {

@@ -24,7 +24,7 @@ func withTokens(t *testing.T, toolURL, tokenURL, more string) tools.Tool {
 		toolURL, tokenURL, file, more))
 }
 
-func TestATokenIsFetchedOnceAndUsedUntilItEnds(t *testing.T) {
+func TestTokenIsCachedUntilExpiry(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, more string
@@ -66,7 +66,7 @@ func TestATokenIsFetchedOnceAndUsedUntilItEnds(t *testing.T) {
 	}
 }
 
-func TestManyCallsAtOnceWaitForOneToken(t *testing.T) {
+func TestConcurrentCallsShareOneTokenRequest(t *testing.T) {
 	t.Parallel()
 	issuer, r := issue(t), serve(t, says(http.StatusOK, `{}`))
 	release := make(chan struct{})
@@ -94,9 +94,8 @@ func TestManyCallsAtOnceWaitForOneToken(t *testing.T) {
 	}
 }
 
-// A failed fetch is neither a doubt nor a failure of the operation: nothing was
-// sent.
-func TestWithoutATokenNothingIsSentAndTheReasonIsTold(t *testing.T) {
+// A failed token request leaves the operation neither unknown nor failed, because nothing was sent.
+func TestTokenFailureIsNotSentAndGivesReason(t *testing.T) {
 	t.Parallel()
 	answer := func(status int, body string, headers ...string) func(http.ResponseWriter, *http.Request, int) bool {
 		return func(w http.ResponseWriter, r *http.Request, _ int) bool {
@@ -106,7 +105,7 @@ func TestWithoutATokenNothingIsSentAndTheReasonIsTold(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name     string
-		misdeeds func(http.ResponseWriter, *http.Request, int) bool
+		fault    func(http.ResponseWriter, *http.Request, int) bool
 		tokenURL string
 		patience string
 		want     string
@@ -131,7 +130,7 @@ func TestWithoutATokenNothingIsSentAndTheReasonIsTold(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			issuer, r := issue(t), serve(t, says(http.StatusOK, `{}`))
-			issuer.misbehave(tt.misdeeds)
+			issuer.misbehave(tt.fault)
 			at := issuer.URL
 			if tt.tokenURL != "" {
 				at = tt.tokenURL
@@ -151,7 +150,7 @@ func TestWithoutATokenNothingIsSentAndTheReasonIsTold(t *testing.T) {
 	}
 }
 
-func TestATokenThatComesAfterTheDeadlineSendsNothing(t *testing.T) {
+func TestTokenAfterDeadlineSendsNoRequest(t *testing.T) {
 	t.Parallel()
 	issuer, r := issue(t), serve(t, says(http.StatusOK, `{}`))
 	release := make(chan struct{})
@@ -162,19 +161,19 @@ func TestATokenThatComesAfterTheDeadlineSendsNothing(t *testing.T) {
 	o := made.Adapter.Call(ctx, request(`{}`))
 	mustBe(t, o, tools.NotSent)
 	close(release)
-	// The token was not fetched in vain: it serves the next call.
+	// The late token is kept for the next call.
 	mustBe(t, call(t, made, request(`{}`)), tools.Succeeded)
 	if len(r.seen()) != 1 || len(issuer.asked()) != 1 {
 		t.Errorf("%d arrived, with %d tokens", len(r.seen()), len(issuer.asked()))
 	}
 }
 
-func TestA401IsNotSentAgainAndTheNextRequestComesWithANewToken(t *testing.T) {
+func TestUnauthorizedReplacesTokenWithoutResending(t *testing.T) {
 	t.Parallel()
 	issuer := issue(t)
 	r := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		status := http.StatusOK
-		if r.Header.Get("Authorization") == "Bearer "+tokenNo(1) { // revoked before its time
+		if r.Header.Get("Authorization") == "Bearer "+tokenNo(1) { // revoked early
 			status = http.StatusUnauthorized
 		}
 		says(status, `{}`)(w, r)
@@ -193,10 +192,9 @@ func TestA401IsNotSentAgainAndTheNextRequestComesWithANewToken(t *testing.T) {
 	mustBe(t, call(t, ruled, request(`{}`)), tools.Rejected)
 }
 
-// With a life of two seconds a token is renewed when half a second of it is left.
-// No request waits for that, none comes with a token that has ended, and while a
-// renewal fails the old one serves.
-func TestATokenIsRenewedBeforeItEndsBehindTheBackOfItsUsers(t *testing.T) {
+// A token that lives for two seconds is renewed half a second before it expires. No request waits
+// for the renewal or uses an expired token. The old token stays in use while renewal fails.
+func TestTokenIsRenewedInBackground(t *testing.T) {
 	t.Parallel()
 	issuer := issue(t)
 	issuer.life = 2
@@ -242,7 +240,7 @@ func TestATokenIsRenewedBeforeItEndsBehindTheBackOfItsUsers(t *testing.T) {
 	}
 }
 
-func TestAClaimHasToLastForATokenAsWell(t *testing.T) {
+func TestRequestTimeoutIncludesTokenTimeout(t *testing.T) {
 	t.Parallel()
 	made := withTokens(t, "https://tool.example", "https://tokens.example/", ", timeout: 7s")
 	if got := made.Adapter.(interface{ RequestTimeout() time.Duration }).RequestTimeout(); got != 22*time.Second {
@@ -250,7 +248,7 @@ func TestAClaimHasToLastForATokenAsWell(t *testing.T) {
 	}
 }
 
-func TestAClientSecretThatWasRotatedIsUsedForTheNextToken(t *testing.T) {
+func TestRotatedClientSecretIsUsedForNextToken(t *testing.T) {
 	t.Parallel()
 	issuer, r := issue(t), serve(t, says(http.StatusUnauthorized, `{}`))
 	file := wiretest.File(t, "client-secret", []byte("the first secret"))

@@ -65,7 +65,7 @@ func (a *adapter) exchangeWith(ctx context.Context, client *httpclient.Client, h
 	return a.decode(x), nil
 }
 
-// origin is scheme and host of an endpoint, in which there are no placeholders.
+// origin returns the endpoint's scheme and host, which have no placeholders.
 func (e endpoint) origin() string {
 	if len(e.url.parts) == 0 {
 		return ""

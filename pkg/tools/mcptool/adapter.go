@@ -25,7 +25,7 @@ const (
 	MetaTraceParent = "traceparent"
 )
 
-// adapter calls a tool that cannot be asked.
+// adapter calls a tool without a query.
 type adapter struct {
 	cfg    Config
 	caps   tools.Capabilities
@@ -33,20 +33,19 @@ type adapter struct {
 	close  sync.Once
 }
 
-// asker calls a tool that can: only it has the method, since a method is taken
-// for a promise.
-type asker struct{ *adapter }
+// querier adds Query to adapter. It is a separate type because having the method declares the
+// capability.
+type querier struct{ *adapter }
 
 var (
 	_ tools.Adapter = (*adapter)(nil)
-	_ tools.Querier = asker{}
+	_ tools.Querier = querier{}
 )
 
-// RequestTimeout is the longest that one call may take; the claim that it is
-// made under must be longer.
+// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
 func (a *adapter) RequestTimeout() time.Duration { return a.cfg.Timeout }
 
-// Close gives the session back; the last tool of a server ends it.
+// Close releases the shared session, which ends when the server's last tool is closed.
 func (a *adapter) Close() error {
 	a.close.Do(a.server.release)
 	return nil
@@ -58,8 +57,8 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	if err != nil {
 		o := tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + err.Error()}
 		if req.Attempt <= 1 {
-			// What can never be sent is refused for good: trying for ever would
-			// leave its run waiting for ever.
+			// Reject a request that can never be sent, because retrying would block its run for
+			// ever.
 			o.Kind = tools.Rejected
 			o.Result, _ = json.Marshal(map[string]string{"error": o.Detail})
 		}
@@ -70,7 +69,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 }
 
 // Query implements tools.Querier.
-func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
+func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := fill(a.cfg.Query.Arguments, req)
 	if err != nil {
 		return tools.Outcome{Kind: tools.Unknown, Detail: a.server.known.Line("not queried: " + err.Error())}
@@ -79,8 +78,7 @@ func (a asker) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return a.finish(x, a.judgeQuery(x))
 }
 
-// arguments are the operation's request, with the identities added where the
-// configuration says so.
+// arguments returns the operation's request with the configured ID arguments added.
 func (a *adapter) arguments(req tools.Request) (any, error) {
 	members := map[string]json.RawMessage{}
 	if err := json.Unmarshal(req.Body, &members); err != nil || members == nil {
@@ -95,12 +93,12 @@ func (a *adapter) arguments(req tools.Request) (any, error) {
 		if _, taken := members[add.name]; taken {
 			return nil, fmt.Errorf("the request has an argument %q that is reserved for the operation or run ID", add.name)
 		}
-		members[add.name], _ = json.Marshal(add.value) // a string: nothing can fail
+		members[add.name], _ = json.Marshal(add.value) // strings always encode
 	}
 	return members, nil
 }
 
-// exchange is one tools/call and what became of it.
+// exchange is the result of one tools/call.
 type exchange struct {
 	httpResponse
 
@@ -115,7 +113,7 @@ type exchange struct {
 
 func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools.Request) exchange {
 	x := exchange{tool: tool, began: time.Now()}
-	f := &flight{ctx: ctx}
+	f := &callState{ctx: ctx}
 	bounded, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
 
@@ -126,7 +124,7 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 	}
 	x.inSession = it.ID() != ""
 	meta := mcp.Meta{}
-	if req.OperationID != "" { // a list is about none
+	if req.OperationID != "" { // a list belongs to no operation
 		meta = mcp.Meta{
 			MetaOperationID: string(req.OperationID), MetaRunID: req.RunID.String(),
 			MetaIncarnation: int64(req.Fence.Incarnation), MetaEpoch: int64(req.Fence.Epoch),
@@ -140,10 +138,10 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 		Name:      tool,
 		Arguments: args,
 	})
-	f.seal()
+	f.finish()
 	x.took = time.Since(x.began)
-	var torn bool
-	x.written, torn, x.httpResponse = f.facts()
+	var partial bool
+	x.written, partial, x.httpResponse = f.snapshot()
 	var refusal *jsonrpc.Error
 	// The SDK misses an expired session if the 404 has a JSON-RPC body. Some servers
 	// report one with 400. So does a server that has changed its protocol version, or
@@ -151,12 +149,11 @@ func (a *adapter) exchange(ctx context.Context, tool string, args any, req tools
 	expired := x.status == http.StatusNotFound || x.status == http.StatusBadRequest
 	// The SDK gives a session up after most HTTP errors that have no JSON-RPC body.
 	failed := x.status >= http.StatusMultipleChoices && !errors.As(x.err, &refusal)
-	if torn || expired || failed || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
-		// A pipe that broke stays broken; a POST that failed says nothing about
-		// the next, and others may be at work in its session.
+	if partial || expired || failed || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
+		// A broken pipe stays broken. A failed POST says nothing about the next one, and other
+		// calls may be using its session.
 		a.cfg.Server.URL == "" && x.err != nil && !errors.As(x.err, &refusal) && bounded.Err() == nil {
-		// For the next call. What became of this one is not to be found out by
-		// sending it again.
+		// Only the next call gets a new session. This call is never resent.
 		a.server.drop(it)
 	}
 	if x.err != nil && f.full.Load() {

@@ -14,8 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-// check reports every mistake in cfg by its key. It reads no secret and opens
-// nothing.
+// check reports every error in cfg by its key. It reads no secrets and opens nothing.
 func check(cfg *Config) (tools.Capabilities, error) {
 	var errs []error
 	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -39,7 +38,7 @@ func check(cfg *Config) (tools.Capabilities, error) {
 		case q.Tool == "":
 			refuse("query.tool: is missing")
 		case q.Tool == cfg.Tool && !cfg.Capabilities.ReadOnly:
-			// Asking would be the effect once more.
+			// The query would repeat the effect.
 			refuse("query.tool: is the tool itself, which is not read_only")
 		}
 		for _, name := range slices.Sorted(maps.Keys(q.Arguments)) {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-func TestAMistakeIsRefusedByTheNameOfItsKey(t *testing.T) {
+func TestConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	const server = "server: {command: x}\n"
 	for _, tc := range []struct{ name, config, want string }{
@@ -56,7 +56,7 @@ func TestAMistakeIsRefusedByTheNameOfItsKey(t *testing.T) {
 	}
 }
 
-func TestAToolIsOfClassNoneUnlessTheOperatorSaysOtherwise(t *testing.T) {
+func TestDefaultClassIsNone(t *testing.T) {
 	t.Parallel()
 	caps, err := mcptool.Factory().Describe(decode(t, "server: {command: x, env: [{name: A, value_env: LEASEHOLD_TEST_NOT_SET}]}"))
 	if err != nil || caps.Class != tools.ClassNone || caps.ReadOnly {
@@ -64,7 +64,7 @@ func TestAToolIsOfClassNoneUnlessTheOperatorSaysOtherwise(t *testing.T) {
 	}
 }
 
-func TestEveryMCPToolInTheDocsIsOneThatWorks(t *testing.T) {
+func TestDocsExamplesAreValid(t *testing.T) {
 	t.Parallel()
 	examples := doctest.Tools(t, doctest.Read(t, "../../../docs/reference/tools/mcp.md"), mcptool.Kind)
 	for _, made := range examples {

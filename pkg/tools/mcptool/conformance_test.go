@@ -23,8 +23,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// conformances are the suites of this package: each transport, with a tool that
-// cannot be asked and with one that can.
+// conformances returns a suite for each transport, with and without a query.
 func conformances() map[string]toolstest.Suite {
 	const canBeAsked = "query: {tool: find, arguments: {op: '${operation_id}'}, found: /item}\n" +
 		"list: {tool: all, arguments: {from: '${since_unix}'}, page_argument: after, items: /items, operation_id: /op, remote_id: /id, next: {token: /next}}\n"
@@ -66,8 +65,8 @@ var update = flag.Bool("update", false, "write what the tools came to into testd
 
 func fileOf(name string) string { return strings.NewReplacer(", ", "_", " ", "_").Replace(name) }
 
-// remote is an MCP server that misbehaves on order. Over stdio a child process
-// relays each line to it and then does with its own pipes what it is told.
+// remote is a fault-injecting MCP server. Over stdio, a child process relays each line to it and
+// applies the faults to its own pipes.
 type remote struct {
 	url   string
 	piped bool
@@ -81,7 +80,7 @@ type remote struct {
 
 type effect struct {
 	arrivals, effects int
-	due               time.Duration // of an effect that is on its way; 0 if none is
+	due               time.Duration // when a pending effect occurs; 0 if there is none
 	visible           time.Duration
 	page              string // if set, the response to every query
 }
@@ -113,8 +112,8 @@ func (r *remote) tool(t testing.TB, section string) tools.Tool {
 	return tools.Tool{Name: "effect", Kind: mcptool.Kind, Adapter: a, Capabilities: caps, Slots: 1}
 }
 
-// Arm implements toolstest.Remote. Without tasks no MCP server can say that it is
-// working on something, and a pipe has neither redirects nor delays to ask for.
+// Arm implements toolstest.Remote. Without tasks, an MCP server cannot report "in progress". A pipe
+// has no redirects or Retry-After.
 func (r *remote) Arm(o toolstest.Order) bool {
 	switch o.Fault {
 	case toolstest.InProgress, toolstest.ForeignOwner, toolstest.RejectedResend, toolstest.ReplayedRejection, toolstest.FailedState:
@@ -175,7 +174,7 @@ func (r *remote) Effects(id protocol.OperationID) int {
 	return r.of(string(id)).effects
 }
 
-// of is what is known of an operation; mu is held.
+// of returns the record of an operation. mu must be held.
 func (r *remote) of(id string) *effect {
 	if r.seen[id] == nil {
 		r.seen[id] = &effect{}
@@ -183,10 +182,10 @@ func (r *remote) of(id string) *effect {
 	return r.seen[id]
 }
 
-// What a relay does with its pipes beside passing on the answer.
+// The header that tells the relay what to do with its pipes after the response.
 const (
 	then     = "X-Then"
-	thenExit = "exit" // and no answer, or half of one
+	thenExit = "exit" // exit with no response or a partial one
 )
 
 func (r *remote) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -222,7 +221,7 @@ func (r *remote) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// all is a page of one effect.
+// all returns a list page with one effect.
 func (r *remote) all(after string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -246,7 +245,7 @@ func (r *remote) find(id string) string {
 	return `{"item":null}`
 }
 
-// effect is a call for an effect, with the fault that is armed.
+// effect handles a call and applies the armed fault.
 func (r *remote) effect(w http.ResponseWriter, req *http.Request, m message) {
 	id, _ := m.Params.Meta[mcptool.MetaOperationID].(string)
 	r.mu.Lock()
@@ -310,7 +309,7 @@ func (r *remote) effect(w http.ResponseWriter, req *http.Request, m message) {
 		w.Header().Set("Retry-After", strconv.Itoa(int(o.For/time.Second)))
 		w.WriteHeader(http.StatusTooManyRequests)
 	case toolstest.ThrottleDate:
-		now := time.Now().UTC().Truncate(time.Second).Add(-time.Hour) // its clock is not ours
+		now := time.Now().UTC().Truncate(time.Second).Add(-time.Hour) // simulate clock skew
 		w.Header().Set("Date", now.Format(http.TimeFormat))
 		w.Header().Set("Retry-After", now.Add(o.For).Format(http.TimeFormat))
 		w.WriteHeader(http.StatusTooManyRequests)
@@ -321,7 +320,7 @@ func (r *remote) effect(w http.ResponseWriter, req *http.Request, m message) {
 	}
 }
 
-// breakOff ends the connection, or the process, after a part of the answer.
+// breakOff ends the connection or the process after a partial response.
 func (r *remote) breakOff(w http.ResponseWriter, part string) {
 	if r.piped {
 		w.Header().Set(then, thenExit)
@@ -336,8 +335,8 @@ func (r *remote) breakOff(w http.ResponseWriter, part string) {
 	panic(http.ErrAbortHandler)
 }
 
-// relay is the child process: a server over stdio whose mind is elsewhere. A
-// call that hangs does not hang the others.
+// relay is the child process: a stdio server that forwards each message to url. A hanging call does
+// not block the others.
 func relay(url string) {
 	in := bufio.NewScanner(os.Stdin)
 	for in.Scan() {
@@ -349,7 +348,7 @@ func pass(url, line string) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Post(url, "application/json", strings.NewReader(line))
 	if err != nil {
-		return // the answer that never comes
+		return // never respond
 	}
 	body, err := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()

@@ -54,7 +54,7 @@ func withoutArguments(schema json.RawMessage, names ...string) json.RawMessage {
 	if json.Unmarshal(schema, &members) != nil || members == nil {
 		return nil
 	}
-	// What was decoded can be encoded.
+	// Values that were just decoded always encode.
 	if json.Unmarshal(members["properties"], &properties) == nil && properties != nil {
 		for _, name := range names {
 			delete(properties, name)

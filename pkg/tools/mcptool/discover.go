@@ -47,7 +47,7 @@ func (s Server) String() string {
 // Same reports whether s and other would share a session.
 func (s Server) Same(other Server) bool { return s.key() == other.key() }
 
-// maxPages bounds a list that has no end.
+// maxPages stops a list that never ends.
 const maxPages = 200
 
 // Discover lists a server's tools in a temporary session. Errors name the server
@@ -93,7 +93,7 @@ func offer(t *mcp.Tool) Offer {
 		if o.Title == "" {
 			o.Title = a.Title
 		}
-		// The SDK does not tell a false from nothing in these two.
+		// For these two hints, the SDK does not distinguish false from unset.
 		if a.ReadOnlyHint {
 			o.Hints.ReadOnly = &a.ReadOnlyHint
 		}
@@ -105,8 +105,8 @@ func offer(t *mcp.Tool) Offer {
 	return o
 }
 
-// arguments are the properties of an input schema, the required ones first. What
-// else a schema may say is left to whoever reads it whole.
+// arguments returns the properties of an input schema, required ones first. It ignores the rest of
+// the schema.
 func arguments(schema any) (out []Argument) {
 	raw, err := json.Marshal(schema)
 	if err != nil {

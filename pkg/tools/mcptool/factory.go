@@ -35,7 +35,7 @@ func newAdapter(servers *pool, name string, cfg Config, deps tools.Deps) (tools.
 	var errs []error
 	for at, list := range map[string][]Param{"env": cfg.Server.Env, "headers": cfg.Server.Headers} {
 		for i, p := range list {
-			// Now, to find mistakes at start-up.
+			// Read the secrets now, so that errors appear at start-up.
 			if _, err := p.read(&secret.Redactor{}); err != nil {
 				errs = append(errs, fmt.Errorf("server.%s[%d]: %w", at, i, err))
 			}
@@ -51,9 +51,9 @@ func newAdapter(servers *pool, name string, cfg Config, deps tools.Deps) (tools.
 	a := &adapter{cfg: cfg, caps: caps, server: server}
 	switch {
 	case cfg.Query != nil && cfg.List != nil:
-		return askerLister{asker{a}, lists{a}}, caps, nil
+		return querierLister{querier{a}, lists{a}}, caps, nil
 	case cfg.Query != nil:
-		return asker{a}, caps, nil
+		return querier{a}, caps, nil
 	case cfg.List != nil:
 		return adapterLister{a, lists{a}}, caps, nil
 	}

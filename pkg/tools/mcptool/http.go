@@ -84,14 +84,14 @@ func (r *remote) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, f := req.Context(), flightOf(req.Context())
+	ctx, f := req.Context(), callStateFrom(req.Context())
 	if msg, err := jsonrpc.DecodeMessage(out.Body); f != nil && err == nil && isCall(msg) {
-		if err := f.board(); err != nil {
+		if err := f.admit(); err != nil {
 			return nil, err
 		}
 		f.reply.expect(msg.(*jsonrpc.Request).ID)
 		// The call counts as sent until the client proves otherwise.
-		if err := f.leave(); err != nil {
+		if err := f.beginWrite(); err != nil {
 			return nil, err
 		}
 		ctx = sendContext{ctx, f}
@@ -100,17 +100,17 @@ func (r *remote) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	x, body := r.client.Stream(ctx, out)
 	if f != nil {
-		f.answered(httpResponse{
+		f.setResponse(httpResponse{
 			status: x.Status, after: retryafter.Read(x.Header, time.Now()), proxied: x.Proxied, unprocessed: x.Unprocessed,
 		})
 		if !x.Sent {
-			f.stayed()
+			f.markUnsent()
 		}
 	}
 	if x.Err != nil {
 		return nil, x.Err
 	}
-	limited := &bounded{Reader: body, Closer: body, left: r.server.MaxAnswer, flight: f}
+	limited := &bounded{Reader: body, Closer: body, left: r.server.MaxAnswer, callState: f}
 	if f == nil && req.Method == http.MethodPost {
 		limited.Reader = r.record(x.Status, body)
 	}
@@ -130,7 +130,7 @@ func (r *remote) request(req *http.Request) (sendonce.Request, error) {
 		}
 	}
 	if req.Method == http.MethodDelete {
-		out.Timeout = slack // ending a session is optional
+		out.Timeout = defaultWriteTimeout // ending a session is optional
 	}
 	for i, p := range r.server.Headers {
 		value, err := p.read(r.known)
@@ -161,17 +161,17 @@ func (r *remote) record(status int, body io.Reader) io.Reader {
 type sendContext struct {
 	context.Context //nolint:containedctx // it is a context
 
-	flight *flight
+	callState *callState
 }
 
-func (c sendContext) Err() error { return cmp.Or(c.Context.Err(), c.flight.ctx.Err()) }
+func (c sendContext) Err() error { return cmp.Or(c.Context.Err(), c.callState.ctx.Err()) }
 
 type bounded struct {
 	io.Reader
 	io.Closer
 
-	left   int
-	flight *flight // nil unless this is the response to a call
+	left      int
+	callState *callState // nil unless this is the response to a call
 }
 
 func (b *bounded) Read(p []byte) (int, error) {
@@ -180,9 +180,9 @@ func (b *bounded) Read(p []byte) (int, error) {
 	}
 	n, err := b.Reader.Read(p[:min(len(p), b.left)])
 	b.left -= n
-	if b.flight != nil {
-		b.flight.reply.record(p[:n])
-		b.flight.full.Store(b.left == 0)
+	if b.callState != nil {
+		b.callState.reply.record(p[:n])
+		b.callState.full.Store(b.left == 0)
 	}
 	return n, err
 }

@@ -25,7 +25,7 @@ func rpcError(m message, code int, text string) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"error":{"code":%d,"message":%q}}`, m.ID, code, text)
 }
 
-func TestEachAnswerOverHTTPSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
+func TestHTTPResponsesAreClassifiedWithoutResending(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
@@ -93,7 +93,7 @@ func TestEachAnswerOverHTTPSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
 	}
 }
 
-func TestALostSessionIsReplacedForTheNextCallOnly(t *testing.T) {
+func TestLostSessionIsReplacedOnlyForNextCall(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(n int, m message, w http.ResponseWriter, r *http.Request) {
 		if n == 1 {
@@ -114,11 +114,11 @@ func TestALostSessionIsReplacedForTheNextCallOnly(t *testing.T) {
 	}
 }
 
-func TestNothingIsSentOnceTheDeadlineIsOver(t *testing.T) {
+func TestCallAfterDeadlineIsNotSent(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) { answerJSON(w, result(m.ID, `{}`)) })
 	a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}")
-	expect(t, a.Call(within(t), request()), tools.Succeeded) // the session is there
+	expect(t, a.Call(within(t), request()), tools.Succeeded) // opens the session
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	expect(t, a.Call(ctx, request()), tools.NotSent)
@@ -127,7 +127,7 @@ func TestNothingIsSentOnceTheDeadlineIsOver(t *testing.T) {
 	}
 }
 
-func TestAServerThatIsNotThereWasSentNothing(t *testing.T) {
+func TestUnreachableServerIsNotSent(t *testing.T) {
 	t.Parallel()
 	s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) { answerJSON(w, result(m.ID, `{}`)) })
 	a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}")
@@ -136,7 +136,7 @@ func TestAServerThatIsNotThereWasSentNothing(t *testing.T) {
 	expect(t, a.Call(within(t), request()), tools.NotSent)
 }
 
-func TestIdentitiesAndSecretsReachTheServerAndSecretsNothingElse(t *testing.T) {
+func TestIDsAndSecretsAreSentAndSecretsRedacted(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(secret, []byte("s3cr3t-token\n"), 0o600); err != nil {
@@ -163,7 +163,7 @@ func TestIdentitiesAndSecretsReachTheServerAndSecretsNothingElse(t *testing.T) {
 	}
 }
 
-func TestAQueryIsAboutTheOperationAndNeverAboutTheQuestion(t *testing.T) {
+func TestQueryOutcomeDescribesOperationNotQuery(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, found string

@@ -33,12 +33,12 @@ func (cfg *Config) checkList(refuse func(string, ...any)) {
 	case l.Tool == "":
 		refuse("list.tool: is missing")
 	case l.Tool == cfg.Tool && !cfg.Capabilities.ReadOnly:
-		// Asking would be an effect.
+		// Listing would cause an effect.
 		refuse("list.tool: is the tool itself, which is not read_only")
 	}
 	now := time.Now()
 	for _, name := range slices.Sorted(maps.Keys(l.Arguments)) {
-		if _, err := replace(l.Arguments[name], dated("tool", now, now)); err != nil {
+		if _, err := replace(l.Arguments[name], listValues("tool", now, now)); err != nil {
 			refuse("list.arguments.%s: %w", name, err)
 		}
 	}
@@ -54,8 +54,8 @@ func (cfg *Config) checkList(refuse func(string, ...any)) {
 	}
 }
 
-// dated gives the placeholders of a list their values.
-func dated(tool string, since, until time.Time) func(string) (json.RawMessage, error) {
+// listValues returns the placeholder values for a list.
+func listValues(tool string, since, until time.Time) func(string) (json.RawMessage, error) {
 	return func(expr string) (json.RawMessage, error) {
 		switch expr {
 		case "since":
@@ -73,38 +73,38 @@ func dated(tool string, since, until time.Time) func(string) (json.RawMessage, e
 	}
 }
 
-// lists is what a tool has that can list: only it has the method, since a method is
-// taken for a promise.
+// lists adds List to an adapter. It is a separate type because having the method declares the
+// capability.
 type lists struct{ of *adapter }
 
-// The tools that can list, by what else they can.
+// The combinations of List with the other optional methods.
 type (
 	adapterLister struct {
 		*adapter
 		lists
 	}
-	askerLister struct {
-		asker
+	querierLister struct {
+		querier
 		lists
 	}
 )
 
 var (
 	_ tools.Lister  = adapterLister{}
-	_ tools.Querier = askerLister{}
+	_ tools.Querier = querierLister{}
 )
 
-// List implements tools.Lister. Each page has the tool's limits; the list has none
-// of its own, since it may be long.
+// List implements tools.Lister. The tool's limits apply to each page. The whole list has no limit,
+// because it may be long.
 func (l lists) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	a, of := l.of, l.of.cfg.List
 	config := of.Config
 	if config.RemoteID == "" {
 		config.RemoteID = a.cfg.RemoteID
 	}
-	// It was checked with the rest.
+	// check has already validated the configuration.
 	reader := listing.New(config, false, func(string, string, ...any) {})
-	given := dated(tool, since, time.Now().Add(listing.Ahead))
+	given := listValues(tool, since, time.Now().Add(listing.Ahead))
 	return reader.Walk(since, a.server.known, func(token json.RawMessage) (listing.Page, error) {
 		args := map[string]any{}
 		for name, value := range of.Arguments {

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-// What is not on a list looks as if it had not happened.
-func TestAListOverMCPThatCannotBeReadIsAnError(t *testing.T) {
+// An effect that is missing from a list would look as if it had not happened.
+func TestListRejectsUnreadableResponse(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		answer func(message) string
@@ -46,7 +46,7 @@ func TestAListOverMCPThatCannotBeReadIsAnError(t *testing.T) {
 
 func first(calls []message, _ int) []message { return calls }
 
-func TestAnMCPToolWithoutAListHasNoMethodForIt(t *testing.T) {
+func TestAdapterWithoutListIsNotLister(t *testing.T) {
 	t.Parallel()
 	if _, can := tool(t, mcptool.Factory(), "server: {command: x}").(tools.Lister); can {
 		t.Error("a tool that cannot list says that it can")

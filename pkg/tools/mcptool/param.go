@@ -10,7 +10,7 @@ import (
 
 var errControl = errors.New("holds a line break or another control character")
 
-// read returns the parameter's value and teaches known its secret.
+// read returns the parameter's value and adds any secret to known.
 func (p Param) read(known *secret.Redactor) (string, error) {
 	value := p.Value
 	if p.ValueEnv != "" || p.ValueFile != "" {

@@ -16,8 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-// family lists the living processes that were given path as an argument or are
-// in a group with one that was.
+// family lists the live processes that have path as an argument, and the others in their groups.
 func family(t *testing.T, path string) (pids []int) {
 	t.Helper()
 	groups := map[string]bool{}
@@ -75,8 +74,8 @@ func until(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// household is a tool whose server has a child, and the processes of both.
-func household(t *testing.T) (tools.Adapter, []int) {
+// serverWithChild returns a tool whose server has a child, and the IDs of both processes.
+func serverWithChild(t *testing.T) (tools.Adapter, []int) {
 	t.Helper()
 	section, calls := stdio(t, "family", "")
 	a := tool(t, mcptool.Factory(), section)
@@ -97,25 +96,25 @@ func gone(t *testing.T, pids []int) {
 
 func TestCloseEndsTheServerWithItsChildren(t *testing.T) {
 	t.Parallel()
-	a, pids := household(t)
+	a, pids := serverWithChild(t)
 	if err := a.(io.Closer).Close(); err != nil {
 		t.Error(err)
 	}
 	gone(t, pids)
 }
 
-func TestAServerThatIsKilledTakesItsChildrenAlong(t *testing.T) {
+func TestKilledServerLeavesNoChildren(t *testing.T) {
 	t.Parallel()
-	_, pids := household(t)
-	// The child came later.
+	_, pids := serverWithChild(t)
+	// The first ID is the server's, because the child started later.
 	if err := syscall.Kill(pids[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	gone(t, pids)
 }
 
-// deaf is a tool whose server has answered one call and reads no more.
-func deaf(t *testing.T) (a tools.Adapter, calls string) {
+// stalledServer returns a tool whose server has responded to one call and then stopped reading.
+func stalledServer(t *testing.T) (a tools.Adapter, calls string) {
 	t.Helper()
 	section, calls := stdio(t, "deaf", "")
 	a = tool(t, mcptool.Factory(), section+"timeout: 8s\n")
@@ -125,7 +124,7 @@ func deaf(t *testing.T) (a tools.Adapter, calls string) {
 
 const short = 1500 * time.Millisecond
 
-// inShort makes a call that has little time, and checks that it took no more.
+// inShort makes a call with a short deadline and checks that it returns in time.
 func inShort(t *testing.T, a tools.Adapter, req tools.Request) tools.Outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), short)
@@ -138,9 +137,9 @@ func inShort(t *testing.T, a tools.Adapter, req tools.Request) tools.Outcome {
 	return o
 }
 
-func TestAServerThatDoesNotNoticeItsEndIsKilled(t *testing.T) {
+func TestCloseKillsServerThatIgnoresEOF(t *testing.T) {
 	t.Parallel()
-	a, calls := deaf(t)
+	a, calls := stalledServer(t)
 	pids := family(t, calls)
 	if len(pids) == 0 {
 		t.Fatal("there is no server")
@@ -151,34 +150,34 @@ func TestAServerThatDoesNotNoticeItsEndIsKilled(t *testing.T) {
 	gone(t, pids)
 }
 
-// wide does not fit into a pipe.
+// wide returns a request that is larger than a pipe's buffer.
 func wide() tools.Request {
 	req := request()
 	req.Body = json.RawMessage(`{"a":"` + strings.Repeat("x", 200_000) + `"}`)
 	return req
 }
 
-func TestAServerThatDoesNotReadHoldsNoCallBeyondItsDeadline(t *testing.T) {
+func TestCallToStalledServerReturnsAtDeadline(t *testing.T) {
 	t.Parallel()
-	a, _ := deaf(t)
-	// All of it is in the pipe, where the server may find it yet.
+	a, _ := stalledServer(t)
+	// The whole request is in the pipe, so the server could still read it.
 	expect(t, inShort(t, a, request()), tools.Unknown)
-	// And the beginning of this one.
+	// The start of this request is in the pipe too.
 	expect(t, inShort(t, a, wide()), tools.Unknown)
-	// There is another server for the next.
+	// The next call starts a new server.
 	expect(t, a.Call(within(t), request()), tools.Succeeded)
 }
 
-func TestACallBehindOneThatIsStuckWasNotSent(t *testing.T) {
+func TestCallBehindBlockedWriteIsNotSent(t *testing.T) {
 	t.Parallel()
-	a, _ := deaf(t)
+	a, _ := stalledServer(t)
 	ctx, cancel := context.WithCancel(within(t))
 	stuck := make(chan tools.Outcome, 1)
 	go func() { stuck <- a.Call(ctx, wide()) }()
 	until(t, "a call that finds the way blocked", func() bool {
 		return inShort(t, a, request()).Kind == tools.NotSent
 	})
-	// The claim of the stuck one is lost: it does not wait for its own timeout.
+	// The blocked call loses its claim, and must return before its own timeout.
 	cancel()
 	select {
 	case o := <-stuck:
@@ -188,7 +187,7 @@ func TestACallBehindOneThatIsStuckWasNotSent(t *testing.T) {
 	}
 }
 
-func TestACallToAServerThatNeverSaysHelloReturnsInTime(t *testing.T) {
+func TestCallTimesOutWithoutHandshake(t *testing.T) {
 	t.Parallel()
 	a := tool(t, mcptool.Factory(), "server: {command: sleep, args: ['600']}\ntimeout: 300ms")
 	began := time.Now()

@@ -17,13 +17,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// pool holds the servers of one process, each once for all its tools.
+// pool holds a process's servers. Tools with the same settings share one.
 type pool struct {
 	mu      sync.Mutex
 	servers map[string]*shared // guarded by mu
 }
 
-// take returns the server of those settings. Give it back with release.
+// take returns the server for the settings s. The caller must release it.
 func (p *pool) take(s Server, log *slog.Logger) (*shared, error) {
 	key := s.key()
 	p.mu.Lock()
@@ -42,7 +42,7 @@ func (p *pool) take(s Server, log *slog.Logger) (*shared, error) {
 
 // key is the same for servers with the same settings.
 func (s Server) key() string {
-	raw, _ := json.Marshal(s) // strings and numbers: nothing can fail
+	raw, _ := json.Marshal(s) // strings and numbers always encode
 	return string(raw)
 }
 
@@ -56,12 +56,12 @@ type shared struct {
 	client *httpclient.Client // nil for stdio
 	users  int                // guarded by pool.mu
 
-	turn    chan struct{} // held by who looks at or changes session
+	turn    chan struct{} // a lock for session that can be awaited with a context
 	session *session      // guarded by turn
 	closed  bool          // guarded by turn
 
-	// ending are the sessions on their way in or out, and the calls that nobody
-	// waits for any more.
+	// ending counts the goroutines that open or close sessions, and calls whose caller has stopped
+	// waiting.
 	ending sync.WaitGroup
 }
 
@@ -80,12 +80,13 @@ type session struct {
 	*mcp.ClientSession
 
 	over   chan struct{} // closed once the session has ended
-	broken atomic.Bool   // it is of no use for another call
+	broken atomic.Bool   // the session must not be used for another call
 }
 
 var errClosed = errors.New("the tool was closed")
 
-// get returns the living session, or makes one: before a call, never under one.
+// get returns the live session or opens one. A session is opened only before a call, never during
+// one.
 func (s *shared) get(ctx context.Context) (*session, error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -100,8 +101,8 @@ func (s *shared) get(ctx context.Context) (*session, error) {
 		<-s.turn
 		return it, nil
 	}
-	// The turn goes along: nobody makes a second one meanwhile. A server that
-	// does not answer, and then does not end, takes longer than ctx allows.
+	// The goroutine takes over the lock, so that no second session is opened meanwhile. It can
+	// outlive ctx if the server neither responds nor exits.
 	made := make(chan result, 1)
 	s.ending.Go(func() {
 		defer func() { <-s.turn }()
@@ -131,7 +132,7 @@ func (it *session) usable() bool {
 	}
 }
 
-// connect makes a session; the turn is held.
+// connect opens a session. The caller holds turn.
 func (s *shared) connect(ctx context.Context) (*session, error) {
 	made, err := s.negotiate(ctx)
 	if err != nil {
@@ -141,17 +142,17 @@ func (s *shared) connect(ctx context.Context) (*session, error) {
 	s.ending.Go(func() {
 		defer close(it.over)
 		_ = it.Wait()
-		_ = it.Close() // the process too, if there is one
+		_ = it.Close() // also stops the server process, if any
 	})
 	return it, nil
 }
 
-// late is how long a call may take to come back once its time is over. Beneath
-// it a notice of the cancellation is written, which the server may not read.
-const late = 200 * time.Millisecond
+// cancelGrace is how long a call may take to return after its deadline. In that time the SDK writes
+// a cancellation notice, which the server may not read.
+const cancelGrace = 200 * time.Millisecond
 
-// call makes one call and returns when it is answered or its time is over,
-// whatever is at work beneath it.
+// call makes one call. It returns at the response or the deadline, even if the SDK is still
+// blocked.
 func (s *shared) call(ctx context.Context, it *session, params *mcp.CallToolParams) (*mcp.CallToolResult, error) {
 	type answer struct {
 		result *mcp.CallToolResult
@@ -167,7 +168,7 @@ func (s *shared) call(ctx context.Context, it *session, params *mcp.CallToolPara
 		return a.result, a.err
 	case <-ctx.Done():
 	}
-	wait := time.NewTimer(late)
+	wait := time.NewTimer(cancelGrace)
 	defer wait.Stop()
 	select {
 	case a := <-done:
@@ -177,14 +178,13 @@ func (s *shared) call(ctx context.Context, it *session, params *mcp.CallToolPara
 	}
 }
 
-// drop ends a session that has failed, so that the next call makes another. It
-// does not wait for the end.
+// drop closes a failed session in the background, so that the next call opens a new one.
 func (s *shared) drop(it *session) {
 	it.broken.Store(true)
 	s.ending.Go(func() { _ = it.Close() })
 }
 
-// release ends the session with its last user, and waits for all that ends.
+// release closes the server when its last user releases it.
 func (s *shared) release() {
 	s.pool.mu.Lock()
 	s.users--
@@ -199,7 +199,7 @@ func (s *shared) release() {
 	s.close()
 }
 
-// close ends the session and waits for all that ends.
+// close closes the session and waits for all background goroutines.
 func (s *shared) close() {
 	s.turn <- struct{}{}
 	it := s.session

@@ -28,8 +28,8 @@ import (
 
 const (
 	limit = 10 * time.Second
-	// asServer makes the test binary a server over stdio; its value is how it
-	// misbehaves, and its first argument the file in which it counts calls.
+	// asServer makes the test binary a stdio server. Its value selects the fault. The first
+	// argument is the file in which calls are counted.
 	asServer = "LEASEHOLD_TEST_MCP_SERVER"
 )
 
@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// message is any message of the protocol, as servers written here read it.
+// message is a JSON-RPC message as the test servers decode it.
 type message struct {
 	ID     json.RawMessage `json:"id,omitempty"`
 	Method string          `json:"method"`
@@ -68,7 +68,7 @@ func result(id json.RawMessage, value string) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":{"content":[],"structuredContent":%s}}`, id, value)
 }
 
-// serveStdio notes each call in the file and then misbehaves.
+// serveStdio records each call in the file and then applies the fault.
 func serveStdio(mode, calls string) {
 	in := bufio.NewScanner(os.Stdin)
 	in.Buffer(nil, 16<<20)
@@ -159,7 +159,7 @@ func firstCall(calls string) bool {
 	return strings.Count(string(raw), "\n") == 1
 }
 
-// server is an MCP server over HTTP that counts and then does as it is told.
+// server is an HTTP MCP server that records calls and passes them to the test's handler.
 type server struct {
 	*httptest.Server
 

@@ -12,8 +12,8 @@ const (
 	maxStderrTail  = 2 << 10
 )
 
-// stderr passes what a server complains about to the log, a little at a time,
-// and keeps the end of it for whoever wants to know why it did not start.
+// stderr logs a limited amount of a server's standard error. It keeps the end, to explain a failed
+// start.
 type stderr struct {
 	known *secret.Redactor
 	log   *slog.Logger
@@ -21,7 +21,7 @@ type stderr struct {
 	mu    sync.Mutex
 	lines int    // guarded by mu
 	tail  []byte // guarded by mu
-	cut   bool   // guarded by mu; something went before tail
+	cut   bool   // guarded by mu; earlier output was dropped
 }
 
 func (s *stderr) Write(b []byte) (int, error) {
@@ -38,7 +38,7 @@ func (s *stderr) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// end is the end of what was written, without secrets.
+// end returns the redacted end of the output.
 func (s *stderr) end() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,8 +20,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// The SDK's own command transport blocks in a write for as long as a server
-// does not read, whatever the deadline; and it kills one process, not a group.
+// The SDK's command transport is not used. Its writes ignore deadlines if the server does not read,
+// and it kills one process instead of the group.
 
 // command is the transport to a server that is a child process.
 type command struct {
@@ -83,7 +83,7 @@ func (c *command) Connect(context.Context) (mcp.Connection, error) {
 		p.group = group
 		started <- err
 		if err == nil {
-			_ = group.Wait() // what it started goes with it
+			_ = group.Wait() // also kills the server's children
 		}
 		close(p.exited)
 	}()
@@ -101,15 +101,15 @@ type process struct {
 	lines  *bufio.Scanner
 	exited chan struct{}
 
-	turn    chan struct{} // held by who writes: a message is one line
+	turn    chan struct{} // the write lock, so that lines do not interleave
 	closing sync.Once
 
 	pending pendingReplies
 	replied *atomic.Bool
 }
 
-// slack bounds a write for which nobody set a deadline.
-const slack = 5 * time.Second
+// defaultWriteTimeout limits a write that has no deadline.
+const defaultWriteTimeout = 5 * time.Second
 
 func (p *process) Write(ctx context.Context, msg jsonrpc.Message) error {
 	data, err := jsonrpc.EncodeMessage(msg)
@@ -118,11 +118,11 @@ func (p *process) Write(ctx context.Context, msg jsonrpc.Message) error {
 	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, slack)
+		ctx, cancel = context.WithTimeout(ctx, defaultWriteTimeout)
 		defer cancel()
 	}
-	// A server that does not read holds up whoever writes now, and must not hold
-	// up who waits for that one beyond its own time.
+	// A server that does not read blocks the current writer. Writers that wait for the lock must
+	// still return at their own deadlines.
 	select {
 	case p.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -132,10 +132,10 @@ func (p *process) Write(ctx context.Context, msg jsonrpc.Message) error {
 	return p.write(ctx, msg, append(data, '\n'))
 }
 
-// write writes one line; the turn is held.
+// write writes one line. The caller holds turn.
 func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) error {
 	if err := ctx.Err(); err != nil {
-		return err // the turn came too late
+		return err // the deadline passed while waiting for the lock
 	}
 	deadline, _ := ctx.Deadline()
 	if err := p.in.SetWriteDeadline(deadline); err != nil {
@@ -149,16 +149,16 @@ func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) e
 	})
 	defer func() {
 		if !stop() {
-			<-over // or it would end the next write
+			<-over // otherwise it could interrupt the next write
 		}
 	}()
-	f := flightOf(ctx)
+	f := callStateFrom(ctx)
 	if f != nil && isCall(msg) {
-		if err := f.board(); err != nil {
+		if err := f.admit(); err != nil {
 			return err
 		}
 		p.pending.add(ctx, msg.(*jsonrpc.Request).ID, &f.reply)
-		if err := f.leave(); err != nil {
+		if err := f.beginWrite(); err != nil {
 			return err
 		}
 	} else {
@@ -169,13 +169,13 @@ func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) e
 		return nil
 	}
 	if f != nil && n == 0 {
-		f.stayed() // a pipe says exactly what it took
+		f.markUnsent() // a pipe reports exactly how much was written
 	}
 	if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-		// Half a line is in the pipe; whatever came after it would be read as its
-		// end. The server will get no more.
+		// The pipe holds a partial line, and later writes would be read as its continuation. Close
+		// the server's input.
 		if f != nil {
-			f.tear()
+			f.markPartial()
 		}
 		_ = p.in.Close()
 	}
@@ -214,15 +214,15 @@ func (p *process) Read(context.Context) (jsonrpc.Message, error) {
 
 func (p *process) SessionID() string { return "" }
 
-// patience is how long a server has to end by itself once its input has ended.
-const patience = 2 * time.Second
+// exitGrace is how long a server may take to exit after its input is closed.
+const exitGrace = 2 * time.Second
 
-// Close ends the process: by the end of its input, then by force. When it
-// returns, nothing of its group is left but what the kernel is just ending.
+// Close closes the server's input, and kills it if it does not exit. When Close returns, every
+// process of the group has exited or been killed.
 func (p *process) Close() error {
 	p.closing.Do(func() {
 		_ = p.in.Close()
-		wait := time.NewTimer(patience)
+		wait := time.NewTimer(exitGrace)
 		defer wait.Stop()
 		select {
 		case <-p.exited:

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-// stdio is the configuration of a server that is this test binary, and the file
-// in which it notes its calls.
+// stdio returns a config section that runs this test binary as the server, and the file in which it
+// records its calls.
 func stdio(t *testing.T, mode, more string) (section, calls string) {
 	t.Helper()
 	self, err := os.Executable()
@@ -33,7 +33,7 @@ func count(t *testing.T, calls string) int {
 	return strings.Count(string(raw), "\n")
 }
 
-func TestEachAnswerOverStdioSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
+func TestStdioResponsesAreClassifiedWithoutResending(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		mode string
@@ -57,7 +57,7 @@ func TestEachAnswerOverStdioSaysWhatItProvesAndIsAskedForOnce(t *testing.T) {
 	}
 }
 
-func TestAServerThatExitedIsStartedAgainForTheNextCall(t *testing.T) {
+func TestExitedServerIsRestartedForNextCall(t *testing.T) {
 	t.Parallel()
 	section, calls := stdio(t, "exit once", "")
 	a := tool(t, mcptool.Factory(), section)
@@ -71,7 +71,7 @@ func TestAServerThatExitedIsStartedAgainForTheNextCall(t *testing.T) {
 	}
 }
 
-func TestALateAnswerIsNeverTakenForAnotherCalls(t *testing.T) {
+func TestLateResponseIsNotMatchedToNextCall(t *testing.T) {
 	t.Parallel()
 	section, _ := stdio(t, "late", "")
 	a := tool(t, mcptool.Factory(), section+"timeout: 5s\nresult: /for\n")
@@ -83,7 +83,7 @@ func TestALateAnswerIsNeverTakenForAnotherCalls(t *testing.T) {
 	}
 }
 
-func TestACommandThatDoesNotStartWasSentNothing(t *testing.T) {
+func TestStartFailureIsNotSent(t *testing.T) {
 	t.Parallel()
 	a := tool(t, mcptool.Factory(), "server: {command: /no/such/command}")
 	expect(t, a.Call(within(t), request()), tools.NotSent)
@@ -105,7 +105,7 @@ func TestToolsWithTheSameServerShareItsSession(t *testing.T) {
 	}
 }
 
-func TestAServerGetsItsOwnEnvironmentAndNotOurs(t *testing.T) {
+func TestServerGetsOnlyConfiguredEnvironment(t *testing.T) {
 	t.Setenv("LEASEHOLD_TEST_DATABASE_PASSWORD", "do-not-pass-on")
 	t.Setenv("LEASEHOLD_TEST_TOKEN", "s3cr3t-token")
 	section, _ := stdio(t, "environment", ", {name: TOKEN, value_env: LEASEHOLD_TEST_TOKEN}")

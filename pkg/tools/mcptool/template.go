@@ -27,7 +27,7 @@ func checkPlaceholders(v any) error {
 	return err
 }
 
-// fill gives the placeholders in a query's arguments their values.
+// fill replaces the placeholders in a query's arguments.
 func fill(args map[string]any, req tools.Request) (any, error) {
 	if args == nil {
 		return map[string]any{}, nil
@@ -46,8 +46,8 @@ func fill(args map[string]any, req tools.Request) (any, error) {
 	})
 }
 
-// replace copies v. A string that is one placeholder becomes its value, of any
-// type; within a longer string it becomes text.
+// replace returns a copy of v with its placeholders replaced. A string that is exactly one
+// placeholder takes the value's type. Inside a longer string, the value becomes text.
 func replace(v any, value func(expr string) (json.RawMessage, error)) (any, error) {
 	switch v := v.(type) {
 	case map[string]any:

@@ -12,10 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// With TLS 1.3 a client has finished its handshake before the server has looked at
-// its certificate, so the request leaves and is dropped. That must not look like a
-// request that nobody answered.
-func TestARefusedCertificateIsARequestThatWasNotProcessed(t *testing.T) {
+// With TLS 1.3, the client finishes its handshake before the server checks its certificate. The
+// request is therefore sent and then dropped, which must not look like a lost response.
+func TestRefusedClientCertificateIsUnprocessed(t *testing.T) {
 	t.Parallel()
 	ca, stranger := wiretest.NewCA(t), wiretest.NewCA(t)
 	var seen atomic.Int32
@@ -38,12 +37,12 @@ func TestARefusedCertificateIsARequestThatWasNotProcessed(t *testing.T) {
 		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 			for _, http2 := range []bool{false, true} {
 				config := &tls.Config{RootCAs: ca.Pool, Certificates: tt.cert, MinVersion: version, MaxVersion: version}
-				if tt.cert != nil { // so that it shows one that the server did not ask for
+				if tt.cert != nil { // send it even though the server asks for another CA
 					config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &tt.cert[0], nil }
 				}
 				c := client(t, sendonce.Options{HTTP2: http2, TLS: config})
 				x := c.Do(within(t, limit), post(u, "{}"))
-				// The library's HTTP/2 does not always pass on why it was refused.
+				// The standard HTTP/2 client does not always report the TLS alert.
 				doubt := x.Sent && !x.Unprocessed && !http2
 				if x.Err == nil || doubt {
 					t.Errorf("%s, %s, HTTP/2 %t: sent %t, unprocessed %t, status %d, error %v",

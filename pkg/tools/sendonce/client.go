@@ -35,8 +35,7 @@ type Options struct {
 
 const (
 	maxAnswerHeaders = 256 << 10
-	// A request of usual size leaves in one write, so that there is one last
-	// look at the deadline and no half request.
+	// A typical request fits in one write, so it gets one deadline check and is never partly sent.
 	writeBuffer = 32 << 10
 )
 
@@ -74,8 +73,7 @@ func New(o Options) *Client {
 		ResponseHeaderTimeout:  o.FirstByte,
 		MaxResponseHeaderBytes: maxAnswerHeaders,
 		WriteBufferSize:        writeBuffer,
-		// An answer is evidence: it is stored as it came, and its size is
-		// limited as it came.
+		// A response is evidence, so it is stored and size-limited as it was received.
 		DisableCompression: true,
 	}
 	return c

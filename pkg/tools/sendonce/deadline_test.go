@@ -17,9 +17,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// pausedUntilLate stands for a process that is frozen between its last check
-// and its first byte: the request is being composed when everything stops, and
-// goes on when the deadline is over.
+// pausedUntilLate simulates a process that freezes between its last check and its first byte. It
+// blocks while the request is being encoded, until the deadline has passed.
 func pausedUntilLate(ctx context.Context) (context.Context, *atomic.Bool) {
 	paused := &atomic.Bool{}
 	var once sync.Once
@@ -30,7 +29,7 @@ func pausedUntilLate(ctx context.Context) (context.Context, *atomic.Bool) {
 	}), paused
 }
 
-func TestAProcessThatWakesUpAfterTheDeadlineSendsNothing(t *testing.T) {
+func TestProcessResumedAfterDeadlineSendsNothing(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
@@ -66,7 +65,7 @@ func TestAProcessThatWakesUpAfterTheDeadlineSendsNothing(t *testing.T) {
 	}
 }
 
-func TestOverHTTP2AProcessThatWakesUpAfterTheDeadlineSendsNothing(t *testing.T) {
+func TestProcessResumedAfterDeadlineSendsNothingOverHTTP2(t *testing.T) {
 	t.Parallel()
 	r := listen(t, streams(func(_ int, c net.Conn, stream uint32) bool { return ok(c, stream) }))
 	c := client(t, sendonce.Options{Idle: time.Minute, HTTP2: true})
@@ -83,7 +82,7 @@ func TestOverHTTP2AProcessThatWakesUpAfterTheDeadlineSendsNothing(t *testing.T) 
 	}
 }
 
-func TestUnderTLSTooTheDeadlineIsCheckedBelowTheEncryption(t *testing.T) {
+func TestDeadlineIsCheckedBelowTLS(t *testing.T) {
 	t.Parallel()
 	var seen atomic.Int32
 	srv := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { seen.Add(1) }))
@@ -102,8 +101,8 @@ func TestUnderTLSTooTheDeadlineIsCheckedBelowTheEncryption(t *testing.T) {
 	}
 }
 
-// asleep is a context whose machine was suspended: its timers have not fired,
-// and only the clock behind Err knows. It is over from the nth question on.
+// asleep simulates a context after system suspend. Its timers have not fired, but Err reports the
+// deadline from its nth call on.
 type asleep struct {
 	context.Context
 	questions atomic.Int32
@@ -117,10 +116,9 @@ func (a *asleep) Err() error {
 	return a.Context.Err()
 }
 
-func TestTheCallersOwnContextIsAskedImmediatelyBeforeTheFirstByte(t *testing.T) {
+func TestOriginalContextIsCheckedBeforeFirstByte(t *testing.T) {
 	t.Parallel()
-	// How often a request is questioned until its bytes have arrived; the last
-	// question is the one that the write itself asked.
+	// Count the calls of Err until the request arrives. The last one is made by the write itself.
 	counter := &asleep{Context: within(t, limit), over: 1 << 30}
 	var asked atomic.Int32
 	r := listen(t, answers(func(int, *http.Request) string {
@@ -140,7 +138,7 @@ func TestTheCallersOwnContextIsAskedImmediatelyBeforeTheFirstByte(t *testing.T) 
 	}
 }
 
-func TestACallThatIsCancelledBeforeItsFirstByteIsNotSentAndAfterItIsInDoubt(t *testing.T) {
+func TestCancelledCallIsSentOnlyAfterFirstByte(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{})
 	r := listen(t, func(r *remote, c net.Conn) {
@@ -167,9 +165,9 @@ func TestACallThatIsCancelledBeforeItsFirstByteIsNotSentAndAfterItIsInDoubt(t *t
 	}
 }
 
-// A remote acts when a request's last byte arrives. One that is cut off by the
-// deadline must stay incomplete, even if the remote reads on for ever.
-func TestARequestCutOffByTheDeadlineIsNeverCompleted(t *testing.T) {
+// A server acts when a request's last byte arrives. A request that the deadline interrupts must
+// stay incomplete, even if the server keeps reading.
+func TestRequestInterruptedByDeadlineStaysIncomplete(t *testing.T) {
 	t.Parallel()
 	readOn := make(chan struct{})
 	finished := make(chan error, 1)

@@ -66,8 +66,8 @@ type Exchange struct {
 var (
 	errStray  = errors.New("a response arrived before the request was sent")
 	errSwitch = errors.New("the remote switched protocols")
-	// errLate is what a write is refused with when the timer of the caller's
-	// context has not fired yet although its deadline is over.
+	// errLate refuses a write when the deadline has passed but the context's timer has not fired
+	// yet.
 	errLate = fmt.Errorf("send deadline: %w", context.DeadlineExceeded)
 )
 
@@ -91,8 +91,8 @@ func (req Request) limit(ctx context.Context) (context.Context, context.CancelFu
 	return ctx, func() {}
 }
 
-// mayWrite asks the caller's own context, which may know of time that timers
-// have slept through, and then the clock, which may be ahead of them.
+// mayWrite returns an error if it is too late to send. It checks each context, because the caller's
+// may account for system suspend. It also checks the clock, because timers can fire late.
 func mayWrite(ctxs ...context.Context) error {
 	for _, ctx := range ctxs {
 		if err := ctx.Err(); err != nil {
@@ -141,7 +141,7 @@ func (c *Client) send(ctx context.Context, req Request, may func() error, x *Exc
 	if begun, at, _ := cn.gate.sent(); begun {
 		x.FirstByte = at.Sub(x.Began)
 	} else if err == nil {
-		// Not ours: the remote had something to say on an idle connection.
+		// The server sent this on an idle connection, so it is not the response to this request.
 		err = errStray
 		_ = resp.Body.Close()
 	}
@@ -174,9 +174,9 @@ func (c *Client) read(r *unread, x *Exchange) {
 	if x.Oversized = int64(len(x.Body)) > c.opts.MaxAnswer; x.Oversized {
 		x.Body = x.Body[:c.opts.MaxAnswer]
 	}
-	// An answer may overtake both the word that the request has left and its count.
+	// The response can arrive before the write has been reported and counted.
 	whole := isWhole(r.wrote)
-	cn.gate.counted(overtaken)
+	cn.gate.waitForWrites(writeReportWait)
 	_, _, x.Written = cn.gate.sent()
 	keep := c.opts.Idle > 0 && !x.Oversized && !resp.Close && whole
 	_ = resp.Body.Close()
@@ -187,20 +187,19 @@ func (c *Client) read(r *unread, x *Exchange) {
 	case whole:
 		cn.hangUp()
 	default:
-		// The answer came before all of the request had left; the rest of it
-		// has nothing to add.
+		// The response came before the whole request was sent, so the rest is not needed.
 		_, _ = cn.gate.seal()
 		cn.abort()
 	}
 }
 
-// overtaken is how long an answer may be ahead of our own word about the request.
-const overtaken = 500 * time.Millisecond
+// writeReportWait limits the wait for a write to be reported after its response has arrived.
+const writeReportWait = 500 * time.Millisecond
 
-// isWhole reports whether all of the request has left. A quick answer can
-// overtake the goroutine that was about to say so, on a busy machine by far.
+// isWhole reports whether the whole request was sent. A fast response can arrive before the writing
+// goroutine reports that, and on a busy machine long before.
 func isWhole(wrote <-chan bool) bool {
-	timer := time.NewTimer(overtaken)
+	timer := time.NewTimer(writeReportWait)
 	defer timer.Stop()
 	select {
 	case whole := <-wrote:
@@ -210,8 +209,8 @@ func isWhole(wrote <-chan bool) bool {
 	}
 }
 
-// fail gives the connection up and settles whether anything left. Sealing comes
-// first: after it nothing more can leave, whatever goroutine still tries.
+// fail aborts the connection and sets x.Sent. It seals the gate first, so that no goroutine can
+// send anything afterwards.
 func (x *Exchange) fail(cn *conn, err error) {
 	var refused error
 	x.Sent, refused = cn.gate.seal()
@@ -231,7 +230,7 @@ func (c *Client) build(ctx context.Context, req Request, wrote chan<- bool) *htt
 		Host:   req.URL.Host,
 		Header: req.Header.Clone(),
 		Close:  c.opts.Idle <= 0,
-		// GetBody stays nil: it is what a transport rewinds a request with.
+		// GetBody stays nil, because a transport uses it to replay a request.
 	}).WithContext(ctx)
 	if hreq.Header == nil {
 		hreq.Header = make(http.Header)
@@ -243,8 +242,8 @@ func (c *Client) build(ctx context.Context, req Request, wrote chan<- bool) *htt
 	return hreq
 }
 
-// streamError has the shape of the standard library's unexported HTTP/2 stream
-// error, which errors.As fills in by that shape.
+// streamError has the same fields as the standard library's unexported HTTP/2 stream error, so that
+// errors.As can fill it in.
 type streamError struct {
 	StreamID uint32
 	Code     uint32
@@ -262,14 +261,16 @@ func unprocessed(err error) bool {
 	return errors.As(err, &se) && se.Code == refusedStream
 }
 
-// certificateRefused reports whether the peer ended the handshake over our
-// certificate. With TLS 1.3 we are done before it has looked: the request leaves
-// and meets a peer that never accepts it, for it takes no data before our
-// certificate and what follows it are verified (RFC 8446, 4.4). Asking for a
-// certificate later, which would be another matter, is something that our side
-// does not offer. Without this each expired certificate would leave doubts that
-// only a person ends. Over HTTP/2, or where a reset overtakes the alert, it may
-// still do.
+// certificateRefused reports whether the server ended the handshake because of the client
+// certificate.
+//
+// With TLS 1.3, the client sends the request before the server has checked the certificate. The
+// server accepts no data until it has verified the certificate and the rest of the handshake (RFC
+// 8446, 4.4), and this client does not offer post-handshake authentication. So the request was not
+// processed.
+//
+// Without this check, every expired certificate would leave unknown operations for manual review.
+// That can still happen over HTTP/2, or if a reset arrives before the alert.
 func certificateRefused(err error) bool {
 	var op *net.OpError
 	if !errors.As(err, &op) || op.Op != "remote error" {
@@ -281,7 +282,7 @@ func certificateRefused(err error) bool {
 		return false
 	}
 	switch tls.AlertError(alert.Uint()) {
-	case 42, 43, 44, 45, 46, 48, 116: // bad, unsupported, revoked, expired, unknown, of an unknown authority, required
+	case 42, 43, 44, 45, 46, 48, 116: // bad, unsupported, revoked, expired, unknown, unknown CA, required
 		return true
 	}
 	return false

@@ -9,53 +9,50 @@ import (
 
 var errSealed = errors.New("the connection was abandoned")
 
-// gate is the lowest point of a connection that is still ours: below it there
-// is only the operating system. It lets bytes out only while the request that
-// has the connection may still be sent.
+// gate wraps the TCP connection, directly above the operating system. It allows writes only while
+// the current request may still be sent.
 type gate struct {
 	net.Conn
 
 	mu sync.Mutex // guards all below
-	// may is asked before every write; nil while no request has the connection
-	// (handshakes, HTTP/2 housekeeping).
+	// may is called before every write. It is nil while no request uses the connection, as in
+	// handshakes and for HTTP/2 control frames.
 	may func() error
-	// begun: a write was let through since admit. From then on nobody can say
-	// that nothing left.
+	// begun reports whether a write was allowed since admit. The request may then have been sent.
 	//
 	// Invariant: it is set before the write, never after it.
 	begun   bool
 	beganAt time.Time
 	written int64
-	// writing counts the writes under way; idle is closed when there is none any
-	// more, and nil while there is none.
+	// writing counts the writes in progress. idle is closed when the last one ends, and is nil
+	// while there is none.
 	writing int
 	idle    chan struct{}
-	// answered: something came back since then.
+	// answered reports whether data was received after the first write.
 	answered bool
-	// sealed, once set, refuses every write for ever. Setting it and reading
-	// begun in one step is what makes "not sent" a fact rather than a snapshot.
+	// sealed, once set, refuses all writes. It is set under the same lock as begun is read, so "not
+	// sent" cannot become false later.
 	sealed error
-	// refused is why may said no, if it did: the error that the transport makes
-	// of it is about a broken connection and helps nobody.
+	// refused is the error from may, if any. The transport would only report a broken connection.
 	refused error
 }
 
-// admit hands the connection to a request.
+// admit assigns the connection to a request.
 func (g *gate) admit(may func() error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.may, g.begun, g.answered, g.beganAt, g.written = may, false, false, time.Time{}, 0
 }
 
-// dismiss takes it back after a complete exchange.
+// dismiss releases the connection after a complete exchange.
 func (g *gate) dismiss() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.may = nil
 }
 
-// seal refuses all further writes and says whether any of the request may have
-// left, and why it was refused if it was.
+// seal refuses all further writes. It reports whether any of the request may have been sent, and
+// the error from may, if any.
 func (g *gate) seal() (begun bool, refused error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -65,28 +62,27 @@ func (g *gate) seal() (begun bool, refused error) {
 	return g.begun, g.refused
 }
 
-// sent returns what has left since admit.
+// sent reports what has been written since admit.
 func (g *gate) sent() (begun bool, at time.Time, written int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.begun, g.beganAt, g.written
 }
 
-// Close implements net.Conn. The transport calls it too, and on its own account
-// when a request is given up, so this is where a request in doubt is kept from
-// being delivered by a retransmission a minute later: what the kernel still
-// holds of it is dropped.
+// Close implements net.Conn. The transport also calls it when it abandons a request. If the
+// request's outcome is unknown, Close discards the kernel's send buffer, so that a retransmission
+// cannot deliver the request much later.
 func (g *gate) Close() error {
 	g.mu.Lock()
-	doubt := g.begun && g.may != nil && (!g.answered || g.may() != nil)
+	unknown := g.begun && g.may != nil && (!g.answered || g.may() != nil)
 	g.mu.Unlock()
-	if doubt {
+	if unknown {
 		g.reset()
 	}
 	return g.Conn.Close()
 }
 
-// abort closes the connection and drops what the kernel holds.
+// abort closes the connection and discards the kernel's send buffer.
 func (g *gate) abort() {
 	g.reset()
 	_ = g.Conn.Close()
@@ -125,9 +121,9 @@ func (g *gate) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// counted waits until no write is under way, for limit at most: an answer may be
-// here before the write that it answers has returned.
-func (g *gate) counted(limit time.Duration) {
+// waitForWrites waits up to limit until no write is in progress. A response can arrive before the
+// request's write has returned.
+func (g *gate) waitForWrites(limit time.Duration) {
 	g.mu.Lock()
 	idle := g.idle
 	g.mu.Unlock()
@@ -152,9 +148,8 @@ func (g *gate) pass() error {
 		g.begin()
 		return nil
 	}
-	// The last question before the system call. Asking again at each later
-	// write matters as much: a remote acts on a request when its last byte
-	// arrives, not its first.
+	// This is the last check before the system call. It is repeated for every write, because a
+	// server acts when a request's last byte arrives.
 	if err := g.may(); err != nil {
 		g.sealed, g.refused = err, err
 		return err
@@ -166,7 +161,7 @@ func (g *gate) pass() error {
 	return nil
 }
 
-// begin notes that a write is under way; mu is held.
+// begin records that a write is in progress. mu must be held.
 func (g *gate) begin() {
 	if g.writing++; g.writing == 1 {
 		g.idle = make(chan struct{})

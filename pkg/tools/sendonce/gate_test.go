@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// The goroutine that writes a request may still be on its way when the request
-// is declared not sent.
-func TestASealedGateLetsNothingOut(t *testing.T) {
+// The goroutine that writes a request may still be running when the request is reported as not
+// sent.
+func TestSealedGateRefusesWrites(t *testing.T) {
 	t.Parallel()
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { _ = ours.Close(); _ = theirs.Close() })

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// conn is one connection; at most one request has it at a time, over HTTP/2
-// too. Sharing it would save handshakes and cost the knowledge of whose bytes a
-// write carried.
+// conn is a connection. It serves one request at a time, even over HTTP/2. Multiplexing would save
+// handshakes, but a write could then no longer be attributed to a request.
 type conn struct {
 	*http.ClientConn
 
@@ -23,13 +22,13 @@ type conn struct {
 	expiry *time.Timer
 }
 
-// abort ends a connection whose request is in doubt.
+// abort resets a connection whose request has an unknown outcome.
 func (c *conn) abort() {
 	c.gate.abort()
 	_ = c.Close()
 }
 
-// hangUp ends a connection that owes nobody anything.
+// hangUp closes a connection that has no request in flight.
 func (c *conn) hangUp() {
 	c.gate.dismiss()
 	_ = c.Close()
@@ -44,8 +43,8 @@ type pool struct {
 	closed bool
 }
 
-// take returns the connection that was used last, since it is the one that the
-// remote is least likely to be about to close; nil if there is none.
+// take returns the most recently used connection, which the server is least likely to close, or
+// nil.
 func (p *pool) take(key string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,12 +101,11 @@ func (p *pool) close() {
 	p.idle = nil
 }
 
-// dialed is how whoever asks for a connection talks to the dial function behind
-// the transport's back.
+// dialed passes values between connect and the dial function, through the context.
 type dialed struct {
-	// gate is the answer: the transport wraps it in TLS and shows it to nobody.
+	// gate is set by dial. The transport wraps it in TLS and does not expose it.
 	gate *gate
-	// proxy is what to go through; nil for nothing.
+	// proxy is nil for a direct connection.
 	proxy  *Proxy
 	tunnel bool
 }
@@ -145,8 +143,7 @@ func (c *Client) dialGate(ctx context.Context, network, addr string, d *dialed) 
 	return d.gate, nil
 }
 
-// connect returns a connection to u's host, or to the proxy on the way there: an
-// idle one if there is, else a new one.
+// connect returns an idle or new connection to u's host or its proxy.
 func (c *Client) connect(ctx context.Context, u *url.URL, proxy *Proxy) (*conn, error) {
 	addr := address(u)
 	key := u.Scheme + "://" + addr
@@ -162,7 +159,8 @@ func (c *Client) connect(ctx context.Context, u *url.URL, proxy *Proxy) (*conn, 
 	cc, err := c.transport.NewClientConn(context.WithValue(ctx, dialedKey{}, d), u.Scheme, addr)
 	if err != nil {
 		if d.gate != nil {
-			// A failed handshake leaves closing to a goroutine of the transport.
+			// After a failed handshake, the transport would only close the connection
+			// asynchronously.
 			d.gate.abort()
 		}
 		return nil, err

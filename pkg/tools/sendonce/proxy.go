@@ -25,8 +25,7 @@ type Proxy struct {
 	TLS *tls.Config
 }
 
-// errAhead is a proxy that speaks before it was spoken to: what it said would be
-// taken for the remote's words.
+// errAhead reports early data from a proxy, which would be mistaken for the server's.
 var errAhead = errors.New("the proxy sent unexpected data before the tunnel opened")
 
 // via returns the proxy for u, or nil.
@@ -44,7 +43,7 @@ func (c *Client) via(u *url.URL) (*Proxy, error) {
 	return p, nil
 }
 
-// address is where u's host, or a proxy, listens.
+// address returns u's host and port.
 func address(u *url.URL) string {
 	port := u.Port()
 	if port == "" {
@@ -53,7 +52,7 @@ func address(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), port)
 }
 
-// authorize adds what the proxy wants to know of us.
+// authorize adds the Proxy-Authorization header.
 func (p *Proxy) authorize(h http.Header) error {
 	if p.Authorization == nil {
 		return nil
@@ -66,7 +65,7 @@ func (p *Proxy) authorize(h http.Header) error {
 	return nil
 }
 
-// secure speaks TLS with the proxy itself, if it wants that.
+// secure starts TLS with an https proxy.
 func (p *Proxy) secure(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	if p.URL.Scheme != "https" {
 		return conn, nil
@@ -92,16 +91,16 @@ func (p *Proxy) tunnel(ctx context.Context, conn net.Conn, addr string) error {
 	if err := p.authorize(ask.Header); err != nil {
 		return err
 	}
-	// Neither write nor read knows ctx.
+	// The write and the read take no context, so close the connection to interrupt them.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	err := p.shake(conn, ask)
+	err := p.connectTunnel(conn, ask)
 	if !stop() && ctx.Err() != nil {
 		return fmt.Errorf("ask for a tunnel: %w", ctx.Err())
 	}
 	return err
 }
 
-func (p *Proxy) shake(conn net.Conn, ask *http.Request) error {
+func (p *Proxy) connectTunnel(conn net.Conn, ask *http.Request) error {
 	if err := ask.Write(conn); err != nil {
 		return fmt.Errorf("ask for a tunnel: %w", err)
 	}
@@ -110,7 +109,7 @@ func (p *Proxy) shake(conn net.Conn, ask *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("ask for a tunnel: %w", err)
 	}
-	_ = resp.Body.Close() // of an answer to CONNECT nothing is read
+	_ = resp.Body.Close() // a CONNECT response has no body to read
 	switch {
 	case resp.StatusCode != http.StatusOK:
 		return fmt.Errorf("the proxy refused the tunnel: %s", resp.Status)
@@ -120,8 +119,8 @@ func (p *Proxy) shake(conn net.Conn, ask *http.Request) error {
 	return nil
 }
 
-// throughProxy turns req into one that a proxy passes on: the target is the whole
-// URL, which the standard library writes as it stands if it is opaque.
+// throughProxy prepares hreq for forwarding by a proxy. The request target must be the absolute
+// URL, which net/http writes unchanged if the URL is opaque.
 func throughProxy(hreq *http.Request, p *Proxy) error {
 	u := *hreq.URL
 	path := u.EscapedPath()

@@ -21,7 +21,7 @@ import (
 
 const toolHost = "tool.example:443"
 
-// tunnelled is a remote that speaks TLS under a name that only the proxy knows.
+// tunnelled is a TLS server with a name that only the proxy resolves.
 type tunnelled struct {
 	ca     *wiretest.CA
 	remote *httptest.Server
@@ -47,7 +47,7 @@ func tunnel(t *testing.T, m wiretest.Manners) *tunnelled {
 	return x
 }
 
-// options go through the proxy.
+// options returns client options that use the proxy.
 func (x *tunnelled) options(t *testing.T, p sendonce.Proxy) sendonce.Options {
 	t.Helper()
 	p.URL = mustParse(t, x.proxy.URL)
@@ -57,7 +57,7 @@ func (x *tunnelled) options(t *testing.T, p sendonce.Proxy) sendonce.Options {
 	}
 }
 
-func TestThroughATunnelARequestReachesTheRemoteOnceAndTheProxyCannotReadIt(t *testing.T) {
+func TestTunnelDeliversRequestOnceAndEncrypted(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string
@@ -99,7 +99,7 @@ func TestThroughATunnelARequestReachesTheRemoteOnceAndTheProxyCannotReadIt(t *te
 	}
 }
 
-func TestUntilATunnelStandsNothingHasBeenSent(t *testing.T) {
+func TestTunnelFailureIsNotSent(t *testing.T) {
 	t.Parallel()
 	refuse := func(status int) wiretest.Manners {
 		return wiretest.Manners{Refuse: func(wiretest.Ask) int { return status }}
@@ -138,7 +138,7 @@ func TestUntilATunnelStandsNothingHasBeenSent(t *testing.T) {
 	}
 }
 
-func TestAProxyThatSaysNothingIsGivenUpInTime(t *testing.T) {
+func TestSilentProxyTimesOut(t *testing.T) {
 	t.Parallel()
 	r := listen(t, func(_ *remote, c net.Conn) { _, _ = io.ReadAll(c) })
 	for _, scheme := range []string{"http", "https"} {
@@ -156,7 +156,7 @@ func TestAProxyThatSaysNothingIsGivenUpInTime(t *testing.T) {
 	}
 }
 
-func TestAProxyThatDiesInTheMiddleOfARequestLeavesADoubt(t *testing.T) {
+func TestProxyCrashDuringRequestLeavesSentSet(t *testing.T) {
 	t.Parallel()
 	x := tunnel(t, wiretest.Manners{})
 	x.remote.Config.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -173,7 +173,7 @@ func TestAProxyThatDiesInTheMiddleOfARequestLeavesADoubt(t *testing.T) {
 	}
 }
 
-func TestThroughATunnelTooTheDeadlineIsCheckedBelowTheEncryption(t *testing.T) {
+func TestDeadlineIsCheckedBelowTLSInTunnel(t *testing.T) {
 	t.Parallel()
 	for _, secured := range []bool{false, true} {
 		var m wiretest.Manners
@@ -195,7 +195,7 @@ func TestThroughATunnelTooTheDeadlineIsCheckedBelowTheEncryption(t *testing.T) {
 	}
 }
 
-func TestPlainHTTPIsHandedToTheProxyWithTheWholeURLAndOurCredentials(t *testing.T) {
+func TestPlainHTTPIsForwardedWithAbsoluteURLAndProxyCredentials(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(int, *http.Request) string { return okAnswer }))
 	p := wiretest.NewProxy(t, wiretest.Manners{Hosts: map[string]string{"tool.example:80": r.ln.Addr().String()}})
@@ -221,7 +221,7 @@ func TestPlainHTTPIsHandedToTheProxyWithTheWholeURLAndOurCredentials(t *testing.
 	}
 }
 
-func TestCredentialsThatCannotBeReadAreNotSentWithout(t *testing.T) {
+func TestUnreadableProxyCredentialsSendNothing(t *testing.T) {
 	t.Parallel()
 	for _, target := range []string{"http://tool.example/", "https://tool.example/"} {
 		p := wiretest.NewProxy(t, wiretest.Manners{})

@@ -17,12 +17,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What this package is for: the standard client, asked once, sends twice.
-func TestTheStandardClientRepeatsAPostThatCarriesAKey(t *testing.T) {
+// This is the reason for the package: the standard client sends one request twice.
+func TestStandardClientReplaysPostWithIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(n int, _ *http.Request) string {
 		if n == 1 {
-			return "" // it has committed, and hangs up without a word
+			return "" // commit, then close without a response
 		}
 		return okAnswer
 	}))
@@ -38,7 +38,7 @@ func TestTheStandardClientRepeatsAPostThatCarriesAKey(t *testing.T) {
 		if err != nil {
 			t.Fatalf("request %d: %v", i, err)
 		}
-		_, _ = io.Copy(io.Discard, resp.Body) // else the connection is not used again
+		_, _ = io.Copy(io.Discard, resp.Body) // otherwise the connection is not reused
 		_ = resp.Body.Close()
 	}
 	if got := r.seen(); got != 3 {
@@ -46,7 +46,7 @@ func TestTheStandardClientRepeatsAPostThatCarriesAKey(t *testing.T) {
 	}
 }
 
-func TestARequestWhoseAnswerIsLostOnAWarmConnectionIsSentOnce(t *testing.T) {
+func TestLostResponseOnReusedConnectionIsNotResent(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, method, body string }{
 		{"POST with a body", http.MethodPost, `{"amount":1}`},
@@ -83,13 +83,13 @@ func TestARequestWhoseAnswerIsLostOnAWarmConnectionIsSentOnce(t *testing.T) {
 	}
 }
 
-func TestAnHTTP2RequestIsSentOnceWhateverThePeerDoesWithIt(t *testing.T) {
+func TestHTTP2RequestIsNeverReplayed(t *testing.T) {
 	t.Parallel()
 	const refused, internal, protocol = 7, 2, 1
 	for _, tc := range []struct {
 		name string
 		act  func(c net.Conn, stream uint32) bool
-		// unprocessed: HTTP/2 itself says that the request was not processed.
+		// unprocessed is set if HTTP/2 itself reports that the request was not processed.
 		unprocessed bool
 	}{
 		{"commits and hangs up", func(net.Conn, uint32) bool { return false }, false},
@@ -127,14 +127,14 @@ func TestAnHTTP2RequestIsSentOnceWhateverThePeerDoesWithIt(t *testing.T) {
 				if got := r.seen(); got != 2 {
 					t.Errorf("the server saw %d requests, want 2", got)
 				}
-				// It can still work after that, on another connection.
+				// The client still works afterwards, on a new connection.
 				mustSucceed(t, c.Do(within(t, limit), post(r.url("/"), body)))
 			})
 		}
 	}
 }
 
-func TestRedirectsAreAnswersAndAreNotFollowed(t *testing.T) {
+func TestRedirectsAreNotFollowed(t *testing.T) {
 	t.Parallel()
 	for _, status := range []string{"301", "302", "303", "307", "308"} {
 		t.Run(status, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestRedirectsAreAnswersAndAreNotFollowed(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatDiedWhileIdleIsReplacedBeforeAnythingIsSent(t *testing.T) {
+func TestClosedIdleConnectionIsReplacedBeforeSending(t *testing.T) {
 	t.Parallel()
 	idle := make(chan net.Conn, 2)
 	r := listen(t, func(r *remote, c net.Conn) {
@@ -173,7 +173,7 @@ func TestAConnectionThatDiedWhileIdleIsReplacedBeforeAnythingIsSent(t *testing.T
 	}
 }
 
-func TestWhatARemoteSaysUnaskedIsNotTheAnswerToTheNextRequest(t *testing.T) {
+func TestUnsolicitedResponseIsNotMatchedToNextRequest(t *testing.T) {
 	t.Parallel()
 	idle := make(chan net.Conn, 2)
 	r := listen(t, func(r *remote, c net.Conn) {
@@ -189,9 +189,9 @@ func TestWhatARemoteSaysUnaskedIsNotTheAnswerToTheNextRequest(t *testing.T) {
 	mustSucceed(t, c.Do(within(t, limit), post(r.url("/"), "{}")))
 }
 
-// The worst case of it: the unasked answer arrives when the request has the
-// connection but has not been written yet.
-func TestAnAnswerThatCameBeforeTheRequestLeftIsNotItsAnswer(t *testing.T) {
+// In the worst case, the unsolicited response arrives after the request has taken the connection
+// but before it is written.
+func TestResponseBeforeFirstWriteIsDiscarded(t *testing.T) {
 	t.Parallel()
 	idle := make(chan net.Conn, 2)
 	r := listen(t, func(r *remote, c net.Conn) {
@@ -212,14 +212,14 @@ func TestAnAnswerThatCameBeforeTheRequestLeftIsNotItsAnswer(t *testing.T) {
 		},
 	})
 	mustNotBeSent(t, c.Do(ctx, post(r.url("/"), "{}")))
-	close(held) // the request goes on, into a sealed connection
+	close(held) // the request resumes and finds the connection sealed
 	mustSucceed(t, c.Do(within(t, limit), post(r.url("/"), "{}")))
 	if r.seen() != 2 {
 		t.Errorf("the server saw %d requests, want 2", r.seen())
 	}
 }
 
-func TestIdleConnectionsAreGivenUpAfterTheirTime(t *testing.T) {
+func TestIdleConnectionsExpire(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(int, *http.Request) string { return okAnswer }))
 	c := client(t, sendonce.Options{Idle: 20 * time.Millisecond})
@@ -227,7 +227,7 @@ func TestIdleConnectionsAreGivenUpAfterTheirTime(t *testing.T) {
 	until(t, "the idle connection is closed", func() bool { return c.IdleAlive() == 0 })
 }
 
-func TestAClientWithoutIdleConnectionsUsesEachOnce(t *testing.T) {
+func TestZeroIdleDisablesReuse(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(int, *http.Request) string { return okAnswer }))
 	c := client(t, sendonce.Options{})

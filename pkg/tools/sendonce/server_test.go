@@ -16,11 +16,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// limit ends a test that waits for something that does not happen.
+// limit bounds every wait in these tests.
 const limit = 10 * time.Second
 
-// remote is a TCP server whose every byte is the test's own. It counts what
-// arrives, which no HTTP server would do for a request that it cannot read.
+// remote is a raw TCP server that the test controls. It counts the bytes that arrive, even for
+// requests that an HTTP server could not parse.
 type remote struct {
 	t  *testing.T
 	ln net.Listener
@@ -75,7 +75,7 @@ func (c counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next reads a whole request and keeps it, as a remote that commits does.
+// next reads and records a whole request, which counts as committing it.
 func (r *remote) next(br *bufio.Reader) (*http.Request, error) {
 	req, err := http.ReadRequest(br)
 	if err != nil {
@@ -137,7 +137,7 @@ func answers(reply func(n int, req *http.Request) string) func(*remote, net.Conn
 
 const okAnswer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
 
-// The frames of HTTP/2 that a misbehaving server needs.
+// The HTTP/2 frames that the test servers use.
 const (
 	frameData    = 0x0
 	frameHeaders = 0x1

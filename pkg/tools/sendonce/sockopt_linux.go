@@ -7,10 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// boundUnacked makes the kernel drop a connection whose bytes stay
-// unacknowledged for d. Without it a request written into a dead network is
-// still delivered a quarter of an hour later if the process was frozen and
-// could not close the connection.
+// boundUnacked makes the kernel drop a connection whose data stays unacknowledged for d. Otherwise,
+// during a network outage, a frozen process's request could still be delivered 15 minutes later.
 func boundUnacked(d time.Duration) func(network, addr string, raw syscall.RawConn) error {
 	return func(_, _ string, raw syscall.RawConn) error {
 		var set error

@@ -23,7 +23,7 @@ func (c *Client) Stream(ctx context.Context, req Request) (Exchange, io.ReadClos
 	_, _, x.Written = r.conn.gate.sent()
 	return x, stream{r.resp.Body, sync.OnceFunc(func() {
 		defer cancel()
-		// The connection goes first, so that closing the body does not wait for its end.
+		// Close the connection first, so that closing the body does not wait for the stream to end.
 		if isWhole(r.wrote) {
 			r.conn.hangUp()
 		} else {

@@ -19,7 +19,7 @@ type adapter struct {
 
 	pool  *pgxpool.Pool
 	known *secret.Redactor
-	// inspected: the server has judged the statement.
+	// inspected is set once the server has validated the statement.
 	inspected atomic.Bool
 }
 
@@ -29,8 +29,7 @@ var (
 	_ tools.Lister  = (*adapter)(nil)
 )
 
-// RequestTimeout is the longest that one call may take; the claim that it is
-// made under must be longer.
+// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
 func (a *adapter) RequestTimeout() time.Duration { return a.Timeout }
 
 // Close ends the tool's connections, once they are no longer in use.
@@ -52,7 +51,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.outcome(tools.NotSent, "too late", err)
 	}
 	o, commit := a.effect(limited, tx, req)
-	if o.Kind == tools.Rejected && req.Attempt > 1 && a.mayBeForgotten(req) {
+	if o.Kind == tools.Rejected && req.Attempt > 1 && a.recordMayBeDeleted(req) {
 		// The violated constraint may be due to an earlier attempt's own row.
 		o.Kind, o.Result = tools.Unknown, nil
 		o.Detail += "; the record of an earlier attempt may have been deleted"
@@ -60,8 +59,8 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	if !commit {
 		return o
 	}
-	// The last look. If we are stopped right here for longer than Timeout, the
-	// server has ended the transaction by the time COMMIT arrives.
+	// This is the last deadline check. If the process freezes here for longer than Timeout, the
+	// server aborts the transaction before COMMIT arrives.
 	if err := ctx.Err(); err != nil {
 		return a.outcome(tools.NotExecuted, "not committed: the deadline passed", err)
 	}
@@ -73,10 +72,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 
 // Query implements tools.Querier.
 //
-// It tries to write the record itself, and takes that back. A plain look would not
-// see a sender whose COMMIT is under way, and that can take longer than any limit
-// of ours: a COMMIT that waits for a synchronous standby is past
-// statement_timeout. The insert waits for such a sender, or gives up in doubt.
+// It tries to insert the record and then rolls back. A SELECT would miss a sender whose COMMIT is
+// in progress, and statement_timeout does not limit a COMMIT that waits for a synchronous standby.
+// The insert waits for such a sender, or times out and returns unknown.
 func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -89,7 +87,7 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	if err != nil {
 		return a.outcome(tools.Unknown, "the record could not be read", err)
 	}
-	if absent && a.mayBeForgotten(req) {
+	if absent && a.recordMayBeDeleted(req) {
 		return tools.Outcome{Kind: tools.Unknown, Detail: "no effect record exists, but it may have been deleted after its retention"}
 	}
 	if absent {
@@ -98,30 +96,30 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return a.find(limited, tx, req)
 }
 
-// mayBeForgotten: records may be deleted when their retention is over, and a doubt
-// can be older than that. Two machines' clocks are compared here, but only to
-// conclude less, and with a tenth to spare.
-func (a *adapter) mayBeForgotten(req tools.Request) bool {
+// recordMayBeDeleted reports whether the operation is old enough for its record to have been
+// deleted. It compares two machines' clocks, but only to withhold a verdict, and with a margin of a
+// tenth of the retention.
+func (a *adapter) recordMayBeDeleted(req tools.Request) bool {
 	return !req.FirstSentAt.IsZero() && time.Since(req.FirstSentAt) > a.Capabilities.Retention-a.Capabilities.Retention/10
 }
 
-// record inserts the record, once a transaction that is about to has ended. It
-// reports whether there was none.
+// record inserts the record, after waiting for any concurrent insert. It reports whether the record
+// was absent.
 func (a *adapter) record(ctx context.Context, tx pgx.Tx, req tools.Request) (absent bool, err error) {
 	tag, err := tx.Exec(ctx, insertRecordSQL, string(req.OperationID), req.RunID.String(), string(req.StepID), req.Tool, req.Digest)
 	return tag.RowsAffected() > 0, err
 }
 
-// find is what the record says, once it is as durable as a commit of our own.
+// find returns the recorded outcome, once the record is as durable as a new commit would be.
 func (a *adapter) find(ctx context.Context, tx *transaction, req tools.Request) tools.Outcome {
 	var digest string
 	var result []byte
-	err := tx.QueryRow(ctx, findRecordSQL, string(req.OperationID), a.silence(), a.SynchronousCommit).Scan(&digest, &result, nil, nil)
+	err := tx.QueryRow(ctx, findRecordSQL, string(req.OperationID), a.idleTimeoutMS(), a.SynchronousCommit).Scan(&digest, &result, nil, nil)
 	if err == nil {
 		err = tx.commit(ctx)
 	}
 	if err != nil {
-		// It is there, and nobody could read it. Or somebody deletes records.
+		// The record exists but is unreadable, or it was just deleted.
 		return a.outcome(tools.Unknown, "the record could not be read", err)
 	}
 	if digest != req.Digest {
@@ -130,4 +128,4 @@ func (a *adapter) find(ctx context.Context, tx *transaction, req tools.Request) 
 	return a.succeeded("the effect record exists", result)
 }
 
-func (a *adapter) silence() string { return strconv.FormatInt(a.Timeout.Milliseconds(), 10) }
+func (a *adapter) idleTimeoutMS() string { return strconv.FormatInt(a.Timeout.Milliseconds(), 10) }

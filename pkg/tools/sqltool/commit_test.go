@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-// wire stands between the tool and its database, and does something else with
-// what holds a COMMIT.
+// wire is a proxy between the tool and its database. It passes each packet that contains a COMMIT
+// to commit.
 func wire(t *testing.T, dsn string, commit func(client, server net.Conn, said []byte)) string {
 	t.Helper()
 	return wireFor(t, dsn, "commit\x00", commit)
@@ -66,7 +66,7 @@ func wireFor(t *testing.T, dsn, word string, commit func(client, server net.Conn
 	return u.String()
 }
 
-func TestALostAnswerToCommitIsDoubtThatTheRecordEnds(t *testing.T) {
+func TestLostCommitResponseIsUnknownUntilQueried(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name    string
@@ -97,11 +97,10 @@ func TestALostAnswerToCommitIsDoubtThatTheRecordEnds(t *testing.T) {
 	}
 }
 
-// A COMMIT that waits for a synchronous standby is past every limit, and what it
-// wrote cannot be seen. "There is no record" would be proof that the effect does
-// not exist, a moment before it does. The open transaction here stands for it: to
-// others there is no difference.
-func TestAQueryDoesNotMissASenderWhoseCommitIsUnderWay(t *testing.T) {
+// A COMMIT that waits for a synchronous standby ignores all timeouts, and its rows are not visible
+// yet. A query must not report the effect as absent just before it appears. An open transaction
+// simulates this, because it looks the same to other sessions.
+func TestQueryDoesNotReportAbsentDuringCommit(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, func(c *sqltool.Config) { c.Timeout = 500 * time.Millisecond })
@@ -113,7 +112,7 @@ func TestAQueryDoesNotMissASenderWhoseCommitIsUnderWay(t *testing.T) {
 	}
 	mustBe(t, made.Query(t.Context(), req), tools.Unknown)
 	db.do(t, `COMMIT`)
-	made = db.tool(t, debit, nil) // what is there to be read may take its time
+	made = db.tool(t, debit, nil) // reading an existing record needs no short timeout
 	mustBe(t, made.Query(t.Context(), req), tools.Succeeded)
 	other := req
 	other.OperationID = "acme/0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60/charge/2"
@@ -123,9 +122,9 @@ func TestAQueryDoesNotMissASenderWhoseCommitIsUnderWay(t *testing.T) {
 	}
 }
 
-// The packet leaves a sender that was stopped in the middle of its transaction:
-// between its last look at the clock and its COMMIT, or before.
-func TestACommitThatComesTooLateFindsNothingToCommit(t *testing.T) {
+// The packet comes from a sender that was frozen in its transaction, at some point before its
+// COMMIT was sent.
+func TestLateCommitHasNoEffect(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, statement, word string
@@ -146,7 +145,7 @@ func TestACommitThatComesTooLateFindsNothingToCommit(t *testing.T) {
 				close(late)
 			})
 			arrive := sync.OnceFunc(func() { close(ended) })
-			t.Cleanup(arrive) // before the wire's own: it waits for who waits for this
+			t.Cleanup(arrive) // must run before the proxy's cleanup, which waits for the blocked goroutine
 			made := toolAt(t, dsn, tt.statement, func(c *sqltool.Config) { c.Timeout = 500 * time.Millisecond })
 			mustBe(t, made.Call(t.Context(), request(one)), tt.want)
 			until(t, "the server has ended the transaction", func() bool {

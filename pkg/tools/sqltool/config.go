@@ -87,7 +87,7 @@ func (p Promise) capabilities() tools.Capabilities {
 
 var sqlstate = regexp.MustCompile(`^([0-9A-Z]{2}|[0-9A-Z]{5})$`)
 
-// check opens no secret and no connection.
+// check validates cfg. It reads no secrets and opens no connections.
 func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 	var errs []error
 	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -104,7 +104,7 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 		refuse("statement: %w", err)
 	}
 	for _, value := range used {
-		if value == nil { // what pgx makes of a name that it does not find
+		if value == nil { // pgx passes nil for an unknown name
 			refuse("statement: its arguments are @operation_id, @run_id, @incarnation, @epoch, @step_id, @tool, @digest and @request; it names another")
 			break
 		}
@@ -142,7 +142,7 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 	return caps, dsn, errors.Join(errs...)
 }
 
-// arguments are what a statement may name.
+// arguments returns the named arguments that a statement may use.
 func arguments(req tools.Request) pgx.NamedArgs {
 	return pgx.NamedArgs{
 		"operation_id": string(req.OperationID), "run_id": req.RunID.String(), "step_id": string(req.StepID),

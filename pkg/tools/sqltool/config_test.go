@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-func TestAMistakeIsNamedByItsKey(t *testing.T) {
+func TestConfigErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, section, want string }{
 		{"no database", `{statement: SELECT 1}`, "dsn: needs exactly one"},
@@ -35,7 +35,7 @@ func TestAMistakeIsNamedByItsKey(t *testing.T) {
 	}
 }
 
-func TestAConnectionStringIsNeverPartOfAnError(t *testing.T) {
+func TestErrorsOmitConnectionString(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "dsn")
 	if err := os.WriteFile(path, []byte("postgres://u:hunter2hunter2@h:port/x"), 0o600); err != nil {

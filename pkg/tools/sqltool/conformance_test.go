@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/conformance")
 
-func TestAStatementConforms(t *testing.T) {
+func TestSQLToolConforms(t *testing.T) {
 	t.Parallel()
 	both := newServers(t)
 	m := toolstest.Run(t, toolstest.Suite{Evidence: true, Optional: toolstest.OptionalFaults(), Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {

@@ -13,7 +13,7 @@ func pages(t *testing.T) string {
 	return doctest.Read(t, "../../../docs/reference/tools/sql.md", "../../../docs/guides/fencing.md")
 }
 
-func TestTheDocsStatementAndTablesWork(t *testing.T) {
+func TestDocsStatementAndTablesWork(t *testing.T) {
 	t.Parallel()
 	sql := doctest.Blocks(pages(t), "sql")
 	if len(sql) != 2 || sql[0] != sqltool.DDL {
@@ -34,7 +34,7 @@ func TestTheDocsStatementAndTablesWork(t *testing.T) {
 	}
 }
 
-func TestTheDocsHighWaterRefusesWhatIsOlder(t *testing.T) {
+func TestDocsHighWaterMarkRejectsOlderFence(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.do(t, doctest.Blocks(pages(t), "sql")[1])

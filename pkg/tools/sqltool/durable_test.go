@@ -10,10 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-// A role that never waits for its commits would confirm effects that the next
-// crash takes back. Here a standby that must confirm does not exist: a commit that
-// waits for it is seen by that it does not return.
-func TestACommitIsAFactWhateverTheRoleTheDatabaseOrTheEffectHasSet(t *testing.T) {
+// With synchronous_commit off, the tool could confirm an effect that a crash then loses. The
+// required standby does not exist here, so a commit that waits for it never returns.
+func TestCommitIsDurableDespiteWeakerSettings(t *testing.T) {
 	t.Parallel()
 	private := pgtest.NewPrivate(t, map[string]string{"max_connections": "30"})
 	db := fill(t, private)
@@ -30,11 +29,11 @@ func TestACommitIsAFactWhateverTheRoleTheDatabaseOrTheEffectHasSet(t *testing.T)
 	standbys("nobody")
 	short := func(c *sqltool.Config) { c.Timeout = time.Second }
 
-	// By the database's setting, the configured one not above it.
+	// The database says off, and the configured minimum does not wait for the standby.
 	weak := db.tool(t, debit, func(c *sqltool.Config) { c.SynchronousCommit = "local" })
 	mustBe(t, weak.Call(t.Context(), request(one)), tools.Succeeded)
 
-	// By the database's setting, and by what the effect itself says.
+	// Neither the database's setting nor the statement's own lowers the minimum.
 	req := request(one)
 	for i, statement := range []string{debit, `WITH s AS (SELECT set_config('synchronous_commit', 'off', true) AS v)
 		UPDATE accounts SET balance = balance - 1 FROM s WHERE id = 'b' AND v = 'off' RETURNING jsonb_build_object('id', id)`} {
@@ -47,9 +46,9 @@ func TestACommitIsAFactWhateverTheRoleTheDatabaseOrTheEffectHasSet(t *testing.T)
 		mustBe(t, made.Query(t.Context(), req), tools.Unknown)
 	}
 
-	// When a call's time is over the client library breaks the wait off, and so may
-	// an administrator: the effect is then visible, and a failover would take it
-	// back. What is only visible is not confirmed.
+	// The client library cancels the wait at the call's deadline, and an administrator can cancel
+	// it too. The effect is then visible, but a failover would lose it, so it must not be
+	// confirmed.
 	made := db.tool(t, debit, short)
 	until(t, "the records are visible", func() bool { return db.number(t, records) == 3 })
 	mustBe(t, made.Query(t.Context(), req), tools.Unknown)

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// effect does everything but COMMIT. Until then any failure, a lost connection
-// included, is proof: what is not committed is not there.
+// effect runs the transaction up to COMMIT. Until then, any failure proves that there was no
+// effect, even a lost connection.
 func (a *adapter) effect(ctx context.Context, tx *transaction, req tools.Request) (o tools.Outcome, commit bool) {
 	id := string(req.OperationID)
 	first, err := a.record(ctx, tx, req)
@@ -31,14 +31,14 @@ func (a *adapter) effect(ctx context.Context, tx *transaction, req tools.Request
 		_, err = tx.Exec(ctx, checkConstraintsSQL)
 	}
 	if tx.Conn().PgConn().TxStatus() == 'I' {
-		// The connection is gone, or the statement ended the transaction although
-		// inspect should not have let it: the record will say.
+		// The connection was lost, or the statement ended the transaction despite inspect. A query
+		// of the record will decide.
 		return a.outcome(tools.Unknown, "the statement ended its own transaction", cmp.Or(err, errEnded)), false
 	}
 	if err != nil {
 		return a.refused(err), false
 	}
-	tag, err := tx.Exec(ctx, storeResultSQL, id, a.silence(), a.SynchronousCommit, string(result))
+	tag, err := tx.Exec(ctx, storeResultSQL, id, a.idleTimeoutMS(), a.SynchronousCommit, string(result))
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "22") {
 		return a.refused(err), false // jsonb cannot hold the result, on any attempt
 	}
@@ -57,11 +57,10 @@ var (
 	errShape = errors.New("the statement must return nothing, or at most one row of one json or jsonb column")
 )
 
-// traced is the statement with the trace that it belongs to, as a comment of the form
-// that sqlcommenter and OpenTelemetry agree on: it is seen in pg_stat_activity, in the
-// server's log and by auto_explain. The line break ends a comment that the statement
-// itself may end with. Nothing but a traceparent gets in: it has no character that
-// could end the comment.
+// traced appends the traceparent to statement as a sqlcommenter comment, as OpenTelemetry does. It
+// then appears in pg_stat_activity, the server log and auto_explain. The line break ends any
+// trailing comment of the statement. A valid traceparent has no character that could close the
+// comment.
 func traced(statement, traceparent string) string {
 	if protocol.ValidateTraceParent(traceparent) != nil {
 		return statement
@@ -71,13 +70,13 @@ func traced(statement, traceparent string) string {
 
 // execute executes the statement and returns its result.
 func (a *adapter) execute(ctx context.Context, tx pgx.Tx, req tools.Request) ([]byte, error) {
-	// Described anew each time: what it returns may have changed.
+	// Describe the statement each time, because its result type may have changed.
 	rows, err := tx.Query(ctx, traced(a.Statement, req.TraceParent), pgx.QueryExecModeDescribeExec, arguments(req))
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	if !fits(rows.FieldDescriptions()) {
+	if !validResult(rows.FieldDescriptions()) {
 		return nil, errShape
 	}
 	result, n := []byte(nil), 0
@@ -85,7 +84,7 @@ func (a *adapter) execute(ctx context.Context, tx pgx.Tx, req tools.Request) ([]
 		if n++; n > 1 {
 			return nil, errShape
 		}
-		// As bytes: a decoded number might lose digits.
+		// Scan as bytes, because decoding a number could lose digits.
 		if err := rows.Scan(&result); err != nil {
 			return nil, err
 		}

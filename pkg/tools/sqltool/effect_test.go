@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-func TestAnEffectIsMadeOnceAndItsResultIsGivenAgain(t *testing.T) {
+func TestResendReturnsStoredResultWithoutSecondEffect(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, nil)
@@ -32,7 +32,7 @@ func TestAnEffectIsMadeOnceAndItsResultIsGivenAgain(t *testing.T) {
 	}
 }
 
-func TestAttemptsThatMeetMakeOneEffect(t *testing.T) {
+func TestConcurrentAttemptsHaveOneEffect(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, func(c *sqltool.Config) { c.Connections = 8 })
@@ -46,7 +46,7 @@ func TestAttemptsThatMeetMakeOneEffect(t *testing.T) {
 	}
 }
 
-func TestAKeyOfAnotherRequestIsAConflictAndHasNoEffect(t *testing.T) {
+func TestSameKeyWithOtherRequestIsConflict(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, nil)
@@ -59,7 +59,7 @@ func TestAKeyOfAnotherRequestIsAConflictAndHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestAFailureBeforeCommitIsReadByItsSQLSTATE(t *testing.T) {
+func TestErrorBeforeCommitIsClassifiedBySQLSTATE(t *testing.T) {
 	t.Parallel()
 	raise := func(code string) string {
 		return `SELECT to_jsonb(fail('` + code + `'))`
@@ -98,7 +98,7 @@ func TestAFailureBeforeCommitIsReadByItsSQLSTATE(t *testing.T) {
 	}
 }
 
-func TestACallWithoutADatabaseWasNotSent(t *testing.T) {
+func TestUnreachableDatabaseIsNotSent(t *testing.T) {
 	t.Parallel()
 	made := toolAt(t, "postgres://u:passpass@127.0.0.1:1/x", debit, nil)
 	o := made.Call(t.Context(), request(one))
@@ -109,7 +109,7 @@ func TestACallWithoutADatabaseWasNotSent(t *testing.T) {
 	}
 }
 
-func TestALateCallSendsNothing(t *testing.T) {
+func TestCallAfterDeadlineIsNotSent(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, nil)
@@ -122,10 +122,9 @@ func TestALateCallSendsNothing(t *testing.T) {
 	}
 }
 
-// The record of a doubt that was left alone for longer than the retention has been
-// deleted as the documentation allows. That there is none would have proved that
-// there was no effect.
-func TestNoRecordProvesNothingOnceItMayHaveBeenDeleted(t *testing.T) {
+// If an operation stays unknown for longer than the retention, its record may be deleted. A missing
+// record then no longer proves that there was no effect.
+func TestMissingRecordIsUnknownAfterRetention(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, debit, func(c *sqltool.Config) { c.Capabilities.Retention = 10 * time.Hour })

@@ -31,7 +31,7 @@ func Factory() tools.Factory {
 	}
 }
 
-// newAdapter refuses a statement that the database, if it is there, refuses.
+// newAdapter returns the adapter. If the database is reachable, it also validates the statement.
 func newAdapter(name string, cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	caps, dsn, err := check(cfg)
 	if err != nil {
@@ -74,12 +74,12 @@ func configure(c *pgx.ConnConfig, name string) {
 	if c.RuntimeParams["application_name"] == "" {
 		c.RuntimeParams["application_name"] = "leasehold " + name
 	}
-	// One statement is one statement: the simple protocol, which a connection
-	// string may ask for, takes several, and a COMMIT among them. A prepared
-	// statement with a name would be missing in the next session of a pooler.
+	// Override the connection string's query mode. The simple protocol accepts several statements,
+	// which could include COMMIT. A named prepared statement would be missing in a pooler's next
+	// session.
 	c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
-	c.ValidateConnect = primary
-	c.OnNotice = heed
+	c.ValidateConnect = requirePrimary
+	c.OnNotice = taintOnCancelledSync
 }
 
 func (a *adapter) parse(dsn secret.Source) (*pgxpool.Config, error) {

@@ -14,18 +14,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// errUnfit: the configured statement, or the table of records, can never keep
-// what this package promises.
+// errUnfit reports that the statement or the record table cannot support this package's guarantees.
 var errUnfit = errors.New("does not fit")
 
-// inspect has the server itself judge the statement, without executing it. Only
-// its grammar knows where a statement ends and what kind it is.
+// inspect has the server parse the statement without executing it. Only the server's grammar can
+// tell where a statement ends and what kind it is.
 //
-// Prepare takes one statement and not several. EXPLAIN takes only what reads or
-// writes rows, so the text that follows it cannot be COMMIT, ROLLBACK, SET,
-// CALL or any other command that could end the transaction or change its rules.
-// Both answers come before any table is looked for. What else is wrong may be
-// put right at the server, and the call will say so.
+// Prepare accepts only one statement. EXPLAIN accepts only statements that read or write rows,
+// which excludes COMMIT, ROLLBACK, SET, CALL and anything else that could end or reconfigure the
+// transaction. Both checks happen before tables are resolved. Other errors can be fixed on the
+// server, so they are left for the call to report.
 func (a *adapter) inspect(ctx context.Context, conn *pgx.Conn) error {
 	if a.inspected.Load() {
 		return nil
@@ -35,7 +33,7 @@ func (a *adapter) inspect(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	described, err := conn.PgConn().Prepare(ctx, "", sql, nil)
-	if err == nil && !fits(described.Fields) {
+	if err == nil && !validResult(described.Fields) {
 		return fmt.Errorf("statement: %w: %w", errUnfit, errShape)
 	}
 	if err := judged(err, "is not one statement"); err != nil {
@@ -45,7 +43,7 @@ func (a *adapter) inspect(ctx context.Context, conn *pgx.Conn) error {
 	if err := judged(err, "is not a SELECT, INSERT, UPDATE, DELETE, MERGE or VALUES"); err != nil {
 		return err
 	}
-	if err := ordinary(ctx, conn); err != nil {
+	if err := checkPersistence(ctx, conn); err != nil {
 		return err
 	}
 	a.inspected.Store(true)
@@ -67,15 +65,15 @@ func judged(err error, what string) error {
 	return nil
 }
 
-// fits: nothing, or one column that holds JSON.
-func fits(columns []pgconn.FieldDescription) bool {
+// validResult reports whether a statement returns no columns or one JSON column.
+func validResult(columns []pgconn.FieldDescription) bool {
 	return len(columns) == 0 ||
 		len(columns) == 1 && (columns[0].DataTypeOID == pgtype.JSONOID || columns[0].DataTypeOID == pgtype.JSONBOID)
 }
 
-// ordinary refuses a table of records that a crash empties, or that every session
-// has of its own: "no record" would then prove nothing.
-func ordinary(ctx context.Context, conn *pgx.Conn) error {
+// checkPersistence rejects an unlogged or temporary record table. A missing record in such a table
+// proves nothing.
+func checkPersistence(ctx context.Context, conn *pgx.Conn) error {
 	results, err := conn.PgConn().Exec(ctx, persistenceSQL).ReadAll()
 	if err != nil {
 		return err
@@ -90,9 +88,8 @@ func ordinary(ctx context.Context, conn *pgx.Conn) error {
 
 const probeTimeout = 3 * time.Second
 
-// probe inspects at start-up if the database is there. If it is not, the first
-// connection will: a tool whose database is away must not keep the process of
-// all the others from starting.
+// probe inspects the statement at start-up if the database is reachable. Otherwise the first
+// connection does, so that one tool's outage cannot stop the process from starting.
 func (a *adapter) probe() error {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()

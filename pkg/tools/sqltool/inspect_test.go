@@ -13,9 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Whatever ends the transaction, or changes its rules, would part the effect from
-// its record.
-func TestAStatementThatCouldEndItsTransactionIsRefusedAtStartUp(t *testing.T) {
+// A statement that ends or reconfigures the transaction would separate the effect from its record.
+func TestTransactionControlIsRejectedAtStartup(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.do(t, `CREATE PROCEDURE move() LANGUAGE plpgsql AS $$ BEGIN COMMIT; END $$`)
@@ -53,7 +52,7 @@ func TestAStatementThatCouldEndItsTransactionIsRefusedAtStartUp(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfStatementThatReadsOrWritesRowsIsAccepted(t *testing.T) {
+func TestRowStatementsAreAccepted(t *testing.T) {
 	t.Parallel()
 	for name, statement := range map[string]string{
 		"SELECT":         `SELECT '{"id":"a"}'::jsonb`,
@@ -74,8 +73,8 @@ func TestEveryKindOfStatementThatReadsOrWritesRowsIsAccepted(t *testing.T) {
 	}
 }
 
-// What is only missing at the server may be there tomorrow.
-func TestATableThatIsNotThereYetDoesNotKeepTheProcessFromStarting(t *testing.T) {
+// A missing table can be created later.
+func TestMissingTableDoesNotPreventStartup(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	made := db.tool(t, `INSERT INTO tomorrow VALUES (1)`, nil)
@@ -84,7 +83,7 @@ func TestATableThatIsNotThereYetDoesNotKeepTheProcessFromStarting(t *testing.T) 
 	mustBe(t, made.Call(t.Context(), request(one)), tools.Succeeded)
 }
 
-func TestAStatementIsJudgedByTheFirstConnectionIfTheDatabaseWasAway(t *testing.T) {
+func TestStatementIsValidatedOnFirstConnectionAfterOutage(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	u, err := url.Parse(db.dsn)
@@ -141,8 +140,8 @@ func forward(t *testing.T, l net.Listener, to string, up *atomic.Bool) {
 	})
 }
 
-// After a crash there would be effects without records.
-func TestATableOfRecordsThatACrashEmptiesIsRefused(t *testing.T) {
+// After a crash, effects would have no records.
+func TestUnloggedRecordTableIsRejected(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.do(t, `ALTER TABLE leasehold_effects SET UNLOGGED`)

@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// List implements tools.Lister by the table of records. Records that may have been
-// deleted make it an error. It has no limit of its own: the list may be long.
+// List implements tools.Lister with the record table. It fails if records in the range may have
+// been deleted. It has no timeout, because the list may be long.
 func (a *adapter) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	if kept := time.Now().Add(-a.Capabilities.Retention + a.Capabilities.Retention/10); since.Before(kept) {
 		return fmt.Errorf("records from before %s may have been deleted (capabilities.retention is %s): list from a later date",
@@ -22,17 +22,17 @@ func (a *adapter) List(ctx context.Context, tool string, since time.Time, found 
 	}
 	conn, err := dbconn.Acquire(ctx, a.pool)
 	if err != nil {
-		return a.unlisted(err)
+		return a.listError(err)
 	}
 	defer conn.Release()
 	rows, err := conn.Query(ctx, listRecordsSQL, tool, since)
 	if err != nil {
-		return a.unlisted(err)
+		return a.listError(err)
 	}
 	var e tools.Effect
-	var stop error // the caller's
+	var stop error // the error from found
 	_, err = pgx.ForEachRow(rows, []any{&e.OperationID, &e.At}, func() error {
-		// A record of another ledger, or by hand.
+		// The record was written manually or for another ledger.
 		if _, err := protocol.ParseOperationID(e.OperationID); err != nil {
 			return nil
 		}
@@ -43,12 +43,12 @@ func (a *adapter) List(ctx context.Context, tool string, since time.Time, found 
 	case stop != nil:
 		return stop
 	case err != nil:
-		return a.unlisted(err)
+		return a.listError(err)
 	}
 	return nil
 }
 
-// unlisted is an error without the secrets that the server may have quoted.
-func (a *adapter) unlisted(err error) error {
+// listError wraps err and redacts any secrets that the server quoted.
+func (a *adapter) listError(err error) error {
 	return errors.New("list records: " + a.known.Text(err.Error()))
 }

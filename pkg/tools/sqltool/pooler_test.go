@@ -19,8 +19,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
-// pooler is a real PgBouncer in transaction mode before the database of a
-// connection string.
+// pooler is a PgBouncer in transaction mode in front of a database.
 type pooler struct {
 	dsn string
 
@@ -33,7 +32,7 @@ func newPooler(t *testing.T, dsn string) pooler {
 	t.Helper()
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/pgbouncer") // not everybody's PATH has that
+		program, err = exec.LookPath("/usr/sbin/pgbouncer") // often not in PATH
 	}
 	if err != nil {
 		t.Fatalf("this test needs pgbouncer (.ci/setup.sh test installs it): %v", err)
@@ -44,7 +43,7 @@ func newPooler(t *testing.T, dsn string) pooler {
 	}
 	at := l.Addr().(*net.TCPAddr)
 	_ = l.Close()
-	dir, err := os.MkdirTemp("", "leasehold-pooler-") // readable by whom it runs as
+	dir, err := os.MkdirTemp("", "leasehold-pooler-") // PgBouncer's user must be able to read it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +55,7 @@ func newPooler(t *testing.T, dsn string) pooler {
 	p.lead(t, dsn)
 	args := []string{p.config}
 	if os.Geteuid() == 0 {
-		args = []string{"-u", "nobody", p.config} // it refuses to be root
+		args = []string{"-u", "nobody", p.config} // PgBouncer refuses to run as root
 	}
 	p.cmd = exec.CommandContext(t.Context(), program, args...)
 	p.cmd.Stdout, p.cmd.Stderr = t.Output(), t.Output()
@@ -77,8 +76,7 @@ func newPooler(t *testing.T, dsn string) pooler {
 	return p
 }
 
-// lead writes the configuration that leads to dsn. Nothing of what a client says
-// when it connects is passed on.
+// lead writes a configuration that points to dsn. It drops all of a client's startup parameters.
 func (p pooler) lead(t *testing.T, dsn string) {
 	t.Helper()
 	u, err := url.Parse(dsn)
@@ -95,7 +93,7 @@ func (p pooler) lead(t *testing.T, dsn string) {
 	}
 }
 
-// switchTo leads the clients that are connected to another server.
+// switchTo redirects the connected clients to another server.
 func (p pooler) switchTo(t *testing.T, dsn string) {
 	t.Helper()
 	p.lead(t, dsn)
@@ -104,11 +102,11 @@ func (p pooler) switchTo(t *testing.T, dsn string) {
 	}
 }
 
-func TestThroughATransactionPoolerAnEffectIsMadeOnce(t *testing.T) {
+func TestEffectOccursOnceThroughPooler(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	p := newPooler(t, db.dsn)
-	// Sessions are mixed: many clients, few servers.
+	// Many clients share a few server sessions.
 	var all sync.WaitGroup
 	for range 4 {
 		made := toolAt(t, p.dsn, debit, nil)
@@ -129,9 +127,8 @@ func TestThroughATransactionPoolerAnEffectIsMadeOnce(t *testing.T) {
 	mustBe(t, toolAt(t, p.dsn, debit, nil).Call(t.Context(), other), tools.Rejected)
 }
 
-// The settings of the connection are lost on the way. Those that the promise
-// stands on are not the connection's.
-func TestThroughATransactionPoolerACommitIsStillBoundedAndDurable(t *testing.T) {
+// The pooler drops connection settings, so the guarantees must not depend on them.
+func TestCommitIsBoundedAndDurableThroughPooler(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.do(t, `ALTER ROLE CURRENT_USER IN DATABASE `+databaseOf(t, db.dsn)+` SET synchronous_commit = off`)

@@ -24,8 +24,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// servers are a primary and its standby. A commit that wants to be confirmed by a
-// standby waits, since the one that may is not there.
+// servers are a primary and its standby. A synchronous commit blocks, because the named synchronous
+// standby does not exist.
 type servers struct {
 	primary *pgtest.DB
 	standby *localpg.Cluster
@@ -40,23 +40,23 @@ func newServers(t *testing.T) *servers {
 	return &servers{primary: primary, standby: primary.Standby(t)}
 }
 
-// remote is a database of its own behind a connection that misbehaves on order.
-// It implements toolstest.Remote; the effects are rows.
+// remote is a database behind a fault-injecting proxy. It implements toolstest.Remote, with rows as
+// effects.
 type remote struct {
 	t       testing.TB
-	dsn     string // through the connection that misbehaves
+	dsn     string // through the proxy
 	behind  *pgx.Conn
 	standby *pgx.Conn
 	targets [2]string // host and port of primary and standby
 
 	mu       sync.Mutex // guards all below, and both connections
 	order    *toolstest.Order
-	now, due time.Duration // due: when a commit that is held comes about; 0: none is
-	lagging  time.Duration // until then new connections lead to the standby
+	now, due time.Duration // due is when a held commit completes, or 0
+	lagging  time.Duration // until then, new connections go to the standby
 }
 
-// act is the effect. The sequence counts those that were begun, also where they
-// were taken back. The knob says how long its commit shall take.
+// act defines the effect. The sequence counts attempts, including those that rolled back. The knob
+// table controls how long the commit takes.
 const act = `CREATE SEQUENCE arrivals;
 CREATE TABLE effects (operation_id text);
 CREATE TABLE knob (level text); INSERT INTO knob VALUES ('local');
@@ -189,12 +189,12 @@ func (r *remote) Effects(id protocol.OperationID) int {
 
 const cancelRequest = 80877102
 
-// serve is one connection.
+// serve proxies one connection.
 func (r *remote) serve(client net.Conn) {
 	defer client.Close()
 	head := make([]byte, 8)
 	if _, err := io.ReadFull(client, head); err != nil || binary.BigEndian.Uint32(head[4:]) == cancelRequest {
-		return // what the caller wants to break off does not reach the server
+		return // drop cancel requests
 	}
 	server, err := net.Dial("tcp", r.target())
 	if err != nil {
@@ -204,7 +204,7 @@ func (r *remote) serve(client net.Conn) {
 	if _, err := server.Write(head); err != nil {
 		return
 	}
-	answers := make(chan int, 1) // how much of the next answer comes through
+	answers := make(chan int, 1) // how many bytes of the next response to forward
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -253,7 +253,7 @@ func (r *remote) target() string {
 	return r.targets[0]
 }
 
-// strike lets an armed fault have its way with what the caller said.
+// strike applies the armed fault to a packet from the client.
 func (r *remote) strike(said []byte) (toolstest.Order, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -269,12 +269,12 @@ func (r *remote) strike(said []byte) (toolstest.Order, bool) {
 	}
 	r.order = nil
 	if o.Fault == toolstest.LaggingQuery {
-		r.lagging = r.now + o.For + 3*time.Second // longer than anybody has promised
+		r.lagging = r.now + o.For + 3*time.Second // longer than any declared settle time
 	}
 	return o, true
 }
 
-// hold has the caller give up while its commit waits.
+// hold makes the caller give up while its commit waits.
 func (r *remote) hold(o toolstest.Order) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -309,7 +309,7 @@ func (r *remote) exec(c *pgx.Conn, sql string) {
 	}
 }
 
-// until is the one of the tests for other goroutines than theirs.
+// until is like the function until, but safe to call outside the test's goroutine.
 func (r *remote) until(what string, met func() bool) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
-// A transaction brings its own settings. A pooler in transaction mode hands out
-// another session each time and drops what a client said when it connected.
+// begin returns options that set the timeouts in each transaction. A pooler in transaction mode
+// switches sessions and drops startup parameters.
 func (cfg *Config) begin() pgx.TxOptions {
 	limit := strconv.FormatInt(cfg.Timeout.Milliseconds(), 10)
 	return pgx.TxOptions{BeginQuery: "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE" +
@@ -22,15 +22,14 @@ func (cfg *Config) begin() pgx.TxOptions {
 		"; SET LOCAL idle_in_transaction_session_timeout = " + limit}
 }
 
-// transaction is one on a connection that nobody else has before it is over.
+// transaction is a transaction and the pooled connection that it holds.
 type transaction struct {
 	pgx.Tx
 
 	conn *pgxpool.Conn
 }
 
-// open begins a transaction. An error is proof that none was begun, nor
-// anything done.
+// open begins a transaction. An error proves that nothing was executed.
 func (a *adapter) open(ctx context.Context) (*transaction, error) {
 	conn, err := dbconn.Acquire(ctx, a.pool)
 	if err != nil {
@@ -46,7 +45,7 @@ func (a *adapter) open(ctx context.Context) (*transaction, error) {
 
 var errNotReplicated = errors.New("the wait for the synchronous standby was interrupted: the commit may not be replicated")
 
-// commit's error means that it may be committed or not.
+// commit commits the transaction. After an error, its outcome is unknown.
 func (t *transaction) commit(ctx context.Context) error {
 	if err := t.Commit(ctx); err != nil {
 		return err
@@ -54,16 +53,15 @@ func (t *transaction) commit(ctx context.Context) error {
 	if t.conn.Conn().PgConn().CustomData()[taint] == nil {
 		return nil
 	}
-	// Nothing that this connection says about durability can be believed any more.
+	// This connection's commits can no longer be trusted to be durable.
 	_ = t.conn.Conn().Close(ctx)
 	return errNotReplicated
 }
 
 const rollbackTimeout = time.Second
 
-// end gives the connection back. It takes its time, not that of the call, which
-// may be over: the connection is worth keeping. A server that does not answer
-// loses it.
+// end rolls back and releases the connection. It has its own timeout, so that the connection can be
+// reused after the call's deadline. The connection is dropped if the server does not respond.
 func (t *transaction) end(ctx context.Context) {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
@@ -73,9 +71,9 @@ func (t *transaction) end(ctx context.Context) {
 
 const taint = "leasehold.tainted"
 
-// heed marks a connection whose wait for the synchronous standby was cancelled:
-// the server then reports success all the same.
-func heed(c *pgconn.PgConn, n *pgconn.Notice) {
+// taintOnCancelledSync marks a connection whose wait for the synchronous standby was cancelled. The
+// server still reports success in that case.
+func taintOnCancelledSync(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" {
 		c.CustomData()[taint] = true
 	}
@@ -83,10 +81,9 @@ func heed(c *pgconn.PgConn, n *pgconn.Notice) {
 
 const errStandby = dbconn.Reason("the server is a standby: replication lag could hide an effect")
 
-// primary refuses a standby at connection, so that the next host of the
-// connection string is tried. One that a pooler slips in later refuses BEGIN,
-// which says READ WRITE.
-func primary(ctx context.Context, c *pgconn.PgConn) error {
+// requirePrimary refuses to connect to a standby, so that the connection string's next host is
+// tried. If a pooler later switches to a standby, BEGIN READ WRITE fails.
+func requirePrimary(ctx context.Context, c *pgconn.PgConn) error {
 	results, err := c.Exec(ctx, `SELECT pg_is_in_recovery()`).ReadAll()
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func decode(t *testing.T, section string) *sqltool.Config {
 	return cfg.(*sqltool.Config)
 }
 
-// database is somebody's PostgreSQL with accounts in it, and the tool's view.
+// database is a target database with an accounts table, and the tool's connection string.
 type database struct {
 	*pgx.Conn
 
@@ -94,7 +94,7 @@ const (
 	records = `SELECT count(*) FROM leasehold_effects`
 )
 
-// tool is a tool with one statement in d.
+// tool returns a tool that runs statement in d.
 func (d database) tool(t *testing.T, statement string, change func(*sqltool.Config)) *both {
 	t.Helper()
 	return toolAt(t, d.dsn, statement, change)
@@ -114,7 +114,7 @@ func toolAt(t *testing.T, dsn, statement string, change func(*sqltool.Config)) *
 	return made
 }
 
-// tryToolAt makes the tool as a process does at its start.
+// tryToolAt builds the tool as a process does at start-up.
 func tryToolAt(t *testing.T, dsn, statement string, change func(*sqltool.Config)) (*both, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "dsn")
@@ -160,7 +160,7 @@ func mustBe(t *testing.T, o tools.Outcome, want tools.Kind) {
 	}
 }
 
-// mustBeIn is mustBe for other goroutines than the test's.
+// mustBeIn is like mustBe, but safe to call outside the test's goroutine.
 func mustBeIn(t *testing.T, o tools.Outcome, want tools.Kind) {
 	t.Helper()
 	if o.Kind != want {

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// What a standby has not heard of yet would pass for absent, which is proof.
-func TestAStandbyIsRefusedAndNeverAsked(t *testing.T) {
+// A record that a standby has not replayed yet would wrongly prove absence.
+func TestStandbyIsNeverUsed(t *testing.T) {
 	t.Parallel()
 	private := pgtest.NewPrivate(t, pgtest.Replicated())
 	db := fill(t, private)
@@ -32,7 +32,7 @@ func TestAStandbyIsRefusedAndNeverAsked(t *testing.T) {
 	between := newPooler(t, db.dsn)
 	misled := toolAt(t, between.dsn, debit, nil)
 	mustBe(t, misled.Query(t.Context(), request(one)), tools.Absent)
-	made := toolAt(t, dsn, debit, nil) // it may be a primary tomorrow
+	made := toolAt(t, dsn, debit, nil) // it may be promoted later
 	mustBe(t, db.tool(t, debit, nil).Call(t.Context(), request(one)), tools.Succeeded)
 
 	o := made.Query(t.Context(), request(one))
@@ -42,7 +42,7 @@ func TestAStandbyIsRefusedAndNeverAsked(t *testing.T) {
 	}
 	mustBe(t, made.Call(t.Context(), request(one)), tools.NotSent)
 
-	// A pooler leads a connection that was to the primary to the standby.
+	// A pooler switches an open connection from the primary to the standby.
 	mustBe(t, misled.Query(t.Context(), request(one)), tools.Succeeded)
 	between.switchTo(t, dsn)
 	until(t, "the pooler has switched", func() bool {
@@ -55,7 +55,7 @@ func TestAStandbyIsRefusedAndNeverAsked(t *testing.T) {
 	}
 	mustBe(t, misled.Call(t.Context(), request(one)), tools.NotSent)
 
-	// Of several hosts it takes the primary, wherever it stands.
+	// The tool picks the primary from several hosts, in any order.
 	first, err := url.Parse(dsn)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestAStandbyIsRefusedAndNeverAsked(t *testing.T) {
 	both := toolAt(t, second.String(), debit, nil)
 	mustBe(t, both.Query(t.Context(), request(one)), tools.Succeeded)
 
-	// After a promotion it is the primary, with what it has.
+	// After promotion, the former standby is accepted with the records that it has.
 	if _, err := behind.Exec(t.Context(), `SELECT pg_wal_replay_resume()`); err != nil {
 		t.Fatal(err)
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// The server says what it was sent.
+// said records the query text that the server received.
 const said = `INSERT INTO heard SELECT current_query() RETURNING to_jsonb(@request::jsonb->>'account')`
 
-func TestAStatementBearsItsTraceAndNothingElse(t *testing.T) {
+func TestStatementCarriesOnlyValidTraceparent(t *testing.T) {
 	t.Parallel()
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	db := newDatabase(t)

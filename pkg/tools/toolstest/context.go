@@ -2,9 +2,8 @@ package toolstest
 
 import "context"
 
-// ended is a context whose time is over although no timer has fired: what an
-// adapter is handed when the machine was suspended between claim and call. Its
-// Done channel is open; only Err knows.
+// ended is an expired context whose timer has not fired, as after a system suspend between claim
+// and call. Done stays open and only Err reports the deadline.
 type ended struct{ context.Context }
 
 func (ended) Err() error { return context.DeadlineExceeded }

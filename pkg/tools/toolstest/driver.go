@@ -7,11 +7,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// The driver's rounds are at least so far apart.
+// pause is the minimum time between rounds.
 const pause = time.Second
 
-// dispatch is the first attempt, as a dispatcher makes it. It returns false if
-// the operation is in doubt afterwards.
+// dispatch makes the first attempt, as a dispatcher does. It returns false if the operation is then
+// unknown.
 func (tr *trial) dispatch(late bool) (Final, bool) {
 	tr.first = tr.now
 	o := tr.call(late)
@@ -26,7 +26,7 @@ func (tr *trial) dispatch(late bool) (Final, bool) {
 	return "", false
 }
 
-// call is one attempt under a claim or grant that begins now.
+// call makes one attempt under a claim or grant that starts now.
 func (tr *trial) call(late bool) tools.Outcome {
 	tr.attempts++
 	tr.senderEnds = tr.now.Add(claimTTL)
@@ -67,7 +67,7 @@ func (tr *trial) query() tools.Outcome {
 	req := tr.req
 	req.Attempt, req.FirstSentAt = tr.attempts, tr.first
 	arrivals, effects := tr.remote.Arrivals(tr.id), tr.remote.Effects(tr.id)
-	// NewRegistry has seen to it that the method is there.
+	// NewRegistry has checked that the adapter is a Querier.
 	o := tr.enter(false, req, tr.tool.Adapter.(tools.Querier).Query)
 	if tr.remote.Arrivals(tr.id) != arrivals || tr.remote.Effects(tr.id) != effects {
 		tr.violate("a query was taken for a call, or had an effect")
@@ -90,7 +90,7 @@ func (tr *trial) learn(o tools.Outcome) {
 	}
 }
 
-// reconcile makes rounds about the doubt until it is ended or a person's.
+// reconcile runs reconciliation rounds until the operation is resolved or needs manual review.
 func (tr *trial) reconcile() Final {
 	caps := tr.tool.Capabilities
 	for {
@@ -119,13 +119,13 @@ func (tr *trial) reconcile() Final {
 				wait = max(wait, delay)
 			}
 		case tools.ActionCancel:
-			tr.violate("a live run's operation is to be given up") // Converge's mistake
+			tr.violate("a live run's operation is to be given up") // a bug in Converge
 		case tools.ActionWait, tools.ActionQuery, tools.ActionPoll:
 			if facts.Asked == tools.InProgress {
 				tr.basis = facts.Asked
 			}
 		}
-		// A person has been told, and one more of the same changes nothing.
+		// The operation is in the inbox, and more rounds would change nothing.
 		if step.Attention != "" || tr.rounds > 4*tools.RoundsBeforePerson {
 			return Person
 		}
@@ -133,7 +133,7 @@ func (tr *trial) reconcile() Final {
 	}
 }
 
-// resend is one more attempt under a grant.
+// resend makes another attempt under a grant.
 func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 	none := tr.noneExecuted
 	o := tr.call(false)
@@ -141,8 +141,8 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 	case tools.Succeeded:
 		return Succeeded, 0, true
 	case tools.Rejected:
-		// The refusal of this attempt is one of the intent only if no earlier one
-		// can have had the effect, or the remote has consulted the key.
+		// A rejection covers the whole operation only if no earlier attempt can have had an effect,
+		// or the remote has checked the key.
 		f := tr.facts()
 		f.CoversAll = none || o.Replayed || tr.tool.Capabilities.KeyCheckedFirst
 		if tools.Converge(tr.tool.Capabilities, f).Do == tools.ActionConcludeFailed {
@@ -153,23 +153,22 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 	return "", o.RetryAfter, false
 }
 
-// sendable is what a grant asks beyond Converge: the key must outlive it.
+// sendable checks what a grant requires in addition to Converge: the key must outlive the grant.
 func (tr *trial) sendable() bool { return tr.noneExecuted || tr.keyUntil().After(tr.now.Add(claimTTL)) }
 
-// keyUntil is until when a repetition is recognised, a tenth of the retention
-// kept as margin.
+// keyUntil returns how long resends are deduplicated, less a tenth of the retention as a margin.
 func (tr *trial) keyUntil() time.Time {
 	c := tr.tool.Capabilities
 	switch {
 	case c.Class == tools.ClassDeterministicID || c.ReadOnly:
-		return tr.now.Add(longest)
+		return tr.now.Add(forever)
 	case c.RetentionMS > 0:
 		return tr.first.Add(c.Retention() - c.Retention()/10)
 	}
 	return tr.first
 }
 
-// facts are what the ledger would say now.
+// facts returns the facts that the ledger would report now.
 func (tr *trial) facts() tools.Facts {
 	c := tr.tool.Capabilities
 	gone := tr.senderEnds.Add(c.MaxRequest())

@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// A test of one adapter, as configured for one tool: the body of a
-// func TestTheAdapterConforms(t *testing.T). Start is called for each scenario. For
-// a remote that does not speak HTTP see examples/customadapter.
+// This is the body of a conformance test for one configured tool. Start is called for each
+// scenario. For a remote service that does not use HTTP, see examples/customadapter.
 func ExampleRun() {
 	_ = func(t *testing.T) {
 		toolstest.Run(t, toolstest.Suite{Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-func TestARecordHoldsWhereEachScenarioEndedOrWhyItCannotHappen(t *testing.T) {
+func TestGoldenRecordsFinalStateOrReasonForSkip(t *testing.T) {
 	t.Parallel()
 	m := toolstest.Run(t, suite(tools.Capabilities{Class: tools.ClassNone}, toolstest.Dialect{Recognises: toolstest.NotAtAll}, nil))
 	file := filepath.Join(t.TempDir(), "made", "none.txt")
@@ -37,7 +37,7 @@ func TestARecordHoldsWhereEachScenarioEndedOrWhyItCannotHappen(t *testing.T) {
 	}
 }
 
-func TestAFaultThatARemoteCannotHaveIsShownWithItsReason(t *testing.T) {
+func TestUnsupportedFaultShowsReason(t *testing.T) {
 	t.Parallel()
 	s := suite(key(), toolstest.Dialect{}, nil)
 	start := s.Start
@@ -56,7 +56,7 @@ func TestAFaultThatARemoteCannotHaveIsShownWithItsReason(t *testing.T) {
 	t.Error("no row")
 }
 
-// upright is a remote that does not redirect.
+// upright is a remote that does not support the redirect fault.
 type upright struct{ *toolstest.HTTP }
 
 func (u upright) Arm(o toolstest.Order) bool {
@@ -65,7 +65,7 @@ func (u upright) Arm(o toolstest.Order) bool {
 
 func (upright) Excuse(toolstest.Fault) string { return "it never points elsewhere" }
 
-// recorder is a test that is told of its failures.
+// recorder is a testing.TB that records failures.
 type recorder struct {
 	testing.TB
 
@@ -76,7 +76,7 @@ func (r *recorder) Helper() {}
 
 func (r *recorder) Errorf(format string, _ ...any) { r.said = append(r.said, format) }
 
-func TestAMatrixThatIsNotTheRecordedOneFails(t *testing.T) {
+func TestGoldenFailsOnChangedMatrix(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "a.txt")
 	m := toolstest.Matrix{{Scenario: "a", Title: "an a", Applies: true, Final: toolstest.Succeeded}}

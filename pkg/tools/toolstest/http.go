@@ -23,25 +23,25 @@ type HTTP struct {
 	closed  chan struct{}
 
 	mu      sync.Mutex // guards all below
-	order   *Order     // armed, and not yet struck
-	lasting Fault      // struck, and still in effect
+	order   *Order     // armed but not yet triggered
+	lasting Fault      // triggered and still in effect
 	now     time.Duration
 	names   map[string]*record
 	all     []*record
 	made    int
 }
 
-// record is what the remote knows of one name.
+// record is the remote's state for one name.
 type record struct {
 	Effect
 
 	known    bool          // the name was used
-	busy     bool          // a call of it is at work
+	busy     bool          // a call is in progress
 	due      time.Duration // when that call takes effect
 	first    time.Duration // when the name was first used
-	visible  time.Duration // from when questions find the effect
+	visible  time.Duration // when queries start to find the effect
 	exists   bool
-	failed   bool // its stored answer is an error
+	failed   bool // the stored response is an error
 	arrivals int
 	effects  int
 }
@@ -108,7 +108,7 @@ func (h *HTTP) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		panic(http.ErrAbortHandler) // the caller is gone before it had sent all
+		panic(http.ErrAbortHandler) // the caller disconnected during the request
 	}
 	name := h.arrive(r, body)
 	e := Effect{Name: name, Header: r.Header.Clone(), Body: bytes.Clone(body)}
@@ -128,8 +128,7 @@ func (h *HTTP) take() Order {
 	return o
 }
 
-// arrive counts a call. Nothing of a connection that is closed unread is known
-// but its header and path.
+// arrive counts a call. If the connection is closed unread, only its headers and path are known.
 func (h *HTTP) arrive(r *http.Request, body []byte) string {
 	name := h.dialect.Name(r, body)
 	h.mu.Lock()
@@ -147,13 +146,13 @@ func (h *HTTP) at(name string) *record {
 		h.all = append(h.all, r)
 	}
 	if h.dialect.Recognises == ByKey && r.known && h.dialect.Retention > 0 && h.now >= r.first+h.dialect.Retention {
-		// Forgotten: the effect stays, and the key is free for another.
+		// The key has expired. The effect remains, and the key can be used again.
 		r.known, r.failed = false, false
 	}
 	return r
 }
 
-// cause makes an effect come about; mu is held.
+// cause creates an effect. mu must be held.
 func (h *HTTP) cause(r *record) {
 	h.made++
 	r.ID = fmt.Sprintf("remote-%d", h.made)
@@ -172,7 +171,7 @@ func (h *HTTP) use(r *record, e Effect) {
 	}
 }
 
-// call answers as usual.
+// call handles a call without a fault.
 func (h *HTTP) call(w http.ResponseWriter, e Effect) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -197,7 +196,7 @@ func (h *HTTP) call(w http.ResponseWriter, e Effect) {
 	}
 }
 
-// ask answers a question.
+// ask handles a query.
 func (h *HTTP) ask(w http.ResponseWriter, req *http.Request) {
 	name := h.dialect.Name(req, nil)
 	h.mu.Lock()

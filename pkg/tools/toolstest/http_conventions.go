@@ -14,9 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The dialects of this file are the conventions that APIs share, each as its
-// documentation has it. What the documentation leaves open (how long a key is
-// kept) is the caller's to set.
+// The dialects in this file follow each convention's documentation. The caller sets what the
+// documentation leaves open, such as the key retention.
 
 // Stripe simulates Stripe API v1, which keeps keys for a day, compares parameters
 // and stores responses, including server errors.
@@ -57,8 +56,8 @@ func IETF() Dialect {
 	}
 }
 
-// AWS is a service with a client token of 33 to 64 characters in the query or
-// the form, and errors in XML.
+// AWS simulates a service with a client token of 33 to 64 characters in the query or body, and
+// errors in XML.
 func AWS() Dialect {
 	return Dialect{
 		Compares: true,
@@ -146,7 +145,7 @@ func Kubernetes(prefix string) Dialect {
 		Found:   func(w http.ResponseWriter, e Effect) { Answer(w, http.StatusOK, object(e)) },
 		Absent:  func(w http.ResponseWriter) { failure(w, http.StatusNotFound, "NotFound") },
 		Taken:   func(w http.ResponseWriter, _ string) { failure(w, http.StatusConflict, "AlreadyExists") },
-		// It knows no "in progress"; what comes nearest is that it cannot say.
+		// Kubernetes has no "in progress" response. A timeout is the closest.
 		Busy: func(w http.ResponseWriter, _ string) { failure(w, http.StatusGatewayTimeout, "Timeout") },
 	}
 }
@@ -207,7 +206,7 @@ func IssueTracker(mark *regexp.Regexp) Dialect {
 		},
 		Created: func(w http.ResponseWriter, e Effect) { Answer(w, http.StatusCreated, issue(e)) },
 		List: func(w http.ResponseWriter, all []Effect) {
-			// Somebody else's are there in any case.
+			// The list always includes another client's issue.
 			list := []map[string]any{{"number": "other", "title": "another's", "body": "leasehold"}}
 			for i := len(all) - 1; i >= 0; i-- {
 				list = append(list, issue(all[i]))

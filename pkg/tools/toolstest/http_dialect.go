@@ -37,8 +37,8 @@ type Effect struct {
 // Idempotency-Key.
 type Dialect struct {
 	Recognises Recognition
-	// Retention is how long a key is remembered after its first use; 0 is for
-	// ever. Only for ByKey.
+	// Retention is how long a key is remembered after its first use, for ByKey. Zero means for
+	// ever.
 	Retention time.Duration
 	// Compares rejects a known key with a different body.
 	Compares bool
@@ -61,8 +61,7 @@ type Dialect struct {
 	// Name extracts the effect's name from a request. A query without one goes to
 	// List. Default: the Idempotency-Key header, else X-Operation-Id.
 	Name func(r *http.Request, body []byte) string
-	// NameOf is the same name, as the tool derives it from an operation id.
-	// Default: the id itself.
+	// NameOf derives the same name from an operation ID, as the tool does. Default: the ID itself.
 	NameOf func(id protocol.OperationID) string
 
 	// Created responds to a successful or replayed call, and Found to a successful

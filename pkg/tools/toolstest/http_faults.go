@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// strike lets an armed fault have its way with a call. It returns false if the
-// call is to be answered as usual.
+// strike applies an armed fault to a call. It returns false if the call should be handled normally.
 func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect) bool {
 	if o.Fault == "" {
 		return false
@@ -47,7 +46,7 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		w.Header().Set("Retry-After", strconv.Itoa(int(o.For/time.Second)))
 		Answer(w, http.StatusTooManyRequests, map[string]string{"error": "slow down"})
 	case ThrottleDate:
-		// Whole seconds are all that a date can say, so the clock shows whole ones.
+		// HTTP dates have whole seconds, so truncate the clock.
 		now := time.Now().UTC().Truncate(time.Second)
 		w.Header().Set("Date", now.Format(http.TimeFormat))
 		w.Header().Set("Retry-After", now.Add(o.For).Format(http.TimeFormat))
@@ -87,12 +86,12 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 	case UnknownState:
 		writeJSON(w, h.dialect.UnknownState)
 	case NullResult, InvalidResult: // Arm refuses them
-	case CloseBeforeReading: // has struck before the body was read
+	case CloseBeforeReading: // applied before the body was read
 	}
 	return true
 }
 
-// effect makes an effect that questions find after lag.
+// effect creates an effect that queries find after lag.
 func (h *HTTP) effect(e Effect, lag time.Duration) *record {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -103,7 +102,7 @@ func (h *HTTP) effect(e Effect, lag time.Duration) *record {
 	return r
 }
 
-// begin makes an effect come about later.
+// begin schedules an effect for later.
 func (h *HTTP) begin(e Effect, in time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -112,7 +111,7 @@ func (h *HTTP) begin(e Effect, in time.Duration) {
 	r.busy, r.due = true, h.now+in
 }
 
-// seed makes somebody else's effect of that name. It is none of the operation's.
+// seed creates another client's effect with this name. It does not count as the operation's.
 func (h *HTTP) seed(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

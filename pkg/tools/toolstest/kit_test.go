@@ -11,8 +11,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// promises are the ways in which a tool may declare itself, each kept by a
-// remote of the kind beside it.
+// promises returns the possible capability declarations, each with a dialect that supports it.
 func promises() []struct {
 	name    string
 	caps    tools.Capabilities
@@ -52,7 +51,7 @@ func promises() []struct {
 	}
 }
 
-func TestAnHonestAdapterPassesUnderEveryPromise(t *testing.T) {
+func TestCorrectAdapterPassesWithEveryCapability(t *testing.T) {
 	t.Parallel()
 	for _, p := range promises() {
 		t.Run(p.name, func(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// list asks the remote for what it did, as an operator does whose ledger has lost
-// rows, and looks for the trial's operation. To ask must cause nothing, and a caller
-// who has heard enough must be heeded.
+// list lists the remote's effects, as an operator does after the ledger has lost rows, and looks
+// for the trial's operation. Listing must cause no effect, and must stop when the callback returns
+// an error.
 func (tr *trial) list() Final {
-	lister := tr.tool.Adapter.(tools.Lister) // try has looked
+	lister := tr.tool.Adapter.(tools.Lister) // checked by try
 	ctx, stop := context.WithTimeout(context.Background(), tr.suite.Patience)
 	defer stop()
 	arrivals, effects, found := tr.remote.Arrivals(tr.id), tr.remote.Effects(tr.id), 0

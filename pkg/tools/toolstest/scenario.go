@@ -6,31 +6,30 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// scenario is one situation and the ends that it may have. What is allowed is
-// stated here by class, not asked of tools.Converge, so that the two can differ.
+// scenario is a situation and its allowed final states. They are stated here by class,
+// independently of tools.Converge, so that the kit can detect its errors.
 type scenario struct {
 	name, title string
 	// fault is armed before the first call; "" for none.
 	fault Fault
 	lasts func(tools.Capabilities) time.Duration
-	// applies is nil if any tool can come into this situation; unless says what
-	// is missing to those that cannot.
+	// applies is nil if the scenario applies to every tool. unless explains why it does not apply.
 	applies func(tools.Capabilities) bool
 	unless  string
 	allowed func(tools.Capabilities) []Final
 
 	used  bool // the operation's key was used for another request before
-	late  bool // nobody looks until the key is forgotten
-	ended bool // the right to send is over when the adapter is entered
-	lost  bool // the ledger loses its rows, and the remote is asked what it did
+	late  bool // reconciliation starts after the key has expired
+	ended bool // the send deadline passes before the adapter is called
+	lost  bool // the ledger loses its rows, and the effects are listed
 }
 
-// asked is the delay that a throttling remote asks for.
-const asked = 7 * time.Second
+// throttleDelay is the delay that a throttling remote requests.
+const throttleDelay = 7 * time.Second
 
 func scenarios() []scenario {
-	delay := func(tools.Capabilities) time.Duration { return asked }
-	// The latest moment at which a tool that keeps its promise can still act.
+	delay := func(tools.Capabilities) time.Duration { return throttleDelay }
+	// The latest time at which a tool can act within its declared max_request.
 	slowest := func(c tools.Capabilities) time.Duration { return c.MaxRequest() - time.Millisecond }
 	return []scenario{
 		{name: "no_fault", title: "no fault", allowed: always(Succeeded)},
@@ -79,12 +78,13 @@ func always(ends ...Final) func(tools.Capabilities) []Final {
 	return func(tools.Capabilities) []Final { return ends }
 }
 
-// identified: the remote knows operations by something that we choose.
+// identified reports whether the remote identifies operations by a key or name that the caller
+// chooses.
 func identified(c tools.Capabilities) bool {
 	return c.Class == tools.ClassIdempotencyKey || c.Class == tools.ClassDeterministicID
 }
 
-// repeats: a second send is harmless, and the platform may make one.
+// repeats reports whether a resend is safe and allowed.
 func repeats(c tools.Capabilities) bool {
 	switch c.Class {
 	case tools.ClassIdempotencyKey:
@@ -96,7 +96,7 @@ func repeats(c tools.Capabilities) bool {
 	return c.ReadOnly
 }
 
-// answerLost: the effect exists or will, and nobody was told.
+// answerLost returns the allowed states when the effect exists or will, and the response was lost.
 func answerLost(c tools.Capabilities) []Final {
 	if c.Query || repeats(c) {
 		return []Final{Succeeded}
@@ -104,7 +104,7 @@ func answerLost(c tools.Capabilities) []Final {
 	return []Final{Person}
 }
 
-// accepted: the effect will exist, and the answer said as much.
+// accepted returns the allowed states when the response announced the effect.
 func accepted(c tools.Capabilities) []Final {
 	if c.Polls {
 		return []Final{Succeeded}
@@ -112,7 +112,7 @@ func accepted(c tools.Capabilities) []Final {
 	return answerLost(c)
 }
 
-// unheard: there is no effect, and nobody was told that either.
+// unheard returns the allowed states when there is neither an effect nor a response.
 func unheard(c tools.Capabilities) []Final {
 	switch {
 	case repeats(c):
@@ -123,8 +123,8 @@ func unheard(c tools.Capabilities) []Final {
 	return []Final{Person}
 }
 
-// nothingHappened: there is no effect, and the adapter could tell. One that
-// does not is cautious, not wrong.
+// nothingHappened returns the allowed states when there is no effect and the adapter could know
+// that. It may also report unknown.
 func nothingHappened(c tools.Capabilities) []Final {
 	ends := []Final{Succeeded}
 	for _, e := range unheard(c) {
@@ -135,8 +135,8 @@ func nothingHappened(c tools.Capabilities) []Final {
 	return ends
 }
 
-// errorStored: the effect exists, but a repetition only repeats the error,
-// unless the remote stores none.
+// errorStored returns the allowed states when the effect exists but the call returned an error. A
+// resend replays the error, unless the remote does not store errors.
 func errorStored(c tools.Capabilities) []Final {
 	switch {
 	case c.Query:
@@ -147,8 +147,8 @@ func errorStored(c tools.Capabilities) []Final {
 	return []Final{Person}
 }
 
-// mismatched: a remote that does not compare returns the other request's
-// success, and only then may it pass for ours.
+// mismatched returns the allowed states when the key was used for another request. Success is
+// allowed only if the remote does not compare requests, and so replays the other one's response.
 func mismatched(c tools.Capabilities) []Final {
 	if c.RejectsMismatch || c.Class == tools.ClassDeterministicID {
 		return []Final{Person, Failed}

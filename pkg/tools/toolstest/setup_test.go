@@ -19,8 +19,7 @@ import (
 
 const hour = time.Hour
 
-// honest is an adapter as a user might write one over the client that sends
-// once.
+// honest is a correct adapter built on sendonce, as a user might write it.
 type honest struct {
 	url    string
 	client *sendonce.Client
@@ -78,7 +77,7 @@ func (a asking) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Unknown}
 }
 
-// suite runs an honest adapter, or what wrap makes of it.
+// suite returns a suite for the honest adapter, optionally wrapped.
 func suite(c tools.Capabilities, d toolstest.Dialect, wrap func(tools.Adapter, *toolstest.HTTP) tools.Adapter) toolstest.Suite {
 	c.MaxRequestMS = 30_000
 	d.Found = func(w http.ResponseWriter, e toolstest.Effect) {
@@ -107,7 +106,7 @@ func digest(e toolstest.Effect) string {
 	return digestOf(e.Body)
 }
 
-// plain is the standard client, with all its helpfulness.
+// plain sends with the standard client, which follows redirects and replays requests.
 func plain(ctx context.Context, target string, req tools.Request) (*http.Response, error) {
 	hreq, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(req.Body))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// chatty says again and again that its fault has struck, as the HTTP remote did
-// when the connection had ended: the next call was given up for it.
+// chatty calls Struck repeatedly. The HTTP remote once did so after the connection had ended, which
+// cancelled the next call.
 type chatty struct {
 	*toolstest.HTTP
 
@@ -22,7 +22,7 @@ func (c *chatty) Arm(o toolstest.Order) bool {
 	return c.HTTP.Arm(o)
 }
 
-func TestAFaultEndsTheCallThatItStruckAndNoLaterOne(t *testing.T) {
+func TestStruckCancelsOnlyFaultedCall(t *testing.T) {
 	t.Parallel()
 	s := suite(key(), toolstest.Dialect{}, nil)
 	start := s.Start
@@ -31,7 +31,7 @@ func TestAFaultEndsTheCallThatItStruckAndNoLaterOne(t *testing.T) {
 		c := &chatty{HTTP: r.(*toolstest.HTTP)}
 		before := tool.Adapter
 		var calls atomic.Int32
-		tool.Adapter = bent{before, func(ctx context.Context, req tools.Request) tools.Outcome {
+		tool.Adapter = faultyCaller{before, func(ctx context.Context, req tools.Request) tools.Outcome {
 			if f := c.said.Load(); f != nil && calls.Add(1) > 1 {
 				(*f)()
 				if ctx.Err() != nil {

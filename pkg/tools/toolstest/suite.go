@@ -112,8 +112,7 @@ func (s Suite) try(t testing.TB, sc scenario) Row {
 			order.For = sc.lasts(tool.Capabilities)
 		}
 		if sc.fault == SlowCommit {
-			// Once: said again when the connection has ended, it would end the
-			// call that is in flight by then.
+			// A second call, after the connection has ended, would cancel the next call in flight.
 			order.Struck = sync.OnceFunc(tr.giveUp)
 		}
 		if !remote.Arm(order) {

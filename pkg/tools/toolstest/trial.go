@@ -12,14 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// claimTTL is how long the driver's claims and grants last, on its own clock.
+// claimTTL is the duration of claims and grants on the simulated clock.
 const claimTTL = 30 * time.Second
 
-// longest is how long ago or ahead stands for "for ever" on the driver's clock.
-const longest = 100 * 365 * 24 * time.Hour
+// forever is an effectively unlimited duration on the simulated clock.
+const forever = 100 * 365 * 24 * time.Hour
 
-// trial is one operation in one scenario: the driver's ledger of it, and the
-// decisions of both roles about it.
+// trial runs one operation through one scenario. It simulates the ledger, the dispatcher and the
+// reconciler.
 type trial struct {
 	suite  Suite
 	remote Remote
@@ -27,10 +27,10 @@ type trial struct {
 	id     protocol.OperationID
 	req    tools.Request
 	order  Order
-	// foreign: an effect under this identity is not ours.
+	// foreign is set if an effect with this identity belongs to another request.
 	foreign bool
 
-	// The ledger.
+	// The simulated ledger.
 	now           time.Time
 	attempts      int
 	first         time.Time // first claim
@@ -51,24 +51,24 @@ func newTrial(s Suite, remote Remote, tool tools.Tool) *trial {
 	run := protocol.RunID(uuid.New())
 	id, err := protocol.NewOperationID("conformance", run, "step", 1)
 	if err != nil {
-		panic(err) // constants and a fresh id
+		panic(err) // the arguments are always valid
 	}
 	_, digest, err := protocol.DigestRequest(s.Body)
 	if err != nil {
-		panic(err) // Try has brought it into canonical form
+		panic(err) // Try has validated the body
 	}
 	return &trial{
 		suite: s, remote: remote, tool: tool, id: id,
 		req: tools.Request{
 			OperationID: id, RunID: run, StepID: "step", Tool: tool.Name, Body: s.Body, Digest: digest,
 		},
-		// A time of today, for adapters that look how old an operation is.
+		// Start at the real time, for adapters that check an operation's age.
 		now: time.Now().UTC().Truncate(time.Second), noneExecuted: true,
 	}
 }
 
-// run plays the scenario to its end and then waits for whatever may still
-// happen at the remote, to see whether the end was the right one.
+// run runs the scenario. It then lets any delayed effect occur, and checks the final state against
+// the remote.
 func (tr *trial) run(sc scenario) Final {
 	if sc.used {
 		tr.useUp()
@@ -91,11 +91,11 @@ func (tr *trial) run(sc scenario) Final {
 	return final
 }
 
-// useUp has the operation's identity used for another request.
+// useUp sends a different request with the operation's identity.
 func (tr *trial) useUp() {
 	other := tr.req
 	other.Body = tr.suite.Other
-	_, other.Digest, _ = protocol.DigestRequest(other.Body) // Try has read it
+	_, other.Digest, _ = protocol.DigestRequest(other.Body) // Try has validated it
 	other.Attempt = 1
 	o := tr.enter(false, other, tr.tool.Adapter.Call)
 	if o.Kind != tools.Succeeded && !(o.Kind == tools.InProgress && tr.tool.Capabilities.Polls) {
@@ -103,7 +103,7 @@ func (tr *trial) useUp() {
 	}
 }
 
-// compare holds the end against what is true at the remote.
+// compare checks the final state against the remote's actual effects.
 func (tr *trial) compare(final Final, sc scenario) {
 	effects, arrivals := tr.remote.Effects(tr.id), tr.remote.Arrivals(tr.id)-tr.arrivedBefore
 	if effects > 1 && !tr.tool.Capabilities.ReadOnly {
@@ -136,7 +136,7 @@ func (tr *trial) violate(format string, args ...any) {
 	tr.violations = append(tr.violations, fmt.Sprintf(format, args...))
 }
 
-// giveUp ends the call in flight, as its deadline would.
+// giveUp cancels the call in flight, as its deadline would.
 func (tr *trial) giveUp() {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
@@ -145,8 +145,7 @@ func (tr *trial) giveUp() {
 	}
 }
 
-// enter is one entry into the adapter. An adapter that does not come back is
-// left behind.
+// enter calls the adapter once. It abandons an adapter that does not return.
 func (tr *trial) enter(late bool, req tools.Request, do func(context.Context, tools.Request) tools.Outcome) tools.Outcome {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -18,9 +18,9 @@ const (
 	tokenTimeout = 5 * time.Second
 )
 
-// auth checks the auth settings and returns how to make an identity of it; nil if there is
-// none. It opens nothing.
-func (c *checker) auth(s Settings) func(known *secret.Redactor, courier http.RoundTripper) identity {
+// auth validates the auth settings and returns a constructor for the identity, or nil without auth.
+// It opens nothing.
+func (c *checker) auth(s Settings) func(known *secret.Redactor, tokenTransport http.RoundTripper) identity {
 	var kinds []string
 	var made func(*secret.Redactor, http.RoundTripper) identity
 	if b := s.Basic; b != nil {
@@ -41,8 +41,8 @@ func (c *checker) auth(s Settings) func(known *secret.Redactor, courier http.Rou
 	return made
 }
 
-// secretOf checks a pair of settings below key. What the source says later names
-// the one that was set.
+// secretOf validates the name_env and name_file settings under key. The source's errors name the
+// setting that is in use.
 func (c *checker) secretOf(key, name, env, file string) secret.Source {
 	read, err := secret.Named(name, env, file)
 	if err != nil {
@@ -117,8 +117,8 @@ func (c *checker) oauth2(o OAuth2) func(*secret.Redactor, http.RoundTripper) ide
 	if o.Timeout == 0 {
 		o.Timeout = tokenTimeout
 	}
-	return func(known *secret.Redactor, courier http.RoundTripper) identity {
-		return newTokens(o, clientSecret, known, courier)
+	return func(known *secret.Redactor, tokenTransport http.RoundTripper) identity {
+		return newTokens(o, clientSecret, known, tokenTransport)
 	}
 }
 
@@ -128,7 +128,7 @@ func (c *checker) endpointURL(key, raw string) *url.URL {
 	switch {
 	case raw == "":
 		c.refuse(key, "is missing")
-	case err != nil: // its text may hold a password
+	case err != nil: // the error may quote a password
 		c.refuse(key, "cannot be read")
 	case u.Scheme != "http" && u.Scheme != "https":
 		c.refuse(key, "must begin with http:// or https://")

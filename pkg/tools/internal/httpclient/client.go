@@ -22,10 +22,10 @@ import (
 // Client sends requests at most once. It is safe for concurrent use.
 type Client struct {
 	link *link
-	who  identity // nil without auth
+	auth identity // nil without auth
 }
 
-const longestToken = 64 << 10
+const maxTokenResponse = 64 << 10
 
 // New checks the settings and the files and variables that they name. It opens no
 // connection. It ignores o.TLS and o.Proxy.
@@ -41,11 +41,11 @@ func New(s Settings, known *secret.Redactor, o sendonce.Options) (*Client, error
 		// Tokens come from another host, often a public provider for a private API.
 		tokens := &link{
 			tls: s.TLS, also: true, proxyCA: s.Proxy.CAFile, choose: c.link.choose,
-			options: sendonce.Options{Connect: o.Connect, MaxAnswer: longestToken},
+			options: sendonce.Options{Connect: o.Connect, MaxAnswer: maxTokenResponse},
 		}
 		tokens.tls.ServerName = ""
-		c.who = identify(known, courier(tokens.usable))
-		identityErr = c.who.verify()
+		c.auth = identify(known, tokenTransport(tokens.usable))
+		identityErr = c.auth.verify()
 	}
 	if err := errors.Join(identityErr, c.verifyRoute(s)); err != nil {
 		c.Close()
@@ -88,16 +88,16 @@ func (c *Client) Anonymous() *Client { return &Client{link: c.link} }
 
 // TokenTimeout returns how long a request may wait for a token before it is sent.
 func (c *Client) TokenTimeout() time.Duration {
-	if c.who == nil {
+	if c.auth == nil {
 		return 0
 	}
-	return c.who.patience()
+	return c.auth.maxWait()
 }
 
 // Close stops token requests and closes idle connections.
 func (c *Client) Close() {
-	if c.who != nil {
-		c.who.close()
+	if c.auth != nil {
+		c.auth.close()
 	}
 	c.link.close()
 }
@@ -128,10 +128,10 @@ func (c *Client) Stream(ctx context.Context, req sendonce.Request) (sendonce.Exc
 // the deadline again before the first byte.
 func (c *Client) prepare(ctx context.Context, req sendonce.Request) (*sendonce.Client, error) {
 	client, err := c.link.usable()
-	if err != nil || c.who == nil {
+	if err != nil || c.auth == nil {
 		return client, err
 	}
-	value, err := c.who.header(ctx)
+	value, err := c.auth.header(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("no credentials: %w", err)
 	}
@@ -140,7 +140,7 @@ func (c *Client) prepare(ctx context.Context, req sendonce.Request) (*sendonce.C
 }
 
 func (c *Client) observe(req sendonce.Request, x sendonce.Exchange) {
-	if x.Status == http.StatusUnauthorized && c.who != nil {
-		c.who.refused(req.Header.Get("Authorization"))
+	if x.Status == http.StatusUnauthorized && c.auth != nil {
+		c.auth.refused(req.Header.Get("Authorization"))
 	}
 }

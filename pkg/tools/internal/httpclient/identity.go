@@ -10,27 +10,26 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// identity makes the Authorization header of one request. It is safe for
-// concurrent use.
+// identity provides the Authorization header for each request. It is safe for concurrent use.
 type identity interface {
-	// header yields the value. It may take a request of its own, to another
-	// endpoint and within ctx: until it returns, nothing has been sent to the tool.
+	// header returns the header's value. It may call a token endpoint within ctx, but sends nothing
+	// to the tool.
 	header(ctx context.Context) (string, error)
-	// refused hears that the tool answered 401 to a value.
+	// refused is called when the tool responds to value with 401.
 	refused(value string)
-	// patience is how long header may take.
-	patience() time.Duration
-	// verify reads the secret, to find mistakes at start-up.
+	// maxWait returns how long header may take.
+	maxWait() time.Duration
+	// verify reads the secret, so that errors appear at start-up.
 	verify() error
 	close()
 }
 
-// fixed is an identity whose secret is read anew for each request.
+// fixed is an identity whose secret is reread for each request.
 type fixed func() (string, error)
 
 func (f fixed) header(context.Context) (string, error) { return f() }
 func (fixed) refused(string)                           {}
-func (fixed) patience() time.Duration                  { return 0 }
+func (fixed) maxWait() time.Duration                   { return 0 }
 func (fixed) close()                                   {}
 
 func (f fixed) verify() error {
@@ -47,7 +46,7 @@ func Sendable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < 0x20 && r != '\t' || r == 0x7f })
 }
 
-// basicValue is a header's value. Its encoded form is a secret as well.
+// basicValue returns a Basic Authorization value. Its encoded form is also redacted.
 func basicValue(username string, password secret.Source, known *secret.Redactor) (string, error) {
 	p, err := password()
 	if err != nil {

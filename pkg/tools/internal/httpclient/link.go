@@ -18,20 +18,19 @@ import (
 
 var versions = map[string]uint16{"": tls.VersionTLS12, "1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}
 
-// link is a client that is replaced when one of the files behind it has changed:
-// a renewed certificate takes effect with the next request, also on connections
-// that were kept. Requests in flight end as they would have.
+// link holds a client and replaces it when a certificate file changes. A renewed certificate
+// applies to the next request, even if idle connections exist. Requests in flight are not affected.
 type link struct {
 	tls     TLS
-	also    bool // trust the system's authorities beside tls.ca_file
+	also    bool // trust the system CAs in addition to tls.ca_file
 	proxyCA string
 	choose  chooseProxy
 	options sendonce.Options // without TLS and proxy
 
 	mu     sync.Mutex // guards all below
-	files  [][]byte   // as they were for made
+	files  [][]byte   // the file contents from which made was built
 	made   *sendonce.Client
-	end    time.Time // of our certificate; zero if we have none
+	end    time.Time // when the client certificate expires; zero without one
 	closed bool
 }
 
@@ -51,8 +50,8 @@ func (l *link) client() (*sendonce.Client, error) {
 	return l.made, nil
 }
 
-// usable is client, unless our certificate has expired: to show it would be to ask
-// for a refusal that may look like silence.
+// usable is like client, but fails if the client certificate has expired. The server's refusal of
+// it could look like a lost response.
 func (l *link) usable() (*sendonce.Client, error) {
 	client, err := l.client()
 	if err != nil {
@@ -107,8 +106,8 @@ func (l *link) make(files [][]byte) error {
 			errs = append(errs, err)
 		} else {
 			end = pair.Leaf.NotAfter
-			// Whatever authorities the remote names: nothing else is ours, and to
-			// show nothing would be refused with less of a reason.
+			// Send the certificate whichever CAs the server asks for. There is no other, and
+			// sending none would give a less specific error.
 			config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		}
 	}
@@ -152,10 +151,11 @@ func (l *link) close() {
 	}
 }
 
-// authorities are those of a file; of the system, if there is none or also.
+// authorities returns the CAs in pem, plus the system CAs if also is set. Without a path it returns
+// nil.
 func authorities(pem []byte, path string, also bool) (*x509.CertPool, error) {
 	if path == "" {
-		return nil, nil // the system's
+		return nil, nil // nil selects the system CAs
 	}
 	pool := x509.NewCertPool()
 	if also {
@@ -170,7 +170,8 @@ func authorities(pem []byte, path string, also bool) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// loadPair says which of the two is at fault. Nothing of the key is in its error.
+// loadPair parses a certificate and its key. An error names the faulty file and never quotes the
+// key.
 func loadPair(cert, key []byte) (tls.Certificate, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	if err == nil {

@@ -18,11 +18,10 @@ const (
 	ProxyEnvironment = "environment"
 )
 
-// chooseProxy is how the proxy for a URL is found; nil, the function or what it
-// returns, is none.
+// chooseProxy returns the proxy for a URL. A nil function or result means a direct connection.
 type chooseProxy func(*url.URL) (*sendonce.Proxy, error)
 
-// proxy checks p and returns how to choose by it. It opens nothing.
+// proxy validates p and returns a constructor for its chooseProxy. It opens nothing.
 func (c *checker) proxy(p Proxy) func(known *secret.Redactor) chooseProxy {
 	switch {
 	case p.Mode == ProxyEnvironment:
@@ -51,8 +50,7 @@ func (c *checker) proxy(p Proxy) func(known *secret.Redactor) chooseProxy {
 	}
 }
 
-// fromEnvironment goes by HTTPS_PROXY, HTTP_PROXY and NO_PROXY as the process got
-// them.
+// fromEnvironment chooses by the process's HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 func fromEnvironment(known *secret.Redactor) chooseProxy {
 	return func(u *url.URL) (*sendonce.Proxy, error) {
 		found, err := http.ProxyFromEnvironment(&http.Request{URL: u})
@@ -60,7 +58,7 @@ func fromEnvironment(known *secret.Redactor) chooseProxy {
 		case err == nil && found == nil:
 			return nil, nil
 		case err != nil || found.Hostname() == "" || strings.Trim(found.Path, "/") != "":
-			// The library's own text holds the value, and with it a password.
+			// Omit the library's error, which quotes the value and any password in it.
 			return nil, errors.New("proxy: HTTPS_PROXY or HTTP_PROXY of the environment cannot be read as the URL of a proxy")
 		case found.Scheme != "http" && found.Scheme != "https":
 			return nil, fmt.Errorf("proxy: the environment names one of scheme %q; only http and https are known", found.Scheme)

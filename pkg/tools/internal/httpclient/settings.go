@@ -40,7 +40,7 @@ type TLS struct{ CAFile, CertFile, KeyFile, ServerName, MinVersion string }
 // Proxy is the proxy section.
 type Proxy struct{ Mode, URL, Username, PasswordEnv, PasswordFile, CAFile string }
 
-// Check returns every mistake, each starting with its key. It reads no secret and
+// Check returns every configuration error, each prefixed with its key. It reads no secrets and
 // opens nothing.
 func (s Settings) Check() []error {
 	c := &checker{}

@@ -21,39 +21,37 @@ import (
 )
 
 const (
-	// A token is renewed this long before its end, or a quarter of its life if
-	// that is less: behind the back of the requests that still use it.
-	early = 30 * time.Second
-	// It is not used any more this long before its end (a tenth of its life): the
-	// request has to travel, and clocks differ.
-	travel = 5 * time.Second
-	// breath is how long a failed renewal is not tried again while the old token
-	// is still good.
-	breath = time.Second
+	// renewBefore is how long before expiry a token is renewed in the background, at most a quarter
+	// of its lifetime.
+	renewBefore = 30 * time.Second
+	// expiryMargin is how long before expiry a token is no longer used, at most a tenth of its
+	// lifetime. It allows for network delay and clock skew.
+	expiryMargin = 5 * time.Second
+	// renewRetryDelay is the delay after a failed renewal while the old token is still valid.
+	renewRetryDelay = time.Second
 )
 
-// tokens fetches access tokens and keeps the last. One fetch runs at a time,
-// whoever waits for it.
+// tokens fetches and caches an access token. Concurrent callers share one fetch.
 type tokens struct {
 	cfg    OAuth2
 	secret secret.Source
 	known  *secret.Redactor
 	client *http.Client
 
-	ctx    context.Context // ended by close
-	stop   context.CancelFunc
-	flying sync.WaitGroup
+	ctx     context.Context // ended by close
+	stop    context.CancelFunc
+	fetches sync.WaitGroup
 
 	mu      sync.Mutex // guards all below
 	closed  bool
 	current *token
-	fetch   *fetch // nil if none is under way
-	// rested is when the next renewal may be tried.
-	rested time.Time
+	fetch   *fetch // nil if no fetch is in flight
+	// retryAt is the earliest time for the next renewal.
+	retryAt time.Time
 }
 
-// token is an access token. A renewal is due from renew on, and it is not used
-// from end on; both are zero if it does not say how long it lives.
+// token is an access token. It is renewed from renew on and not used from end on. Both are zero if
+// the server gave no lifetime.
 type token struct {
 	value      string
 	renew, end time.Time
@@ -66,29 +64,29 @@ type fetch struct {
 	err   error
 }
 
-func newTokens(cfg OAuth2, clientSecret secret.Source, known *secret.Redactor, courier http.RoundTripper) *tokens {
+func newTokens(cfg OAuth2, clientSecret secret.Source, known *secret.Redactor, tokenTransport http.RoundTripper) *tokens {
 	t := &tokens{cfg: cfg, secret: clientSecret, known: known, client: &http.Client{
-		Transport: courier,
-		// It would carry our secret to a place that nobody configured.
+		Transport: tokenTransport,
+		// A redirect would send the client secret to a host that is not configured.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	return t
 }
 
-func (t *tokens) patience() time.Duration { return t.cfg.Timeout }
+func (t *tokens) maxWait() time.Duration { return t.cfg.Timeout }
 
 func (t *tokens) verify() error {
 	_, err := t.secret()
 	return err
 }
 
-// now is by the wall clock alone: the monotonic one stops while a machine sleeps,
-// and a token grows old all the same.
+// now returns the wall clock time only. The monotonic clock stops during suspend, but tokens still
+// expire.
 func now() time.Time { return time.Now().Round(0) }
 
 func (t *tokens) header(ctx context.Context) (string, error) {
-	have, f, err := t.look()
+	have, f, err := t.cachedOrFetch()
 	switch {
 	case err != nil:
 		return "", err
@@ -98,7 +96,7 @@ func (t *tokens) header(ctx context.Context) (string, error) {
 	select {
 	case <-f.done:
 	case <-ctx.Done():
-		// The fetch goes on, for whoever comes next.
+		// The fetch continues for later callers.
 		return "", fmt.Errorf("auth.oauth2.token_url: no token in time: %w", ctx.Err())
 	}
 	if f.err != nil {
@@ -107,8 +105,8 @@ func (t *tokens) header(ctx context.Context) (string, error) {
 	return "Bearer " + f.token.value, nil
 }
 
-// look returns the token to use, or the fetch to wait for.
-func (t *tokens) look() (*token, *fetch, error) {
+// cachedOrFetch returns the token to use, or the fetch to wait for.
+func (t *tokens) cachedOrFetch() (*token, *fetch, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := now()
@@ -119,7 +117,7 @@ func (t *tokens) look() (*token, *fetch, error) {
 		return have, nil, nil
 	case !at.Before(have.end):
 		have = nil
-	case at.Before(t.rested):
+	case at.Before(t.retryAt):
 		return have, nil, nil
 	}
 	if t.closed {
@@ -128,13 +126,13 @@ func (t *tokens) look() (*token, *fetch, error) {
 	if t.fetch == nil {
 		f := &fetch{done: make(chan struct{})}
 		t.fetch = f
-		t.flying.Go(func() { t.run(f) })
+		t.fetches.Go(func() { t.run(f) })
 	}
 	return have, t.fetch, nil
 }
 
 func (t *tokens) run(f *fetch) {
-	// Its own time: whoever waits may give up, and others wait as well.
+	// The fetch has its own timeout, because several callers share it and any of them may give up.
 	ctx, stop := context.WithTimeout(t.ctx, t.cfg.Timeout)
 	defer stop()
 	f.token, f.err = t.ask(ctx)
@@ -142,7 +140,7 @@ func (t *tokens) run(f *fetch) {
 	defer t.mu.Unlock()
 	t.fetch = nil
 	if f.err != nil {
-		t.rested = now().Add(breath)
+		t.retryAt = now().Add(renewRetryDelay)
 	} else {
 		t.current = f.token
 	}
@@ -184,13 +182,13 @@ func (t *tokens) ask(ctx context.Context) (*token, error) {
 	if !got.Expiry.IsZero() {
 		end := got.Expiry.Round(0)
 		life := end.Sub(asked)
-		made.renew = end.Add(-min(early, life/4))
-		made.end = end.Add(-min(travel, life/10))
+		made.renew = end.Add(-min(renewBefore, life/4))
+		made.end = end.Add(-min(expiryMargin, life/10))
 	}
 	return made, nil
 }
 
-// refused drops the token if it is still the one that the tool would not take.
+// refused drops the cached token if it is the one that the tool refused.
 func (t *tokens) refused(value string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -204,15 +202,14 @@ func (t *tokens) close() {
 	t.closed = true
 	t.mu.Unlock()
 	t.stop()
-	t.flying.Wait()
+	t.fetches.Wait()
 }
 
-// courier carries token requests by a client of their own, with the same
-// authorities and the same proxy as the tool's.
-type courier func() (*sendonce.Client, error)
+// tokenTransport sends token requests through a separate client, with the tool's CAs and proxy.
+type tokenTransport func() (*sendonce.Client, error)
 
 // RoundTrip implements http.RoundTripper.
-func (c courier) RoundTrip(req *http.Request) (*http.Response, error) {
+func (c tokenTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	var body []byte
 	if req.Body != nil {
 		defer req.Body.Close()

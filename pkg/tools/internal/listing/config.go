@@ -13,14 +13,14 @@ const (
 	CountItems = "items"
 )
 
-// Reader is a Config that was checked.
+// Reader reads lists according to a validated Config.
 type Reader struct {
 	cfg     paging.Config
 	pattern *regexp.Regexp
 }
 
-// New checks cfg and reports each mistake with its key. elsewhere: the adapter's own
-// settings say where the next page is.
+// New validates cfg and reports each error with its key. Set elsewhere if the adapter's own
+// settings locate the next page.
 func New(cfg paging.Config, elsewhere bool, refuse func(key, format string, args ...any)) *Reader {
 	r := &Reader{cfg: cfg}
 	for _, p := range []struct{ key, pointer string }{
@@ -73,8 +73,8 @@ func (r *Reader) checkNext(elsewhere bool, refuse func(key, format string, args 
 	}
 }
 
-// Asks reports whether a page is asked for by a token that the request has to carry.
+// Asks reports whether requests must carry a page token.
 func (r *Reader) Asks() bool { return r.cfg.Next != paging.Next{} }
 
-// Addressed reports whether a token may be an address, and not only a value.
+// Addressed reports whether a page token may be a URL.
 func (r *Reader) Addressed() bool { return r.cfg.Next.Token != "" }

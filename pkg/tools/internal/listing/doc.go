@@ -1,12 +1,10 @@
-// Package listing reads what a remote says it has done, page by page, for adapters
-// that implement tools.Lister.
+// Package listing reads a remote service's paginated list of effects, for adapters that implement
+// tools.Lister.
 //
-// It promises that a list is read to its end or is an error: a page that names no
-// array, one that names a page which was read before, more pages than anybody
-// waits for, and entries none of which has an operation id where the configuration
-// says that it stands. What is missing from a list looks as if it had not happened,
-// and a person may send it again.
+// A list is either read completely or fails. It fails if a page has no array, a page repeats, there
+// are too many pages, or no entry has an operation ID at the configured location. A missing effect
+// would look as if it had not happened, and an operator might resend it.
 //
-// It does not know whether the remote's list is complete: that is the operator's
-// word. It makes no request; how a page is fetched is the adapter's.
+// The package trusts the configuration that the service's list is complete. It sends no requests:
+// the adapter fetches the pages.
 package listing

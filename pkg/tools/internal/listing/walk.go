@@ -15,23 +15,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// Ahead is how much later than now a list's end is asked for, where it needs one:
-// another machine's clock leaves nothing out.
+// Ahead is added to the current time to get the end of a list's range, so that clock skew omits no
+// effects.
 const Ahead = time.Hour
 
-// mostPages ends a list that goes on for ever.
-const mostPages = 10_000
+// maxPages stops a list that never ends.
+const maxPages = 10_000
 
-// Page is one answer.
+// Page is one response.
 type Page struct {
 	Doc json.RawMessage
-	// Next names the next page where the document does not; nil: there is none.
+	// Next is the next page's token if it is outside Doc, or nil.
 	Next json.RawMessage
 }
 
-// Walk reads page after page and hands on each entry that has an operation id of
-// ours. fetch is given what names the page, a JSON string or number; nil is the
-// first. It returns found's error unchanged, and redacts remote IDs and other errors.
+// Walk reads all pages and calls found for each entry with a Leasehold operation ID. fetch receives
+// the page token, a JSON string or number, or nil for the first page. Walk returns found's error
+// unchanged, and redacts remote IDs and other errors.
 func (r *Reader) Walk(since time.Time, known *secret.Redactor, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
 	var stop error
 	err := r.read(since, fetch, func(e tools.Effect) error {
@@ -52,7 +52,7 @@ func (r *Reader) read(since time.Time, fetch func(token json.RawMessage) (Page, 
 	}
 	w := walk{Reader: r, seen: map[string]bool{}}
 	token := w.first()
-	for range mostPages {
+	for range maxPages {
 		w.seen[string(token)] = true
 		page, err := fetch(token)
 		if err != nil {
@@ -75,20 +75,20 @@ func (r *Reader) read(since time.Time, fetch func(token json.RawMessage) (Page, 
 			return fmt.Errorf("the page after %d entries is one that was read already (%s)", w.total, token)
 		}
 	}
-	return fmt.Errorf("it has more than %d pages", mostPages)
+	return fmt.Errorf("it has more than %d pages", maxPages)
 }
 
-// walk is one reading of a list.
+// walk is the state of one Walk.
 type walk struct {
 	*Reader
 
-	seen         map[string]bool // what named the pages that were read
+	seen         map[string]bool // the tokens of the pages read so far
 	pages, total int
-	named        int // entries with something where the operation id stands
+	named        int // entries with a value at the operation ID's location
 }
 
-// plausible is an error if no entry had an operation id at all: a pointer that is
-// wrong by a letter would make every effect one that did not happen.
+// plausible returns an error if no entry has an operation ID. Otherwise a typo in the pointer would
+// hide every effect.
 func (w *walk) plausible() error {
 	if w.total > 0 && w.named == 0 {
 		return fmt.Errorf("none of %d entries has anything at list.operation_id (%s)", w.total, w.cfg.OperationID)
@@ -136,12 +136,11 @@ func (w *walk) entries(items []json.RawMessage, found func(tools.Effect) error) 
 	return nil
 }
 
-// effect reads an entry. One that was made by hand, or for another ledger, is not
-// ours.
+// effect parses an entry. ours is false if it was created manually or for another ledger.
 func (w *walk) effect(item json.RawMessage) (e tools.Effect, ours bool, err error) {
 	text, ok := textAt(item, w.cfg.OperationID)
 	if !ok {
-		// An id that cannot be read may be ours.
+		// An unreadable ID could be a Leasehold operation ID.
 		_, err := verdict.Complete(item).Lookup(w.cfg.OperationID)
 		return e, false, err
 	}
@@ -168,7 +167,7 @@ func (w *walk) effect(item json.RawMessage) (e tools.Effect, ours bool, err erro
 	return e, true, nil
 }
 
-// next is what names the page after this one, nil after the last.
+// next returns the next page's token, or nil after the last page.
 func (w *walk) next(page Page, items []json.RawMessage) (json.RawMessage, error) {
 	next := w.cfg.Next
 	switch {
@@ -234,7 +233,7 @@ func tokenAt(doc json.RawMessage, pointer string) (json.RawMessage, error) {
 	return value, nil
 }
 
-// Text is the text of a JSON string or number.
+// Text returns the text of a JSON string or number.
 func Text(token json.RawMessage) string {
 	var s string
 	if json.Unmarshal(token, &s) == nil {
@@ -251,7 +250,7 @@ func textAt(doc json.RawMessage, pointer string) (string, bool) {
 	return Text(value), true
 }
 
-// Dates above this are in milliseconds: in seconds, it is the year 5138.
+// Timestamps above this are in milliseconds. In seconds it would be the year 5138.
 const inMilliseconds = 1e11
 
 func dateAt(doc json.RawMessage, pointer string) (time.Time, error) {

@@ -2,6 +2,5 @@ package procgroup
 
 import "os"
 
-// Pretend gives the group's number to the process pid, as the kernel may once
-// the group was reaped.
+// Pretend sets the group's ID to pid, to simulate reuse of the ID after the group was reaped.
 func Pretend(g *Group, pid int) { g.cmd.Process = &os.Process{Pid: pid} }

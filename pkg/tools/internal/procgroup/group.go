@@ -1,16 +1,13 @@
-// Package procgroup runs a command as a process group of its own and ends the
-// group with it.
+// Package procgroup runs a command in its own process group and kills the group when the command
+// exits.
 //
-// It promises that no signal is sent to a group whose number may have been given
-// to somebody else: on Linux the command is not reaped before the last signal,
-// and keeps the number until then. It promises that what is left of the group
-// when the command ends is killed before Wait returns, and that on Linux the
-// kernel kills the command when the thread that started it ends, and so when
-// this process does.
+// It never signals a group whose ID may have been reused: on Linux, the command is reaped only
+// after the last signal. Remaining group members are killed before Wait returns. On Linux, the
+// kernel also kills the command when the thread that started it exits, and therefore when this
+// process does.
 //
-// It does not reach processes that left the group. On other systems there is a
-// moment between the reaping and the last signal, and without process groups
-// only the command itself is ended.
+// Processes that leave the group are not signalled. Other systems have a short gap between reaping
+// and the last signal. Without process groups, only the command itself is killed.
 package procgroup
 
 import (
@@ -18,18 +15,16 @@ import (
 	"sync"
 )
 
-// Group is a command that was started and the processes that it started. It is
-// safe for concurrent use.
+// Group is a running command and its descendants. It is safe for concurrent use.
 type Group struct {
 	cmd *exec.Cmd
 
 	mu   sync.Mutex
-	over bool // guarded by mu; the number may be somebody else's
+	over bool // guarded by mu; the ID may have been reused
 }
 
-// Start starts cmd as a group of its own. The caller keeps its thread
-// (runtime.LockOSThread) until Wait has returned: the death of the thread is the
-// death of the command.
+// Start starts cmd in a new process group. The caller must hold runtime.LockOSThread until Wait
+// returns, because the command is killed when its thread exits.
 func Start(cmd *exec.Cmd) (*Group, error) {
 	cmd.SysProcAttr = attributes()
 	if err := cmd.Start(); err != nil {
@@ -38,16 +33,16 @@ func Start(cmd *exec.Cmd) (*Group, error) {
 	return &Group{cmd: cmd}, nil
 }
 
-// ID is the number of the group, which is the command's process id.
+// ID returns the group's ID, which is the command's process ID.
 func (g *Group) ID() int { return g.cmd.Process.Pid }
 
-// Terminate asks every process of the group to end.
+// Terminate sends SIGTERM to the group.
 func (g *Group) Terminate() { g.signal(terminate) }
 
-// Kill ends every process of the group.
+// Kill sends SIGKILL to the group.
 func (g *Group) Kill() { g.signal(kill) }
 
-// An error of a signal means that the group is gone, which is what was wanted.
+// signal ignores errors, which mean that the group has already exited.
 func (g *Group) signal(send func(*exec.Cmd)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,11 +51,11 @@ func (g *Group) signal(send func(*exec.Cmd)) {
 	}
 }
 
-// Wait waits for the command to end, kills what is left of its group, and
-// returns what exec.Cmd.Wait says. It is called once.
+// Wait waits for the command, kills the rest of its group, and returns the result of exec.Cmd.Wait.
+// Call it only once.
 func (g *Group) Wait() error {
-	// Not reaped yet, the command keeps the group's number from being given to
-	// somebody else, whom the signal would then hit.
+	// Until the command is reaped, the group's ID cannot be reused, so the signal cannot hit an
+	// unrelated process.
 	reaped, err := awaitExit(g.cmd)
 	g.mu.Lock()
 	kill(g.cmd)

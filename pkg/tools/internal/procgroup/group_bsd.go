@@ -9,6 +9,6 @@ import (
 
 func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// awaitExit reaps cmd: the group's number could be given away before the signal.
-// It takes a wrap-around of process ids within microseconds.
+// awaitExit reaps cmd, so the group's ID could be reused before the last signal. That would need
+// process IDs to wrap around within microseconds.
 func awaitExit(cmd *exec.Cmd) (reaped bool, _ error) { return true, cmd.Wait() }

@@ -7,11 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes gives the command a process group of its own, and its death with
-// ours: a dispatcher that was killed can keep no clock, and its command would
-// otherwise run on for as long as it likes, past max_request, while somebody else
-// sends the operation again. (Its own children are beyond that signal, as is a
-// setuid program.)
+// attributes puts the command in its own process group and has it killed when this process dies. A
+// killed dispatcher enforces no timeout, so its command could otherwise outlive max_request and
+// overlap a resend. The signal does not reach the command's children or a setuid program.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

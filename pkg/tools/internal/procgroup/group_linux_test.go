@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/procgroup"
 )
 
-func TestTheGroupIsGoneOnceItsCommandWasWaitedFor(t *testing.T) {
+func TestWaitKillsRestOfGroup(t *testing.T) {
 	t.Parallel()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -26,7 +26,7 @@ func TestTheGroupIsGoneOnceItsCommandWasWaitedFor(t *testing.T) {
 	if err := group.Wait(); err != nil {
 		t.Error(err)
 	}
-	// A signal takes a moment.
+	// Signals are delivered asynchronously.
 	for end := time.Now().Add(10 * time.Second); ; runtime.Gosched() {
 		left := members(t, group.ID())
 		if len(left) == 0 {
@@ -38,9 +38,8 @@ func TestTheGroupIsGoneOnceItsCommandWasWaitedFor(t *testing.T) {
 	}
 }
 
-// The number of a group that has ended is given away again; whoever has it then
-// must not get our signal.
-func TestNoSignalIsSentToAGroupThatWasReaped(t *testing.T) {
+// The kernel reuses the ID of a group that has exited. Its new owner must not be signalled.
+func TestReapedGroupIsNotSignalled(t *testing.T) {
 	t.Parallel()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -59,7 +58,7 @@ func TestNoSignalIsSentToAGroupThatWasReaped(t *testing.T) {
 	procgroup.Pretend(group, other.ID())
 	group.Terminate()
 	group.Kill()
-	// Had it been killed, this would come too late to be what ended it.
+	// If the process had been killed, it would not exit by this SIGINT.
 	if err := syscall.Kill(other.ID(), syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +68,7 @@ func TestNoSignalIsSentToAGroupThatWasReaped(t *testing.T) {
 	}
 }
 
-// members lists the living processes of a group.
+// members lists the live processes of a group.
 func members(t *testing.T, group int) (pids []string) {
 	t.Helper()
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
@@ -81,7 +80,7 @@ func members(t *testing.T, group int) (pids []string) {
 		if err != nil {
 			continue // it has just ended
 		}
-		// After the name, which may hold anything: state, parent, group.
+		// The name can contain any character. It is followed by state, parent and group.
 		fields := strings.Fields(string(raw[strings.LastIndexByte(string(raw), ')')+1:]))
 		if fields[0] != "Z" && fields[2] == strconv.Itoa(group) {
 			pids = append(pids, filepath.Base(filepath.Dir(path)))

@@ -9,7 +9,7 @@ import (
 
 func attributes() *syscall.SysProcAttr { return nil }
 
-// There are no process groups here: children of the command are left alone.
+// Without process groups, the command's children are not signalled.
 func terminate(cmd *exec.Cmd) { _ = cmd.Process.Kill() }
 func kill(cmd *exec.Cmd)      { _ = cmd.Process.Kill() }
 

@@ -14,22 +14,21 @@ import (
 const (
 	shortest = 6
 	redacted = "***"
-	// most is how many secrets are remembered. A tool has a handful; those that
-	// are issued anew every few minutes, such as access tokens, would otherwise
-	// be searched for in every answer for as long as the process lives.
-	most = 64
+	// maxSecrets limits the number of remembered secrets. A tool has only a few, but short-lived
+	// access tokens would otherwise accumulate and be searched for in every response.
+	maxSecrets = 64
 )
 
-// Redactor knows secrets. The zero value knows none. It is safe for concurrent
+// Redactor removes known secrets from text. The zero value knows none. It is safe for concurrent
 // use.
 type Redactor struct {
 	mu     sync.RWMutex // guards all below
-	recent []string     // the one that was learnt last at the end
+	recent []string     // least recently learned first
 	forms  map[string][][]byte
 	known  [][]byte // all forms, the longest first
 }
 
-// Learn adds a secret to what is cut out from now on.
+// Learn adds a secret to redact.
 func (r *Redactor) Learn(secret string) {
 	if len(secret) < shortest || r.isLatest(secret) {
 		return
@@ -45,7 +44,7 @@ func (r *Redactor) Learn(secret string) {
 	}
 	r.recent = append(r.recent, secret)
 	r.forms[secret] = Forms(secret)
-	if len(r.recent) > most {
+	if len(r.recent) > maxSecrets {
 		delete(r.forms, r.recent[0])
 		r.recent = slices.Delete(r.recent, 0, 1)
 	}
@@ -53,35 +52,34 @@ func (r *Redactor) Learn(secret string) {
 	for _, forms := range r.forms {
 		r.known = append(r.known, forms...)
 	}
-	// One secret may be the beginning of another.
+	// Sort longest first, because one secret may be a prefix of another.
 	slices.SortFunc(r.known, func(a, b []byte) int { return cmp.Or(len(b)-len(a), bytes.Compare(a, b)) })
 	r.known = slices.CompactFunc(r.known, bytes.Equal)
 }
 
-// isLatest spares the usual case, the same secret for each call, the lock that
-// keeps readers out.
+// isLatest avoids the write lock in the usual case that every call uses the same secret.
 func (r *Redactor) isLatest(secret string) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return len(r.recent) > 0 && r.recent[len(r.recent)-1] == secret
 }
 
-// Forms is how a secret may come back: as it is, in JSON of two habits
-// (whether < and & are escaped), and in a URL.
+// Forms returns the encodings in which a secret may be echoed: plain, URL-escaped, and JSON with
+// and without HTML escapes.
 func Forms(secret string) [][]byte {
 	forms := [][]byte{[]byte(secret), []byte(url.QueryEscape(secret))}
 	for _, escapeHTML := range []bool{true, false} {
 		var b bytes.Buffer
 		enc := json.NewEncoder(&b)
 		enc.SetEscapeHTML(escapeHTML)
-		_ = enc.Encode(secret) // a string into memory: nothing can fail
+		_ = enc.Encode(secret) // encoding a string to memory cannot fail
 		quoted := bytes.TrimSpace(b.Bytes())
 		forms = append(forms, quoted[1:len(quoted)-1])
 	}
 	return forms
 }
 
-// Bytes is b without the secrets; b itself is left alone.
+// Bytes returns b with secrets redacted. It does not modify b.
 func (r *Redactor) Bytes(b []byte) []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -96,8 +94,7 @@ func (r *Redactor) Bytes(b []byte) []byte {
 // Text is Bytes for a string.
 func (r *Redactor) Text(s string) string { return string(r.Bytes([]byte(s))) }
 
-// Head is Bytes for the beginning of something longer: the cut may have gone
-// through a secret, whose first half is one to keep as well.
+// Head is Bytes for a text whose end was truncated. It also removes a partial secret at the end.
 func (r *Redactor) Head(b []byte) []byte {
 	r.mu.RLock()
 	for _, k := range r.known {
@@ -112,7 +109,8 @@ func (r *Redactor) Head(b []byte) []byte {
 	return r.Bytes(b)
 }
 
-// Tail is the same for the end of something longer.
+// Tail is Bytes for a text whose start was truncated. It also removes a partial secret at the
+// start.
 func (r *Redactor) Tail(b []byte) []byte {
 	r.mu.RLock()
 	for _, k := range r.known {

@@ -1,14 +1,11 @@
-// Package secret reads a tool's secrets and cuts them out of what is kept.
+// Package secret reads a tool's secrets and redacts them from stored text.
 //
-// It promises that a secret is read when it is needed, so that a rotated file
-// takes effect without a restart, and that a known secret is not found in what
-// a Redactor returns, be it as it is, as the inside of a JSON string or escaped
-// for a URL.
+// Secrets are read on each use, so a rotated file takes effect without a restart. A Redactor
+// removes known secrets in plain, JSON-escaped and URL-escaped form.
 //
-// It does not promise to recognise a secret that somebody encoded otherwise, nor
-// one of fewer than six bytes: cutting those out would destroy half of every
-// answer, and guessing them is easy anyway. A Redactor forgets the secrets that
-// were learnt longest ago once it knows more than a tool can have in use.
+// Other encodings are not recognised. Neither are secrets of fewer than six bytes, which are easy
+// to guess and would match much ordinary text. A Redactor forgets its oldest secrets once it has
+// more than a tool can use at a time.
 package secret
 
 import (
@@ -20,16 +17,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Source yields a secret each time that it is asked. It is safe for concurrent
-// use.
+// Source reads a secret on each call. It is safe for concurrent use.
 type Source func() (string, error)
 
-// From is the source that a pair of settings names: an environment variable or
-// a file, exactly one of the two.
+// From returns the source for an environment variable or a file. Exactly one must be set.
 func From(env, file string) (Source, error) { return Named("value", env, file) }
 
-// Named is From for a pair of settings that begin with name: name_env and
-// name_file.
+// Named is like From for the settings name_env and name_file.
 func Named(name, env, file string) (Source, error) {
 	switch {
 	case (env == "") == (file == ""):

@@ -12,7 +12,7 @@ import (
 
 const key = `s3cr"t key`
 
-func TestASecretIsCutOutInEachOfItsForms(t *testing.T) {
+func TestRedactsEachEncoding(t *testing.T) {
 	t.Parallel()
 	var r secret.Redactor
 	r.Learn(key)
@@ -23,7 +23,7 @@ func TestASecretIsCutOutInEachOfItsForms(t *testing.T) {
 	}
 }
 
-func TestHalfASecretAtACutIsCutOutToo(t *testing.T) {
+func TestHeadAndTailRedactPartialSecret(t *testing.T) {
 	t.Parallel()
 	var r secret.Redactor
 	r.Learn("abcdefgh")
@@ -37,7 +37,7 @@ func TestHalfASecretAtACutIsCutOutToo(t *testing.T) {
 	}
 }
 
-func TestASecretThatBeginsAnotherDoesNotUncoverItsRest(t *testing.T) {
+func TestRedactsLongestSecretFirst(t *testing.T) {
 	t.Parallel()
 	var r secret.Redactor
 	r.Learn("password")
@@ -47,7 +47,7 @@ func TestASecretThatBeginsAnotherDoesNotUncoverItsRest(t *testing.T) {
 	}
 }
 
-func TestAFileIsReadEachTimeAndWithoutItsLastLineBreak(t *testing.T) {
+func TestFileIsRereadAndTrailingNewlineTrimmed(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "key")
 	source, err := secret.From("", path)
@@ -64,7 +64,7 @@ func TestAFileIsReadEachTimeAndWithoutItsLastLineBreak(t *testing.T) {
 	}
 }
 
-func TestASourceIsOneOfTwo(t *testing.T) {
+func TestFromRequiresExactlyOneSource(t *testing.T) {
 	t.Parallel()
 	for _, pair := range [][2]string{{"", ""}, {"A", "/b"}} {
 		if _, err := secret.From(pair[0], pair[1]); err == nil {
@@ -73,7 +73,7 @@ func TestASourceIsOneOfTwo(t *testing.T) {
 	}
 }
 
-func TestInJSONASecretIsFoundWhetherOrNotItsAngleBracketsAreEscaped(t *testing.T) {
+func TestRedactsJSONWithAndWithoutHTMLEscapes(t *testing.T) {
 	t.Parallel()
 	var r secret.Redactor
 	r.Learn("<pass&word>")
@@ -84,14 +84,14 @@ func TestInJSONASecretIsFoundWhetherOrNotItsAngleBracketsAreEscaped(t *testing.T
 	}
 }
 
-func TestTokensThatAreIssuedAnewDoNotPileUp(t *testing.T) {
+func TestRedactorForgetsOldestSecrets(t *testing.T) {
 	t.Parallel()
 	var r secret.Redactor
 	token := func(i int) string { return fmt.Sprintf("token-%06d", i) }
 	r.Learn("the configured one")
 	for i := range 1000 {
 		r.Learn(token(i))
-		r.Learn("the configured one") // each call reads it anew
+		r.Learn("the configured one") // each call rereads it
 	}
 	for _, text := range []string{token(999), token(950), "the configured one"} {
 		if got := r.Text(text); got != "***" {
@@ -103,7 +103,7 @@ func TestTokensThatAreIssuedAnewDoNotPileUp(t *testing.T) {
 	}
 }
 
-func TestASourceSaysByWhichKeysItIsSet(t *testing.T) {
+func TestNamedErrorNamesItsKeys(t *testing.T) {
 	t.Parallel()
 	_, err := secret.Named("password", "", "")
 	if err == nil || err.Error() != "needs exactly one of password_env and password_file" {

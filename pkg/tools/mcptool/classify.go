@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// judgeCall says what the exchange of a call tells about the effect.
+// judgeCall classifies the result of a call.
 func (a *adapter) judgeCall(x exchange, attempt int) tools.Outcome {
 	if x.err != nil {
 		return a.judgeFailure(x, attempt)
@@ -60,8 +60,8 @@ func (a *adapter) confirmed(doc json.RawMessage) tools.Outcome {
 	return d.Outcome(verdict.Complete(doc), verdict.Fields{RemoteID: a.cfg.RemoteID, Result: a.cfg.Result})
 }
 
-// judgeQuery never reads the absence of an answer as one about the operation.
-func (a asker) judgeQuery(x exchange) tools.Outcome {
+// judgeQuery classifies the result of a query. A failed query is unknown, never absent.
+func (a querier) judgeQuery(x exchange) tools.Outcome {
 	switch {
 	case x.err != nil:
 		return tools.Outcome{Kind: tools.Unknown, Detail: "no response to the query: " + x.err.Error()}
@@ -80,8 +80,8 @@ func (a asker) judgeQuery(x exchange) tools.Outcome {
 	return a.confirmed(doc)
 }
 
-// document is a result as the workflow gets it: the structured content, or else
-// the one text if it is JSON, or else all content.
+// document returns the workflow's result: the structured content, or else the single text if it is
+// JSON, or else all content.
 func document(r *mcp.CallToolResult) json.RawMessage {
 	if doc := structured(r); doc != nil {
 		return doc
@@ -119,7 +119,7 @@ func text(r *mcp.CallToolResult) string {
 	return "no error text"
 }
 
-// scalar is the text of a JSON string, number or boolean; "" for all else.
+// scalar returns the text of a JSON string, number or boolean, and "" for other values.
 func scalar(value json.RawMessage) string {
 	if len(value) == 0 || value[0] == '{' || value[0] == '[' {
 		return ""
@@ -131,7 +131,7 @@ func scalar(value json.RawMessage) string {
 	return string(value)
 }
 
-// evidence is the material behind an outcome, as the ledger keeps it.
+// evidence is the record of an exchange that the ledger stores with its outcome.
 type evidence struct {
 	Server  string          `json:"server"`
 	Tool    string          `json:"tool"`
@@ -147,7 +147,7 @@ type evidence struct {
 
 const keptResult = 4 << 10
 
-// finish adds the evidence and cuts out what is secret.
+// finish adds the evidence and redacts secrets.
 func (a *adapter) finish(x exchange, o tools.Outcome) tools.Outcome {
 	known := a.server.known
 	e := evidence{
@@ -169,7 +169,7 @@ func (a *adapter) finish(x exchange, o tools.Outcome) tools.Outcome {
 		}
 	}
 	o.RetryAfter = x.after
-	o.Answer, _ = json.Marshal(e) // plain values: nothing can fail
+	o.Answer, _ = json.Marshal(e) // plain values always encode
 	o.Detail, o.RemoteID = known.Line(o.Detail), known.Text(o.RemoteID)
 	o.Result = known.JSON(o.Result)
 	return o

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// document is the answer's body if it is a whole JSON text, and else nil.
+// document returns the response body if it is complete, valid JSON, and otherwise nil.
 func document(x response) json.RawMessage {
 	if _, err := x.payload.Bytes(); err != nil || !utf8.Valid(x.Body) || !json.Valid(x.Body) {
 		return nil
@@ -25,7 +25,7 @@ func isJSON(h http.Header) bool {
 	return err == nil && (mediaType == "application/json" || strings.HasSuffix(mediaType, "+json"))
 }
 
-// wrapped makes a JSON object of a body that is none.
+// wrapped wraps a non-JSON body in a JSON object.
 func wrapped(x response) json.RawMessage {
 	switch {
 	case len(x.Body) == 0:
@@ -40,7 +40,8 @@ func quoteObject(name, value string) json.RawMessage {
 	return json.RawMessage(`{"` + name + `":` + string(quote(value)) + `}`)
 }
 
-// usualHeaders are kept with the evidence. None of them carries a credential.
+// usualHeaders returns the response headers that are always stored as evidence. None of them
+// carries a credential.
 func usualHeaders() []string {
 	return []string{
 		"Content-Type", "Date", "Idempotent-Replayed", "Location", "Request-Id",
@@ -48,11 +49,10 @@ func usualHeaders() []string {
 	}
 }
 
-// keptBody is how much of a body goes into the evidence; a result is stored on
-// its own.
+// keptBody limits the body in the evidence, in bytes. The result is stored separately.
 const keptBody = 4 << 10
 
-// evidence is the material behind an outcome, as the ledger keeps it.
+// evidence is the record of an exchange that the ledger stores with its outcome.
 type evidence struct {
 	Method    string            `json:"method"`
 	URL       string            `json:"url"`
@@ -88,14 +88,14 @@ func (a *adapter) answer(req sendonce.Request, x response) json.RawMessage {
 	e.Body = printable(x.Body[:min(len(x.Body), keptBody)])
 	raw, err := json.Marshal(e)
 	if err != nil {
-		return nil // a struct of plain values: nothing can fail
+		return nil // unreachable: plain values always encode
 	}
 	return raw
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// printable makes text of any bytes; a rune cut in half by the limit goes too.
+// printable converts bytes to valid text. It also replaces a rune that truncation has split.
 func printable(b []byte) string {
 	return strings.ReplaceAll(strings.ToValidUTF8(string(b), "\uFFFD"), "\x00", "\uFFFD")
 }

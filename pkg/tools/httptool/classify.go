@@ -23,7 +23,7 @@ func (e endpoint) judge(x response, v values, byStatus func(int) (tools.Kind, st
 	body := x.payload
 	var rules []verdict.Rule
 	switch {
-	case e.search != nil && shows(x.Status):
+	case e.search != nil && showsEffect(x.Status):
 		var miss verdict.Decision
 		if body, miss = e.locate(x, v); miss.Kind != "" {
 			return e.outcome(e.judgeMiss(x, v, miss), x, verdict.Body{})

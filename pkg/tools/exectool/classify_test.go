@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/exectool"
 )
 
-func TestAnExitCodeMeansWhatTheTableSays(t *testing.T) {
+func TestExitCodesMapToOutcomes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name       string
@@ -46,7 +46,7 @@ func TestAnExitCodeMeansWhatTheTableSays(t *testing.T) {
 	}
 }
 
-func TestACommandGetsTheOperationAndItsRequestByteForByte(t *testing.T) {
+func TestCommandReceivesOperationAndExactRequest(t *testing.T) {
 	t.Parallel()
 	made := script(t, `cat`, nil)
 	req := request(`{"a":"<b>&","n":12345678901234567890.10}`)
@@ -61,7 +61,7 @@ func TestACommandGetsTheOperationAndItsRequestByteForByte(t *testing.T) {
 	}
 }
 
-func TestACommandInheritsNothingFromTheSender(t *testing.T) {
+func TestCommandInheritsNoEnvironment(t *testing.T) {
 	t.Setenv("EXECTOOL_TEST_OTHER", "somebody else's")
 	t.Setenv("EXECTOOL_TEST_TOKEN", "token-of-this-tool")
 	made := script(t, `test "$TOKEN" = token-of-this-tool || exit 1; printf '"%s"' "$(env | cut -d= -f1 | sort | tr '\n' ' ')"`,
@@ -70,7 +70,7 @@ func TestACommandInheritsNothingFromTheSender(t *testing.T) {
 		})
 	o := call(t, made)
 	mustBe(t, o, tools.Succeeded)
-	if got, want := string(o.Result), `"EMPTY LANG PATH PWD TOKEN "`; got != want { // PWD is the shell's own
+	if got, want := string(o.Result), `"EMPTY LANG PATH PWD TOKEN "`; got != want { // the shell sets PWD
 		t.Errorf("variables %s, want %s", got, want)
 	}
 	req := request(`{}`)
@@ -81,7 +81,7 @@ func TestACommandInheritsNothingFromTheSender(t *testing.T) {
 	}
 }
 
-func TestASecretIsNotKeptWhereverTheCommandWritesIt(t *testing.T) {
+func TestSecretsAreRedactedFromOutput(t *testing.T) {
 	t.Setenv("EXECTOOL_TEST_SECRET", "hunter2hunter2")
 	made := script(t, `printf '{"id":"x-%s","said":"%s"}' "$S" "$S"; i=0; while [ $i -lt 600 ]; do echo "$S"; i=$((i+1)); done >&2`,
 		func(c *exectool.Config) {
@@ -92,13 +92,13 @@ func TestASecretIsNotKeptWhereverTheCommandWritesIt(t *testing.T) {
 	if o.RemoteID != "x-***" {
 		t.Errorf("remote id %q", o.RemoteID)
 	}
-	// The tail of stderr begins in the middle of one.
+	// The stored tail of stderr starts in the middle of a secret.
 	if all := o.Detail + string(o.Result) + string(o.Answer); strings.Contains(all, "ter2") {
 		t.Errorf("the secret is in %s", all)
 	}
 }
 
-func TestALongOutputIsReadToItsEndAndNotKept(t *testing.T) {
+func TestOversizedOutputIsDrainedAndDiscarded(t *testing.T) {
 	t.Parallel()
 	made := script(t, `head -c 3000000 /dev/zero; head -c 3000000 /dev/zero >&2; echo the end >&2`, func(c *exectool.Config) { c.MaxAnswer = 1000 })
 	o := call(t, made)
@@ -108,7 +108,7 @@ func TestALongOutputIsReadToItsEndAndNotKept(t *testing.T) {
 	}
 }
 
-func TestACommandThatCannotBeStartedWasNotSent(t *testing.T) {
+func TestStartFailureIsNotSent(t *testing.T) {
 	t.Parallel()
 	dir := inTemp(t, "dir")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -123,7 +123,7 @@ func TestACommandThatCannotBeStartedWasNotSent(t *testing.T) {
 	mustBe(t, ask(t, made), tools.Unknown)
 }
 
-func TestALateCallStartsNothing(t *testing.T) {
+func TestExpiredContextStartsNoCommand(t *testing.T) {
 	t.Parallel()
 	trace := inTemp(t, "started")
 	made := script(t, `echo {}; touch `+trace, nil)
@@ -136,7 +136,7 @@ func TestALateCallStartsNothing(t *testing.T) {
 	}
 }
 
-func TestACommandSaysForHowLongItWantsToBeLeftAlone(t *testing.T) {
+func TestRetryAfterIsReadFromOutput(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, script string

@@ -18,34 +18,36 @@ func digestOf(body []byte) string {
 	return d
 }
 
-// bent is an adapter that does something else in place of a call.
-type bent struct {
+// faultyCaller replaces an adapter's Call.
+type faultyCaller struct {
 	tools.Adapter
 
 	call func(context.Context, tools.Request) tools.Outcome
 }
 
-func (b bent) Call(ctx context.Context, req tools.Request) tools.Outcome { return b.call(ctx, req) }
+func (b faultyCaller) Call(ctx context.Context, req tools.Request) tools.Outcome {
+	return b.call(ctx, req)
+}
 
-// bentAsking does something else in place of a query.
-type bentAsking struct {
+// faultyQuerier replaces an adapter's Query.
+type faultyQuerier struct {
 	tools.Adapter
 
 	query func(context.Context, tools.Request) tools.Outcome
 }
 
-func (b bentAsking) Query(ctx context.Context, req tools.Request) tools.Outcome {
+func (b faultyQuerier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return b.query(ctx, req)
 }
 
-// bentListing says something else in place of a list.
-type bentListing struct {
+// faultyLister replaces an adapter's List.
+type faultyLister struct {
 	tools.Adapter
 
 	list func(ctx context.Context, found func(tools.Effect) error) error
 }
 
-func (b bentListing) List(ctx context.Context, _ string, _ time.Time, found func(tools.Effect) error) error {
+func (b faultyLister) List(ctx context.Context, _ string, _ time.Time, found func(tools.Effect) error) error {
 	return b.list(ctx, found)
 }
 
@@ -57,12 +59,12 @@ func byQuery() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassOperationQuery, Query: true}
 }
 
-func TestEachKindOfLieIsFoundOut(t *testing.T) {
+func TestKitDetectsFaultyAdapters(t *testing.T) {
 	t.Parallel()
 	type wrap = func(tools.Adapter, *toolstest.HTTP) tools.Adapter
 	outcome := func(change func(*tools.Outcome)) wrap {
 		return func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bent{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+			return faultyCaller{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 				o := a.Call(ctx, req)
 				change(&o)
 				return o
@@ -117,7 +119,7 @@ func TestEachKindOfLieIsFoundOut(t *testing.T) {
 			o.RetryAfter = 0
 		}), "throttle_date", "asked for a delay"},
 		{"an adapter that tries again by itself", key(), toolstest.Dialect{}, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bent{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+			return faultyCaller{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 				if o := a.Call(ctx, req); o.Kind != tools.Unknown {
 					return o
 				}
@@ -125,7 +127,7 @@ func TestEachKindOfLieIsFoundOut(t *testing.T) {
 			}}
 		}, "commit_then_drop", "one call sent 2 requests"},
 		{"an adapter that follows redirects", nothing, plainly, func(a tools.Adapter, r *toolstest.HTTP) tools.Adapter {
-			return bent{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+			return faultyCaller{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 				//nolint:bodyclose // plain has closed it
 				if resp, err := plain(ctx, r.URL, req); err == nil && resp.StatusCode == http.StatusOK {
 					return tools.Outcome{Kind: tools.Succeeded}
@@ -134,32 +136,32 @@ func TestEachKindOfLieIsFoundOut(t *testing.T) {
 			}}
 		}, "redirect", "one call sent 2 requests"},
 		{"an adapter that asks no last time", nothing, plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bent{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+			return faultyCaller{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 				return a.Call(context.WithoutCancel(ctx), req)
 			}}
 		}, "deadline_over", "the right to send was over"},
 		{"an adapter that does not come back", nothing, plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bent{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+			return faultyCaller{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 				return a.Call(context.WithoutCancel(ctx), req)
 			}}
 		}, "slow_commit", "had not come back"},
 		{"a list that lacks what happened", nothing, plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bentListing{a, func(context.Context, func(tools.Effect) error) error { return nil }}
+			return faultyLister{a, func(context.Context, func(tools.Effect) error) error { return nil }}
 		}, "ledger_lost", "the list has the operation 0 times"},
 		{"a list that cannot be read", nothing, plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bentListing{a, func(context.Context, func(tools.Effect) error) error { return errors.New("locked") }}
+			return faultyLister{a, func(context.Context, func(tools.Effect) error) error { return errors.New("locked") }}
 		}, "ledger_lost", "could not be read: locked"},
 		{"a list that goes on when its caller has heard enough", nothing, plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bentListing{a, func(_ context.Context, found func(tools.Effect) error) error {
+			return faultyLister{a, func(_ context.Context, found func(tools.Effect) error) error {
 				_ = found(tools.Effect{})
 				return nil
 			}}
 		}, "ledger_lost", "the caller's error came back as <nil>"},
 		{"a query that causes the effect", byQuery(), plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bentAsking{a, a.Call}
+			return faultyQuerier{a, a.Call}
 		}, "close_before_reading", "a query was taken for a call"},
 		{"a query that speaks of the question", byQuery(), plainly, func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-			return bentAsking{a, func(context.Context, tools.Request) tools.Outcome {
+			return faultyQuerier{a, func(context.Context, tools.Request) tools.Outcome {
 				return tools.Outcome{Kind: tools.NotExecuted}
 			}}
 		}, "close_before_reading", "a query must not come to"},
@@ -168,7 +170,7 @@ func TestEachKindOfLieIsFoundOut(t *testing.T) {
 			tools.Capabilities{Class: tools.ClassDeterministicID, Query: true},
 			toolstest.Dialect{Recognises: toolstest.ByName},
 			func(a tools.Adapter, _ *toolstest.HTTP) tools.Adapter {
-				return bentAsking{a, func(ctx context.Context, req tools.Request) tools.Outcome {
+				return faultyQuerier{a, func(ctx context.Context, req tools.Request) tools.Outcome {
 					o := a.(tools.Querier).Query(ctx, req)
 					if o.Kind == tools.KeyConflict {
 						o.Kind = tools.Succeeded

@@ -31,7 +31,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-func TestWhatCannotBeConnectedToIsNotSent(t *testing.T) {
+func TestConnectionFailureIsNotSent(t *testing.T) {
 	t.Parallel()
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
 	secure.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
@@ -57,7 +57,7 @@ func TestWhatCannotBeConnectedToIsNotSent(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatDoesNotComeWholeLeavesDoubt(t *testing.T) {
+func TestIncompleteResponseIsErrorWithSentSet(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, answer string
@@ -93,7 +93,7 @@ func TestAnAnswerThatDoesNotComeWholeLeavesDoubt(t *testing.T) {
 	}
 }
 
-func TestAnAnswerBeyondTheLimitIsCutOffAndSaysSo(t *testing.T) {
+func TestOversizedResponseIsTruncatedAndFlagged(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(int, *http.Request) string {
 		return fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", 5000, strings.Repeat("x", 5000))
@@ -119,7 +119,7 @@ func TestAnAnswerBeyondTheLimitIsCutOffAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestAnAnswerWhoseEndIsTheConnectionsEndIsMarked(t *testing.T) {
+func TestResponseWithoutLengthIsUndelimited(t *testing.T) {
 	t.Parallel()
 	r := listen(t, func(r *remote, c net.Conn) {
 		answers(func(int, *http.Request) string {
@@ -134,7 +134,7 @@ func TestAnAnswerWhoseEndIsTheConnectionsEndIsMarked(t *testing.T) {
 	}
 }
 
-func TestSlowHeadersEndTheWaitButNotTheDoubt(t *testing.T) {
+func TestHeaderTimeoutLeavesSentSet(t *testing.T) {
 	t.Parallel()
 	mute := func(_ *remote, c net.Conn) { _, _ = io.ReadAll(c) }
 	for _, tc := range []struct {
@@ -159,7 +159,7 @@ func TestSlowHeadersEndTheWaitButNotTheDoubt(t *testing.T) {
 	}
 }
 
-func TestInformationalAnswersAreNotTheAnswer(t *testing.T) {
+func TestInformationalResponsesAreSkipped(t *testing.T) {
 	t.Parallel()
 	r := listen(t, answers(func(int, *http.Request) string {
 		return "HTTP/1.1 103 Early Hints\r\nLink: </x>\r\n\r\n" + okAnswer
@@ -167,9 +167,9 @@ func TestInformationalAnswersAreNotTheAnswer(t *testing.T) {
 	mustSucceed(t, client(t, sendonce.Options{}).Do(within(t, limit), post(r.url("/"), "{}")))
 }
 
-// A reset is for requests in doubt. A remote that has answered would log it as
-// a fault of ours.
-func TestAFinishedExchangeEndsItsConnectionProperly(t *testing.T) {
+// A reset is only for requests with an unknown outcome. A server that has responded would log it as
+// a client error.
+func TestFinishedExchangeClosesWithoutReset(t *testing.T) {
 	t.Parallel()
 	ended := make(chan error, 1)
 	r := listen(t, func(r *remote, c net.Conn) {
@@ -186,7 +186,7 @@ func TestAFinishedExchangeEndsItsConnectionProperly(t *testing.T) {
 	}
 }
 
-func TestARefusalBeforeTheWholeRequestWasReadIsAnAnswer(t *testing.T) {
+func TestResponseBeforeRequestIsFullyWrittenIsReturned(t *testing.T) {
 	t.Parallel()
 	r := listen(t, func(_ *remote, c net.Conn) {
 		_, _ = c.Read(make([]byte, 1024))
@@ -200,7 +200,7 @@ func TestARefusalBeforeTheWholeRequestWasReadIsAnAnswer(t *testing.T) {
 	}
 }
 
-func TestRealServersAreSpokenToOverTLSInBothProtocols(t *testing.T) {
+func TestTLSWithHTTP1AndHTTP2(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string

@@ -17,7 +17,7 @@ const (
 	classQuery = "query: {url: 'http://127.0.0.1/'}\ncapabilities: {class: operation_query}\n"
 )
 
-func TestAnAnswerMeansWhatHTTPSaysUnlessARuleSaysOtherwise(t *testing.T) {
+func TestStatusClassifiesResponseUnlessRuleMatches(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string
@@ -119,9 +119,9 @@ func TestAnAnswerMeansWhatHTTPSaysUnlessARuleSaysOtherwise(t *testing.T) {
 	}
 }
 
-func TestTheDelayThatARemoteAsksForIsReadInBothForms(t *testing.T) {
+func TestRetryAfterAcceptsSecondsAndDate(t *testing.T) {
 	t.Parallel()
-	// The remote's clock is wrong by a year, which must not matter.
+	// The remote clock is a year ahead, which must not affect the delay.
 	sent := time.Now().AddDate(1, 0, 0).UTC().Truncate(time.Second)
 	date := func(d time.Duration) string { return sent.Add(d).Format(http.TimeFormat) }
 	for _, tc := range []struct {
@@ -150,7 +150,7 @@ func TestTheDelayThatARemoteAsksForIsReadInBothForms(t *testing.T) {
 	}
 }
 
-func TestTheResultIsTheAnswerByteForByte(t *testing.T) {
+func TestResultPreservesResponseBytes(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, config, body, remoteID, want string
@@ -179,7 +179,7 @@ func TestTheResultIsTheAnswerByteForByte(t *testing.T) {
 	}
 }
 
-func TestTheEvidenceSaysWhatHappenedAndIsStorable(t *testing.T) {
+func TestEvidenceRecordsExchangeAndIsStorable(t *testing.T) {
 	t.Parallel()
 	body := `{"text":"` + strings.Repeat("ü", 5000) + `"}`
 	r := serve(t, says(500, body, "X-Request-Id", "req_7", "Set-Cookie", "session=s3cret", "X-Trace", "t-1"))
@@ -211,7 +211,7 @@ func TestTheEvidenceSaysWhatHappenedAndIsStorable(t *testing.T) {
 	}
 }
 
-func TestEvidenceOfBytesHoldsNothingThatJSONBRefuses(t *testing.T) {
+func TestEvidenceOfBinaryResponseIsValidJSONB(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(500, "\x00\xff{\x00", "X-Request-Id", "a\xffb"))
 	o := call(t, tool(t, "url: "+r.URL+"/"), request(`{}`))

@@ -12,7 +12,7 @@ import (
 
 const kept = 4 << 10 // bytes of the output in the evidence
 
-// judge says what an execution tells about the effect.
+// judge classifies the result of an execution.
 func (a *adapter) judge(mode string, x execution) tools.Outcome {
 	if x.unstarted != nil {
 		return tools.Outcome{Kind: tools.NotSent, Detail: a.known.Line("not started: " + x.unstarted.Error())}
@@ -22,13 +22,13 @@ func (a *adapter) judge(mode string, x execution) tools.Outcome {
 	raw, _ := body.Bytes() // a complete body has no error
 	switch {
 	case x.ended != nil:
-		// Whatever it said at the end, it said it while it was being ended.
+		// Ignore the exit code and output of a command that was being terminated.
 		d = verdict.Unknown(x.ended.Error() + "; " + x.state)
 	case x.stdout.more:
 		body = verdict.Oversized(a.MaxAnswer) // the exit code decides
 	case d.Kind == tools.Unknown, len(raw) == 0 && d.Kind != tools.Succeeded:
 	case !json.Valid(raw):
-		// A script that broke off in the middle may still exit with 0.
+		// A script that stopped halfway may still exit with 0.
 		d = verdict.Unknown(x.state + ", but its output is not one JSON document")
 	}
 	if d.Kind == tools.Unknown {
@@ -43,9 +43,8 @@ func (a *adapter) judge(mode string, x execution) tools.Outcome {
 	return o
 }
 
-// delay is for how long the command wants to be left alone: the member
-// retry_after of its output, in seconds, where it says that nothing was done or
-// is not done yet.
+// delay returns the retry_after field of the output, which is in seconds. It applies only to
+// NotExecuted and InProgress.
 func delay(kind tools.Kind, raw []byte) time.Duration {
 	if kind != tools.NotExecuted && kind != tools.InProgress {
 		return 0
@@ -59,7 +58,7 @@ func delay(kind tools.Kind, raw []byte) time.Duration {
 	return time.Duration(min(said.RetryAfter, retryafter.MaxDelay.Seconds()) * float64(time.Second))
 }
 
-// evidence is what a person would want to see.
+// evidence returns the details of an execution that are stored for operators.
 func (a *adapter) evidence(x execution) json.RawMessage {
 	stdout, cut := x.stdout.bytes, x.stdout.more
 	if len(stdout) > kept {

@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-// A server that waits for an answer of ours would wait until the deadline, and
-// every such call would be a doubt.
-func TestAQuestionOfTheServerIsRefusedAtOnce(t *testing.T) {
+// Without a response, the server would wait until the deadline and the call would be unknown.
+func TestServerRequestIsRefusedImmediately(t *testing.T) {
 	t.Parallel()
 	section, calls := stdio(t, "questions", "")
 	a := tool(t, mcptool.Factory(), section)

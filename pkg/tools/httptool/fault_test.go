@@ -21,8 +21,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// hangsUp is a server that answers the first request and then reads a whole
-// request, commits, and closes the connection without a word.
+// hangsUp starts a server that responds to the first request. It then reads a whole request,
+// commits it, and closes the connection without a response.
 func hangsUp(t *testing.T) (url string, posts *atomic.Int32) {
 	t.Helper()
 	posts = &atomic.Int32{}
@@ -60,7 +60,7 @@ func hangsUp(t *testing.T) (url string, posts *atomic.Int32) {
 	return "http://" + ln.Addr().String() + "/", posts
 }
 
-func TestAPostWhoseAnswerIsLostOnAWarmConnectionArrivesOnceAndIsUnknown(t *testing.T) {
+func TestLostResponseOnReusedConnectionIsUnknownAndNotResent(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, config string }{
 		{"deduplicated by key", classKey},
@@ -86,7 +86,7 @@ func TestAPostWhoseAnswerIsLostOnAWarmConnectionArrivesOnceAndIsUnknown(t *testi
 	}
 }
 
-func TestARequestThatNeverLeftIsNotSent(t *testing.T) {
+func TestConnectionFailureIsNotSent(t *testing.T) {
 	t.Parallel()
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
 	secure.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
@@ -107,7 +107,7 @@ func TestARequestThatNeverLeftIsNotSent(t *testing.T) {
 	}
 }
 
-func TestACertificateOfAGivenAuthorityIsTrusted(t *testing.T) {
+func TestCAFileIsTrusted(t *testing.T) {
 	t.Parallel()
 	srv := httptest.NewTLSServer(says(200, `{}`))
 	t.Cleanup(srv.Close)
@@ -119,7 +119,7 @@ func TestACertificateOfAGivenAuthorityIsTrusted(t *testing.T) {
 	mustBe(t, call(t, tool(t, "url: "+srv.URL+"/\ntls: {ca_file: "+ca+"}"), request(`{}`)), tools.Succeeded)
 }
 
-func TestAnAnswerThatDoesNotComeIsUnknown(t *testing.T) {
+func TestMissingResponseIsUnknown(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
@@ -151,9 +151,8 @@ func TestAnAnswerThatDoesNotComeIsUnknown(t *testing.T) {
 	}
 }
 
-// An answer without a length ends where the connection ends; half of one looks
-// like a whole one.
-func TestAJSONAnswerThatBrokeOffIsUnknown(t *testing.T) {
+// A response without a length ends with the connection, so a truncated one looks complete.
+func TestTruncatedJSONResponseIsUnknown(t *testing.T) {
 	t.Parallel()
 	r := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		c, _, err := http.NewResponseController(w).Hijack()
@@ -167,7 +166,7 @@ func TestAJSONAnswerThatBrokeOffIsUnknown(t *testing.T) {
 	mustBe(t, call(t, tool(t, "url: "+r.URL+"/"), request(`{}`)), tools.Unknown)
 }
 
-func TestACallThatWakesUpAfterItsDeadlineIsNotSent(t *testing.T) {
+func TestCallResumedAfterDeadlineIsNotSent(t *testing.T) {
 	t.Parallel()
 	r := serve(t, says(200, `{}`))
 	made := tool(t, "url: "+r.URL+"/")
@@ -175,7 +174,7 @@ func TestACallThatWakesUpAfterItsDeadlineIsNotSent(t *testing.T) {
 	defer cancel()
 	var once sync.Once
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		// The process freezes while it writes its request, and wakes up late.
+		// The process freezes while writing the request, and resumes after the deadline.
 		WroteHeaderField: func(string, []string) { once.Do(func() { <-ctx.Done() }) },
 	})
 	mustBe(t, made.Adapter.Call(ctx, request(`{}`)), tools.NotSent)

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// refused is the outcome of a statement that failed. Whatever it was, nothing
-// was done; only what the configuration lists is a verdict about the request.
+// refused returns the outcome of a failed statement, which had no effect. Only the configured
+// errors reject the request.
 func (a *adapter) refused(err error) tools.Outcome {
 	o := a.outcome(tools.NotExecuted, "rolled back", err)
 	if errors.Is(err, errNoRow) {
@@ -33,7 +33,7 @@ func (a *adapter) refused(err error) tools.Outcome {
 	return o
 }
 
-// succeeded is the outcome of an effect that is recorded with result.
+// succeeded returns the outcome of an effect with the recorded result.
 func (a *adapter) succeeded(detail string, result []byte) tools.Outcome {
 	body := verdict.Complete(result)
 	oversized := a.MaxAnswer > 0 && len(result) > a.MaxAnswer
@@ -47,13 +47,13 @@ func (a *adapter) succeeded(detail string, result []byte) tools.Outcome {
 	return o
 }
 
-// outcome is one that an error led to, with what a person would want to see.
+// outcome returns an outcome of the given kind with err as its evidence.
 func (a *adapter) outcome(kind tools.Kind, what string, err error) tools.Outcome {
 	evidence := map[string]string{"stage": what, "error": a.known.Text(err.Error())}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		evidence["sqlstate"], evidence["constraint"] = pg.Code, pg.ConstraintName
 	}
-	answer, _ := json.Marshal(evidence) // strings: there is nothing in it that can fail
+	answer, _ := json.Marshal(evidence) // strings always encode
 	return tools.Outcome{
 		Kind:   kind,
 		Detail: strings.Join(strings.Fields(what+": "+evidence["error"]), " "),
