@@ -14,7 +14,7 @@ import (
 	"github.com/gorilla/securecookie"
 )
 
-// Access knows who may come in. It is safe for concurrent use.
+// Access authenticates and authorizes requests. It is safe for concurrent use.
 type Access struct {
 	users    map[string]User
 	tokens   map[string]Token // by digest
@@ -31,8 +31,8 @@ type Access struct {
 	logger   *slog.Logger
 }
 
-// New checks cfg; its error names the keys of the configuration. It asks nobody:
-// an OpenID provider that is away keeps users with passwords out of nothing.
+// New validates cfg. Errors name the configuration keys. It makes no network requests, so an OpenID
+// provider's outage does not block password logins.
 func New(_ context.Context, cfg Config) (*Access, error) {
 	if cfg.SessionLifetime == 0 {
 		cfg.SessionLifetime = 8 * time.Hour
@@ -82,15 +82,14 @@ func New(_ context.Context, cfg Config) (*Access, error) {
 	return a, nil
 }
 
-// IsAPI reports whether a request is answered in JSON.
+// IsAPI reports whether r is an API request, which gets a JSON response.
 func IsAPI(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/") }
 
-// Guard lets in whom it knows, in the role asked for or a higher one, and nobody
-// whom another site's page sent. Others get the login page, or a problem if they
-// asked the API.
+// Guard calls next for authenticated users with at least the given role, and rejects cross-site
+// requests. Unauthenticated requests get the login page, or a problem response from the API.
 func (a *Access) Guard(least Role, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p, byToken, ok := a.who(r)
+		p, byToken, ok := a.authenticate(r)
 		switch {
 		case !ok && IsAPI(r):
 			w.Header().Set("WWW-Authenticate", `Bearer realm="leasehold"`)
@@ -106,7 +105,7 @@ func (a *Access) Guard(least Role, next http.Handler) http.Handler {
 			a.forbid(w, r, fmt.Sprintf("%s has the %s role, but this action requires %s; nothing was done", p.Name, p.Role, least))
 		default:
 			still := func() bool {
-				now, _, ok := a.who(r)
+				now, _, ok := a.authenticate(r)
 				return ok && now == p
 			}
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), personKey{}, visit{p, still})))
@@ -127,9 +126,9 @@ func refuse(w http.ResponseWriter, status int, why string) {
 	http.Error(w, why, status)
 }
 
-// who is the person a request comes from. A token counts alone: a wrong one is not
-// made good by a session.
-func (a *Access) who(r *http.Request) (p Person, byToken, ok bool) {
+// authenticate returns the user who sent r. If r has a token, only the token counts, even if it is
+// invalid and the session is valid.
+func (a *Access) authenticate(r *http.Request) (p Person, byToken, ok bool) {
 	if token, given := bearer(r); given {
 		t, known := a.tokens[digestOf(token)]
 		return Person{t.Name, t.Role}, true, known
@@ -143,8 +142,8 @@ func (a *Access) who(r *http.Request) (p Person, byToken, ok bool) {
 	return Person{}, false, false
 }
 
-// fromThisMachine looks at the name that was asked for too: a site whose name was
-// made to mean this machine gets nothing.
+// fromThisMachine reports whether both the peer and the Host header are loopback. Checking the Host
+// header defeats DNS rebinding.
 func fromThisMachine(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.Host)
 	if err != nil {
@@ -154,9 +153,9 @@ func fromThisMachine(r *http.Request) bool {
 	return err == nil && isLoopback(remote) && isLoopback(strings.Trim(host, "[]"))
 }
 
-// sameOrigin is stricter than the library with requests that change something:
-// every browser says where a form comes from, so one that does not say is refused.
-// A program need not say: a form cannot send JSON, and another site's script may not.
+// sameOrigin is stricter than http.CrossOriginProtection: it rejects state-changing requests
+// without origin headers, which every browser sends with a form. JSON API requests are exempt,
+// because a form cannot send JSON and a cross-site script is not allowed to.
 func (a *Access) sameOrigin(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:

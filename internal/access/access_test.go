@@ -15,7 +15,7 @@ import (
 
 const password = "correct horse battery"
 
-// setup is a server with a page for each role, and a browser.
+// setup is a server with a page for each role, and a client with cookies.
 type setup struct {
 	*httptest.Server
 
@@ -101,7 +101,7 @@ func (s setup) login(t *testing.T, name, password string, header ...string) (ans
 	return s.do(t, http.MethodPost, "/login", form, header...)
 }
 
-// quick is a hash that costs a test nothing.
+// quick returns a hash with the minimum cost.
 func quick(t *testing.T) string {
 	t.Helper()
 	b, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
@@ -111,7 +111,7 @@ func quick(t *testing.T) string {
 	return string(b)
 }
 
-func TestWhoIsNotKnownGetsTheLoginPageOrAProblem(t *testing.T) {
+func TestUnauthenticatedRequestGetsLoginPageOrProblem(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Users: []User{{"ann", Viewer, quick(t)}}})
 	resp, _ := s.do(t, http.MethodGet, "/viewer?x=1", "")
@@ -130,7 +130,7 @@ func TestWhoIsNotKnownGetsTheLoginPageOrAProblem(t *testing.T) {
 	}
 }
 
-func TestASessionLastsFromSigningInToSigningOutAndKeepsToItsRole(t *testing.T) {
+func TestSessionEnforcesRoleAndEndsAtLogout(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Users: []User{{"ann", Operator, quick(t)}}})
 	resp, _ := s.login(t, "ann", password)
@@ -152,7 +152,7 @@ func TestASessionLastsFromSigningInToSigningOutAndKeepsToItsRole(t *testing.T) {
 	s.want(t, http.StatusSeeOther, http.MethodGet, "/viewer")
 }
 
-func TestAPageOfAnotherSiteCannotActWithASession(t *testing.T) {
+func TestCrossSiteRequestIsForbidden(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Users: []User{{"ann", Admin, quick(t)}}})
 	s.login(t, "ann", password)
@@ -169,7 +169,7 @@ func TestAPageOfAnotherSiteCannotActWithASession(t *testing.T) {
 	}
 }
 
-func TestASessionEndsWithItsTimeItsUserAndItsKey(t *testing.T) {
+func TestSessionEndsOnExpiryOrUserOrKeyChange(t *testing.T) {
 	t.Parallel()
 	ann := User{"ann", Operator, quick(t)}
 	key, other := NewCookieKey(), NewCookieKey()
@@ -220,7 +220,7 @@ func TestASessionEndsWithItsTimeItsUserAndItsKey(t *testing.T) {
 	}
 }
 
-func TestATokenCountsAloneAndNeedsNoOrigin(t *testing.T) {
+func TestTokenOverridesSessionAndNeedsNoOrigin(t *testing.T) {
 	t.Parallel()
 	token, digest := NewToken()
 	s := start(t, Config{Users: []User{{"ann", Admin, quick(t)}}, Tokens: []Token{{"deploys", Operator, digest}}})
@@ -234,7 +234,7 @@ func TestATokenCountsAloneAndNeedsNoOrigin(t *testing.T) {
 	s.want(t, http.StatusUnauthorized, http.MethodGet, "/api/admin", "Authorization", "Basic YW5uOmE=")
 }
 
-func TestAPasswordCannotBeTriedForEver(t *testing.T) {
+func TestLoginAttemptsAreThrottled(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Users: []User{{"ann", Viewer, quick(t)}, {"bob", Viewer, quick(t)}}})
 	for i := range triesByUser {
@@ -251,7 +251,7 @@ func TestAPasswordCannotBeTriedForEver(t *testing.T) {
 	}
 }
 
-func TestNobodyIsSentElsewhereAfterSigningIn(t *testing.T) {
+func TestLoginRedirectsOnlyToLocalPaths(t *testing.T) {
 	t.Parallel()
 	for _, next := range []string{"https://elsewhere.example", "//elsewhere.example", `/\elsewhere.example`, "/\t/elsewhere.example", "", "/logout", "/login"} {
 		if got := local(next); got != "/" {
@@ -263,7 +263,7 @@ func TestNobodyIsSentElsewhereAfterSigningIn(t *testing.T) {
 	}
 }
 
-func TestWhoUsesThisMachineIsLetInOnlyWhereThatWasAskedFor(t *testing.T) {
+func TestLoopbackLoginRequiresConfigAndLoopbackRequest(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Loopback: Person{"dev", Admin}})
 	if body := s.want(t, http.StatusOK, http.MethodGet, "/admin"); body != "dev admin" {
@@ -283,7 +283,7 @@ func TestWhoUsesThisMachineIsLetInOnlyWhereThatWasAskedFor(t *testing.T) {
 	}
 }
 
-func TestAPasswordIsRecognisedByEachKindOfHash(t *testing.T) {
+func TestVerifyAcceptsArgon2idAndBcrypt(t *testing.T) {
 	t.Parallel()
 	argon, err := HashPassword(password)
 	if err != nil {
@@ -301,7 +301,7 @@ func TestAPasswordIsRecognisedByEachKindOfHash(t *testing.T) {
 	}
 }
 
-func TestAMistakeInAListOfUsersIsNamedByItsLine(t *testing.T) {
+func TestParseUsersErrorsNameTheLine(t *testing.T) {
 	t.Parallel()
 	hash := quick(t)
 	_, err := ParseUsers("# people\nann operator " + hash + "\nbob chief " + hash + "\ncarl viewer plain-secret\nann viewer " + hash + "\nonly")

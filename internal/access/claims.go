@@ -69,7 +69,7 @@ func (p *provider) identify(ctx context.Context, found *oidc.Provider, id *oidc.
 	}
 	var best Role
 	for _, group := range groups {
-		if group != "" { // or not a string
+		if group != "" { // a group that is not a string decodes as ""
 			best = max(best, p.cfg.Roles[group])
 		}
 	}

@@ -14,8 +14,8 @@ const (
 
 var errProviderAnswer = errors.New("the provider's response exceeds 1 MiB")
 
-// newProviderClient asks a provider and nobody whom it names instead: followed, a
-// redirect would carry our client's secret to a place that nobody configured.
+// newProviderClient returns a client that does not follow redirects, which could send the client
+// secret to a host that is not configured.
 func newProviderClient() *http.Client {
 	return &http.Client{
 		Timeout: providerTimeout,
@@ -31,7 +31,7 @@ func newProviderClient() *http.Client {
 	}
 }
 
-// bounded ends an answer that is too long with an error; the library reads all of it.
+// bounded limits the size of a response, because the OIDC library reads all of it.
 type bounded struct{ next http.RoundTripper }
 
 func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestAProviderThatRedirectsOrNeverEndsLetsNobodyInAndGetsNoSecretElsewhere(t *testing.T) {
+func TestProviderRedirectOrEndlessResponseFailsLogin(t *testing.T) {
 	t.Parallel()
 	var elsewhere atomic.Int32
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { elsewhere.Add(1) }))
@@ -42,7 +42,7 @@ func TestAProviderThatRedirectsOrNeverEndsLetsNobodyInAndGetsNoSecretElsewhere(t
 	}
 }
 
-func TestAnAnswerOfAProviderIsCutOffAtAMegabyte(t *testing.T) {
+func TestProviderResponseIsLimitedTo1MiB(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, strings.Repeat("x", maxProviderAnswer+1))

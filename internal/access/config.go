@@ -11,30 +11,29 @@ import (
 	"time"
 )
 
-// Config says who may come in. The zero Config lets in nobody.
+// Config configures authentication. The zero Config allows no access.
 type Config struct {
 	// Users sign in with a password.
 	Users []User
-	// Tokens are what programs come with.
+	// Tokens authenticate programs.
 	Tokens []Token
-	// OIDC, if not nil, lets in whom an OpenID provider knows.
+	// OIDC, if not nil, enables OpenID Connect login.
 	OIDC *OIDC
-	// CookieKeys seal sessions, 32 bytes each: the first seals, all of them open, so
-	// that a key is changed by putting a new one before it. None means a key of this
-	// process alone: sessions end with it.
+	// CookieKeys encrypt sessions and have 32 bytes each. The first encrypts and all decrypt, so a
+	// key is rotated by prepending a new one. Without keys, sessions end with the process.
 	CookieKeys [][]byte
-	// SessionLifetime is how long a session lives, used or not; 0 means 8 h.
+	// SessionLifetime is the fixed lifetime of a session. Zero means 8 hours.
 	SessionLifetime time.Duration
-	// PublicURL is where browsers reach the server, such as https://leasehold.example.
-	// Cookies are Secure unless it is a plain one of loopback.
+	// PublicURL is the server's external URL, such as https://leasehold.example. Cookies are Secure
+	// unless it is loopback HTTP.
 	PublicURL string
 	// TrustedProxies are the addresses and networks whose X-Forwarded-For header is used.
 	TrustedProxies []string
-	// Loopback, if its name is not empty, is the person that whoever uses this
-	// machine is taken for, without a login. It is for a listener on loopback.
+	// Loopback, if it has a name, is the user assumed for local requests without a login. Use it
+	// only with a loopback listener.
 	Loopback Person
 	Logger   *slog.Logger
-	// Client asks the OpenID provider; nil means one with a time limit.
+	// Client makes the requests to the OpenID provider. Nil means a default client with a timeout.
 	Client *http.Client
 }
 
@@ -45,30 +44,29 @@ type User struct {
 	Hash string
 }
 
-// Token lets a program in. SHA256 is the digest of the token, in hexadecimal.
+// Token authenticates a program. SHA256 is the token's digest in hexadecimal.
 type Token struct {
 	Name   string
 	Role   Role
 	SHA256 string
 }
 
-// OIDC says what to make of what an OpenID provider says about a person.
+// OIDC configures an OpenID provider and maps its claims to users.
 type OIDC struct {
 	Issuer       string
 	ClientID     string
 	ClientSecret string
-	// Scopes beside openid.
+	// Scopes are requested in addition to openid.
 	Scopes []string
-	// NameClaim names the claim that goes to the audit log, RoleClaim the one (a text
-	// or a list) whose values Roles gives a role. The highest counts; a person without
-	// any is refused.
+	// NameClaim is the claim that names the user in the audit log. RoleClaim is a string or list
+	// claim whose values Roles maps to roles. The highest role wins, and a user without one is
+	// refused.
 	NameClaim, RoleClaim string
 	Roles                map[string]Role
 }
 
-// ParseUsers reads one user a line: name, role and hash, separated by spaces. Empty
-// lines and those that begin with # are passed over. An error names the line and
-// never shows what might be a secret.
+// ParseUsers parses one user per line: name, role and hash, separated by spaces. It skips empty
+// lines and lines that begin with #. Errors name the line and never quote a possible secret.
 func ParseUsers(text string) (list []User, err error) {
 	err = parseLines(text, "NAME ROLE HASH", func(name string, role Role, secret string) error {
 		list = append(list, User{name, role, secret})
@@ -77,7 +75,7 @@ func ParseUsers(text string) (list []User, err error) {
 	return list, err
 }
 
-// ParseTokens reads one token a line: name, role and SHA-256, as [ParseUsers] does.
+// ParseTokens is like [ParseUsers] for lines of name, role and SHA-256.
 func ParseTokens(text string) (list []Token, err error) {
 	err = parseLines(text, "NAME ROLE SHA256", func(name string, role Role, secret string) error {
 		list = append(list, Token{name, role, secret})
@@ -115,7 +113,7 @@ func parseLines(text, form string, f func(name string, role Role, secret string)
 	return errors.Join(errs...)
 }
 
-// ParseKeys reads one key of 32 bytes a line, in base64, the newest first.
+// ParseKeys parses one 32-byte base64 key per line, newest first.
 func ParseKeys(text string) ([][]byte, error) {
 	var keys [][]byte
 	n := 0
@@ -133,7 +131,7 @@ func ParseKeys(text string) ([][]byte, error) {
 	return keys, nil
 }
 
-// validate names what is wrong, by the names of the configuration's keys.
+// validate reports every invalid setting by its configuration key.
 func (c Config) validate() error {
 	var errs []error
 	for _, u := range c.Users {

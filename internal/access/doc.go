@@ -1,12 +1,9 @@
-// Package access says who a request comes from, and what they may do.
+// Package access authenticates and authorizes requests to the console and the API.
 //
-// It promises that a handler behind [Access.Guard] sees a person with at least the
-// role asked for, or is not called; that a page of another site cannot act with a
-// person's session; that passwords, tokens and keys are kept as hashes or not at
-// all, and that a session ends: at its time, when its user or password is taken out
-// of the configuration, or when the keys of the cookies are.
+// A handler behind [Access.Guard] is called only for a user with the required role, and never for a
+// cross-site request that uses a session. Passwords and tokens are stored only as hashes. A session
+// ends when it expires, or when its user, password or cookie key is removed from the configuration.
 //
-// It does not promise that a session that was copied from a browser ends when that
-// browser signs out: sessions are sealed cookies and no table knows them. Taking a
-// key or the user out ends them. It never trusts a header that a proxy may set.
+// Sessions are encrypted cookies without server-side state, so signing out does not end a copied
+// session. Removing the key or the user does. Proxy headers are never used to authenticate.
 package access

@@ -2,12 +2,11 @@ package access
 
 import "net/http"
 
-// policy of the pages: nothing from elsewhere, nothing inline, and no page of ours
-// in another's.
+// policy is the Content-Security-Policy. It forbids external and inline resources, and framing.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// Headers has a browser keep to what the pages need.
+// Headers adds the browser security headers to each response.
 func (a *Access) Headers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -13,8 +13,7 @@ var files embed.FS
 // maxForm bounds a login form in bytes.
 const maxForm = 8 << 10
 
-// Handler has the pages of signing in and out: /login, what is below it, and
-// POST /logout. It needs no guard.
+// Handler serves /login, the paths below it, and POST /logout. It needs no Guard.
 func (a *Access) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
@@ -38,14 +37,14 @@ func (a *Access) page(w http.ResponseWriter, status int, next, fault string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = loginPage.Execute(w, struct { // a browser that has gone sees nothing
+	_ = loginPage.Execute(w, struct { // an error means that the client has disconnected
 		Fault, Next string
 		Users, OIDC bool
 	}{fault, local(next), len(a.users) > 0, a.oidc != nil})
 }
 
-// local is a path of this server, or its first page: nobody is sent elsewhere after
-// signing in.
+// local returns next if it is a path on this server, and otherwise "/". This prevents an open
+// redirect after login.
 func local(next string) string {
 	if len(next) > 2048 || !strings.HasPrefix(next, "/") || strings.ContainsAny(next, "\\\r\n\t") ||
 		strings.HasPrefix(next, "//") || strings.HasPrefix(next, "/login") || strings.HasPrefix(next, "/logout") {
@@ -89,10 +88,10 @@ func (a *Access) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.tries.succeeded(client, name)
-	a.welcome(w, r, Person{u.Name, u.Role}, markOf(u), next)
+	a.completeLogin(w, r, Person{u.Name, u.Role}, markOf(u), next)
 }
 
-func (a *Access) welcome(w http.ResponseWriter, r *http.Request, p Person, mark, next string) {
+func (a *Access) completeLogin(w http.ResponseWriter, r *http.Request, p Person, mark, next string) {
 	if err := a.begin(w, p, mark); err != nil {
 		a.logger.ErrorContext(r.Context(), "failed to create session", "user", p.Name, "error", err)
 		a.page(w, http.StatusInternalServerError, next, "Sign-in failed. See the server log for details.")

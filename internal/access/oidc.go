@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// loginWindow is how long a person may take at the provider.
+	// loginWindow is how long a user may take to sign in at the provider.
 	loginWindow = 10 * time.Minute
-	// providerTimeout bounds one question to the provider.
+	// providerTimeout limits one request to the provider.
 	providerTimeout = 10 * time.Second
 )
 
-// provider is an OpenID provider (OpenID Connect Core 1.0, authorization code flow
-// with PKCE). It is asked about itself when the first person comes.
+// provider is an OpenID provider (OpenID Connect Core 1.0, authorization code flow with PKCE).
+// Discovery happens at the first login.
 type provider struct {
 	cfg      OIDC
 	redirect string
@@ -31,13 +31,13 @@ type provider struct {
 	found *oidc.Provider
 }
 
-// journey is what the sealed cookie remembers while a person is at the provider.
-type journey struct {
+// loginState is kept in an encrypted cookie while the user is at the provider.
+type loginState struct {
 	State    string `json:"s"`
 	Nonce    string `json:"n"`
 	Verifier string `json:"v"`
 	Next     string `json:"t"`
-	// Ends is when the person has taken too long.
+	// Ends is when the login attempt expires.
 	Ends time.Time `json:"e"`
 }
 
@@ -58,7 +58,7 @@ func (p *provider) discover(ctx context.Context) (*oidc.Provider, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.found == nil {
-		// The library keeps the context for its keys: not that of one request.
+		// The library keeps the context to fetch keys later, so it must outlive this request.
 		got, err := oidc.NewProvider(oidc.ClientContext(context.WithoutCancel(ctx), p.client), p.cfg.Issuer)
 		if err != nil {
 			return nil, fmt.Errorf("discover OpenID provider: %w", err)
@@ -82,7 +82,7 @@ func (a *Access) toProvider(w http.ResponseWriter, r *http.Request) {
 		a.page(w, http.StatusBadGateway, r.URL.Query().Get("next"), "The identity provider is unavailable.")
 		return
 	}
-	j := journey{rand.Text(), rand.Text(), oauth2.GenerateVerifier(), local(r.URL.Query().Get("next")), time.Now().Add(loginWindow)}
+	j := loginState{rand.Text(), rand.Text(), oauth2.GenerateVerifier(), local(r.URL.Query().Get("next")), time.Now().Add(loginWindow)}
 	if err := a.setCookie(w, "login", j, loginWindow); err != nil {
 		a.logger.ErrorContext(r.Context(), "failed to start sign-in", "error", err)
 		a.page(w, http.StatusInternalServerError, "", "Sign-in failed. See the server log for details.")
@@ -94,7 +94,7 @@ func (a *Access) toProvider(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *Access) fromProvider(w http.ResponseWriter, r *http.Request) {
-	var j journey
+	var j loginState
 	known := a.readCookie(r, "login", &j)
 	a.dropCookie(w, "login")
 	if !known || j.State == "" || time.Now().After(j.Ends) || r.URL.Query().Get("state") != j.State {
@@ -120,12 +120,12 @@ func (a *Access) fromProvider(w http.ResponseWriter, r *http.Request) {
 		a.logger.WarnContext(r.Context(), "sign-in failed", "remote", a.proxies.client(r), "error", err)
 		a.page(w, http.StatusUnauthorized, j.Next, "Your identity could not be verified. See the server log for details.")
 	default:
-		a.welcome(w, r, p, "", j.Next)
+		a.completeLogin(w, r, p, "", j.Next)
 	}
 }
 
-// person verifies what the provider says (OpenID Connect Core 1.0, section 3.1.3.7).
-func (p *provider) person(ctx context.Context, code string, j journey) (Person, error) {
+// person exchanges the code and verifies the ID token (OpenID Connect Core 1.0, section 3.1.3.7).
+func (p *provider) person(ctx context.Context, code string, j loginState) (Person, error) {
 	found, err := p.discover(ctx)
 	if err != nil {
 		return Person{}, err

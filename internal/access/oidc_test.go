@@ -18,8 +18,8 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// idp is an OpenID provider: discovery, keys and tokens. It lets everybody in as
-// what claims says, and checks what the client proves.
+// idp starts an OpenID provider with discovery, keys and tokens. It signs in every user with the
+// given claims, and verifies the client's proofs.
 func idp(t *testing.T, claims map[string]any) string {
 	t.Helper()
 	return idpWithUserInfo(t, claims, "")
@@ -64,7 +64,7 @@ func idpWithUserInfo(t *testing.T, claims map[string]any, userInfo string) strin
 		send(w, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "k", Algorithm: "ES256", Use: "sig"}}})
 	})
 	mux.HandleFunc("GET /authorize", func(w http.ResponseWriter, r *http.Request) {
-		q := r.URL.Query() // the code carries what a provider would remember
+		q := r.URL.Query() // the code carries the state that a real provider would store
 		code := q.Get("nonce") + "." + q.Get("code_challenge")
 		http.Redirect(w, r, q.Get("redirect_uri")+"?"+url.Values{"state": {q.Get("state")}, "code": {code}}.Encode(), http.StatusSeeOther)
 	})
@@ -92,7 +92,7 @@ func idpWithUserInfo(t *testing.T, claims map[string]any, userInfo string) strin
 	return server.URL
 }
 
-// through signs in by the provider; change may spoil the address that leads back.
+// through signs in at the provider. change may corrupt the callback's parameters.
 func (s setup) through(t *testing.T, change func(url.Values)) answer {
 	t.Helper()
 	resp, _ := s.do(t, http.MethodGet, s.callback(t, change), "")
@@ -116,7 +116,7 @@ func (s setup) callback(t *testing.T, change func(url.Values)) string {
 	return back.String()
 }
 
-func TestAPersonOfTheProviderComesInWithTheRoleOfTheirGroups(t *testing.T) {
+func TestOIDCLoginMapsGroupsToRole(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string

@@ -12,20 +12,19 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// What a new hash costs: the second recommendation of RFC 9106, section 4, on one
-// lane.
+// The cost of a new hash: the second recommendation of RFC 9106, section 4, with one lane.
 const (
 	hashTime   = 3
 	hashMemory = 64 << 10 // KiB
 	hashSize   = 32
 	saltSize   = 16
-	maxMemory  = 1 << 20 // KiB; what a hash of the configuration may ask for
+	maxMemory  = 1 << 20 // KiB; the limit for a configured hash
 	maxTime    = 16
 )
 
 var errHash = errors.New("the password's hash must be argon2id ($argon2id$v=19$m=…,t=…,p=…$…) or bcrypt ($2b$…), as `leasehold console hash-password` prints it")
 
-// HashPassword is what the configuration has of a password.
+// HashPassword returns the argon2id hash of a password, for the configuration.
 func HashPassword(password string) (string, error) {
 	if len(password) < 12 || len(password) > 1024 {
 		return "", errors.New("a password must have 12 to 1024 bytes")

@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// Role says what a person may do. Each role may do what those before it may.
+// Role is a level of access. Each role includes the lower ones.
 type Role int
 
-// The roles. The zero Role is none of them, so that a forgotten one lets nobody in.
+// The roles. The zero Role is invalid, so that an unset role grants nothing.
 const (
 	// Viewer reads.
 	Viewer Role = iota + 1
 	// Operator creates, cancels, decides, and pauses tools.
 	Operator
-	// Admin opens and closes the gate, too.
+	// Admin also opens and closes the gate.
 	Admin
 )
 
@@ -37,7 +37,7 @@ func ParseRole(s string) (Role, error) {
 	return 0, fmt.Errorf("role must be viewer, operator or admin, not %q", s)
 }
 
-// Person is who asks. Name goes to the audit log with each act.
+// Person is an authenticated user. Name is recorded in the audit log with each action.
 type Person struct {
 	Name string
 	Role Role
@@ -45,15 +45,15 @@ type Person struct {
 
 type personKey struct{}
 
-// visit is a person who was let in, and whether they still would be.
+// visit is an authenticated user and a function that reports whether the session is still valid.
 type visit struct {
 	Person
 
 	still func() bool
 }
 
-// PersonFrom is the person whom [Access.Guard] let in; false outside of it, and once
-// their session has ended: a stream may outlive the one that it was begun in.
+// PersonFrom returns the user that [Access.Guard] authenticated. It returns false outside Guard,
+// and after the session has ended, which a long-lived stream can outlast.
 func PersonFrom(ctx context.Context) (Person, bool) {
 	v, ok := ctx.Value(personKey{}).(visit)
 	if !ok || !v.still() {

@@ -5,18 +5,17 @@ import (
 	"net/http"
 )
 
-// Problem is an error as the API tells it (RFC 9457).
+// Problem is an API error response (RFC 9457).
 type Problem struct {
 	Type   string `json:"type"`
 	Title  string `json:"title"`
 	Status int    `json:"status"`
 	Detail string `json:"detail,omitempty"`
-	// Field is the part of the request to blame, as a JSON Pointer or the name of a
-	// parameter.
+	// Field is the invalid part of the request, as a JSON Pointer or a parameter name.
 	Field string `json:"field,omitempty"`
 }
 
-// Write answers with p.
+// Write sends p as the response.
 func (p Problem) Write(w http.ResponseWriter) {
 	if p.Type == "" {
 		p.Type = "about:blank"
@@ -27,5 +26,5 @@ func (p Problem) Write(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p) // a client that has gone is told nothing
+	_ = json.NewEncoder(w).Encode(p) // an error means that the client has disconnected
 }

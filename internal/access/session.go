@@ -22,24 +22,24 @@ func NewCookieKey() []byte {
 	return key
 }
 
-// session is what a sealed cookie says.
+// session is the content of a session cookie.
 type session struct {
 	Name string `json:"n"`
-	// Role counts only for a person of the OpenID provider; a user's own is looked up.
+	// Role is used only for OIDC users. A configured user's role is looked up.
 	Role Role `json:"r"`
-	// Mark is a user's markOf when they signed in; "" is a person of the provider.
+	// Mark is the user's markOf at login, or "" for an OIDC user.
 	Mark string    `json:"m"`
 	Ends time.Time `json:"e"`
 }
 
-// markOf changes with whatever should end a user's sessions: password and role.
+// markOf returns a fingerprint of the user's password and role. Sessions end when it changes.
 func markOf(u User) string {
 	sum := sha256.Sum256([]byte(u.Name + "\x00" + u.Role.String() + "\x00" + u.Hash))
 	return hex.EncodeToString(sum[:8])
 }
 
-// codecs encrypt (AES-256) and authenticate (HMAC-SHA-256) a cookie, with two keys
-// derived from each of ours.
+// codecs returns cookie codecs that encrypt (AES-256) and authenticate (HMAC-SHA-256) with two keys
+// derived from each cookie key.
 func codecs(keys [][]byte, lifetime time.Duration) ([]securecookie.Codec, error) {
 	list := make([]securecookie.Codec, 0, len(keys))
 	for _, key := range keys {
@@ -62,7 +62,7 @@ func codecs(keys [][]byte, lifetime time.Duration) ([]securecookie.Codec, error)
 	return list, nil
 }
 
-// cookieName binds the cookie to this host where browsers know how to
+// cookieName adds the __Host- prefix to secure cookies, which binds them to this host
 // (draft-ietf-httpbis-rfc6265bis, section 4.1.3.2).
 func (a *Access) cookieName(what string) string {
 	if a.secure {
@@ -97,14 +97,14 @@ func (a *Access) dropCookie(w http.ResponseWriter, what string) {
 	})
 }
 
-// signedIn is who the request's session stands for.
+// signedIn returns the user of the request's session.
 func (a *Access) signedIn(r *http.Request) (Person, bool) {
 	var s session
 	if !a.readCookie(r, "session", &s) || !time.Now().Before(s.Ends) {
 		return Person{}, false
 	}
 	if s.Mark == "" {
-		// A provider that is not asked any more has let nobody in.
+		// OIDC sessions end when OIDC is disabled.
 		return Person{s.Name, s.Role}, a.oidc != nil
 	}
 	u, ok := a.users[s.Name]

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// A page that is kept fresh asks who looks at it for as long as it is open: the answer
-// was once that of the beginning, and its ticks went on for ever.
-func TestAStreamIsNobodysOnceItsSessionHasEnded(t *testing.T) {
+// A live page checks its user for as long as it is open. If the check returned the user from the
+// start of the stream, updates would continue after the session had ended.
+func TestPersonFromFailsAfterSessionExpires(t *testing.T) {
 	t.Parallel()
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
 	if err != nil {

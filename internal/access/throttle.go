@@ -10,9 +10,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// throttle bounds how often a password may be tried: by an address, and by an
-// address for one user. It does not count by user alone, since then anybody could
-// keep a user out.
+// throttle limits login attempts per address, and per address and user. It has no limit per user
+// alone, which would let an attacker lock a user out.
 type throttle struct {
 	mu    sync.Mutex // guards tries
 	tries map[throttleKey]*rate.Limiter
@@ -36,7 +35,7 @@ const (
 	maxTriesRemember = 10_000
 )
 
-// allow takes one try; false refuses it.
+// allow records an attempt and reports whether it is within the limits.
 func (t *throttle) allow(remote netip.Addr, user string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,7 +59,7 @@ func (t *throttle) limiter(key throttleKey, every time.Duration, burst int) *rat
 	return l
 }
 
-// forget drops who has not tried for a while; if that is nobody, all.
+// forget drops idle entries. If too many remain, it drops all.
 func (t *throttle) forget() {
 	for key, l := range t.tries {
 		if l.Tokens() >= float64(l.Burst()) {
@@ -72,14 +71,14 @@ func (t *throttle) forget() {
 	}
 }
 
-// succeeded forgets a user's wrong tries.
+// succeeded resets a user's failed attempts.
 func (t *throttle) succeeded(remote netip.Addr, user string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.tries, userKey(remote, user))
 }
 
-// network is an IPv4 address, or the /64 that one IPv6 customer has.
+// network returns an IPv4 address unchanged, and for IPv6 the /64, which one customer controls.
 func network(ip netip.Addr) netip.Addr {
 	if ip.Is6() {
 		return netip.PrefixFrom(ip, 64).Masked().Addr()

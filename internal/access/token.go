@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// tokenPrefix makes a token that was published by mistake easy to find.
+// tokenPrefix makes leaked tokens easy to search for.
 const tokenPrefix = "lsh_"
 
-// NewToken makes a token of 160 random bits and what the configuration has of it.
+// NewToken returns a token of at least 160 random bits, and its digest for the configuration.
 func NewToken() (token, digest string) {
 	token = tokenPrefix + rand.Text() + rand.Text()
 	return token, digestOf(token)
@@ -30,8 +30,7 @@ func checkDigest(digest string) error {
 	return nil
 }
 
-// bearer is the token that a request brings; given tells that it brings any
-// credentials of that kind.
+// bearer returns the request's bearer token. given reports whether it has any Authorization header.
 func bearer(r *http.Request) (token string, given bool) {
 	h := r.Header.Get("Authorization")
 	if h == "" {

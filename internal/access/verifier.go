@@ -32,7 +32,7 @@ func (v verifier) verify(ctx context.Context, hash, password string) (bool, erro
 		return false, ctx.Err()
 	}
 	if _, ok := parseArgon(hash); ok {
-		defer debug.FreeOSMemory() // or the next check allocates beside this one's garbage
+		defer debug.FreeOSMemory() // otherwise the next check allocates before this one's memory is freed
 	}
 	return verify(hash, password), nil
 }

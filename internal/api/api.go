@@ -22,25 +22,25 @@ const Prefix = "/api/v1"
 
 const (
 	maxBody = 1 << 20
-	// callTimeout bounds what one call may cost the database.
+	// callTimeout limits the database time of one request.
 	callTimeout = 15 * time.Second
 )
 
-// Options is what an API stands on.
+// Options configures an API.
 type Options struct {
 	Control *control.Service
-	// Who says who asks; false is answered with 401.
+	// Who returns the authenticated user. If it returns false, the response is 401.
 	Who func(*http.Request) (access.Person, bool)
-	// Prepare checks tasks before they are created, and encrypts what is to be hidden in
-	// them; nil takes them as they are.
+	// Prepare validates tasks and encrypts their sensitive fields before they are created. It may
+	// be nil.
 	Prepare func(context.Context, []store.NewTask) error
-	// ReadOnly refuses every act.
+	// ReadOnly rejects every action.
 	ReadOnly bool
 	Version  string
 	Logger   *slog.Logger
 }
 
-// API answers programs. It is safe for concurrent use.
+// API is the HTTP handler of the JSON API. It is safe for concurrent use.
 type API struct {
 	Options
 
@@ -71,7 +71,7 @@ func New(o Options) (*API, error) {
 	a.huma.UseMiddleware(a.admit)
 	a.routes()
 	a.mux.HandleFunc("GET "+Prefix+"/openapi.json", a.openAPI)
-	a.mux.HandleFunc("/", a.nothing)
+	a.mux.HandleFunc("/", a.unmatched)
 	return a, nil
 }
 
@@ -84,7 +84,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.MaxBytesHandler(a.mux, 2*maxTaskBody).ServeHTTP(w, r)
 }
 
-// OpenAPI is the document, in version 3.0.3, which more tools read than 3.1.
+// OpenAPI returns the OpenAPI document in version 3.0.3, which more tools support than 3.1.
 func (a *API) OpenAPI() ([]byte, error) { return a.huma.OpenAPI().Downgrade() }
 
 func (a *API) openAPI(w http.ResponseWriter, r *http.Request) {
@@ -99,11 +99,11 @@ func (a *API) openAPI(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(doc) // a client that has gone is told nothing
+	_, _ = w.Write(doc) // an error means that the client has disconnected
 }
 
-// nothing answers what no operation does: 405 where another method would do.
-func (a *API) nothing(w http.ResponseWriter, r *http.Request) {
+// unmatched handles requests that match no route. It returns 405 if another method would match.
+func (a *API) unmatched(w http.ResponseWriter, r *http.Request) {
 	if _, ok := a.Who(r); !ok {
 		access.Problem{Status: http.StatusUnauthorized, Detail: "send a token: Authorization: Bearer …"}.Write(w)
 		return
@@ -128,7 +128,7 @@ type personKey struct{}
 
 const roleKey = "role"
 
-// admit lets a person in who may do what an operation does.
+// admit is middleware that checks the user's role for the operation.
 func (a *API) admit(c huma.Context, next func(huma.Context)) {
 	r, _ := humago.Unwrap(c)
 	person, ok := a.Who(r)
@@ -155,14 +155,14 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 	next(huma.WithValue(huma.WithContext(c, ctx), personKey{}, person))
 }
 
-// by is who asks, as the audit log has them.
+// by returns the current user and reason for the audit log.
 func by(ctx context.Context, reason string) store.Actor {
-	person, _ := ctx.Value(personKey{}).(access.Person) // admit has put it there
+	person, _ := ctx.Value(personKey{}).(access.Person) // set by admit
 	return store.Actor{Name: person.Name, Reason: strings.TrimSpace(reason)}
 }
 
-// register adds an operation that takes at least a role. Acts have the errors that an
-// act may end with.
+// register adds a route that requires at least the given role. For an action, it also documents the
+// errors that any action can return.
 func register[I, O any](a *API, least access.Role, o huma.Operation, f func(context.Context, *I) (*O, error)) {
 	o.Path = Prefix + o.Path
 	o.MaxBodyBytes = max(o.MaxBodyBytes, maxBody)
@@ -177,9 +177,9 @@ func register[I, O any](a *API, least access.Role, o huma.Operation, f func(cont
 		out, err := f(ctx, in)
 		if field, ok := errors.AsType[*protocol.FieldError](err); ok && field.Field != "" {
 			if o.Method == http.MethodGet {
-				return nil, wrong("query."+field.Field, field.Err.Error())
+				return nil, invalidField("query."+field.Field, field.Err.Error())
 			}
-			return nil, wrong("body."+field.Field, field.Err.Error())
+			return nil, invalidField("body."+field.Field, field.Err.Error())
 		}
 		if err != nil {
 			return nil, a.problem(ctx, o.OperationID, err)
@@ -188,7 +188,7 @@ func register[I, O any](a *API, least access.Role, o huma.Operation, f func(cont
 	})
 }
 
-// body is an answer.
+// body is a response.
 type body[T any] struct{ Body T }
 
 func answer[T any](v T, err error) (*body[T], error) {
@@ -198,15 +198,15 @@ func answer[T any](v T, err error) (*body[T], error) {
 	return &body[T]{v}, nil
 }
 
-// Because is the body of an act that needs nothing but its reason.
+// Because is the request body of an action that needs only a reason.
 type Because struct {
 	Reason string `json:"reason" minLength:"1" maxLength:"2000" doc:"Recorded in the audit log with your name."`
 }
 
-// done is the answer of an act that has nothing to tell.
+// done is the response of an action without a result.
 type done struct {
 	Done    bool   `json:"done"`
 	Warning string `json:"warning,omitempty"`
 }
 
-func told(err error) (*body[done], error) { return answer(done{Done: true}, err) }
+func doneResponse(err error) (*body[done], error) { return answer(done{Done: true}, err) }

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// hidden is what nobody may read.
+// hidden is a value that must appear in no response.
 const hidden = "4242-4242-4242-4242"
 
 func path(parts ...string) string {
@@ -38,9 +38,9 @@ func runID(t *testing.T) protocol.RunID {
 	return id
 }
 
-// Every operation of the document is made by the client, with what the store says to
-// compare with, and every answer is held against the document.
-func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
+// The client calls every documented operation. Results are compared with the store, and each
+// response is validated against the OpenAPI document.
+func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	ctx := t.Context()
@@ -287,7 +287,7 @@ func TestTheClientDoesEverythingThatTheDocumentLists(t *testing.T) {
 	}
 }
 
-func TestPagesOfALongListMeetWithoutGapOrRepetition(t *testing.T) {
+func TestPaginationReturnsEachRowOnce(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	var list []store.NewTask
@@ -327,8 +327,8 @@ func TestPagesOfALongListMeetWithoutGapOrRepetition(t *testing.T) {
 	}
 }
 
-// The client's first page of runs had one run, where the store's has 50.
-func TestAPageWithoutALimitIsAsLongAsTheStores(t *testing.T) {
+// The client's default page once had one run instead of the store's 50.
+func TestDefaultPageSizeMatchesStore(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	list := make([]store.NewTask, 51)
@@ -352,7 +352,7 @@ func TestAPageWithoutALimitIsAsLongAsTheStores(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongIsRefusedByItsName(t *testing.T) {
+func TestInvalidRequestsNameTheProblem(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	id := string(s.Doubt("mail", mail, `{"to":"ann"}`))
@@ -413,7 +413,7 @@ func TestWhatIsWrongIsRefusedByItsName(t *testing.T) {
 	}
 }
 
-func TestWhatADataPolicyHidesIsInNoAnswer(t *testing.T) {
+func TestResponsesOmitHiddenFields(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	secret := mail
@@ -439,7 +439,7 @@ func TestWhatADataPolicyHidesIsInNoAnswer(t *testing.T) {
 	}
 }
 
-func TestTwoPeopleDecideByTheAPIWhatTakesTwo(t *testing.T) {
+func TestSecondPersonRuleNeedsTwoOperators(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	id := s.Doubt("mail", two, `{"to":"ann"}`)
@@ -454,7 +454,7 @@ func TestTwoPeopleDecideByTheAPIWhatTakesTwo(t *testing.T) {
 	}
 }
 
-func TestAnAPIThatOnlyShowsRefusesEveryAct(t *testing.T) {
+func TestReadOnlyAPIRejectsActions(t *testing.T) {
 	t.Parallel()
 	s := setup(t, func(o *api.Options) { o.ReadOnly = true })
 	if got := s.say("ada", "POST", path("tasks"), `{"task_id":"t","workflow":"w"}`, nil); got.status != 403 || !strings.Contains(got.body, "is read-only") {
@@ -465,8 +465,8 @@ func TestAnAPIThatOnlyShowsRefusesEveryAct(t *testing.T) {
 	}
 }
 
-// A lost database: nothing is said to have failed that may have been done.
-func TestWithoutADatabaseAnActIsInDoubt(t *testing.T) {
+// Without a database, an action that may have taken effect must not be reported as failed.
+func TestActionWithoutDatabaseHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	back := s.CutOff()

@@ -38,6 +38,6 @@ func (a *API) blockedRunRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		return told(a.Control.ContinueRun(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.ContinueRun(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
 	})
 }

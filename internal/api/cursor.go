@@ -33,16 +33,16 @@ func decodeNumber(text string) (int64, error) {
 	return n, nil
 }
 
-// list is a page.
+// list is one page of a list.
 type list[T any] struct {
 	Items []T `json:"items"`
-	// Next is the cursor of the next page; none if this is the last.
+	// Next is the cursor of the next page, or empty on the last page.
 	Next string `json:"next,omitempty" doc:"cursor of the next page; absent on the last page"`
-	// Partial: the page ends because enough rows were looked at.
+	// Partial reports that the page ended at the scan limit.
 	Partial bool `json:"partial,omitempty" doc:"the scan limit was reached; later pages may have more matches"`
 }
 
-// filled is never null in JSON.
+// filled replaces a nil slice with an empty one, which JSON encodes as [].
 func filled[T any](items []T) []T {
 	if items == nil {
 		return []T{}
@@ -50,13 +50,13 @@ func filled[T any](items []T) []T {
 	return items
 }
 
-// Paging is what every list takes.
+// Paging holds the pagination parameters of every list.
 type Paging struct {
 	Cursor string `query:"cursor" doc:"the previous page's next; omit for the first page"`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"50" doc:"rows per page; some lists give at most 200"`
 }
 
-// Earlier narrows a list to what was created before a time.
+// Earlier filters a list by creation time.
 type Earlier struct {
 	Before time.Time `query:"before" doc:"created before this time"`
 }

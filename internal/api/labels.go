@@ -2,7 +2,7 @@ package api
 
 import "strings"
 
-// Labelled narrows a list by the labels of tasks.
+// Labelled filters a list by task labels.
 type Labelled struct {
 	Label []string `query:"label,explode" doc:"a label of the task, as key=value; repeat to require several"`
 }

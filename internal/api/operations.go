@@ -21,7 +21,7 @@ type OperationID struct {
 
 func (in OperationID) id() protocol.OperationID { return protocol.OperationID(in.ID) }
 
-// Filters are what operations can be narrowed to.
+// Filters holds the filters of the operation list.
 type Filters struct {
 	Status        string `query:"status" enum:"prepared,dispatching,unknown,succeeded,failed_final,cancelled"`
 	Tool          string `query:"tool"`
@@ -43,13 +43,13 @@ func (f Filters) store() (store.OperationFilter, error) {
 	if f.Run != "" {
 		var err error
 		if out.RunID, err = protocol.ParseRunID(f.Run); err != nil {
-			return out, wrong("query.run_id", "must be the id of a run")
+			return out, invalidField("query.run_id", "must be the id of a run")
 		}
 	}
 	return out, nil
 }
 
-// Seen binds a decision to what its maker saw.
+// Seen ties a decision to the revision that the operator saw.
 type Seen struct {
 	Because
 	Revision int64 `json:"revision" minimum:"0" doc:"revision of the operation that you saw; any other is a conflict"`
@@ -57,7 +57,7 @@ type Seen struct {
 
 func (s Seen) revision() protocol.Revision { return protocol.Revision(s.Revision) }
 
-// choice is what a person may do about an operation now.
+// choice describes whether a decision is currently allowed.
 type choice struct {
 	tools.Choice
 	NotBeforeSeconds float64 `json:"not_before_seconds" doc:"delay before the decision is allowed or takes effect"`
@@ -114,17 +114,17 @@ func (a *API) operationRoutes() {
 		}
 		return answer(list[choice]{Items: out}, err)
 	})
-	a.verdictRoutes()
-	a.careRoutes()
+	a.decisionRoutes()
+	a.triageRoutes()
 }
 
-// acknowledged says how many contradictions were.
+// acknowledged is the number of contradictions that were acknowledged.
 type acknowledged struct {
 	Contradictions int `json:"contradictions"`
 }
 
-// verdictRoutes end something, or allow it to be sent.
-func (a *API) verdictRoutes() {
+// decisionRoutes adds the routes that resolve an operation or allow it to be sent.
+func (a *API) decisionRoutes() {
 	tags := []string{"decisions"}
 	errs := []int{http.StatusNotFound}
 	register(a, access.Operator, huma.Operation{
@@ -170,7 +170,7 @@ func (a *API) verdictRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Control.AuthorizeResend(ctx, in.id(), in.Body.revision(), in.Body.AcceptDuplicate, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.AuthorizeResend(ctx, in.id(), in.Body.revision(), in.Body.AcceptDuplicate, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "settle-operation", Method: http.MethodPost, Path: "/operations/{id}/settle", Tags: tags, Errors: errs,
@@ -184,7 +184,7 @@ func (a *API) verdictRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Control.SettleOperation(ctx, store.Settlement{
+		return doneResponse(a.Control.SettleOperation(ctx, store.Settlement{
 			OperationID: in.id(), Revision: in.Body.revision(), CompensatedBy: protocol.OperationID(in.Body.CompensatedBy),
 			External: in.Body.External, Actor: by(ctx, in.Body.Reason),
 		}))
@@ -208,7 +208,7 @@ func (a *API) verdictRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		return told(a.Control.ApproveOperation(ctx, store.Approval{
+		return doneResponse(a.Control.ApproveOperation(ctx, store.Approval{
 			OperationID: in.id(), Digest: in.Body.Digest, ValidFor: lasts, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
@@ -220,7 +220,7 @@ func (a *API) verdictRoutes() {
 		Body Judged
 	},
 	) (*body[done], error) {
-		return told(a.Control.DenyOperation(ctx, store.Approval{OperationID: in.id(), Digest: in.Body.Digest, Actor: by(ctx, in.Body.Reason)}))
+		return doneResponse(a.Control.DenyOperation(ctx, store.Approval{OperationID: in.id(), Digest: in.Body.Digest, Actor: by(ctx, in.Body.Reason)}))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "acknowledge-operation", Method: http.MethodPost, Path: "/operations/{id}/acknowledge", Tags: tags, Errors: errs,
@@ -241,12 +241,12 @@ func (a *API) verdictRoutes() {
 		Body Because
 	},
 	) (*body[done], error) {
-		return told(a.Control.AllowRepeat(ctx, in.id(), by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.AllowRepeat(ctx, in.id(), by(ctx, in.Body.Reason)))
 	})
 }
 
-// careRoutes decide nothing.
-func (a *API) careRoutes() {
+// triageRoutes adds the routes that do not decide an operation's outcome.
+func (a *API) triageRoutes() {
 	tags := []string{"decisions"}
 	errs := []int{http.StatusNotFound}
 	register(a, access.Operator, huma.Operation{
@@ -283,7 +283,7 @@ func (a *API) careRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Control.AssignOperation(ctx, store.Assignment{
+		return doneResponse(a.Control.AssignOperation(ctx, store.Assignment{
 			OperationID: in.id(), Revision: in.Body.revision(), From: in.Body.From, To: in.Body.To, Actor: by(ctx, in.Body.Reason),
 		}))
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// until is when something ends.
+// until is the end time of a temporary state.
 type until struct {
 	Until time.Time `json:"until"`
 }
@@ -24,7 +24,7 @@ type queue struct {
 	OldestReadySeconds float64 `json:"oldest_ready_seconds"`
 }
 
-// tool is a configured tool, or one that the ledger knows.
+// tool is a tool that is configured or appears in the ledger.
 type tool struct {
 	control.Tool
 	Configured  bool       `json:"configured"`
@@ -32,7 +32,7 @@ type tool struct {
 	PauseReason string     `json:"pause_reason,omitempty"`
 }
 
-// overview is how the platform is.
+// overview summarizes the platform's state.
 type overview struct {
 	store.Overview
 	OldestQueuedSeconds   float64 `json:"oldest_queued_seconds"`
@@ -40,19 +40,19 @@ type overview struct {
 	OldestUnknownSeconds  float64 `json:"oldest_unknown_seconds"`
 }
 
-// worker is what one of them holds.
+// worker is the load of one worker.
 type worker struct {
 	store.WorkerLoad
 	NextExpirySeconds float64 `json:"next_expiry_seconds"`
 }
 
-// fleet is who is connected.
+// fleet lists the connected workers and processes.
 type fleet struct {
 	Workers   []worker        `json:"workers"`
 	Processes []store.Session `json:"processes"`
 }
 
-// me is who asks, and who answers.
+// me identifies the caller and the server's version.
 type me struct {
 	Name    string `json:"name"`
 	Role    string `json:"role"`
@@ -102,7 +102,7 @@ func (a *API) queueRoutes() {
 		OperationID: "resume-queue", Method: http.MethodPost, Path: "/queues/{name}/resume", Summary: "Resume a queue", Tags: tags,
 		Errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *Named) (*body[done], error) {
-		return told(a.Control.ResumeQueue(ctx, in.Name, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.ResumeQueue(ctx, in.Name, by(ctx, in.Body.Reason)))
 	})
 }
 
@@ -146,7 +146,7 @@ func (a *API) toolRoutes() {
 		Body Because
 	},
 	) (*body[done], error) {
-		return told(a.Control.ReleaseTool(ctx, in.Name, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.ReleaseTool(ctx, in.Name, by(ctx, in.Body.Reason)))
 	})
 }
 
@@ -155,7 +155,7 @@ func (a *API) platformRoutes() {
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "who-am-i", Method: http.MethodGet, Path: "/me", Summary: "Get your name and role", Tags: tags,
 	}, func(ctx context.Context, _ *struct{}) (*body[me], error) {
-		person, _ := ctx.Value(personKey{}).(access.Person) // admit has put it there
+		person, _ := ctx.Value(personKey{}).(access.Person) // set by admit
 		return answer(me{person.Name, person.Role.String(), a.Version}, nil)
 	})
 	register(a, access.Viewer, huma.Operation{
@@ -193,7 +193,7 @@ func (a *API) platformRoutes() {
 		}
 	},
 	) (*body[done], error) {
-		return told(a.Control.SetGate(ctx, in.Body.State, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.SetGate(ctx, in.Body.State, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-audit", Method: http.MethodGet, Path: "/audit", Summary: "List audit entries, newest first", Tags: tags,
@@ -215,7 +215,7 @@ func (a *API) platformRoutes() {
 		}
 		if in.Run != "" {
 			if q.RunID, err = protocol.ParseRunID(in.Run); err != nil {
-				return nil, wrong("query.run_id", "must be the id of a run")
+				return nil, invalidField("query.run_id", "must be the id of a run")
 			}
 		}
 		page, err := a.Control.BrowseAudit(ctx, q)

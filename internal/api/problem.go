@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The types of problems, after ProblemType. A client tells by them what an error
-// proves; statuses are shared by several.
+// The problem types, which follow the prefix ProblemType. Clients use the type to tell what an
+// error proves, because several types share a status.
 const (
 	ProblemType = "urn:leasehold:problem:"
 
@@ -33,7 +33,7 @@ const (
 	typeUnavailable    = "unavailable"
 )
 
-// problems maps what the store says to what is answered; the first that fits counts.
+// problems maps store errors to responses. The first match wins.
 var problems = []struct {
 	is     error
 	status int
@@ -54,7 +54,7 @@ var problems = []struct {
 	{protocol.ErrInvalid, http.StatusUnprocessableEntity, typeInvalid},
 }
 
-// problem is an error as it is told.
+// problem converts err to an error response.
 func (a *API) problem(ctx context.Context, operation string, err error) error {
 	var status huma.StatusError
 	if errors.As(err, &status) {
@@ -82,8 +82,8 @@ func (a *API) problem(ctx context.Context, operation string, err error) error {
 	}
 }
 
-// wrong blames a part of the request.
-func wrong(field, why string) error {
+// invalidField returns a 422 error about one field of the request.
+func invalidField(field, why string) error {
 	return &huma.ErrorModel{
 		Type: ProblemType + typeInvalid, Status: http.StatusUnprocessableEntity, Title: http.StatusText(http.StatusUnprocessableEntity),
 		Detail: field + ": " + why, Errors: []*huma.ErrorDetail{{Message: why, Location: field}},

@@ -25,7 +25,7 @@ func (a *API) taskResultRoute() {
 	) (*body[store.TaskResult], error) {
 		wait, err := protocol.ParseDuration(in.Wait)
 		if err != nil || wait < 0 {
-			return nil, wrong("query.wait", "must be a duration such as 10s")
+			return nil, invalidField("query.wait", "must be a duration such as 10s")
 		}
 		result, err := a.Control.TaskResult(ctx, protocol.TaskID(in.ID), wait)
 		if err != nil && ctx.Err() != nil {

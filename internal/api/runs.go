@@ -13,8 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// entry is one accepted write of a run, without what it stored: that may hold what a
-// data policy hides anywhere.
+// entry is a journal entry without its payload, which could contain hidden values anywhere.
 type entry struct {
 	Revision  int64     `json:"revision"`
 	Kind      string    `json:"kind"`
@@ -32,7 +31,7 @@ type RunID struct {
 func (in RunID) parse() (protocol.RunID, error) {
 	id, err := protocol.ParseRunID(in.ID)
 	if err != nil {
-		return id, wrong("path.id", "must be the id of a run")
+		return id, invalidField("path.id", "must be the id of a run")
 	}
 	return id, nil
 }
@@ -129,7 +128,7 @@ func (a *API) runRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		return told(a.Control.CancelRun(ctx, id, by(ctx, in.Body.Reason)))
+		return doneResponse(a.Control.CancelRun(ctx, id, by(ctx, in.Body.Reason)))
 	})
 }
 

@@ -64,7 +64,7 @@ func (a *API) scheduleRoutes() {
 			Body scheduleChange
 		},
 		) (*body[done], error) {
-			return told(act(ctx, in.Name, by(ctx, in.Body.Reason)))
+			return doneResponse(act(ctx, in.Name, by(ctx, in.Body.Reason)))
 		})
 	}
 	action("pause", "Stop a schedule from creating tasks", a.Control.PauseSchedule)
@@ -76,7 +76,7 @@ func (a *API) createSchedule(ctx context.Context, in *body[newSchedule]) (*body[
 	b := in.Body
 	n := store.NewSchedule{Name: b.Name, Cron: b.Cron, TimeZone: b.TimeZone, Overlap: b.Overlap, CatchUp: b.CatchUp}
 	if problems := taskspec.Problems(taskspec.ParseTemplate(b.Task, &n)); len(problems) > 0 {
-		return nil, wrong(strings.TrimSuffix("body.task."+problems[0].Field, "."), problems[0].Cause)
+		return nil, invalidField(strings.TrimSuffix("body.task."+problems[0].Field, "."), problems[0].Cause)
 	}
-	return told(a.Control.CreateSchedule(ctx, n, by(ctx, b.Reason)))
+	return doneResponse(a.Control.CreateSchedule(ctx, n, by(ctx, b.Reason)))
 }

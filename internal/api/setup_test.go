@@ -34,7 +34,7 @@ var (
 	two    = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, SecondPerson: true}
 )
 
-// people are who may come in, by their token.
+// people maps tokens to users.
 var people = map[string]access.Person{
 	"vera": {Name: "vera", Role: access.Viewer},
 	"otto": {Name: "otto", Role: access.Operator},
@@ -42,7 +42,7 @@ var people = map[string]access.Person{
 	"ada":  {Name: "ada", Role: access.Admin},
 }
 
-// scene is an API on a ledger, and what watches whether its document tells the truth.
+// scene is an API on a test ledger. It validates all traffic against the OpenAPI document.
 type scene struct {
 	*ledgertest.Scene
 
@@ -52,7 +52,7 @@ type scene struct {
 	router routers.Router
 
 	mu   sync.Mutex
-	seen map[string]int // answers by operation
+	seen map[string]int // response counts by operation
 }
 
 func setup(t *testing.T, change func(*api.Options)) *scene {
@@ -95,7 +95,7 @@ func setup(t *testing.T, change func(*api.Options)) *scene {
 	return s
 }
 
-// RoundTrip holds each question and its answer against the document.
+// RoundTrip validates each request and response against the OpenAPI document.
 func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	var asked []byte
 	if r.Body != nil {
@@ -141,7 +141,7 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// as is a client of somebody's.
+// as returns a client for the named user.
 func (s *scene) as(person string) *client.Client {
 	s.t.Helper()
 	c, err := client.New(s.server.URL, client.WithToken(person), client.WithHTTPClient(&http.Client{Transport: s}))
@@ -151,14 +151,14 @@ func (s *scene) as(person string) *client.Client {
 	return c
 }
 
-// said is an answer, without the client.
+// said is a raw response.
 type said struct {
 	status int
 	body   string
 	header http.Header
 }
 
-// say asks as a person; body is JSON, "" none.
+// say sends a raw request as the named user. body is JSON or empty.
 func (s *scene) say(person, method, path, body string, change func(*http.Request)) said {
 	s.t.Helper()
 	ctx, stop := context.WithTimeout(s.t.Context(), time.Minute)

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// maxStartBytes is the room for the task of a signal-with-start.
+// maxStartBytes limits the task of a signal-with-start.
 const maxStartBytes = 1 << 20
 
 type newSignal struct {
@@ -41,7 +41,7 @@ func (a *API) taskToStart(ctx context.Context, text json.RawMessage) (*store.New
 	tasks := []store.NewTask{task}
 	if a.Prepare != nil {
 		if err := a.Prepare(ctx, tasks); err != nil {
-			return nil, wrong("body.start", err.Error())
+			return nil, invalidField("body.start", err.Error())
 		}
 	}
 	return &tasks[0], nil

@@ -11,11 +11,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// createdTask is what became of one.
+// createdTask is the result of creating one task.
 type createdTask struct {
 	TaskID string `json:"task_id"`
 	RunID  string `json:"run_id,omitempty"`
-	// Existed: the same task was there already.
+	// Existed reports that an identical task already existed.
 	Existed bool `json:"existed" doc:"the same task was there already, and nothing was created"`
 	// Problem says why it was not created.
 	Problem *huma.ErrorModel `json:"problem,omitempty"`

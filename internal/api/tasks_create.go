@@ -136,7 +136,7 @@ func parseBatch(text []byte) ([]store.NewTask, error) {
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if dec.Decode(&batch) != nil || batch.Tasks[0] == nil || batch.Tasks[maxBatchTasks] != nil {
-		return nil, wrong("body.tasks", fmt.Sprintf("must be the only field, and a list of 1 to %d tasks", maxBatchTasks))
+		return nil, invalidField("body.tasks", fmt.Sprintf("must be the only field, and a list of 1 to %d tasks", maxBatchTasks))
 	}
 	var tasks []store.NewTask
 	for i := 0; batch.Tasks[i] != nil; i++ {
@@ -152,7 +152,7 @@ func parseBatch(text []byte) ([]store.NewTask, error) {
 func (a *API) create(ctx context.Context, in []store.NewTask) ([]createdTask, error) {
 	if a.Prepare != nil {
 		if err := a.Prepare(ctx, in); err != nil {
-			return nil, wrong("body", err.Error())
+			return nil, invalidField("body", err.Error())
 		}
 	}
 	got, err := a.Control.CreateTasks(ctx, by(ctx, ""), in)

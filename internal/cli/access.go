@@ -19,8 +19,7 @@ import (
 	"github.com/leasehold/leasehold/internal/document"
 )
 
-// accessConfig is who may come in, as the console section has it. Its errors name
-// the keys.
+// accessConfig converts the console section to an access.Config. Errors name the keys.
 func accessConfig(cfg *config.Config) (access.Config, error) {
 	c := cfg.Console
 	out := access.Config{SessionLifetime: c.SessionLifetime, PublicURL: c.PublicURL, TrustedProxies: c.TrustedProxies}
@@ -51,7 +50,7 @@ func accessConfig(cfg *config.Config) (access.Config, error) {
 			out.OIDC.ClientSecret = strings.TrimSpace(s)
 			return nil
 		})
-		// The higher role last: a value that is in two lists makes the higher.
+		// Higher roles come last, so a value in two lists gets the higher role.
 		for role, values := range [][]string{access.Viewer: o.Viewers, access.Operator: o.Operators, access.Admin: o.Admins} {
 			for _, v := range values {
 				out.OIDC.Roles[v] = access.Role(role)
@@ -74,7 +73,7 @@ func (e *env) access(ctx context.Context, cfg *config.Config, log *slog.Logger) 
 	return a, nil
 }
 
-// guarded puts the login before the console's pages.
+// guarded requires a login for the console's pages.
 func guarded(a *access.Access, pages http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	for _, path := range []string{"/login", "/login/", "/logout"} {
@@ -85,7 +84,7 @@ func guarded(a *access.Access, pages http.Handler) http.Handler {
 	return a.Headers(mux)
 }
 
-// signedIn is the person whom the guard let in.
+// signedIn returns the user that the guard authenticated.
 func signedIn(r *http.Request) (access.Person, bool) {
 	return access.PersonFrom(r.Context())
 }

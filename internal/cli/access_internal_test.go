@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// The configuration's tokens become persons of the console, each in its own role, and
-// nobody else does.
-func TestTheConsoleKnowsWhomTheConfigurationNames(t *testing.T) {
+// Each configured token signs in with its own role, and no other token does.
+func TestConsoleAcceptsOnlyConfiguredTokens(t *testing.T) {
 	t.Parallel()
 	lines := ""
 	tokens := map[string]string{}

@@ -19,7 +19,7 @@ func (e *env) archiveCommand() *cobra.Command {
 		e.archiveRun(), e.archiveStatus(), e.archiveCheck(), e.archiveShow(), e.archiveExport(), e.archiveVerify())
 }
 
-// retention is the configured one, or the one rule that was given instead.
+// retention returns the configured rules, or a single rule if after is set.
 func (e *env) retention(after time.Duration) (*config.Config, store.Retention, error) {
 	cfg, err := e.load(config.RoleOperator)
 	if err != nil {

@@ -101,8 +101,8 @@ type exporter struct {
 	page    []store.ArchivedTask
 }
 
-// sameLedger refuses to go on with the export of another database, or of one that
-// was restored to before the last file.
+// sameLedger refuses to continue the export of another database, or of one that was restored to a
+// point before the last file.
 func (x *exporter) sameLedger(ctx context.Context, last archivefile.Place) error {
 	if last.TaskID == "" {
 		return nil

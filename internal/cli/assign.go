@@ -32,7 +32,7 @@ operator can still decide it.`,
 			if (to == "") != nobody {
 				return usageError{errors.New("exactly one of --to and --to-nobody must be given")}
 			}
-			o, err := e.looked(ctx, st, args[0], revision)
+			o, err := e.operationAt(ctx, st, args[0], revision)
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ Metrics, alerts and reconciliation continue. "leasehold operation list
 				}
 				z.Until = t
 			}
-			o, err := e.looked(ctx, st, args[0], revision)
+			o, err := e.operationAt(ctx, st, args[0], revision)
 			if err != nil {
 				return err
 			}
@@ -98,9 +98,9 @@ Metrics, alerts and reconciliation continue. "leasehold operation list
 	return cmd
 }
 
-// looked is an operation as the person saw it: at the given revision, or as it is
-// now.
-func (e *env) looked(ctx context.Context, st ledger, id string, revision int64) (store.OperationView, error) {
+// operationAt returns an operation with the revision that the operator saw. A negative revision
+// means the current one.
+func (e *env) operationAt(ctx context.Context, st ledger, id string, revision int64) (store.OperationView, error) {
 	o, err := st.GetOperation(ctx, protocol.OperationID(id))
 	if revision >= 0 {
 		o.Revision = protocol.Revision(revision)
@@ -115,7 +115,7 @@ func proposer(p *store.Proposal) string {
 	return p.Actor
 }
 
-// proposed is what a second person has to decide for it to take effect.
+// proposed describes the decision that a second operator must confirm.
 func proposed(p *store.Proposal) string {
 	if p == nil {
 		return ""

@@ -13,19 +13,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-// completeWithin is how long a shell waits for what is in the database.
+// completeWithin limits how long shell completion waits for the database.
 const completeWithin = 2 * time.Second
 
-// newest is how many of a list are offered.
+// newest is the number of list entries to offer.
 const newest = 200
 
-// source lists what may stand in one place of a command line, each with a tab and a
-// word about it.
+// source lists the completions for an argument, each followed by a tab and a description.
 type source func(ctx context.Context, e *env) ([]string, error)
 
-// completeAll has the shell offer what there is: ids, from the database that the
-// command line so far names, and names, from its configuration. Where it cannot be
-// asked, nothing is offered, and nothing is said: somebody is typing.
+// completeAll registers shell completion: IDs from the database that the command line selects, and
+// names from its configuration. Errors are silent and offer nothing, because the user is typing.
 func completeAll(e *env, root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	each(root, func(cmd *cobra.Command, path string) {
@@ -40,7 +38,7 @@ func completeAll(e *env, root *cobra.Command) {
 		"operation amend":   operations(store.OperationFilter{Status: protocol.OperationPrepared}),
 		"operation approve": operations(store.OperationFilter{NeedsApproval: true}), "operation deny": operations(store.OperationFilter{NeedsApproval: true}),
 		"operation assign": operations(store.OperationFilter{NeedsPerson: true}), "operation snooze": operations(store.OperationFilter{NeedsPerson: true}),
-		"operation query": doubts, "operation resend": doubts, "operation resolve": doubts, "operation settle": doubts,
+		"operation query": unknownOperations, "operation resend": unknownOperations, "operation resolve": unknownOperations, "operation settle": unknownOperations,
 		"queue pause": queues, "queue resume": pausedQueues, "tool pause": toolNames, "tool resume": toolNames,
 		"process": words("worker", "dispatcher", "reconciler"),
 	}
@@ -57,7 +55,7 @@ func completeAll(e *env, root *cobra.Command) {
 		}
 		for name, s := range flags {
 			if cmd.Flags().Lookup(name) != nil || cmd.PersistentFlags().Lookup(name) != nil {
-				_ = cmd.RegisterFlagCompletionFunc(name, e.offer(s, 0)) // fails only if there is one already
+				_ = cmd.RegisterFlagCompletionFunc(name, e.offer(s, 0)) // fails only if one is already registered
 			}
 		}
 		if s := statuses[path]; s != nil {
@@ -66,7 +64,7 @@ func completeAll(e *env, root *cobra.Command) {
 	})
 }
 
-// completionExamples are how a shell learns of it.
+// completionExamples shows how to install completion for each shell.
 var completionExamples = map[string]string{
 	"bash":       "leasehold completion bash > /etc/bash_completion.d/leasehold",
 	"zsh":        `leasehold completion zsh > "${fpath[1]}/_leasehold"`,
@@ -74,7 +72,7 @@ var completionExamples = map[string]string{
 	"powershell": "leasehold completion powershell | Out-String | Invoke-Expression",
 }
 
-// each visits all commands below root, by their path without its name.
+// each calls f for cmd and all its subcommands. path omits the program's name.
 func each(cmd *cobra.Command, f func(cmd *cobra.Command, path string)) {
 	_, path, _ := strings.Cut(cmd.CommandPath(), " ")
 	f(cmd, path)
@@ -83,7 +81,7 @@ func each(cmd *cobra.Command, f func(cmd *cobra.Command, path string)) {
 	}
 }
 
-// offer completes up to most arguments; 0 is the value of a flag.
+// offer completes the first most arguments. Zero completes a flag's value.
 func (e *env) offer(s source, most int) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
@@ -111,7 +109,7 @@ func namesOf[T ~string](list []T) (names []string) {
 	return names
 }
 
-// read asks the database.
+// read queries the database for completions.
 func read[T any](ctx context.Context, e *env, ask func(st *store.Store) ([]T, error), word func(T) string) ([]string, error) {
 	st, err := e.open(ctx)
 	if err != nil {
@@ -131,7 +129,7 @@ func read[T any](ctx context.Context, e *env, ask func(st *store.Store) ([]T, er
 	return out, nil
 }
 
-// runs of a status, all of them for "".
+// runs completes the runs with a status, or all runs for "".
 func runs(status string) source {
 	return func(ctx context.Context, e *env) ([]string, error) {
 		return read(ctx, e, func(st *store.Store) ([]store.RunView, error) {
@@ -159,11 +157,11 @@ func operations(f store.OperationFilter) source {
 	}
 }
 
-func doubts(ctx context.Context, e *env) ([]string, error) {
+func unknownOperations(ctx context.Context, e *env) ([]string, error) {
 	return operations(store.OperationFilter{Status: protocol.OperationUnknown})(ctx, e)
 }
 
-// workflows and queues are those of the newest runs, and those that are known without.
+// workflows and queues complete the names used by recent runs, and built-in or configured names.
 func workflows(ctx context.Context, e *env) ([]string, error) {
 	list, err := ofRuns(ctx, e, func(r store.RunView) string { return r.Workflow })
 	return unique(append(list, plan.Name)), err

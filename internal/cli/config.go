@@ -65,7 +65,7 @@ func (e *env) configValidate() *cobra.Command {
 	}
 }
 
-// warnOfExposure says what each connection string of the configuration exposes.
+// warnOfExposure warns about insecure connection strings in the configuration.
 func (e *env) warnOfExposure() error {
 	cfg, err := e.load("")
 	if err != nil {
@@ -77,7 +77,7 @@ func (e *env) warnOfExposure() error {
 	} {
 		dsn, err := cfg.Database.ResolveDSN(role)
 		if err != nil {
-			continue // it need not be here: each process has its own
+			continue // each process may have its own configuration
 		}
 		if why := app.Exposed(dsn.Reveal()); why != "" && !said[why] {
 			said[why] = true
@@ -87,8 +87,7 @@ func (e *env) warnOfExposure() error {
 	return nil
 }
 
-// checkTools makes the configured tools, which checks all there is to check, and
-// says how many there are.
+// checkTools builds the configured tools, which validates them, and returns their number.
 func (e *env) checkTools() (int, error) {
 	cfg, err := e.load("")
 	if err != nil {

@@ -29,12 +29,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// consoleConns is how many pages are read at once; others wait their turn.
+// consoleConns is the console's pool size. Further requests wait.
 const consoleConns = 8
 
-// consoleFlags are what is asked of one console.
+// consoleFlags are the flags of `leasehold console`.
 type consoleFlags struct {
-	listen       string // "": as configured
+	listen       string // empty means as configured
 	alone, reads bool
 }
 
@@ -77,7 +77,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	switch {
 	case f.alone && !httpserver.IsLoopback(f.listen):
 		return usageError{fmt.Errorf("--listen %q: with --alone it must be on loopback, such as 127.0.0.1:8088", f.listen)}
-	case f.alone && !ofDev(dsn.Reveal()):
+	case f.alone && !isDevDSN(dsn.Reveal()):
 		return usageError{errors.New("--alone: this is not the database of leasehold dev; " +
 			"every local user would have operator rights")}
 	}
@@ -117,7 +117,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	defer func() { stopTraces(context.WithoutCancel(ctx)) }()
 	o.Trace = func(id protocol.RunID) string {
 		if !tracing.OneIn(cfg.Tracing.SampleOneIn, [16]byte(id)) {
-			return "" // nobody has sent it
+			return "" // no trace was exported
 		}
 		return card.URL(cfg.Tracing.Link, func(string, string) string { return strings.ReplaceAll(id.String(), "-", "") })
 	}
@@ -139,7 +139,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	all.Handle("/", c)
 	all.Handle("/api/", http.NewCrossOriginProtection().Handler(programs))
 	at, scheme := httpserver.Options{Name: "the console", Address: f.listen, Handler: wrap(all), Logger: log}, "http"
-	if !f.alone && cfg.Console.TLSCertFile != "" { // alone, nobody is between it and the browser
+	if !f.alone && cfg.Console.TLSCertFile != "" { // with --alone the browser is local, so TLS is not needed
 		at.CertFile, at.KeyFile, scheme = cfg.Console.TLSCertFile, cfg.Console.TLSKeyFile, "https"
 	}
 	server, err := httpserver.Listen(ctx, at)
@@ -163,16 +163,16 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	return work.Wait()
 }
 
-// ofDev reports whether a connection string is that of a cluster of `leasehold dev`:
-// on this machine, with its operator's login.
-func ofDev(dsn string) bool {
+// isDevDSN reports whether dsn belongs to a `leasehold dev` cluster: a loopback host with the dev
+// operator's login.
+func isDevDSN(dsn string) bool {
 	u, err := url.Parse(dsn)
-	// Parameters may name another host or user than the address does.
+	// Query parameters could override the host or user.
 	return err == nil && u.User.Username() == devdb.LoginPrefix+"operator" && httpserver.IsLoopback(u.Host) &&
 		u.RawQuery == "sslmode=disable"
 }
 
-// consoleTools are the configured tools and what each promises; no secret is read.
+// consoleTools returns the configured tools and their capabilities. It reads no secrets.
 func (e *env) consoleTools(cfg *config.Config) ([]control.Tool, error) {
 	promises, err := config.Promises(cfg, e.program.Tools, tools.Deps{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -181,7 +181,7 @@ func (e *env) consoleTools(cfg *config.Config) ([]control.Tool, error) {
 	list := make([]control.Tool, 0, len(cfg.Tools))
 	for _, t := range cfg.Tools {
 		c := promises[t.Name]
-		list = append(list, control.Tool{Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Recovery: doubtOf(c).String(), Card: t.Card})
+		list = append(list, control.Tool{Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Recovery: recoveryOf(c).String(), Card: t.Card})
 	}
 	return list, nil
 }

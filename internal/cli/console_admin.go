@@ -12,12 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// consoleAdmin takes the port of http.listen for probes and scrapes, and returns what
-// answers there; nil if the key is not set, since a console beside other processes
-// must not take theirs.
+// consoleAdmin listens on http.listen for probes and metrics, and returns the function that serves
+// them. It returns nil if the key is unset, so that a console does not take another process's port.
 //
-// It is ready while the database answers. That the ledger may be written is not asked:
-// people come to a console when it may not.
+// The console is ready while the database responds. Readiness ignores the gate, because operators
+// need the console most when writes are blocked.
 func consoleAdmin(
 	ctx context.Context, cfg *config.Config, st *store.Store, registry *prometheus.Registry, log *slog.Logger,
 ) (func(context.Context) error, error) {

@@ -2,9 +2,9 @@ package cli
 
 import "testing"
 
-// Everybody on a machine reaches its loopback: without a login only a database that
-// is nobody's but a developer's may stand behind it.
-func TestAConsoleWithoutALoginStandsOnTheDatabaseOfDevAlone(t *testing.T) {
+// Every user of a machine can reach loopback, so a console without a login may serve only a
+// development database.
+func TestConsoleWithoutLoginRequiresDevDatabase(t *testing.T) {
 	t.Parallel()
 	for dsn, want := range map[string]bool{
 		"postgres://dev_operator:x@127.0.0.1:5433/leasehold?sslmode=disable":                 true,
@@ -16,7 +16,7 @@ func TestAConsoleWithoutALoginStandsOnTheDatabaseOfDevAlone(t *testing.T) {
 		"postgres://dev_operator:x@127.0.0.1:5433/leasehold?sslmode=disable&host=db.example": false,
 		"": false,
 	} {
-		if got := ofDev(dsn); got != want {
+		if got := isDevDSN(dsn); got != want {
 			t.Errorf("%q: %t", dsn, got)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// A cluster takes a console that is not ready out of its Service: with the gate closed,
-// nobody could look at why.
-func TestAConsoleAnswersProbesAndStaysReadyWhenTheGateIsClosed(t *testing.T) {
+// Kubernetes removes an unready console from its Service. Operators could then not see why the gate
+// is closed.
+func TestConsoleStaysReadyWhenGateIsClosed(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
 	file := filepath.Join(t.TempDir(), "leasehold.yaml")

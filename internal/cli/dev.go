@@ -55,11 +55,11 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	if err != nil {
 		return fmt.Errorf("resolve --dir: %w", err)
 	}
-	// A mistake in the caller's file is told now, not by three processes later.
+	// Report configuration errors now, instead of from three child processes.
 	if _, err := e.checkTools(); err != nil {
 		return err
 	}
-	// The server's unprivileged user passes through it.
+	// The server's unprivileged user must be able to traverse it.
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create --dir: %w", err)
 	}
@@ -89,8 +89,8 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	return err
 }
 
-// dataFolder is where PostgreSQL keeps its data: in dir, unless root started us
-// in a folder that the server's unprivileged user cannot enter (such as /root).
+// dataFolder returns PostgreSQL's data directory. It is inside dir, unless the process runs as root
+// and the server's unprivileged user cannot enter dir, as in /root.
 func (e *env) dataFolder(dir string) string {
 	if os.Geteuid() != 0 {
 		return filepath.Join(dir, "postgres")

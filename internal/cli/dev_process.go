@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/devdb"
 )
 
-// devConsole is the child that is no process of the platform.
+// devConsole identifies the console, which is a child process but not a role.
 const devConsole config.Role = "console"
 
 // devProcess is one child of `leasehold dev`.
@@ -26,19 +26,18 @@ type devProcess struct {
 	listen string
 	log    string
 	cmd    *exec.Cmd
-	done   chan error // closed after the one value
+	done   chan error // receives one value and is then closed
 }
 
-// startDevProcesses starts this program once for each role. They are in
-// process groups of their own: a Ctrl-C reaches only the parent, which then
-// drains them in order.
+// startDevProcesses starts this program once for each role. Each child has its own process group,
+// so Ctrl-C reaches only the parent, which drains them in order.
 func startDevProcesses(ctx context.Context, dir, file string) ([]*devProcess, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
 	}
 	var children []*devProcess
-	// The console is stopped last: it shows how the others drain.
+	// The console is stopped last, so that it can show the others draining.
 	for i, role := range []config.Role{devConsole, config.RoleReconciler, config.RoleDispatcher, config.RoleWorker} {
 		c := &devProcess{role: role, log: filepath.Join(dir, string(role)+".log"), done: make(chan error, 1)}
 		port := 9104 - i
@@ -80,7 +79,7 @@ func (c *devProcess) start(self, file string) error {
 	return nil
 }
 
-// superviseDev waits for the end: ctx, or the first thing that dies.
+// superviseDev waits until ctx ends, or a child or the database exits.
 func superviseDev(ctx context.Context, children []*devProcess, database <-chan struct{}) error {
 	died := make(chan error, len(children))
 	for _, c := range children {
@@ -99,8 +98,8 @@ func superviseDev(ctx context.Context, children []*devProcess, database <-chan s
 	return errors.Join(cause, stopDev(ctx, children))
 }
 
-// stopDev drains the children: the worker first, so that it hands its runs back
-// while the others still work.
+// stopDev drains the children. The worker stops first, so that it releases its runs while the
+// others still work.
 func stopDev(ctx context.Context, children []*devProcess) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), 90*time.Second)
 	defer stop()
@@ -121,8 +120,8 @@ func (c *devProcess) wait(ctx context.Context) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		// Somebody else may have taken the one value of done; a gone process
-		// cannot be signalled.
+		// Another goroutine may have received from done. Signal 0 fails once the process has
+		// exited.
 		if c.cmd.Process.Signal(syscall.Signal(0)) != nil {
 			return true
 		}
@@ -134,8 +133,7 @@ func (c *devProcess) wait(ctx context.Context) bool {
 	}
 }
 
-// writeDevConfig writes the configuration in use: the user's, with this
-// cluster's connection strings.
+// writeDevConfig writes the user's configuration with this cluster's connection strings.
 func writeDevConfig(file, userFile string, cluster *devdb.DB) error {
 	doc := map[string]any{}
 	if userFile != "" {
@@ -163,7 +161,7 @@ func writeDevConfig(file, userFile string, cluster *devdb.DB) error {
 	return nil
 }
 
-// orExit is err, or that the process simply ended.
+// orExit returns err, or an error for exit status 0 if it is nil.
 func orExit(err error) error {
 	if err == nil {
 		return errors.New("exit status 0")

@@ -1,11 +1,10 @@
-// Package cli is the operator's tool `leasehold`.
+// Package cli implements the operator's command, `leasehold`.
 //
-// It promises that data goes to standard output and everything else to
-// standard error; that output is a table on a terminal, tab-separated values in
-// a pipe, and with -o json a stable document (snake_case keys, RFC 3339 times in
-// UTC, ids as strings); that every change is in the audit log with who and why;
-// and that the exit code says what kind of answer it was (see Exit codes).
+// Data goes to standard output and everything else to standard error. Output is a table on a
+// terminal and tab-separated values in a pipe. With -o json it is a stable document with snake_case
+// keys, RFC 3339 times in UTC and IDs as strings. Every change is recorded in the audit log with
+// its actor and reason. The exit code classifies the result; see the Exit constants.
 //
-// It does not change anything by itself: each command is one call of the store
-// under the operator's database role.
+// The package changes no state itself. Commands call the store with the operator's database role,
+// or a server's API.
 package cli

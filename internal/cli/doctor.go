@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// unhealthyError counts the checks that found an error. For scripts it is a
-// conflict: the database is not in the state in which one goes on.
+// unhealthyError counts the checks that found an error. It has the exit code of a conflict, because
+// the database is not in a state to proceed.
 type unhealthyError struct{ checks int }
 
 func (e unhealthyError) Error() string {
@@ -48,8 +48,8 @@ Warnings do not affect the exit code.`,
   LEASEHOLD_DATABASE_DSN=postgres://auditor@standby/app leasehold doctor --timeout 10m`,
 		Args: noArgs,
 	}
-	examine := func(cmd *cobra.Command, _ []string) error {
-		if err := e.notThere(cmd); err != nil {
+	checkLedger := func(cmd *cobra.Command, _ []string) error {
+		if err := e.rejectServer(cmd); err != nil {
 			return err
 		}
 		return e.runDoctor(cmd.Context(), o, privileges || !ledger)
@@ -74,7 +74,7 @@ Warnings do not affect the exit code.`,
 		if list {
 			return e.printChecks(o.Checks())
 		}
-		return examine(cmd, args)
+		return checkLedger(cmd, args)
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&ledger, "ledger", false, "check tasks, runs, leases, operations and their journals")
@@ -108,8 +108,8 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, checkServer 
 	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))
 }
 
-// printFindings writes violations to the output, and to a person what they mean
-// and what to do. unfinished is what the examination could not see.
+// printFindings writes the violations to standard output, and their meaning and remedy to standard
+// error. unfinished is the error of any checks that could not run.
 func (e *env) printFindings(o store.DoctorOptions, found []store.Finding, unfinished error) error {
 	var (
 		rows  [][]string

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// examined is a database and what `leasehold doctor` says of it.
+// examined is a database on which a test runs `leasehold doctor`.
 type examined struct {
 	t    *testing.T
 	db   *pgtest.DB
@@ -43,7 +43,7 @@ func examine(t *testing.T) examined {
 	return examined{t, db, db.Pool(t, "")}
 }
 
-func TestDoctorEndsWithTheCodeOfTheWorstFinding(t *testing.T) {
+func TestDoctorExitCodeReflectsWorstFinding(t *testing.T) {
 	t.Parallel()
 	x := examine(t)
 	if code, out, err := x.doctor("auditor"); code != cli.ExitOK || out != "" || !strings.Contains(err, " 0 found errors, 0 warnings") {
@@ -78,7 +78,7 @@ func TestDoctorEndsWithTheCodeOfTheWorstFinding(t *testing.T) {
 	}
 }
 
-func TestDoctorDoesNotCallHealthyWhatItCouldNotSee(t *testing.T) {
+func TestDoctorFailsWhenChecksCannotRun(t *testing.T) {
 	t.Parallel()
 	x := examine(t)
 	if code, out, err := x.doctor("worker"); code != cli.ExitError || out != "" || !strings.Contains(err, "permission denied") {
@@ -107,7 +107,7 @@ func TestDoctorDoesNotCallHealthyWhatItCouldNotSee(t *testing.T) {
 	}
 }
 
-func TestMigrateRepairFixesWhatDoctorRecommendsItFor(t *testing.T) {
+func TestMigrateRepairFixesDoctorFindings(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]string{
 		"dropped trigger":   `DROP TRIGGER run_journal_append_only ON leasehold.run_journal`,

@@ -15,7 +15,7 @@ const (
 	ExitNotFound = 3
 	ExitConflict = 4 // it exists, but not in the state that the command needs
 	ExitUnknown  = 5 // the change may or may not have been made: check before retrying
-	// Of `run watch` and `task create --wait`.
+	// The results of `run watch` and `task create --wait`.
 	ExitRunFailed    = 6
 	ExitRunCancelled = 7
 )
@@ -30,12 +30,12 @@ const exitHelp = `Exit codes:
   6  run watch, task create --wait: the run failed
   7  run watch, task create --wait: the run was cancelled`
 
-// usageError is the caller's mistake.
+// usageError is an error in the command's arguments, input or configuration.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// conflictError is a protocol.ErrConflict in words of its own.
+// conflictError matches protocol.ErrConflict but has its own message.
 type conflictError struct{ error }
 
 func (e conflictError) Unwrap() error { return e.error }

@@ -21,17 +21,17 @@ func (e *env) failoverCommand() *cobra.Command {
 		e.failoverStatus(), e.failoverClose(), e.failoverOpen(), e.failoverAcknowledge(), e.failoverAudit(), e.failoverRelease(), e.failoverDurability())
 }
 
-// standing is what is known about the database and its witness.
-type standing struct {
+// failoverState is the state of the database and its witness.
+type failoverState struct {
 	Contract store.Contract     `json:"database"`
 	Water    *store.Beat        `json:"witness,omitempty"`
-	Loss     *contract.Loss     `json:"loss,omitempty"` // while something is to be acknowledged
+	Loss     *contract.Loss     `json:"loss,omitempty"` // set while an acknowledgement is pending
 	Counts   store.FailoverView `json:"operations"`
-	// Broken says why nothing, or not everything, is written; "": all is well.
+	// Broken explains why some or all writes are blocked, or is empty.
 	Broken string `json:"broken,omitempty"`
 }
 
-// witness is the configured one; nil if there is none.
+// witness returns the configured witness, or nil.
 func (e *env) witness() (contract.Witness, error) {
 	cfg, err := e.load(config.RoleOperator)
 	if err != nil {
@@ -40,7 +40,7 @@ func (e *env) witness() (contract.Witness, error) {
 	return app.ContractConfig(cfg.Contract).Witness, nil
 }
 
-func (e *env) standing(ctx context.Context, st *store.Store) (s standing, w contract.Witness, err error) {
+func (e *env) failoverState(ctx context.Context, st *store.Store) (s failoverState, w contract.Witness, err error) {
 	if w, err = e.witness(); err != nil {
 		return s, nil, err
 	}
@@ -82,8 +82,9 @@ func (e *env) standing(ctx context.Context, st *store.Store) (s standing, w cont
 	return s, w, nil
 }
 
-// acknowledgeable: the gate is shut, so a new life of the ledger may begin here.
-func (s standing) acknowledgeable() bool {
+// acknowledgeable reports whether the gate is closed on a primary, so that a new incarnation can
+// start.
+func (s failoverState) acknowledgeable() bool {
 	return !s.Contract.Standby && (s.Contract.Difference != "" || s.Contract.State == "closed")
 }
 
@@ -96,11 +97,11 @@ recorded by the witness, and the operations held after a failover.
 
 Exits with code 4 if writes or sends are blocked.`,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
-			s, _, err := e.standing(ctx, st)
+			s, _, err := e.failoverState(ctx, st)
 			if err != nil {
 				return err
 			}
-			if err := e.printStanding(s); err != nil {
+			if err := e.printFailoverState(s); err != nil {
 				return err
 			}
 			if s.Loss != nil && s.Loss.Verdict != contract.LossNone {
@@ -114,7 +115,7 @@ Exits with code 4 if writes or sends are blocked.`,
 	}
 }
 
-func (e *env) printStanding(s standing) error {
+func (e *env) printFailoverState(s failoverState) error {
 	c := s.Contract
 	gate := c.State
 	if c.Drained {
@@ -196,7 +197,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 		if err != nil {
 			return err
 		}
-		// The last word about the old primary, for the witness and for a person.
+		// Record the old primary's final WAL position for the witness and the operator.
 		b, err := st.Beat(ctx, time.Time{}, store.DurabilityAsynchronous, true)
 		if err != nil {
 			return err
@@ -233,7 +234,7 @@ func awaitSubmissions(ctx context.Context, st *store.Store, wait time.Duration) 
 	}
 }
 
-// drained waits until nothing is left that was let in before the gate was closed.
+// drained waits until all writes that passed the gate before it closed have finished.
 func drained(ctx context.Context, look func(context.Context) (int64, bool, error), wait time.Duration) error {
 	ctx, stop := context.WithTimeout(ctx, wait)
 	defer stop()
@@ -268,7 +269,7 @@ a new primary, use "leasehold failover acknowledge".`,
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
 			}
-			s, _, err := e.standing(ctx, st)
+			s, _, err := e.failoverState(ctx, st)
 			if err != nil {
 				return err
 			}

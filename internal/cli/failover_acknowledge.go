@@ -44,22 +44,22 @@ commits are waiting for a missing standby.`,
 		case !fenced:
 			return usageError{errors.New("--fenced must be given: first make sure that the old primary cannot accept writes")}
 		}
-		s, w, err := e.standing(ctx, st)
+		s, w, err := e.failoverState(ctx, st)
 		if err != nil {
 			return err
 		}
-		if err := e.printStanding(s); err != nil {
+		if err := e.printFailoverState(s); err != nil {
 			return err
 		}
 		if !s.acknowledgeable() {
 			return fmt.Errorf("%w: there is nothing to acknowledge", protocol.ErrConflict)
 		}
 		if s.Contract.Stuck {
-			// It would wait until it is given up, and then be half done: visible, on this
-			// server alone, and nothing written after it.
+			// The commit would block until it is cancelled, and then be visible only on this
+			// server, with none of the later steps done.
 			return fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
 		}
-		if err := e.examine(ctx, st); err != nil && !despite {
+		if err := e.checkLedger(ctx, st); err != nil && !despite {
 			return fmt.Errorf("%w (use --despite-doctor to continue)", err)
 		}
 		lost := s.Loss.Verdict != contract.LossNone
@@ -93,8 +93,8 @@ commits are waiting for a missing standby.`,
 	return cmd
 }
 
-// nameUnauditable says which tools only a person can compare with the ledger. The
-// machine at hand may lack their credentials: that is no reason to stay closed.
+// nameUnauditable prints the tools that need a manual comparison with the ledger. This machine may
+// lack their credentials, which must not keep the gate closed.
 func (e *env) nameUnauditable(ctx context.Context, st *store.Store) {
 	reg, err := e.remotes()
 	if err != nil {
@@ -110,8 +110,8 @@ func (e *env) nameUnauditable(ctx context.Context, st *store.Store) {
 	}
 }
 
-// examine has doctor look at the ledger; an error that it finds is one.
-func (e *env) examine(ctx context.Context, st *store.Store) error {
+// checkLedger runs the doctor's ledger checks and fails if they find an error.
+func (e *env) checkLedger(ctx context.Context, st *store.Store) error {
 	found, err := st.Doctor(ctx, store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorLedger}, Samples: 3})
 	bad := 0
 	for _, f := range found {

@@ -18,21 +18,21 @@ import (
 
 // The verdicts of an audit.
 const (
-	auditOrphan      = "orphan"      // the remote did it, and the ledger does not know it
-	auditUnrecorded  = "unrecorded"  // the remote did it, and the ledger does not say so
-	auditHappened    = "happened"    // held, and the remote did it
-	auditNotListed   = "not listed"  // held, and not on the remote's list
-	auditUnauditable = "unauditable" // the tool cannot list, or not from here
+	auditOrphan      = "orphan"      // the effect exists, but the ledger has no such operation
+	auditUnrecorded  = "unrecorded"  // the effect exists, but the ledger does not record it
+	auditHappened    = "happened"    // the operation is held, and its effect exists
+	auditNotListed   = "not listed"  // the operation is held, and its effect is not listed
+	auditUnauditable = "unauditable" // the tool cannot list, at least with this configuration
 )
 
-// difference is one thing that the ledger and a remote do not say alike.
+// difference is a disagreement between the ledger and a remote service.
 type difference struct {
 	Tool      string               `json:"tool"`
 	Verdict   string               `json:"verdict"`
 	Operation protocol.OperationID `json:"operation_id,omitempty"`
 	Status    string               `json:"status,omitempty"` // in the ledger
 	RemoteID  string               `json:"remote_id,omitempty"`
-	At        string               `json:"at,omitempty"` // by the remote
+	At        string               `json:"at,omitempty"` // by the remote clock
 	Detail    string               `json:"detail,omitempty"`
 }
 
@@ -83,7 +83,7 @@ Exits with code 1 if a listing fails.`,
 	return cmd
 }
 
-// remotes are the configured tools, with their credentials.
+// remotes builds the configured tools, with their credentials.
 func (e *env) remotes() (*tools.Registry, error) {
 	cfg, err := e.load("")
 	if err != nil {
@@ -96,8 +96,8 @@ func (e *env) remotes() (*tools.Registry, error) {
 	return reg, nil
 }
 
-// audit compares every tool. An error is one of a tool that could not be asked; what
-// was found of the others stands beside it.
+// audit compares every tool with the ledger. If some tools fail, it returns their errors together
+// with the other tools' results.
 func audit(ctx context.Context, st *store.Store, reg *tools.Registry, since time.Time) ([]difference, error) {
 	found, failed := unauditable(ctx, st, reg)
 	for _, name := range reg.Names() {
@@ -115,9 +115,8 @@ func audit(ctx context.Context, st *store.Store, reg *tools.Registry, since time
 	return found, failed
 }
 
-// unauditable finds the tools that cannot be asked from here. Among them are those
-// that this configuration lacks and that the ledger has something open of: an audit
-// would say nothing about them, as if all were well.
+// unauditable returns the tools that cannot be listed from here. It includes tools that have open
+// operations but are missing from this configuration, which an audit would otherwise silently skip.
 func unauditable(ctx context.Context, st *store.Store, reg *tools.Registry) ([]difference, error) {
 	used, failed := st.OpenTools(ctx)
 	names := append(reg.Names(), used...)
@@ -178,7 +177,7 @@ func auditTool(ctx context.Context, st *store.Store, name string, l tools.Lister
 	return out, nil
 }
 
-// compare looks a batch of effects up in the ledger.
+// compare looks up a batch of effects in the ledger.
 func compare(ctx context.Context, st *store.Store, name string, batch []tools.Effect) (out []difference, err error) {
 	ids := make([]protocol.OperationID, len(batch))
 	for i, e := range batch {

@@ -26,9 +26,8 @@ func leaves(t *testing.T) map[string]*cobra.Command {
 
 var exampleFlag = regexp.MustCompile(`\s--?([a-z][a-z0-9-]*)`)
 
-// A line of an example is a command that can be typed: it is that command, and its
-// flags are there.
-func TestEveryCommandHasAnExampleOfItself(t *testing.T) {
+// Each example must invoke its own command, with flags that exist.
+func TestEveryCommandHasValidExample(t *testing.T) {
 	t.Parallel()
 	for path, cmd := range leaves(t) {
 		typed := 0

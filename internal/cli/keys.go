@@ -16,7 +16,7 @@ func (e *env) keysCommand() *cobra.Command {
 	return group("keys", "Manage encryption keys and encrypt values", e.keysNew(), e.keysRotate(), e.keysSeal())
 }
 
-// The files of a set of keys, named like the keys of the configuration.
+// The keyset files, named like their configuration keys.
 const (
 	sealFile   = "seal_keyset"
 	openFile   = "open_keyset"

@@ -98,7 +98,7 @@ const (
 	tokenVariable  = "LEASEHOLD_TOKEN"
 )
 
-// remote is the server that is asked in place of the database; "" none.
+// remote returns the server to use instead of the database, or "".
 func (e *env) remote() string {
 	if e.server != "" {
 		return e.server
@@ -106,7 +106,7 @@ func (e *env) remote() string {
 	return os.Getenv(serverVariable)
 }
 
-// withLedger runs f on the server that was named, else on the database.
+// withLedger runs f on the given server, or else on the database.
 func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if e.remote() == "" {
@@ -138,8 +138,8 @@ func (e *env) dialServer() (*client.Client, error) {
 	return client.New(e.remote(), client.WithToken(token), client.WithUserAgent("leasehold/"+app.Version))
 }
 
-// notThere refuses a command that no server does for anybody.
-func (e *env) notThere(cmd *cobra.Command) error {
+// rejectServer rejects --server for a command that needs a database connection.
+func (e *env) rejectServer(cmd *cobra.Command) error {
 	if e.server == "" { // the variable may be meant for other commands
 		return nil
 	}

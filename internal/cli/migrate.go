@@ -18,7 +18,7 @@ func (e *env) migrateCommand() *cobra.Command {
 	return group("migrate", "Manage the database schema and roles", e.migrateUp(), e.migrateStatus(), e.migrateRoles())
 }
 
-// migratorDSN is the migrator's connection string, else the general one.
+// migratorDSN returns the migrator's connection string, or else the general one.
 func (e *env) migratorDSN() (string, error) {
 	cfg, err := e.load(config.RoleMigrator)
 	if err != nil {
@@ -31,7 +31,7 @@ func (e *env) migratorDSN() (string, error) {
 	return dsn.Reveal(), nil
 }
 
-// What an installation gives up with each --without flag.
+// The protection that each --without flag gives up.
 const (
 	withoutWALEffect      = "a restart cannot be told from a promotion or a restore, so each must be acknowledged"
 	withoutWatchdogEffect = "a frozen client keeps its row locks until its connection ends"
@@ -124,22 +124,21 @@ or 4 (without waiting) if it requires a newer release.`,
 	return cmd
 }
 
-// Pauses between two looks at a schema that is waited for, and what one look may take.
+// The backoff between polls of the schema, and the timeout of one poll.
 const (
-	schemaBase = 200 * time.Millisecond
-	schemaCap  = 5 * time.Second
-	schemaLook = 10 * time.Second
+	schemaBase        = 200 * time.Millisecond
+	schemaCap         = 5 * time.Second
+	schemaPollTimeout = 10 * time.Second
 )
 
-// awaitSchema is the state of the schema as soon as it serves or never will, or when
-// wait is over. Errors are waited out as well: a database that is not there yet is the
-// usual one.
+// awaitSchema polls until the schema is usable or never will be, or until wait has passed. It also
+// retries errors, typically from a database that has not started yet.
 func (e *env) awaitSchema(ctx context.Context, dsn string, wait time.Duration) (migrations.State, error) {
 	until, stop := context.WithTimeout(ctx, wait)
 	defer stop()
 	said := ""
 	for attempt := 1; ; attempt++ {
-		look, done := context.WithTimeout(ctx, schemaLook)
+		look, done := context.WithTimeout(ctx, schemaPollTimeout)
 		st, err := migrations.Status(look, dsn)
 		done()
 		why := err

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// rolesFlags are the logins that were asked for, as they were typed.
+// rolesFlags are the flags of `leasehold migrate roles`.
 type rolesFlags struct {
 	print, apply             bool
 	logins, files, variables []string
@@ -51,7 +51,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 				_, err = fmt.Fprint(e.Out, script)
 				return err
 			}
-			// The script's own checks of the names, before anybody connects.
+			// Let the script validate the names before connecting.
 			if _, err := migrations.RolesScript(logins); err != nil {
 				return usageError{err}
 			}
@@ -81,7 +81,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 	return cmd
 }
 
-// parse reads the flags, and the passwords that they point at.
+// parse validates the flags and reads the passwords that they refer to.
 func (f rolesFlags) parse() ([]migrations.Login, error) {
 	if f.print == f.apply {
 		return nil, errors.New("exactly one of --print and --apply must be given")

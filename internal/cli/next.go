@@ -8,13 +8,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// notConnectedError marks an error of the way to the database.
+// notConnectedError marks a failure to connect to the database.
 type notConnectedError struct{ error }
 
 func (e notConnectedError) Unwrap() error { return e.error }
 
-// nextStep is what whoever got err from the command at path may do now; "" if there
-// is nothing to say. It never tells to repeat what may have been done.
+// nextStep returns advice for err from the command at path, or "". It never advises repeating an
+// action that may have taken effect.
 func nextStep(err error, path string) string {
 	noun, look := "operation", "show"
 	if parts := strings.Fields(path); len(parts) > 1 {
@@ -25,7 +25,7 @@ func nextStep(err error, path string) string {
 			noun, look = parts[1], "list"
 		case "doctor", "migrate", "rollout":
 			if errors.Is(err, protocol.ErrConflict) {
-				return "" // what is in the way is named, with what helps
+				return "" // the error already names the obstacle and its remedy
 			}
 		case "failover":
 			noun, look = parts[1], "status"

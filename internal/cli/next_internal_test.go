@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-func TestEveryRefusalSaysWhatToDoNext(t *testing.T) {
+func TestErrorsSuggestNextStep(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		err  error

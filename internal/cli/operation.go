@@ -93,7 +93,7 @@ func (e *env) operationShow() *cobra.Command {
 				return err
 			}
 			may := []choice{}
-			if o.ArchivedAt == nil { // else nothing is left to decide
+			if o.ArchivedAt == nil { // an archived operation has no decisions left
 				if may, err = choices(ctx, st, o.OperationID); err != nil {
 					return err
 				}
@@ -187,7 +187,7 @@ disagrees is reported as a contradiction.`,
 			if err != nil {
 				return err
 			}
-			if d.Revision, err = e.seen(ctx, st, d.OperationID, revision); err != nil {
+			if d.Revision, err = e.revisionOf(ctx, st, d.OperationID, revision); err != nil {
 				return err
 			}
 			rev, err := st.DecideOperation(ctx, d)
@@ -210,7 +210,7 @@ disagrees is reported as a contradiction.`,
 	return cmd
 }
 
-// nonzero is n, or nothing.
+// nonzero formats n, or returns "" for zero.
 func nonzero(n int) string {
 	if n == 0 {
 		return ""

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/visible"
 )
 
-// print writes a list: rows for people and pipes, list itself as JSON.
+// print writes rows as a table or TSV, or list as JSON.
 func (e *env) print(list any, header []string, rows [][]string) error {
 	if e.output == "json" {
 		return e.printJSON(list)
@@ -31,7 +31,7 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 			} else {
 				field = tsvCell(field)
 			}
-			// The first column is what one copies: never cut it.
+			// Never truncate the first column, which users copy.
 			if i == 0 {
 				t.AddField(field, tableprinter.WithTruncate(nil))
 				continue
@@ -43,8 +43,7 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 	return t.Render()
 }
 
-// printJSON writes v without touching the raw JSON inside it: numbers stay
-// what they are.
+// printJSON writes v and preserves the numbers in its raw JSON.
 func (e *env) printJSON(v any) error {
 	var b strings.Builder
 	enc := json.NewEncoder(&b)
@@ -74,7 +73,7 @@ func (e *env) label(table, tsv string) string {
 // printLine writes text as exactly one line.
 func (e *env) printLine(text string) { _, _ = fmt.Fprintln(e.Out, visible.Escape(text, "")) }
 
-// say tells a person something that is not data.
+// say writes a message to standard error.
 func (e *env) say(format string, args ...any) {
 	_, _ = fmt.Fprintln(e.Err, visible.Escape(fmt.Sprintf(format, args...), "\n\t"))
 }
@@ -91,10 +90,10 @@ func terminal(w io.Writer) (bool, int) {
 	return true, width
 }
 
-// pair is a line of a single thing's description.
+// pair is one name and value in the description of an object.
 type pair struct{ name, value string }
 
-// printPairs describes one thing: v as JSON, pairs for a person.
+// printPairs writes pairs as text, or v as JSON.
 func (e *env) printPairs(v any, pairs []pair) error {
 	if e.output == "json" {
 		return e.printJSON(v)

@@ -89,7 +89,7 @@ func (e *env) queueResume() *cobra.Command {
 	}
 }
 
-// longestPause of a tool; a pause that is forgotten ends by itself.
+// longestPause limits a tool's pause, so that a forgotten pause ends.
 const longestPause = 30 * 24 * time.Hour
 
 func (e *env) toolPause() *cobra.Command {
@@ -132,7 +132,7 @@ again if it is still unreachable. A tool that is not paused is left unchanged.`,
 	}
 }
 
-// resume ends a pause. That there was none is what was wanted.
+// resume ends a pause. It succeeds if there was none.
 func (e *env) resume(noun, name string, end func() error) error {
 	err := end()
 	text := "resumed"

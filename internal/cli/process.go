@@ -10,10 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
-// processCommand runs one of the three deployed processes inside this binary:
-// `leasehold dev` starts itself once for each, so that they are real processes
-// (with real pids to stop and kill) and one file is enough. A program with tools
-// of its own (package command) is all three in the same way.
+// processCommand runs a worker, dispatcher or reconciler from this binary. `leasehold dev` uses it
+// to start real processes, which can be stopped and killed, from one executable. Programs built
+// with package command run their roles in the same way.
 func (e *env) processCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "process ROLE", Short: "Run a worker, dispatcher or reconciler", Example: `  leasehold process worker --config leasehold.yaml
@@ -23,7 +22,7 @@ func (e *env) processCommand() *cobra.Command {
 			switch {
 			case len(args) == 0:
 				return usageError{fmt.Errorf("process needs a role")}
-			case args[0] == "--help" || args[0] == "-h": // not parsed: flags are the role's
+			case args[0] == "--help" || args[0] == "-h": // flag parsing is left to the role
 				return cmd.Help()
 			}
 			run := map[config.Role]func(runner.Program) int{

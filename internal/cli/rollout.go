@@ -101,7 +101,7 @@ legacy program uses them.`,
 			if err != nil {
 				return err
 			}
-			if err := constrained(cmd.Context(), dsn); err != nil {
+			if err := checkConstraints(cmd.Context(), dsn); err != nil {
 				return err
 			}
 			o.Actor, o.Reason = e.actor, or(e.reason, "dry run")
@@ -122,16 +122,16 @@ legacy program uses them.`,
 			return e.print(done, []string{"statement"}, rows)
 		},
 	}
-	// The database lists a session for a moment after its end.
+	// PostgreSQL briefly lists a session after it has ended.
 	cmd.Flags().DurationVar(&o.Drain, "drain", 2*time.Second, "how long to wait for sessions with write access to disconnect")
 	cmd.Flags().StringArrayVar(&o.Except, "except", nil, "application_name of sessions to ignore, such as monitoring (repeatable)")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "print the REVOKE statements without running them")
 	return cmd
 }
 
-// constrained refuses a ledger whose own constraints are not in force. Whoever owns a table
-// could put them out of force, whatever is revoked.
-func constrained(ctx context.Context, dsn string) error {
+// checkConstraints fails if the ledger's triggers are disabled or a table has a foreign owner. An
+// owner could disable them whatever privileges are revoked.
+func checkConstraints(ctx context.Context, dsn string) error {
 	st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")})
 	if err != nil {
 		return err
@@ -156,12 +156,12 @@ func constrained(ctx context.Context, dsn string) error {
 	return nil
 }
 
-// build is what a program of ours says of itself.
+// build is the version that a Leasehold program reports.
 type build struct {
 	Version string `json:"version"`
 	Go      string `json:"go"`
 	Schema  int64  `json:"schema"` // the newest migration that it knows
-	// Protocol is what it speaks with the functions of the database.
+	// Protocol is the version of the database functions that it calls.
 	Protocol int64 `json:"protocol"`
 }
 
@@ -221,11 +221,11 @@ To roll back, run "leasehold failover close", start the older programs and run
 	return cmd
 }
 
-// programAnswers bounds how long another program may take to say its version.
-const programAnswers = 10 * time.Second
+// versionTimeout limits how long another program may take to print its version.
+const versionTimeout = 10 * time.Second
 
 func checkProgram(ctx context.Context, dsn, program string) (build, error) {
-	ctx, stop := context.WithTimeout(ctx, programAnswers)
+	ctx, stop := context.WithTimeout(ctx, versionTimeout)
 	defer stop()
 	var b build
 	out, err := exec.CommandContext(ctx, program, "version", "-o", "json").Output()
@@ -247,8 +247,8 @@ func checkProgram(ctx context.Context, dsn, program string) (build, error) {
 	return b, nil
 }
 
-// wholes is how many parts a share is counted in.
-const wholes = 10_000
+// shareScale is the number of parts in a share of 100 %.
+const shareScale = 10_000
 
 func (e *env) rolloutCanary() *cobra.Command {
 	var (
@@ -308,11 +308,11 @@ tasks do not move. Configure only the new workers to serve the canary queue
 	return cmd
 }
 
-// parseShare reads a percentage as parts of wholes.
+// parseShare converts a percentage to parts of shareScale.
 func parseShare(text string) (int, error) {
 	percent, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	parts := math.Round(percent * wholes / 100)
-	if err != nil || !strings.HasSuffix(text, "%") || !(parts >= 1 && parts <= wholes) {
+	parts := math.Round(percent * shareScale / 100)
+	if err != nil || !strings.HasSuffix(text, "%") || !(parts >= 1 && parts <= shareScale) {
 		return 0, fmt.Errorf("--share must be a percentage from 0.01%% to 100%%, not %q", text)
 	}
 	return int(parts), nil
@@ -325,7 +325,7 @@ func (e *env) printCanaries(ctx context.Context, st *store.Store) error {
 	}
 	rows := make([][]string, 0, len(list))
 	for _, c := range list {
-		rows = append(rows, []string{c.Queue, c.To, strconv.FormatFloat(float64(c.Share)*100/wholes, 'f', -1, 64) + "%", stamp(c.Since)})
+		rows = append(rows, []string{c.Queue, c.To, strconv.FormatFloat(float64(c.Share)*100/shareScale, 'f', -1, 64) + "%", stamp(c.Since)})
 	}
 	if len(list) == 0 {
 		e.say("no canary is active")

@@ -36,8 +36,8 @@ type env struct {
 	tokenFile  string
 }
 
-// Main runs one command and returns its exit code. program is what is linked
-// in: its kinds of tool may be named in the configuration.
+// Main runs one command and returns its exit code. The configuration may use the kinds of tool that
+// program provides.
 func Main(ctx context.Context, args []string, s Streams, program runner.Program) int {
 	e := &env{Streams: s, program: program}
 	root := e.root()
@@ -70,7 +70,7 @@ run, operation, queue and tool commands use a console's API instead.
 ` + exitHelp,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		// Every failure to parse is the caller's; cobra's own are told apart here.
+		// noArgs marks cobra's argument errors as usage errors.
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -108,8 +108,8 @@ func defaultActor() string {
 // devConfigFile is where `leasehold dev` leaves its configuration.
 const devConfigFile = ".leasehold/leasehold.yaml"
 
-// file is the configuration file to use: what was asked for, else that of
-// `leasehold dev` in this folder, else none.
+// file returns the configuration file to use: the given one, or else that of `leasehold dev` in
+// this directory, or else none.
 func (e *env) file() string {
 	if e.configFile != "" || os.Getenv("LEASEHOLD_CONFIG") != "" || os.Getenv("LEASEHOLD_DATABASE_DSN") != "" {
 		return e.configFile
@@ -142,7 +142,7 @@ func (e *env) operatorDSN() (*config.Config, config.Secret, error) {
 	return cfg, dsn, nil
 }
 
-// openWith connects as the operator, with sc but for its DSN.
+// openWith connects as the operator. It uses sc, except for its DSN.
 func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, error) {
 	cfg, dsn, err := e.operatorDSN()
 	if err != nil {
@@ -164,7 +164,7 @@ func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, erro
 // withStore runs f with a store that is closed afterwards.
 func (e *env) withStore(f func(ctx context.Context, st *store.Store, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		if err := e.notThere(cmd); err != nil {
+		if err := e.rejectServer(cmd); err != nil {
 			return err
 		}
 		st, err := e.open(cmd.Context())
@@ -188,7 +188,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// exactArgs names the arguments that are missing.
+// exactArgs requires the named arguments, and names them in its error.
 func exactArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != len(names) {

@@ -56,8 +56,8 @@ func (e *env) printRuns(list []store.RunView) error {
 	return e.print(list, []string{"run", "task", "status", "revision", "epoch", "activity", "created"}, rows)
 }
 
-// traceCancel ends the trace of a run that was cancelled here, if runs are traced. It
-// takes as long as the collector needs for it, 3 s at most.
+// traceCancel exports the root span of a run that this command cancelled, if tracing is enabled. It
+// waits up to 3 seconds for the collector.
 func (e *env) traceCancel(ctx context.Context, st *store.Store, id protocol.RunID) {
 	cfg, err := e.load(config.RoleOperator)
 	if err != nil || cfg.Tracing.Endpoint == "" {
@@ -74,7 +74,7 @@ func (e *env) traceCancel(ctx context.Context, st *store.Store, id protocol.RunI
 	stop(ctx)
 }
 
-// runOf is a run's id, or nothing.
+// runOf formats a run ID, or returns "" for nil.
 func runOf(id *protocol.RunID) string {
 	if id == nil {
 		return ""

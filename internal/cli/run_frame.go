@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-// frame is the run as a person sees it on a terminal.
+// frame renders the run for a terminal.
 func (w *runWatch) frame(c tint, now time.Time) []string {
 	r := w.run
 	lines := []string{

@@ -146,9 +146,9 @@ func (d *runDetail) summary(history bool) []pair {
 	if history {
 		revision, owner = strconv.FormatInt(int64(d.Revision), 10), d.Owner
 	}
-	standing := make([]string, len(d.StandingEffects))
+	failoverState := make([]string, len(d.StandingEffects))
 	for i, effect := range d.StandingEffects {
-		standing[i] = describeEffect(effect) + " is not compensated"
+		failoverState[i] = describeEffect(effect) + " is not compensated"
 	}
 	return []pair{
 		{"run", d.RunID.String()},
@@ -173,7 +173,7 @@ func (d *runDetail) summary(history bool) []pair {
 		{"failure", string(d.Failure)},
 		{"last error", string(d.LastError)},
 		{"unreceived", describeSignals(d.UnreceivedSignals)},
-		{"standing", strings.Join(standing, "\n")},
+		{"standing", strings.Join(failoverState, "\n")},
 	}
 }
 

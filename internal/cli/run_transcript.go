@@ -28,12 +28,12 @@ func (w *runWatch) newTurns(ctx context.Context, run store.RunView, entries []st
 	return slices.DeleteFunc(steps, func(st store.StepView) bool { return st.Turn == nil || !committed[st.StepID] }), err
 }
 
-func ofTurn(st store.StepView) happening {
+func ofTurn(st store.StepView) watchEvent {
 	parts := []string{control.TurnTokens(st.Turn), st.Turn.Note, st.Turn.Text}
 	for _, call := range st.Turn.Calls {
 		parts = append(parts, call.Name+" "+callDetail(call))
 	}
-	return happening{At: st.FinishedAt, Kind: "turn", Subject: fmt.Sprint(st.Turn.Number), Detail: strings.Join(nonempty(parts...), "; "), Turn: st.Turn}
+	return watchEvent{At: st.FinishedAt, Kind: "turn", Subject: fmt.Sprint(st.Turn.Number), Detail: strings.Join(nonempty(parts...), "; "), Turn: st.Turn}
 }
 
 func callDetail(call store.TurnCallView) string {

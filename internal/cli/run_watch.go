@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// How a watched run ended, as errors: each has an exit code of its own.
+// The unsuccessful results of watching a run. They determine the exit code.
 var (
 	errRunFailed    = errors.New("the run failed")
 	errRunCancelled = errors.New("the run was cancelled")
@@ -64,7 +64,7 @@ succeeded, 6 if it failed, 7 if it was cancelled, and 4 after --timeout.`,
 	return cmd
 }
 
-// watch looks again and again until the run has ended, or ctx has.
+// watch polls until the run or ctx ends.
 func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) error {
 	s, color := e.newScreen(), newTint()
 	trouble := ""
@@ -74,9 +74,9 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 		case ctx.Err() != nil:
 			return gaveUp(ctx)
 		case err != nil && w.run.Status == "":
-			return err // it has never been seen
+			return err // the run was never read
 		case err != nil:
-			// The run goes on without us; so does the watching.
+			// The run continues during an outage, so keep watching.
 			if err.Error() != trouble {
 				trouble = err.Error()
 				e.say("query failed, retrying: %s", trouble)
@@ -84,7 +84,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 		case s != nil:
 			err = s.draw(w.frame(color, time.Now()))
 		default:
-			err = e.printHappenings(w.fresh)
+			err = e.printWatchEvents(w.fresh)
 		}
 		if err == nil {
 			if trouble = ""; w.run.ContinuedAs != nil {
@@ -100,7 +100,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 			case protocol.RunPending, protocol.RunRunning:
 			}
 		} else if trouble == "" {
-			return err // nobody reads
+			return err // the output is closed
 		}
 		pause := time.NewTimer(interval)
 		select {
@@ -112,7 +112,7 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 	}
 }
 
-// gaveUp says why nobody watches any more.
+// gaveUp returns the reason why watching stopped.
 func gaveUp(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errRunLive) {
 		return cause
@@ -120,7 +120,7 @@ func gaveUp(ctx context.Context) error {
 	return errors.New("stopped watching; the run continues")
 }
 
-func (e *env) printHappenings(list []happening) error {
+func (e *env) printWatchEvents(list []watchEvent) error {
 	for _, h := range list {
 		var err error
 		if e.output == "json" {
@@ -138,8 +138,8 @@ func (e *env) printHappenings(list []happening) error {
 	return nil
 }
 
-// happening is one thing that happened to a run.
-type happening struct {
+// watchEvent is one event of a watched run.
+type watchEvent struct {
 	At      time.Time       `json:"at"`
 	Kind    string          `json:"kind"` // owner, operation, turn, or the kind of a write
 	Subject string          `json:"subject,omitempty"`
@@ -147,7 +147,7 @@ type happening struct {
 	Turn    *store.TurnView `json:"turn,omitempty"`
 }
 
-// runWatch is what is known of a run, and what is new of it since the last look.
+// runWatch holds a watched run's state and the events since the last poll.
 type runWatch struct {
 	st ledger
 	id protocol.RunID
@@ -155,15 +155,15 @@ type runWatch struct {
 	run       store.RunView
 	terms     []store.LeaseTerm
 	revision  protocol.Revision            // of the last journal entry read
-	events    map[protocol.OperationID]int // how many are known
+	events    map[protocol.OperationID]int // the number of events already read
 	truncated bool                         // the event limit has been reported
 	lastTurn  int                          // the step number of the last turn reported
-	fresh     []happening
+	fresh     []watchEvent
 
-	// The rest is for a terminal.
+	// The remaining fields are used only on a terminal.
 	steps  store.StepPage
 	review []store.OperationView
-	recent []happening // the last takeovers, which the steps do not show
+	recent []watchEvent // the last takeovers, which the steps do not show
 }
 
 // poll reads what is new, and moves on to the next run after reporting a continue-as-new.
@@ -171,22 +171,21 @@ func (w *runWatch) poll(ctx context.Context, frame bool) error {
 	if next := w.run.ContinuedAs; next != nil {
 		*w = runWatch{st: w.st, id: *next, run: w.run}
 	}
-	if err := w.look(ctx); err != nil || !frame {
+	if err := w.readHistory(ctx); err != nil || !frame {
 		return err
 	}
 	return w.readFrame(ctx)
 }
 
-// journalPage is how many entries are read at once, and shown is how many happenings
-// a screen has.
+// journalPage is the number of entries per query. shown is the number of recent events in a frame.
 const (
 	journalPage = 1000
 	shown       = 3
 )
 
-// look reads the run first: if it has ended then, all of its history is there. The
-// journals of operations may go on: a late answer is kept as evidence.
-func (w *runWatch) look(ctx context.Context) error {
+// readHistory reads the run before its history, so that the history of an ended run is complete.
+// Operation journals can still grow, because late responses are kept as evidence.
+func (w *runWatch) readHistory(ctx context.Context) error {
 	run, err := w.st.GetRun(ctx, w.id)
 	if err != nil {
 		return err
@@ -214,7 +213,7 @@ func (w *runWatch) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// From here on nothing fails, so that no event is lost or told twice.
+	// Nothing below can fail, so no event is lost or reported twice.
 	w.fresh = nil
 	for _, t := range terms[min(len(w.terms), len(terms)):] {
 		w.fresh = append(w.fresh, ofTerm(t))
@@ -234,16 +233,16 @@ func (w *runWatch) look(ctx context.Context) error {
 			w.fresh = append(w.fresh, ofEvent(ev))
 		}
 	}
-	slices.SortStableFunc(w.fresh, func(a, b happening) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(w.fresh, func(a, b watchEvent) int { return a.At.Compare(b.At) })
 	if len(events) == control.MaxRunEvents && !w.truncated {
 		w.truncated = true
-		w.fresh = append(w.fresh, happening{
+		w.fresh = append(w.fresh, watchEvent{
 			At: events[len(events)-1].CreatedAt, Kind: "notice",
 			Detail: fmt.Sprintf("only the first %d operation events are shown; see leasehold operation list --all --run %s", len(events), w.id),
 		})
 	}
 	if next := run.ContinuedAs; next != nil {
-		w.fresh = append(w.fresh, happening{At: run.UpdatedAt, Kind: "run", Subject: next.String(), Detail: "the task continues in this run"})
+		w.fresh = append(w.fresh, watchEvent{At: run.UpdatedAt, Kind: "run", Subject: next.String(), Detail: "the task continues in this run"})
 	}
 	w.run = run
 	w.terms, w.events = terms, seen
@@ -259,8 +258,8 @@ func lastRevision(list []store.JournalEntry) protocol.Revision {
 	return list[len(list)-1].Revision
 }
 
-func ofTerm(t store.LeaseTerm) happening {
-	h := happening{At: t.CreatedAt, Kind: "owner", Subject: fmt.Sprintf("epoch %d", t.Epoch), Detail: t.Worker}
+func ofTerm(t store.LeaseTerm) watchEvent {
+	h := watchEvent{At: t.CreatedAt, Kind: "owner", Subject: fmt.Sprintf("epoch %d", t.Epoch), Detail: t.Worker}
 	switch {
 	case t.Kind == "raise":
 		h.Detail = "raised after a failover"
@@ -270,15 +269,15 @@ func ofTerm(t store.LeaseTerm) happening {
 	return h
 }
 
-func ofEntry(j store.JournalEntry) happening {
-	h := happening{At: j.CreatedAt, Kind: j.Kind, Subject: string(j.StepID), Detail: fmt.Sprintf("revision %d", j.Revision)}
+func ofEntry(j store.JournalEntry) watchEvent {
+	h := watchEvent{At: j.CreatedAt, Kind: j.Kind, Subject: string(j.StepID), Detail: fmt.Sprintf("revision %d", j.Revision)}
 	if j.Epoch > 0 {
 		h.Detail += fmt.Sprintf(", epoch %d", j.Epoch)
 	}
 	return h
 }
 
-func ofEvent(ev store.RunEvent) happening {
+func ofEvent(ev store.RunEvent) watchEvent {
 	parts := []string{ev.Kind}
 	if ev.From != ev.To && ev.To != "" {
 		parts = append(parts, ev.From+" -> "+ev.To)
@@ -286,10 +285,10 @@ func ofEvent(ev store.RunEvent) happening {
 	if ev.Basis != "" {
 		parts = append(parts, ev.Basis)
 	}
-	return happening{At: ev.CreatedAt, Kind: "operation", Subject: shortOperation(ev.OperationID), Detail: strings.Join(parts, ", ")}
+	return watchEvent{At: ev.CreatedAt, Kind: "operation", Subject: shortOperation(ev.OperationID), Detail: strings.Join(parts, ", ")}
 }
 
-// shortOperation leaves out the tenant and the run, which one who watches a run knows.
+// shortOperation omits the tenant and run from an operation ID.
 func shortOperation(id protocol.OperationID) string {
 	parts := strings.SplitN(string(id), "/", 3)
 	return parts[len(parts)-1]

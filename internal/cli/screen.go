@@ -12,16 +12,14 @@ import (
 	"github.com/leasehold/leasehold/internal/visible"
 )
 
-// screen draws frames over each other on a terminal, where the cursor stands. What
-// was drawn last stays there when it is over.
+// screen redraws a frame in place at the terminal's cursor. The last frame remains afterwards.
 type screen struct {
 	out           io.Writer
 	width, height int
 	drawn         int
 }
 
-// newScreen returns nil if out is no terminal, or another form of output was asked
-// for.
+// newScreen returns nil if the output is not a terminal or another format was requested.
 func (e *env) newScreen() *screen {
 	f, ok := e.Out.(*os.File)
 	if !ok || e.output != "" && e.output != "table" || !term.IsTerminal(int(f.Fd())) {
@@ -30,8 +28,8 @@ func (e *env) newScreen() *screen {
 	return &screen{out: f}
 }
 
-// draw replaces the last frame. Lines are cut to the width, and the frame to the
-// height, so that no line is drawn that could not be drawn over.
+// draw replaces the last frame. It truncates the frame to the window, because wrapped or scrolled
+// lines could not be overwritten.
 func (s *screen) draw(lines []string) error {
 	s.measure()
 	if len(lines) > s.height-1 {
@@ -51,7 +49,7 @@ func (s *screen) draw(lines []string) error {
 	return err
 }
 
-// measure follows a window whose size changes.
+// measure reads the current window size.
 func (s *screen) measure() {
 	s.width, s.height = 80, 24
 	if f, ok := s.out.(*os.File); ok {
@@ -65,7 +63,7 @@ func (s *screen) measure() {
 // PostgreSQL text cannot contain it.
 const colorMark = "\x00"
 
-// tint colours what deserves a look. The zero value colours nothing.
+// tint colours text. The zero value disables colour.
 type tint bool
 
 // newTint obeys NO_COLOR (no-color.org).

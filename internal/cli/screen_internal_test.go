@@ -32,7 +32,7 @@ func watched() *runWatch {
 	}
 }
 
-func TestAWatchedRunShowsHowFarItIsAndWhatItWaitsFor(t *testing.T) {
+func TestFrameShowsProgressAndWaitReason(t *testing.T) {
 	t.Parallel()
 	got := strings.Join(watched().frame(false, noon), "\n")
 	want := `run 00000000-0000-0000-0000-000000000001  task order-1  workflow plan
@@ -71,11 +71,11 @@ func TestFrameFollowsTheLatestStartedStep(t *testing.T) {
 	}
 }
 
-// A line that wraps, or a frame higher than the window, could not be drawn over.
-func TestAFrameIsCutToItsWindowAndDrawnOverTheLast(t *testing.T) {
+// A wrapped line, or a frame taller than the window, could not be overwritten.
+func TestFrameIsTruncatedAndRedrawnInPlace(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	s := &screen{out: &out} // no window that could be measured: 80 by 24
+	s := &screen{out: &out} // without a window, the size is 80 by 24
 	lines := make([]string, 40)
 	for i := range lines {
 		lines[i] = strings.Repeat("x", 100)

@@ -61,7 +61,7 @@ func onTerminal(t *testing.T, bin string, db *pgtest.DB, args ...string) *termin
 	return term
 }
 
-// waitFor waits until the terminal has got a text.
+// waitFor waits until the terminal has shown text.
 func (x *terminal) waitFor(text string) {
 	x.t.Helper()
 	limit := time.NewTimer(50 * time.Second)
@@ -81,7 +81,7 @@ func (x *terminal) waitFor(text string) {
 	}
 }
 
-func TestOnATerminalItIsLive(t *testing.T) {
+func TestWatchAndTopRedrawOnTerminal(t *testing.T) {
 	t.Parallel()
 	bin := buildLeasehold(t)
 	t.Run("a run is watched in place until it ends", func(t *testing.T) { watchOnTerminal(t, bin) })
@@ -108,7 +108,7 @@ func watchOnTerminal(t *testing.T, bin string) {
 		t.Fatal(err, got)
 	}
 	x.waitFor("executing · epoch 1")
-	x.waitFor("A\r\x1b[J") // drawn over
+	x.waitFor("A\r\x1b[J") // the frame is redrawn
 	if _, err := worker.CompleteRun(t.Context(), got[0].Lease, got[0].Revision, []byte(`{}`), store.WriteOptions{TTL: time.Minute}); err != nil {
 		t.Fatal(err)
 	}

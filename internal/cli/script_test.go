@@ -16,9 +16,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The command line is a contract: each script in testdata runs the real binary
-// against a database of its own and checks output, exit code and audit.
-func TestTheCommandLineKeepsItsContract(t *testing.T) {
+// Each script in testdata runs the real binary on its own database, and checks output, exit codes
+// and the audit log.
+func TestCommandScripts(t *testing.T) {
 	t.Parallel()
 	bin := buildLeasehold(t)
 	testscript.Run(t, testscript.Params{
@@ -70,7 +70,7 @@ func asExit(err error, target **exec.ExitError) bool {
 	return ok
 }
 
-// sql has a superuser run one statement.
+// sql runs one statement as superuser.
 func sql(ts *testscript.TestScript, _ bool, args []string) {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, ts.Value("db").(*pgtest.DB).DSN("superuser"))
@@ -80,7 +80,7 @@ func sql(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// open is a store of a role, closed with the script.
+// open opens a store for a role and closes it when the script ends.
 func open(ts *testscript.TestScript, role string) *store.Store {
 	db := ts.Value("db").(*pgtest.DB)
 	st, err := store.Open(context.Background(), store.Config{DSN: db.DSN(role)})
@@ -124,8 +124,8 @@ func held(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv(args[0], string(op.ID))
 }
 
-// doubt makes the queued run plan one operation whose answer is lost:
-// doubt NAME sets $NAME to its id.
+// doubt makes the queued run plan one operation that becomes unknown: doubt NAME sets $NAME to its
+// id.
 func doubt(ts *testscript.TestScript, _ bool, args []string) {
 	ctx := context.Background()
 	op := plan(ts, "notify", `{"class":"none","max_request_ms":0}`)
@@ -150,7 +150,7 @@ func runID(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv(args[0], task.ActiveRunID.String())
 }
 
-// breakRun has the queued run fail.
+// breakRun fails the queued run.
 func breakRun(ts *testscript.TestScript, _ bool, _ []string) {
 	a := lease(ts)
 	_, err := open(ts, "worker").FailRun(context.Background(), a.Lease, a.Revision, []byte(`"no such order"`), store.WriteOptions{TTL: time.Minute})
@@ -162,7 +162,7 @@ func pause(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(open(ts, "dispatcher").PauseTool(context.Background(), args[0], time.Hour, "throttled"))
 }
 
-// finish completes the queued run, whose id a variable may take: finish RUN
+// finish completes the queued run, and optionally sets a variable to its id: finish RUN
 func finish(ts *testscript.TestScript, _ bool, args []string) {
 	a := lease(ts)
 	for _, name := range args {
@@ -182,7 +182,7 @@ func age(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Check(err)
 }
 
-// audited checks that each actor did each act once: audited 'ann cancel' …
+// audited checks that the audit log has each actor's action once: audited 'ann cancel' …
 func audited(ts *testscript.TestScript, _ bool, args []string) {
 	conn, err := pgx.Connect(context.Background(), ts.Value("db").(*pgtest.DB).DSN(""))
 	ts.Check(err)

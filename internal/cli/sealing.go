@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// sealer is what seals by this configuration; nil if there is nothing to seal.
+// sealer returns the configured request encrypter, or nil if nothing is encrypted.
 func (e *env) sealer(ctx context.Context) (*datapolicy.Requests, *config.Config, error) {
 	cfg, err := e.load("")
 	if err != nil {

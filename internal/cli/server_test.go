@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
-// served is a console whose API commands ask.
+// served is a running console and API for commands to call.
 type served struct {
 	*ledgertest.Scene
 
@@ -28,7 +28,7 @@ type served struct {
 	dir    string
 }
 
-// tokens are those of its people.
+// tokens maps user names to API tokens.
 var tokens = map[string]string{"vera": "lsh_vera", "otto": "lsh_otto"}
 
 func serve(t *testing.T) *served {
@@ -103,13 +103,13 @@ func (s *served) as(person string, args ...string) (code int, out, said string) 
 	return s.run(append([]string{"--server", s.url, "--token-file", filepath.Join(s.dir, person)}, args...)...)
 }
 
-func TestACommandSaysTheSameThroughAServerAsFromTheDatabase(t *testing.T) {
+func TestOutputMatchesBetweenServerAndDatabase(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	if code, out, said := s.as("otto", "task", "create", "-f", s.file("first.yaml", "{task_id: b/c, workflow: w}\n")); code != 0 {
 		t.Fatalf("create: %d %s %s", code, out, said)
 	}
-	// In another call: those of one call were created at the same time.
+	// Use a separate call, because the tasks of one call share their creation time.
 	tasks := s.file("tasks.yaml", "{task_id: a, workflow: w, queue: bulk, input: {n: 12345678901234567890}}\n")
 	code, out, said := s.as("otto", "task", "create", "-f", tasks, "-o", "json")
 	if code != 0 || strings.Count(out, "run_id") != 1 {
@@ -160,7 +160,7 @@ func TestACommandSaysTheSameThroughAServerAsFromTheDatabase(t *testing.T) {
 	}
 }
 
-func TestAServerIsAskedOnlyByWhoMayAndForWhatItDoes(t *testing.T) {
+func TestServerModeRejectsBadCredentialsAndUnsupportedCommands(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	s.file("nobody", "lsh_nobody")

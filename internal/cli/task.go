@@ -17,7 +17,7 @@ func (e *env) taskCommand() *cobra.Command {
 		e.taskCreate(), e.taskRetry(), e.taskList(), e.taskShow())
 }
 
-// createdTask is the answer of `task create` and `task retry`.
+// createdTask is the output of `task create` and `task retry`.
 type createdTask struct {
 	TaskID  protocol.TaskID `json:"task_id"`
 	RunID   protocol.RunID  `json:"run_id"`

@@ -70,35 +70,35 @@ unreachable server is reported after the others are listed.`,
 
 // listedTool is one configured tool in the list.
 type listedTool struct {
-	Name        string      `json:"name"`
-	Kind        string      `json:"kind"`
-	Class       tools.Class `json:"class"`
-	ReadOnly    bool        `json:"read_only"`
-	Doubt       doubtSteps  `json:"doubt"`
-	ResourceKey string      `json:"resource_key,omitempty"`
-	Approval    bool        `json:"approval"`
-	Callbacks   bool        `json:"callbacks"`
-	Slots       int         `json:"slots"`
-	PausedUntil *time.Time  `json:"paused_until,omitempty"`
-	PausedFor   string      `json:"paused_for,omitempty"`
+	Name        string        `json:"name"`
+	Kind        string        `json:"kind"`
+	Class       tools.Class   `json:"class"`
+	ReadOnly    bool          `json:"read_only"`
+	Doubt       recoverySteps `json:"doubt"`
+	ResourceKey string        `json:"resource_key,omitempty"`
+	Approval    bool          `json:"approval"`
+	Callbacks   bool          `json:"callbacks"`
+	Slots       int           `json:"slots"`
+	PausedUntil *time.Time    `json:"paused_until,omitempty"`
+	PausedFor   string        `json:"paused_for,omitempty"`
 }
 
-// doubtSteps is what is done about an operation of which nobody heard, while its
-// run lives: at first, and once a query has found nothing.
-type doubtSteps struct {
+// recoverySteps are the reconciler's actions for an unknown operation of a live run: the first, and
+// the one after a query finds nothing.
+type recoverySteps struct {
 	First    tools.Action `json:"first"`
 	IfAbsent tools.Action `json:"if_absent,omitempty"`
 }
 
-func (d doubtSteps) String() string {
+func (d recoverySteps) String() string {
 	if d.IfAbsent == "" {
 		return string(d.First)
 	}
 	return string(d.First) + ", if absent " + string(d.IfAbsent)
 }
 
-// doubtOf asks the function that the reconciler decides by.
-func doubtOf(c tools.Capabilities) (d doubtSteps) {
+// recoveryOf derives the steps from tools.Converge, which the reconciler uses.
+func recoveryOf(c tools.Capabilities) (d recoverySteps) {
 	facts := tools.Facts{Basis: tools.Unknown, RunLive: true, RetentionLeft: c.Retention()}
 	d.First = tools.Converge(c, facts).Do
 	if d.First == tools.ActionQuery {
@@ -119,7 +119,7 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 	for _, t := range cfg.Tools {
 		c := promises[t.Name]
 		it := listedTool{
-			Name: t.Name, Kind: t.Kind, Class: c.Class, ReadOnly: c.ReadOnly, Doubt: doubtOf(c),
+			Name: t.Name, Kind: t.Kind, Class: c.Class, ReadOnly: c.ReadOnly, Doubt: recoveryOf(c),
 			ResourceKey: c.ResourceKey, Approval: c.Approval, Callbacks: c.CallsBack, Slots: t.Slots,
 		}
 		paused := "no"
@@ -150,8 +150,8 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 		[]string{"tool", "kind", "class", "recovery", "resource key", "approval", "callbacks", "slots", "paused until"}, rows)
 }
 
-// pauses reads who is paused. The list of tools is of use without a database, so
-// its error is one more thing to show.
+// pauses returns the paused tools. The tool list is useful without a database, so the caller only
+// displays an error.
 func (e *env) pauses(ctx context.Context) (map[string]store.ToolPause, error) {
 	st, err := e.open(ctx)
 	if err != nil {

@@ -17,23 +17,23 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/mcptool"
 )
 
-// askFor bounds the conversation with one server. Starting one may download it.
-const askFor = time.Minute
+// discoverTimeout limits discovery of one server. Starting a server may download it.
+const discoverTimeout = time.Minute
 
-// offering is one MCP server of the configuration and what it says it has.
+// offering is a configured MCP server and the tools that it lists.
 type offering struct {
 	Server  string         `json:"server"`
 	Tools   []offeredTool  `json:"tools"`
 	Error   string         `json:"error,omitempty"`
-	server  mcptool.Server // where to ask
-	section *yaml.Node     // the same as it is written
+	server  mcptool.Server // the parsed settings
+	section *yaml.Node     // the settings as written
 	names   map[string][]string
 }
 
 type offeredTool struct {
 	mcptool.Offer
 
-	// ConfiguredAs are the names under which runs may ask for it.
+	// ConfiguredAs lists the names under which the tool is configured.
 	ConfiguredAs []string `json:"configured_as"`
 }
 
@@ -57,8 +57,8 @@ func (e *env) discover(ctx context.Context, cfg *config.Config, only []string, a
 	return errors.Join(append([]error{err}, failures...)...)
 }
 
-// servers are the configured ones, each once: all, or the one that only names by
-// a tool of it, its URL or its command.
+// servers returns the distinct configured servers. If only is set, it selects them by tool name,
+// URL or command.
 func (e *env) servers(cfg *config.Config, only []string) (list []*offering, _ error) {
 	found := map[string]bool{}
 	for _, t := range cfg.Tools {
@@ -102,7 +102,7 @@ func (e *env) servers(cfg *config.Config, only []string) (list []*offering, _ er
 }
 
 func (o *offering) ask(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
 	offers, err := mcptool.Discover(ctx, o.server)
 	if err != nil {
@@ -162,7 +162,7 @@ func hintsOf(h mcptool.Hints) (out []string) {
 	return out
 }
 
-// oneLine is what a server says, fit for a terminal and for a comment.
+// oneLine makes a server's text safe for a terminal and a YAML comment.
 func oneLine(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029 {
@@ -175,8 +175,8 @@ func oneLine(s string) string {
 
 var unfit = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// printSection prints the tools that are not configured yet as they could be. A
-// hint of the server makes a tool more careful (approval) and never less.
+// printSection prints configuration entries for the tools that have none yet. A server's hint can
+// add a safeguard, such as approval, but never removes one.
 func (e *env) printSection(cfg *config.Config, servers []*offering) error {
 	taken := map[string]bool{}
 	for _, t := range cfg.Tools {
@@ -208,7 +208,7 @@ func (e *env) printSection(cfg *config.Config, servers []*offering) error {
 	return enc.Close()
 }
 
-// freeName is a name that a tool of ours may have and none has.
+// freeName returns a valid tool name that is not taken.
 func freeName(remote string, taken map[string]bool) string {
 	base := strings.TrimLeft(unfit.ReplaceAllString(remote, "-"), "._-")
 	base = cmp.Or(base[:min(len(base), 90)], "tool")
@@ -265,7 +265,7 @@ func entryOf(name string, server *yaml.Node, t offeredTool) (*yaml.Node, error) 
 	return &n, nil
 }
 
-// under is the value of a key; nil if there is none.
+// under returns the value of a mapping's key, or nil.
 func under(n *yaml.Node, key string) *yaml.Node {
 	if n == nil {
 		return nil

@@ -51,8 +51,7 @@ stop at 10,000.`,
 	return cmd
 }
 
-// top draws on the terminal's other screen, so that what stood there before comes
-// back.
+// top draws on the alternate screen, so that the terminal's content is restored afterwards.
 func (e *env) top(ctx context.Context, st ledger, s *screen, interval time.Duration) error {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
@@ -71,7 +70,7 @@ func (e *env) top(ctx context.Context, st ledger, s *screen, interval time.Durat
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && before.Overview.At.IsZero():
-			return err // it has never worked
+			return err // no poll has succeeded yet
 		case err != nil:
 			err = s.draw([]string{color.bad("query failed, retrying: ") + err.Error()})
 		default:
@@ -89,8 +88,8 @@ func (e *env) top(ctx context.Context, st ledger, s *screen, interval time.Durat
 	}
 }
 
-// keys calls quit at q and Ctrl-C, if there is a keyboard. It returns what gives the
-// keyboard back.
+// keys calls quit on q or Ctrl-C, if the input is a terminal. It returns a function that restores
+// the terminal.
 func (e *env) keys(quit func()) (restore func()) {
 	f, ok := e.In.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -100,7 +99,7 @@ func (e *env) keys(quit func()) (restore func()) {
 	if err != nil {
 		return func() {}
 	}
-	go func() { // ends with the program: a read of a keyboard cannot be given up
+	go func() { // runs until the program exits, because a terminal read cannot be cancelled
 		key := make([]byte, 1)
 		for {
 			if _, err := f.Read(key); err != nil || key[0] == 'q' || key[0] == 3 {
@@ -112,7 +111,7 @@ func (e *env) keys(quit func()) (restore func()) {
 	return func() { _ = term.Restore(int(f.Fd()), old) }
 }
 
-// topView is one look.
+// topView is the result of one poll.
 type topView struct {
 	Overview store.Overview     `json:"overview"`
 	Contract store.Contract     `json:"contract"`
@@ -143,7 +142,7 @@ func readTop(ctx context.Context, st ledger) (v topView, err error) {
 	return v, err
 }
 
-// gate is its state in a word, and why.
+// gate returns the gate's state and its reason.
 func (v topView) gate() string {
 	if v.Contract.Difference != "" {
 		return "closed automatically: " + v.Contract.Difference
@@ -151,7 +150,7 @@ func (v topView) gate() string {
 	return strings.Join(nonempty(v.Contract.State, v.Contract.Reason), ": ")
 }
 
-// rows are the numbers, one a line.
+// rows returns one row for each figure.
 func (v topView) rows() [][]string {
 	o := v.Overview
 	rows := [][]string{
@@ -181,7 +180,7 @@ func counted(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// frame is the screen: what needs a person first.
+// frame renders the screen, with the inbox first.
 func (v topView) frame(c tint, before topView) []string {
 	o := v.Overview
 	gate := v.gate()
@@ -255,7 +254,7 @@ func (v topView) processes(c tint) []string {
 	return lines
 }
 
-// rate is how many writes were accepted a second since the look before.
+// rate formats the writes per second since the previous poll.
 func rate(now, before store.Overview) string {
 	d := now.At.Sub(before.At).Seconds()
 	if before.At.IsZero() || d <= 0 {

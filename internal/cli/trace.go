@@ -8,9 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// traceEnd makes the root span of a run that was just ended from here. Nothing is
-// read where nothing is traced, and a fault is no fault of the cancellation: said is
-// told of it.
+// traceEnd exports the root span of a run that this command ended. Without a tracer it does
+// nothing. Errors go to said, because they must not fail the cancellation.
 func traceEnd(ctx context.Context, t *tracing.Tracer, st *store.Store, id protocol.RunID, said func(error)) {
 	if t == nil {
 		return

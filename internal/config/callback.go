@@ -15,13 +15,13 @@ import (
 
 // Callback is the callback section of a tool.
 type Callback struct {
-	// Secrets are those in force; each signs for itself.
+	// Secrets are the accepted secrets. Any one of them can sign a message.
 	Secrets []SecretSource `yaml:"secrets"`
-	// Window is how far a message's time may be from now, on both sides.
+	// Window is how far a message's timestamp may be in the past or future.
 	Window time.Duration `yaml:"window"`
 }
 
-// SecretSource says where a secret is: a variable or a file, one of the two.
+// SecretSource names either an environment variable or a file.
 type SecretSource struct {
 	Env  string `yaml:"env,omitempty"`
 	File string `yaml:"file,omitempty"`
@@ -33,8 +33,8 @@ const (
 	maxSecrets        = 4
 )
 
-// readCallback reads the section strictly. No secret is opened: the processes
-// that receive nothing have none.
+// readCallback parses the section strictly. It reads no secrets, because only the receiving process
+// has them.
 func readCallback(n *yaml.Node) (*Callback, error) {
 	if n.Kind != yaml.MappingNode {
 		return nil, errors.New("must be a section with secrets and window" + notThis(n))
@@ -61,8 +61,8 @@ func readCallback(n *yaml.Node) (*Callback, error) {
 	return &c, nil
 }
 
-// Open reads the secrets in force. A file is read each time, so that a rotated
-// secret needs no restart. The error names what cannot be read, and no secret.
+// Open reads the secrets. Files are reread on each call, so rotation needs no restart. Errors name
+// the source and contain no secrets.
 func (c *Callback) Open() ([][]byte, error) {
 	var out [][]byte
 	for i, s := range c.Secrets {
@@ -109,7 +109,7 @@ func (c *Config) validateCertificate(section, cert, key string, p *problems) {
 	}
 }
 
-// validateCallbacks holds the listener against what it needs.
+// validateCallbacks checks the requirements of the callback listener.
 func (c *Config) validateCallbacks(role Role, p *problems) {
 	const section = "reconciler.callbacks."
 	cb := c.Reconciler.Callbacks
@@ -118,7 +118,7 @@ func (c *Config) validateCallbacks(role Role, p *problems) {
 	}
 	c.validateCertificate(section, cb.TLSCertFile, cb.TLSKeyFile, p)
 	if role != RoleReconciler {
-		return // the others read the same file and receive nothing
+		return // other roles share the file but receive no callbacks
 	}
 	if _, err := c.Database.ResolveDSN(RoleCallback); err != nil && !p.about("database.roles.callback.dsn") {
 		p.add("database.roles.callback.dsn", c.places["database.roles.callback.dsn"], err.Error())

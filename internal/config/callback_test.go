@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestAListenerForCallbacksNeedsALoginAToolAndItsSecrets(t *testing.T) {
+func TestCallbackListenerRequiresDSNToolAndSecrets(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	good, short := filepath.Join(dir, "good"), filepath.Join(dir, "short")
@@ -28,7 +28,7 @@ func TestAListenerForCallbacksNeedsALoginAToolAndItsSecrets(t *testing.T) {
 	for _, c := range []struct {
 		name, yaml string
 		role       Role
-		want       string // "" is none
+		want       string // empty means no error
 	}{
 		{"all there", base + listen + toolWith(good), RoleReconciler, ""},
 		{"no listener, nothing needed", "database: {dsn: x}\n" + toolWith("/nowhere"), RoleReconciler, ""},
@@ -60,7 +60,7 @@ func TestAListenerForCallbacksNeedsALoginAToolAndItsSecrets(t *testing.T) {
 	}
 }
 
-func TestACallbackSectionIsAPromiseThatTheToolCallsBack(t *testing.T) {
+func TestCallbackSectionSetsCallsBack(t *testing.T) {
 	t.Parallel()
 	c, err := Load(Options{File: write(t, `
 tools:
@@ -68,7 +68,7 @@ tools:
   - {name: mail, kind: fake, config: {url: x}}
 `), Environ: []string{"LEASEHOLD_SHIP_OLD=known"}})
 	if err != nil {
-		t.Fatal(err) // a variable that a section names is no unknown one
+		t.Fatal(err) // a variable that a section names must not be rejected as unknown
 	}
 	if w := c.Tools[0].Callback.Window; w != 5*time.Minute {
 		t.Errorf("window %s", w)
@@ -93,7 +93,7 @@ tools:
 	}
 }
 
-func TestTheCallbackLoginIsNeverAnother(t *testing.T) {
+func TestCallbackRoleHasNoFallbackDSN(t *testing.T) {
 	t.Parallel()
 	d := Database{DSN: NewSecret("postgres://reconciler@db/x")}
 	if _, err := d.ResolveDSN(RoleCallback); !errors.Is(err, ErrNoDSN) {

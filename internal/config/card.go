@@ -10,12 +10,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
-// readCard reads what a person is shown of a tool's operations strictly.
+// readCard parses a tool's card section strictly.
 func readCard(n *yaml.Node) (card.Card, error) {
 	if n.Kind != yaml.MappingNode {
 		return card.Card{}, errors.New("must be a section with summary, lookup_url and decide_within" + notThis(n))
 	}
-	// A nought that was written is not the same as one that was left out.
+	// Use a pointer to distinguish an explicit zero from an omitted value.
 	var c struct {
 		card.Card `yaml:",inline"`
 

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
-func TestACardIsRefusedByItsField(t *testing.T) {
+func TestCardErrorsNameTheField(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, card, want string }{
 		{"a field that is not the request's", "{summary: 'to ${customer}'}", "tools[0].card: summary: placeholder ${customer} is not one of ${request}"},

@@ -253,8 +253,7 @@ type Data struct {
 	KMSURI string `yaml:"kms_uri"`
 }
 
-// Default returns the configuration of an empty file. It is the only place
-// that knows a default.
+// Default returns the configuration of an empty file. All defaults are defined here.
 func Default() Config {
 	return Config{
 		Database: Database{

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
-func TestNoCredentialOfAToolIsPrintedAndWhereTheyComeFromIs(t *testing.T) {
+func TestPrintShowsCredentialSourcesButNotValues(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("the-secret-itself"), 0o600); err != nil {
@@ -61,7 +61,7 @@ tools:
 	}
 }
 
-func TestMistakesInWhoWeAreNameTheirKey(t *testing.T) {
+func TestAuthTLSAndProxyErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[string]string{
 		`proxy: env`:                              `must be none, environment or a section with url, not "env"`,

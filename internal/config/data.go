@@ -25,8 +25,8 @@ func readData(n *yaml.Node) (*datapolicy.Policy, error) {
 	return &p, p.Validate()
 }
 
-// Sealer seals the requests of the configured tools; nil if there is nothing to
-// seal and no key to do it with. Its error is an *Error.
+// Sealer returns the request encrypter for the configured tools, or nil if there are neither
+// encrypted fields nor keys. Its error is an *Error.
 func (c *Config) Sealer(ctx context.Context) (*datapolicy.Requests, error) {
 	var p problems
 	policies := map[string]*datapolicy.Policy{}
@@ -55,7 +55,8 @@ func (c *Config) Sealer(ctx context.Context) (*datapolicy.Requests, error) {
 	}
 	sealer := datapolicy.NewRequests(keys, policies)
 	for _, t := range encrypting {
-		// The CLI has no adapters of a user's kinds, so it reads the section that they share.
+		// The CLI lacks the adapters of custom kinds, so read only the capabilities section, which
+		// all kinds share.
 		var section struct {
 			Capabilities tools.CapabilityConfig `yaml:"capabilities"`
 		}
@@ -66,8 +67,8 @@ func (c *Config) Sealer(ctx context.Context) (*datapolicy.Requests, error) {
 	return sealer, nil
 }
 
-// Guards makes the guards of the configured tools, for a process that calls them.
-// Its error is an *Error.
+// Guards returns the guards of the configured tools, for a process that calls them. Its error is an
+// *Error.
 func (c *Config) Guards(ctx context.Context, kms ...datapolicy.KMS) (map[string]tools.Guard, error) {
 	var p problems
 	var keys *datapolicy.Keys
@@ -91,8 +92,8 @@ func (c *Config) Guards(ctx context.Context, kms ...datapolicy.KMS) (map[string]
 	return out, p.err()
 }
 
-// ResultGuard makes the guard of one tool for somebody who brings a result of it
-// and cannot open any; nil if the tool has no data policy.
+// ResultGuard returns a guard that can encrypt a tool's result but not decrypt, or nil if the tool
+// has no data policy.
 func (c *Config) ResultGuard(ctx context.Context, name string) (tools.Guard, error) {
 	for _, t := range c.Tools {
 		if t.Name != name || t.Data == nil {
@@ -119,8 +120,8 @@ func (c *Config) keys(ctx context.Context, source datapolicy.Source, p *problems
 	return keys
 }
 
-// keySource reads the keysets. Whoever does not open values does not read the keys
-// for it, also where one file serves all.
+// keySource reads the keysets. It reads the private keyset only if opens is set, even if all
+// processes share one configuration.
 func (c *Config) keySource(opens bool, p *problems) datapolicy.Source {
 	s := datapolicy.Source{
 		Seal:   c.keysetText("data.seal_keyset", c.Data.SealKeyset, c.Data.SealKeysetFile, p),

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-func TestADataPolicyIsRefusedByItsField(t *testing.T) {
+func TestDataPolicyErrorsNameTheField(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, data, want string }{
 		{"a mask that the tool would get", `{request: {/card/number: mask}}`, "tools[0].data: request./card/number: mask is not for requests"},
@@ -41,12 +41,12 @@ func TestADataPolicyIsRefusedByItsField(t *testing.T) {
 	}
 }
 
-// unplaced is an error without the places of its mistakes.
+// unplaced returns the error's text without file positions.
 func unplaced(err error) string {
 	return regexp.MustCompile(` \([^ ]*:\d+\)`).ReplaceAllString(err.Error(), "")
 }
 
-func TestWhatIsEncryptedNeedsKeysAndNoKeyIsPrinted(t *testing.T) {
+func TestEncryptionRequiresKeysAndKeysAreNotPrinted(t *testing.T) {
 	t.Parallel()
 	sets, err := datapolicy.NewKeysets()
 	if err != nil {

@@ -25,7 +25,7 @@ const (
 	referencePath = "../../docs/reference/configuration.md"
 )
 
-func TestTheExampleIsLoadedStrictlyAndShowsTheDefaults(t *testing.T) {
+func TestExampleConfigListsAllDefaults(t *testing.T) {
 	t.Parallel()
 	c, err := Load(Options{File: examplePath})
 	if err != nil {
@@ -54,7 +54,7 @@ func TestTheExampleIsLoadedStrictlyAndShowsTheDefaults(t *testing.T) {
 	}
 }
 
-func TestTheToolsThatTheExampleShowsCanBeMade(t *testing.T) {
+func TestExampleConfigToolsAreValid(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile(examplePath)
 	if err != nil {
@@ -82,9 +82,8 @@ func TestTheToolsThatTheExampleShowsCanBeMade(t *testing.T) {
 	}
 }
 
-// The reference is made of the comments of the structs, so that a key cannot be
-// added without a word about it.
-func TestTheReferenceSaysWhatTheStructsSay(t *testing.T) {
+// The reference is generated from the structs' comments, so every key must have one.
+func TestReferenceMatchesStructComments(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile(referencePath)
 	if err != nil {
@@ -235,7 +234,7 @@ func relationList() string {
 	return b.String() + "\n"
 }
 
-// toolRelations are the rules of checkTimeout in words.
+// toolRelations describes the rules of checkTimeout.
 func toolRelations() []string {
 	return []string{
 		"a tool's request timeout + dispatcher.send_margin must be less than dispatcher.claim_ttl and reconciler.claim_ttl: the response is stored under the claim",

@@ -13,8 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// Setting is one key of the configuration as it is in force. Value is safe to
-// print.
+// Setting is the effective value of one key. Value is safe to print.
 type Setting struct {
 	Key    string `json:"key"`
 	Value  string `json:"value"`
@@ -24,8 +23,7 @@ type Setting struct {
 	Env   string `json:"env"`
 }
 
-// Effective lists every setting in force, in the order of the file, with its
-// source. Secrets are masked.
+// Effective lists every setting with its source, in declaration order. Secrets are masked.
 func (c *Config) Effective() []Setting {
 	leaves := leavesOf(c)
 	out := make([]Setting, len(leaves))
@@ -56,7 +54,7 @@ func (c *Config) EffectiveTools() (string, error) {
 			Rate        tools.Rate  `yaml:",omitempty"`
 			Fleet       tools.Fleet `yaml:",omitempty"`
 			Config      *yaml.Node  `yaml:",omitempty"`
-			// Where its secrets are; never one itself.
+			// Callback holds the sources of secrets, never their values.
 			Callback *Callback          `yaml:",omitempty"`
 			Data     *datapolicy.Policy `yaml:",omitempty"`
 			Card     card.Card          `yaml:",omitempty"`
@@ -103,7 +101,7 @@ func display(v any) string {
 	return fmt.Sprint(v)
 }
 
-// shortDuration prints 10m0s as 10m, the way people write it.
+// shortDuration formats 10m0s as 10m.
 func shortDuration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {

@@ -10,15 +10,14 @@ const (
 	testPrefix     = EnvPrefix + "TEST_"
 )
 
-// serviceLink matches the variables that Kubernetes puts into every pod for a
-// Service of the namespace. A Service called leasehold-worker gives
-// LEASEHOLD_WORKER_PORT and more, which nobody wrote and nobody can remove
-// without enableServiceLinks: false: refusing them would stop every pod.
+// serviceLink matches the variables that Kubernetes adds to every pod for each Service in its
+// namespace. A Service named leasehold-worker adds LEASEHOLD_WORKER_PORT and others, unless
+// enableServiceLinks is false. Rejecting them as unknown would stop every pod.
 var serviceLink = regexp.MustCompile(
 	`_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
 
-// environment returns the product's variables of environ. A variable without
-// content counts as not set: it is how compose files and charts spell "none".
+// environment returns the LEASEHOLD_ variables in environ. An empty variable counts as unset, as is
+// usual in Compose files and Helm charts.
 func environment(environ []string) map[string]string {
 	out := map[string]string{}
 	for _, kv := range environ {

@@ -10,8 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/document"
 )
 
-// file is what one YAML file says: the values of its leaves, where each is, and
-// its tools.
+// file is a parsed configuration file: its values and their positions, its tools and its models.
 type file struct {
 	name   string
 	values map[string]any
@@ -20,8 +19,8 @@ type file struct {
 	models []Model
 }
 
-// readFile reads the file strictly. Only what makes the rest unreadable is
-// returned as an error; everything else becomes a problem.
+// readFile parses the file strictly. It returns an error only if parsing cannot continue, and adds
+// other errors to p.
 func readFile(name string, known map[string]leaf, p *problems) (file, error) {
 	f := file{name: name, values: map[string]any{}, places: map[string]string{}}
 	if name == "" {
@@ -104,8 +103,7 @@ func isSection(key string, known map[string]leaf) bool {
 	return false
 }
 
-// keyNames lists every key and section, sorted, so that of two equally near
-// names the same one is always suggested.
+// keyNames lists every key and section. The list is sorted, so that suggestions are deterministic.
 func keyNames(known map[string]leaf) []string {
 	names := map[string]bool{toolsKey: true, modelsKey: true}
 	for key := range known {

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// FuzzLoad: whatever a file, a variable and a flag hold, loading ends in a
-// configuration or in problems that each say where and what. It never panics,
-// and a configuration that was accepted can be shown.
+// FuzzLoad checks that any file, variable and flag yield either a printable configuration or errors
+// with a location and a message. Load must never panic.
 func FuzzLoad(f *testing.F) {
 	example, err := os.ReadFile("../../config.example.yaml")
 	if err != nil {
@@ -34,7 +33,7 @@ func FuzzLoad(f *testing.F) {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		// A variable that names another file would leave the input's world.
+		// Skip variables that would read another file.
 		if strings.HasPrefix(variable, configVariable) || strings.Contains(variable, "_FILE") {
 			return
 		}
@@ -62,7 +61,7 @@ func wantSomethingNamed(t *testing.T, err error, path string) {
 	t.Helper()
 	var list *Error
 	if !errors.As(err, &list) {
-		// The file as a whole: it is no YAML.
+		// The file is not valid YAML.
 		if !strings.Contains(err.Error(), filepath.Base(path)) {
 			t.Fatalf("error %q does not name the file", err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// EnvPrefix begins the name of every environment variable of the product.
+// EnvPrefix is the prefix of all Leasehold environment variables.
 const EnvPrefix = "LEASEHOLD_"
 
 const (
@@ -28,7 +28,7 @@ const (
 // variable, one -set flag.
 type leaf struct {
 	key   string
-	value any // the default, which also tells the type
+	value any // the default, which also determines the type
 }
 
 func (l leaf) env() string { return envName(l.key) }
@@ -74,7 +74,7 @@ var (
 	errNull   = errors.New("has no value: give one, or remove the line")
 )
 
-// parseText reads a value as an environment variable or a flag carries it.
+// parseText parses the value of an environment variable or flag.
 func (l leaf) parseText(s string) (any, error) {
 	switch l.value.(type) {
 	case time.Duration:
@@ -101,8 +101,8 @@ func (l leaf) parseText(s string) (any, error) {
 	return s, nil
 }
 
-// parseNode reads a value of the file. It converts nothing: a text that looks
-// like a number is a text only in quotes.
+// parseNode parses a value in the file without type conversion. A string that looks like a number
+// must be quoted.
 func (l leaf) parseNode(n *yaml.Node) (any, error) {
 	if isNull(n) {
 		return nil, errNull

@@ -25,8 +25,8 @@ const (
 	SourceFlag    Source = "flag"
 )
 
-// Options says where to look. Nothing else is looked at: no home directory, no
-// search path, no environment but Environ.
+// Options lists the sources of the configuration. Load uses no home directory, search path or
+// environment other than Environ.
 type Options struct {
 	// File is the YAML file; empty means the one that LEASEHOLD_CONFIG names,
 	// or none.
@@ -39,15 +39,15 @@ type Options struct {
 	SetPlace string
 	// Factories are those of the program. The tools that they define join those of the file.
 	Factories []tools.Factory
-	// Role, if not empty, is the process the configuration is for: its
-	// connection string must be there.
+	// Role, if set, is the process that the configuration is for. Its connection string is then
+	// required.
 	Role Role
 	// AllowEnv lists LEASEHOLD_ variables that the caller reads by itself.
 	AllowEnv []string
 }
 
-// Load reads, merges and validates the configuration. Its error is an *Error
-// with every mistake, unless the file cannot be read at all.
+// Load reads, merges and validates the configuration. Its error is an *Error with all problems,
+// unless the file is unreadable.
 func Load(o Options) (*Config, error) {
 	defaults := Default()
 	known := make(map[string]leaf)
@@ -82,11 +82,10 @@ func Load(o Options) (*Config, error) {
 	return cfg, nil
 }
 
-// merge lays the layers over each other with viper and decodes the result.
-// Every leaf is seeded with its default and the result starts empty, so that
-// it holds nothing but what viper decided. The environment is a layer that was
-// read before, not viper's own look at it, which knows no unknown names and
-// ignores variables of keys that it has not heard of.
+// merge merges the layers with viper and decodes the result. Every leaf is seeded with its default
+// and the result starts empty, so all values come from viper. The environment is passed in as a
+// layer, because viper's own lookup cannot detect unknown names and ignores keys that it has not
+// seen.
 func merge(known map[string]leaf, file, env, flags map[string]any) (*Config, error) {
 	v := viper.New()
 	for key, l := range known {
@@ -161,7 +160,7 @@ func readSet(pairs []string, place string, known map[string]leaf, p *problems) m
 	return values
 }
 
-// trace remembers which layer won each leaf.
+// trace records the source of each leaf.
 func (c *Config) trace(known map[string]leaf, f file, env, flags map[string]any, setPlace string) {
 	c.sources = make(map[string]Source, len(known))
 	c.places = make(map[string]string, len(known))

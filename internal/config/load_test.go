@@ -20,8 +20,7 @@ func write(t *testing.T, content string) string {
 	return name
 }
 
-// sample returns the n-th value of l that differs from its default and breaks
-// no rule: as text, and as it must arrive.
+// sample returns the nth valid non-default value of l, as text and in parsed form.
 func sample(t *testing.T, l leaf, n int) (string, any) {
 	t.Helper()
 	switch v := l.value.(type) {
@@ -65,7 +64,7 @@ func sample(t *testing.T, l leaf, n int) (string, any) {
 		case "contract.witness_configmap":
 			s = fmt.Sprintf("leasehold/witness-%d", n)
 		case "contract.reopen":
-			s = "manual" // the other one needs other keys
+			s = "manual" // the other value requires further keys
 		}
 		return s, s
 	}
@@ -88,10 +87,9 @@ func yamlFor(l leaf, text string) string {
 	return b.String() + " " + text + "\n"
 }
 
-// The layers of viper are easy to set up so that some of them are ignored for
-// some keys: an environment variable without a line in the file, or beside a
-// file that lacks the key. So every leaf goes through every combination.
-func TestEveryLeafTakesItsValueFromTheStrongestLayerThatHasOne(t *testing.T) {
+// Viper can silently ignore a layer for some keys, such as an environment variable for a key that
+// the file lacks. So every leaf is tested with every combination of layers.
+func TestLayerPrecedenceForEveryKey(t *testing.T) {
 	t.Parallel()
 	defaults := Default()
 	for _, l := range leavesOf(&defaults) {
@@ -164,7 +162,7 @@ func TestEnvironmentNamesAreUnique(t *testing.T) {
 	}
 }
 
-func TestEveryNumberHasLimitsAndItsDefaultIsWithinThem(t *testing.T) {
+func TestEveryNumberHasLimitsThatIncludeItsDefault(t *testing.T) {
 	t.Parallel()
 	bounds := map[string]limits{}
 	for _, l := range allLimits() {
@@ -188,7 +186,7 @@ func TestEveryNumberHasLimitsAndItsDefaultIsWithinThem(t *testing.T) {
 	}
 }
 
-func TestTheDocumentedStartingPointsAreTheDefaults(t *testing.T) {
+func TestDefaultTimingsMatchDocs(t *testing.T) {
 	t.Parallel()
 	c, err := Load(Options{})
 	if err != nil {
@@ -206,7 +204,7 @@ func TestTheDocumentedStartingPointsAreTheDefaults(t *testing.T) {
 	}
 }
 
-func TestTheFileIsNamedByAFlagOrElseByTheEnvironment(t *testing.T) {
+func TestConfigFlagOverridesEnvironment(t *testing.T) {
 	t.Parallel()
 	a, b := write(t, "worker: {slots: 7}\n"), write(t, "worker: {slots: 8}\n")
 	c, err := Load(Options{Environ: []string{"LEASEHOLD_CONFIG=" + a}})

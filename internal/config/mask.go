@@ -14,18 +14,17 @@ var secretName = regexp.MustCompile(
 // connectionString matches a text that has a DSN or a Redis URL. No part of one is printed.
 var connectionString = regexp.MustCompile(`(?i)\b(postgres(ql)?|rediss?):/|(^|[\s;'"])(ssl|pg)?password\s*=`)
 
-// secretKey reports whether a value under this name is likely a secret. A file
-// or a variable that holds one is not one, nor is where tokens are issued.
+// secretKey reports whether a value under this name is likely a secret. File names, variable names
+// and token_url are not.
 func secretKey(name string) bool {
 	return secretName.MatchString(name) && name != "token_url" &&
 		!strings.HasSuffix(name, "_file") && !strings.HasSuffix(name, "_env")
 }
 
-// maskNode returns a copy of an adapter's section that is safe to print. The
-// platform does not know the adapter's fields, so it goes by names: a value
-// under a name like password or api_key, a {name: Authorization, value: …}
-// pair, connection strings, and passwords inside URLs. What an adapter's author
-// calls "phrase" is printed: secrets belong into *_file or *_env.
+// maskNode returns a copy of an adapter's section that is safe to print. The adapter's fields are
+// unknown here, so it masks by heuristics: names such as password or api_key, {name: Authorization,
+// value: …} pairs, connection strings, and passwords in URLs. A secret under another name is
+// printed, so secrets belong in *_file or *_env settings.
 func maskNode(n *yaml.Node) *yaml.Node {
 	if n == nil {
 		return nil
@@ -67,8 +66,8 @@ func scalarUnder(n *yaml.Node, key string) string {
 	return ""
 }
 
-// maskURL works on the text and not on a parsed URL: a template is no URL
-// to the standard library, and an encoder would turn *** into %2A%2A%2A.
+// maskURL masks the secrets in a URL. It works on the text, because a template does not parse as a
+// URL and encoding would turn *** into %2A%2A%2A.
 func maskURL(address string) string {
 	scheme, rest, _ := strings.Cut(address, "://")
 	end := strings.IndexAny(rest, "/?#")

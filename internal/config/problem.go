@@ -9,14 +9,14 @@ import (
 	"github.com/leasehold/leasehold/internal/document"
 )
 
-// Problem is one mistake in the configuration.
+// Problem is one error in the configuration.
 type Problem struct {
 	// Key is the key's path in the file, such as worker.lease_ttl.
 	Key string
-	// Place is where the value was given: file and line, environment variable
-	// or flag; empty if it was not given at all.
+	// Place is the value's source: file and line, environment variable or flag. It is empty for a
+	// missing value.
 	Place string
-	// Message says what is wrong and what would be right.
+	// Message describes the error and the valid values.
 	Message string
 }
 
@@ -36,7 +36,7 @@ func (p Problem) String() string {
 	return b.String()
 }
 
-// Error holds every mistake that was found. Its text has one line for each.
+// Error holds all problems. Its text has one line for each.
 type Error struct {
 	Problems []Problem
 }
@@ -49,7 +49,7 @@ func (e *Error) Error() string {
 	return "invalid configuration:\n  " + strings.Join(lines, "\n  ")
 }
 
-// problems collects mistakes while a configuration is read.
+// problems collects errors while a configuration is read.
 type problems struct {
 	list []Problem
 }
@@ -67,8 +67,8 @@ func (p *problems) addSetting(tool, file string, err error) bool {
 	return ok
 }
 
-// about reports whether one of keys is already known to be wrong: a relation
-// with a value that could not be read says nothing.
+// about reports whether any of keys already has a problem. Relations that involve such a key are
+// not checked.
 func (p *problems) about(keys ...string) bool {
 	for _, have := range p.list {
 		for _, k := range keys {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// readRate reads the rate section of a tool strictly. A nought that was written
-// is not the same as one that was left out.
+// readRate parses a tool's rate section strictly. It distinguishes an explicit zero from an omitted
+// value.
 func readRate(n *yaml.Node) (tools.Rate, error) {
 	if n.Kind != yaml.MappingNode {
 		return tools.Rate{}, errors.New("must be a section with per_second and burst" + notThis(n))

@@ -10,10 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// BuildRegistry makes the adapters of the configured tools. Each tool's config
-// section is decoded strictly into what its kind's factory calls its settings.
-// Its error is an *Error with the mistakes of all tools. Whoever gets the registry
-// closes it.
+// BuildRegistry builds the configured tools. Each config section is decoded strictly into its
+// factory's settings. The error is an *Error with the problems of all tools. The caller must close
+// the registry.
 func BuildRegistry(c *Config, factories []tools.Factory, deps tools.Deps) (*tools.Registry, error) {
 	byKind, err := kinds(factories)
 	if err != nil {
@@ -30,20 +29,19 @@ func BuildRegistry(c *Config, factories []tools.Factory, deps tools.Deps) (*tool
 		list = append(list, made)
 	}
 	if err := p.err(); err != nil {
-		giveUp(list)
+		closeAdapters(list)
 		return nil, err
 	}
 	reg, err := tools.NewRegistry(list...)
 	if err != nil {
-		giveUp(list)
+		closeAdapters(list)
 		return nil, fmt.Errorf("build tools: %w", err)
 	}
 	return reg, nil
 }
 
-// Promises says what each configured tool promises, for a process that plans
-// operations and has no credentials to send them: no secret is read and nothing
-// is opened, where the kind can do without.
+// Promises returns the capabilities of the configured tools, for a process without their
+// credentials. It reads no secrets and opens nothing, unless a factory lacks Describe.
 func Promises(c *Config, factories []tools.Factory, deps tools.Deps) (map[string]tools.Capabilities, error) {
 	byKind, err := kinds(factories)
 	if err != nil {
@@ -58,7 +56,7 @@ func Promises(c *Config, factories []tools.Factory, deps tools.Deps) (map[string
 			err = promise.Validate()
 		}
 		if err == nil {
-			err = t.policed(&promise)
+			err = t.applyPolicy(&promise)
 		}
 		if err != nil {
 			p.addTool(t, err)
@@ -69,9 +67,9 @@ func Promises(c *Config, factories []tools.Factory, deps tools.Deps) (map[string
 	return out, p.err()
 }
 
-// giveUp closes adapters that nobody will use, after a mistake of another tool.
-// What closing them says is no news beside that mistake.
-func giveUp(list []tools.Tool) {
+// closeAdapters closes the adapters that were built before another tool failed. It ignores their
+// errors in favour of that failure.
+func closeAdapters(list []tools.Tool) {
 	for _, t := range list {
 		if closer, ok := t.Adapter.(io.Closer); ok {
 			_ = closer.Close()
@@ -89,7 +87,7 @@ func describe(t Tool, byKind map[string]tools.Factory, deps tools.Deps) (tools.C
 	}
 	adapter, promise, err := f.New(t.Name, settings, deps)
 	if err == nil {
-		giveUp([]tools.Tool{{Adapter: adapter}})
+		closeAdapters([]tools.Tool{{Adapter: adapter}})
 	}
 	return promise, err
 }
@@ -104,22 +102,23 @@ func build(c *Config, t Tool, byKind map[string]tools.Factory, deps tools.Deps) 
 		return tools.Tool{}, err
 	}
 	promise.CallsBack = t.Callback != nil
-	if err := t.policed(&promise); err != nil {
-		giveUp([]tools.Tool{{Adapter: adapter}})
+	if err := t.applyPolicy(&promise); err != nil {
+		closeAdapters([]tools.Tool{{Adapter: adapter}})
 		return tools.Tool{}, err
 	}
 	made := tools.Tool{
 		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Rate: t.Rate, Fleet: t.Fleet, Adapter: adapter, Capabilities: promise,
 	}
 	if err := c.checkTimeout(adapter); err != nil {
-		giveUp([]tools.Tool{made})
+		closeAdapters([]tools.Tool{made})
 		return tools.Tool{}, err
 	}
 	return made, nil
 }
 
-// policed adds to what a tool promises what its data policy hides.
-func (t Tool) policed(promise *tools.Capabilities) error {
+// applyPolicy adds the data policy's hidden fields to the capabilities, and validates the
+// combination.
+func (t Tool) applyPolicy(promise *tools.Capabilities) error {
 	if t.Data == nil {
 		return nil
 	}
@@ -127,8 +126,7 @@ func (t Tool) policed(promise *tools.Capabilities) error {
 	return t.Data.ValidateFor(*promise)
 }
 
-// Settings is a tool's section as its kind reads it: a pointer to the settings of
-// the kind's factory.
+// Settings decodes a tool's config section and returns a pointer to its factory's settings.
 func Settings(t Tool, factories []tools.Factory) (any, error) {
 	byKind, err := kinds(factories)
 	if err != nil {
@@ -172,9 +170,8 @@ func (p *problems) addTool(t Tool, err error) {
 	}
 }
 
-// checkTimeout refuses a request that may outlive its claim: its answer would
-// come when nobody may store it any more, and every slow call would end in
-// doubt.
+// checkTimeout rejects a request timeout that can outlive the claim. The response could then no
+// longer be stored, and every slow call would become unknown.
 func (c *Config) checkTimeout(a tools.Adapter) error {
 	limited, ok := a.(tools.Bounded)
 	if !ok {
@@ -200,7 +197,7 @@ func (c *Config) checkTimeout(a tools.Adapter) error {
 	return errors.Join(errs...)
 }
 
-// unjoin flattens joined errors, so that each becomes a problem of its own.
+// unjoin flattens joined errors, so that each becomes a separate problem.
 func unjoin(err error) []error {
 	var joined interface{ Unwrap() []error }
 	if !errors.As(err, &joined) {

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// minRetention is how long a caller may be away that has lost an answer and asks
-// again: until then it gets the same answer.
+// minRetention is how long a caller that lost a response can repeat its request and still get the
+// same response.
 const minRetention = time.Hour
 
 // RetentionRule is one rule of retention.rules.
 type RetentionRule struct {
-	// Empty: any.
+	// An empty selector matches everything.
 	Tenant, Workflow, Queue string
-	// Zero: never.
+	// After is zero to keep tasks for ever.
 	After time.Duration
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestRulesOfTheRetentionAreReadInTheirOrder(t *testing.T) {
+func TestRetentionRulesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	c, err := Load(Options{Set: []string{"retention.rules=tenant=acme after=never,workflow=report queue=bulk after=48h,after=720h"}})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/document"
 )
 
-// Role names a kind of process, and with it the database role it logs in as.
+// Role is a kind of process and its database role.
 type Role string
 
 // The roles.
@@ -17,33 +17,32 @@ const (
 	RoleWorker     Role = "worker"
 	RoleDispatcher Role = "dispatcher"
 	RoleReconciler Role = "reconciler"
-	// RoleCallback is no process: the reconciler receives callbacks with it.
+	// RoleCallback is not a process. The reconciler uses it to record callbacks.
 	RoleCallback Role = "callback"
 	RoleOperator Role = "operator"
 	RoleMigrator Role = "migrator"
 )
 
-// Addresses for three processes of one machine that share one file.
+// The default addresses differ, so that three processes on one machine can share a file.
 const (
 	defaultWorkerListen     = "127.0.0.1:9101"
 	defaultDispatcherListen = "127.0.0.1:9102"
 	defaultReconcilerListen = "127.0.0.1:9103"
 )
 
-// ErrNoDSN: neither dsn nor dsn_file is set for the role.
+// ErrNoDSN means that neither dsn nor dsn_file is set for the role.
 var ErrNoDSN = errors.New("no connection string")
 
-// ResolveDSN returns the connection string of role, reading its file if it is
-// kept in one. Call it again for every new connection that should see a
-// rotated secret.
+// ResolveDSN returns the role's connection string, reading it from a file if needed. Call it for
+// each new connection to pick up a rotated secret.
 func (d Database) ResolveDSN(role Role) (Secret, error) {
 	own, section := d.Roles.of(role)
 	if !own.DSN.IsZero() || own.DSNFile != "" {
 		return own.resolve(section)
 	}
 	if role == RoleCallback {
-		// database.dsn is the reconciler's: with it, whoever gets through the
-		// listener for callbacks could do all that a reconciler can.
+		// Do not fall back to database.dsn. An attacker who compromised the callback listener would
+		// get the reconciler's privileges.
 		return Secret{}, fmt.Errorf("%w for callbacks: set %s.dsn or %s.dsn_file", ErrNoDSN, section, section)
 	}
 	general := RoleDSN{DSN: d.DSN, DSNFile: d.DSNFile}
@@ -84,8 +83,7 @@ func (r RoleDSN) resolve(section string) (Secret, error) {
 	if err != nil {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %w", section, err)
 	}
-	// Editors and `echo` end a file with one newline; a secret that really ends
-	// in two keeps the other.
+	// Trim only the one newline that editors and `echo` add. Any other belongs to the secret.
 	text := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
 	if text == "" {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %s is empty", section, r.DSNFile)

@@ -10,9 +10,8 @@ const masked = "***"
 
 // Secret is a text that prints as *** in fmt (every verb), slog, JSON and YAML.
 type Secret struct {
-	// A pointer, since fmt prints the contents of an unexported field without
-	// asking its methods: a Secret inside somebody's unexported field shows an
-	// address.
+	// text is a pointer because fmt prints unexported fields without calling their methods. A
+	// Secret in an unexported field then shows only an address.
 	text *string
 }
 
@@ -37,12 +36,11 @@ func (s Secret) String() string {
 	return masked
 }
 
-// Format implements fmt.Formatter, which fmt asks before anything else and for
-// every verb, %#v and %x included.
+// Format implements fmt.Formatter, which takes precedence for every verb, including %#v and %x.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
 
 // LogValue implements slog.LogValuer.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// MarshalText implements encoding.TextMarshaler, which JSON and YAML ask.
+// MarshalText implements encoding.TextMarshaler, which JSON and YAML use.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }

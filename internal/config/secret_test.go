@@ -13,7 +13,7 @@ import (
 
 const hunter = "hunter2"
 
-func TestASecretIsNeverPrinted(t *testing.T) {
+func TestSecretIsNeverPrinted(t *testing.T) {
 	t.Parallel()
 	s := NewSecret(hunter)
 	type exported struct{ S Secret }
@@ -125,7 +125,7 @@ tools:
 	}
 }
 
-func TestAProblemWithASecretDoesNotShowIt(t *testing.T) {
+func TestErrorsOmitSecretValues(t *testing.T) {
 	t.Parallel()
 	for name, content := range map[string]string{
 		"a number":  "database: {dsn: 12345678}",

@@ -30,7 +30,7 @@ func problemsOf(t *testing.T, o Options) []string {
 	return out
 }
 
-func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
+func TestErrorsGiveLocationAndValidValues(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -203,7 +203,7 @@ func TestMistakesAreRefusedWithTheirPlaceAndWhatWouldBeRight(t *testing.T) {
 	}
 }
 
-func TestEachRelationIsRefusedByNameWithItsValues(t *testing.T) {
+func TestRelationErrorsNameKeysAndValues(t *testing.T) {
 	t.Parallel()
 	broken := map[string][]string{
 		"worker.heartbeat_interval × 3":            {"worker.heartbeat_interval=11s"},
@@ -245,7 +245,7 @@ func TestEachRelationIsRefusedByNameWithItsValues(t *testing.T) {
 	}
 }
 
-func TestAConnectionStringIsRequiredOfARoleAndFoundWhereItMayBe(t *testing.T) {
+func TestResolveDSNSourcesAndErrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	secret, empty := dir+"/dsn", dir+"/empty"

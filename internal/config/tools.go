@@ -47,13 +47,12 @@ type Tool struct {
 	file, place string
 }
 
-// Printable is the section of the adapter's settings without what looks like a
-// secret; nil if there is none.
+// Printable returns the adapter's settings with likely secrets masked, or nil if there are none.
 func (t Tool) Printable() *yaml.Node { return maskNode(t.Config) }
 
 const defaultToolSlots = 20
 
-// The registry of tools has the same rule; here the name gets its line.
+// The tool registry has the same rule. Checking it here adds the line number to the error.
 var toolName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 func readTools(n *yaml.Node, file string, p *problems) []Tool {
@@ -159,8 +158,8 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	return t, len(p.list) == before
 }
 
-// envNamedBy lists the variables that tools take their secrets from: fields
-// that end in _env hold a name of a variable, so it is a known one.
+// envNamedBy lists the variables that tools name in fields ending in _env. They are not rejected as
+// unknown.
 func envNamedBy(list []Tool) []string {
 	var names []string
 	for _, t := range list {

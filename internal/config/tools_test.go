@@ -81,7 +81,7 @@ func build1(t *testing.T, content string, set ...string) (*tools.Registry, []str
 	return reg, out
 }
 
-func TestAToolIsBuiltFromItsSectionOverItsKindsDefaults(t *testing.T) {
+func TestToolSettingsOverrideFactoryDefaults(t *testing.T) {
 	t.Parallel()
 	reg, problems := build1(t, `
 tools:
@@ -118,7 +118,7 @@ tools:
 	}
 }
 
-func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
+func TestToolErrorsNameTheTool(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -243,7 +243,7 @@ func TestMistakesInToolsAreRefusedByTheToolsName(t *testing.T) {
 	}
 }
 
-func TestAProcessThatOnlyPlansKnowsThePromisesWithoutTheSecrets(t *testing.T) {
+func TestCapabilitiesAreAvailableWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	described := factory()
 	described.New = func(string, any, tools.Deps) (tools.Adapter, tools.Capabilities, error) {
@@ -282,7 +282,7 @@ func TestAProcessThatOnlyPlansKnowsThePromisesWithoutTheSecrets(t *testing.T) {
 	}
 }
 
-func TestTwoAdaptersOfOneKindAreRefused(t *testing.T) {
+func TestDuplicateFactoryKindIsRejected(t *testing.T) {
 	t.Parallel()
 	_, err := BuildRegistry(&Config{}, []tools.Factory{factory(), factory()}, tools.Deps{})
 	if err == nil || !strings.Contains(err.Error(), `"fake"`) {
@@ -290,7 +290,7 @@ func TestTwoAdaptersOfOneKindAreRefused(t *testing.T) {
 	}
 }
 
-func TestAVariableThatAToolTakesItsSecretFromIsKnown(t *testing.T) {
+func TestToolSecretVariableIsNotRejectedAsUnknown(t *testing.T) {
 	t.Parallel()
 	content := `
 tools:
@@ -310,7 +310,7 @@ tools:
 	}
 }
 
-func TestARateReachesTheToolAndItsBurstIsASecondsWorth(t *testing.T) {
+func TestRateBurstDefaultsToOneSecond(t *testing.T) {
 	t.Parallel()
 	for written, want := range map[string]tools.Rate{
 		"{per_second: 2.5}":             {PerSecond: 2.5, Burst: 3},

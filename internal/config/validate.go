@@ -17,13 +17,13 @@ const maxTTL = time.Hour
 // objectName matches a Kubernetes object's name, with an optional namespace.
 var objectName = regexp.MustCompile(`^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?/)?[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$`)
 
-// limits bounds one number or duration, ends included.
+// limits is the inclusive range of one number or duration.
 type limits struct {
 	key      string
 	min, max any
 }
 
-// allLimits holds an entry for every number and duration there is.
+// allLimits returns the limits of every number and duration.
 func allLimits() []limits {
 	const ms = time.Millisecond
 	return []limits{
@@ -66,7 +66,7 @@ func allLimits() []limits {
 	}
 }
 
-// relation is a rule about several values. keys[0] is the one to blame.
+// relation is a rule about several values. Its error is reported under keys[0].
 type relation struct {
 	keys  []string
 	text  string // the rule
@@ -192,7 +192,7 @@ func validate(c *Config, role Role, p *problems) {
 		}
 	}
 	c.validateCallbacks(role, p)
-	if role == RoleOperator { // the others read the same file and have no console
+	if role == RoleOperator { // other roles share the file but have no console
 		c.validateCertificate("console.", c.Console.TLSCertFile, c.Console.TLSKeyFile, p)
 	}
 }
@@ -219,7 +219,7 @@ func (c *Config) validateTexts(p *problems) {
 	oneOf("contract.reopen", c.Contract.Reopen, "manual", "lossless")
 	oneOf("worker.prefilter.when_unavailable", c.Worker.Prefilter.WhenUnavailable, "acquire", "wait")
 	if raw := c.Worker.Prefilter.URL; !raw.IsZero() && !p.about("worker.prefilter.url") {
-		// It may hold a password, so the value is not repeated.
+		// Do not quote the value, which may contain a password.
 		u, err := url.Parse(raw.Reveal())
 		if err != nil || !slices.Contains([]string{"redis", "rediss", "unix"}, u.Scheme) || u.Host == "" && u.Scheme != "unix" {
 			p.add("worker.prefilter.url", c.places["worker.prefilter.url"], "must be a redis, rediss or unix URL, such as rediss://user:password@host:6379/0")
@@ -229,7 +229,7 @@ func (c *Config) validateTexts(p *problems) {
 		p.add(key, c.places[key], fmt.Sprintf("must be NAME or NAMESPACE/NAME in lower case, such as leasehold-witness, not %q", name))
 	}
 	if e := c.Tracing.Endpoint; e != "" && !p.about("tracing.endpoint") {
-		// Its credentials would be in the log with the first error.
+		// Credentials in the URL would be logged with the first error.
 		if u, err := url.Parse(e); err != nil || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
 			p.add("tracing.endpoint", c.places["tracing.endpoint"], "must be an http or https URL without credentials, such as http://collector:4318")
 		}
@@ -268,8 +268,8 @@ func (c *Config) validateAddress(key, address string, p *problems) {
 	}
 }
 
-// validateSecrets refuses x beside x_file, whichever layers they come from: a
-// guess about which of two credentials was meant can only be a wrong one.
+// validateSecrets rejects x together with x_file, from any layers, instead of guessing which
+// credential was meant.
 func (c *Config) validateSecrets(values map[string]any, p *problems) {
 	for _, key := range sortedKeys(values) {
 		secret, isSecret := values[key].(Secret)

@@ -60,9 +60,9 @@ func axe(t *testing.T) string {
 	return string(src)
 }
 
-// judge has axe look at the page with all that can be unfolded in it: most forms are
-// folded, and axe passes over what is not shown. Afterwards the page is as it was.
-func (tb *tab) judge(src, name string) {
+// checkAccessibility runs axe on the page. It expands all collapsed sections first, because axe
+// skips hidden elements, and restores them afterwards.
+func (tb *tab) checkAccessibility(src, name string) {
 	tb.t.Helper()
 	tb.eval(src + "; true")
 	tb.eval(`window.folds = [...document.querySelectorAll('details')].map(d => [d, d.name, d.open]);

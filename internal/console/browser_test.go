@@ -23,17 +23,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestInABrowser(t *testing.T) {
+func TestConsoleInBrowser(t *testing.T) {
 	t.Parallel()
 	b := chromium(t)
 	for name, f := range map[string]func(*testing.T, *rod.Browser){
-		"every page is looked at":                                     everyPageIsLookedAt,
-		"a person finds, understands and resolves a doubt":            aPersonResolvesADoubt,
-		"people sign in and out":                                      peopleSignInAndOut,
-		"every act is done through its form":                          everyActIsDone,
-		"a bulk action continues to its last batch":                   bulkActionContinues,
-		"the keyboard alone decides":                                  theKeyboardDecides,
-		"a page keeps itself fresh, and leaves what is being written": aPageKeepsItselfFresh,
+		"every page is accessible":                      checkEveryPage,
+		"an operator resolves an unknown operation":     resolveUnknownOperation,
+		"users sign in and out":                         signInAndOut,
+		"every action works through its form":           submitEveryAction,
+		"a bulk action continues to its last batch":     bulkActionContinues,
+		"the keyboard suffices to resolve an operation": resolveByKeyboard,
+		"a live refresh keeps form input":               refreshKeepsFormInput,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -42,8 +42,8 @@ func TestInABrowser(t *testing.T) {
 	}
 }
 
-// In light and dark, wide and narrow, by axe, with nothing in the browser's log.
-func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
+// Every page must pass axe in light and dark, wide and narrow, without browser log errors.
+func checkEveryPage(t *testing.T, b *rod.Browser) {
 	s, src := setup(t), axe(t)
 	doubt := s.Doubt("mail", mail, `{"to":"ann@example.com","subject":"Your invoice","body":"Dear Ann, please find attached …"}`)
 	_ = s.Doubt("charge", charge, `{"amount":4900,"currency":"EUR","customer":"cus_123"}`)
@@ -87,7 +87,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 	for range 2 {
 		all.Go(func() {
 			for at := range todo {
-				p := s.open(t, b, "ada", at.path) // its own window, so its own time limit
+				p := s.open(t, b, "ada", at.path) // a separate window has its own time limit
 				switch at.name {
 				case "decision", "approval":
 					p.eval(`document.querySelector('details.verdict').open = true; true`)
@@ -98,7 +98,7 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 				case "tools", "schedule":
 					p.eval(`document.querySelector('details.cli').open = true; true`)
 				}
-				p.look(src, at.name)
+				p.checkViews(src, at.name)
 				p.quiet()
 				_ = p.Close() // it would keep refreshing
 			}
@@ -107,8 +107,8 @@ func everyPageIsLookedAt(t *testing.T, b *rod.Browser) {
 	all.Wait()
 }
 
-// A person who has never seen it finds the doubt, reads why, and ends it.
-func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
+// A new operator finds an unknown operation, reads its cause and resolves it.
+func resolveUnknownOperation(t *testing.T, b *rod.Browser) {
 	s := setup(t)
 	id := s.Doubt("mail", mail, `{"to":"ann@example.com"}`)
 	s.Until("the number in the title", func() bool { return strings.Contains(s.send("otto", "/inbox", "", nil).body, "<title>(1)") })
@@ -117,9 +117,9 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 	p.says("no response, and the tool is not idempotent")
 	p.follow("#items tbody a")
 	p.says("connection reset by peer")          // the evidence
-	p.says("ann@example.com")                   // beside what was asked for
-	p.says("The tool does not support queries") // why there is no more of it
-	p.says("not allowed")                       // and of what is not legal
+	p.says("ann@example.com")                   // the request
+	p.says("The tool does not support queries") // why there is no further evidence
+	p.says("not allowed")                       // the unavailable decisions
 	p.says("cannot be undone")
 	if err := p.find("details.verdict summary").Click(proto.InputMouseButtonLeft, 1); err != nil {
 		t.Fatal(err)
@@ -144,8 +144,8 @@ func aPersonResolvesADoubt(t *testing.T, b *rod.Browser) {
 	p.quiet()
 }
 
-// Each act, through its form.
-func everyActIsDone(t *testing.T, b *rod.Browser) {
+// Submit every action through its form.
+func submitEveryAction(t *testing.T, b *rod.Browser) {
 	s := setup(t)
 	doubts := map[string]string{}
 	for _, name := range []string{"did_not_happen", "resend", "settle", "assign"} {
@@ -264,7 +264,7 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	for _, f := range steps {
 		f()
 	}
-	// Last: with the gate closed nothing else could be done.
+	// The gate comes last, because closing it blocks the other actions.
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("closed: nothing is written") }).says("The gate is closed: because")
 	act("/overview", `form[action="/gate"]`, func(p *tab) { p.find("#gate-state").MustSelect("open: normal operation") }).says("The gate is set")
 	if got := s.Text(`SELECT string_agg(DISTINCT action, ' ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'ada' AND reason = 'because'`); got !=
@@ -274,9 +274,8 @@ func everyActIsDone(t *testing.T, b *rod.Browser) {
 	p.quiet()
 }
 
-// With the keyboard alone: past the bar, into the list, to the card, and to the end of
-// the doubt.
-func theKeyboardDecides(t *testing.T, b *rod.Browser) {
+// Use only the keyboard to skip the navigation, open the operation from the list and resolve it.
+func resolveByKeyboard(t *testing.T, b *rod.Browser) {
 	s := setup(t)
 	id := s.Doubt("mail", mail, `{"to":"ann"}`)
 	p := s.open(t, b, "otto", "/inbox")
@@ -303,7 +302,7 @@ func theKeyboardDecides(t *testing.T, b *rod.Browser) {
 	}
 }
 
-func aPageKeepsItselfFresh(t *testing.T, b *rod.Browser) {
+func refreshKeepsFormInput(t *testing.T, b *rod.Browser) {
 	s := setup(t)
 	p := s.open(t, b, "otto", "/inbox")
 	p.says("The inbox is empty")
@@ -361,6 +360,6 @@ func bulkActionContinues(t *testing.T, b *rod.Browser) {
 	p.find("main form button").MustClick()
 	p.find(`body:has(progress[value="201"]) footer`)
 	p.says("201 cancelled, 0 skipped")
-	p.look(axe(t), "bulk-finished")
+	p.checkViews(axe(t), "bulk-finished")
 	p.quiet()
 }

@@ -70,7 +70,7 @@ func (c *Console) previewBulk(q *request) error {
 		return err
 	}
 	if !p.MayAct() {
-		return errNotYou
+		return errForbidden
 	}
 	preview, err := control.PreviewBulk(q.Context(), c.Control.ApplyBulk, r, maxPreviewBatches)
 	if err != nil {

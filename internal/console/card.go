@@ -13,7 +13,7 @@ import (
 // toolCard presents the operations of a tool.
 type toolCard control.Tool
 
-// toolOf is a configured tool, or one of which nothing but its name is known.
+// toolOf returns the configured tool, or one that has only a name.
 func (c *Console) toolOf(name string) toolCard {
 	for _, t := range c.Control.Tools() {
 		if t.Name == name {
@@ -27,8 +27,8 @@ func subject(o store.OperationView) card.Subject {
 	return card.Subject{OperationID: string(o.OperationID), RemoteID: o.RemoteID, Request: o.Request}
 }
 
-// effect is what a masked operation does, in one sentence. Without one in the
-// configuration it is the tool and what it acts on, as far as its promises tell.
+// effect summarizes a masked operation in one sentence. Without a configured summary, it uses the
+// tool's name and resource key.
 func (t toolCard) effect(o store.OperationView, promises tools.Capabilities) string {
 	if s := t.Card.Sentence(subject(o)); s != "" {
 		return s
@@ -39,7 +39,7 @@ func (t toolCard) effect(o store.OperationView, promises tools.Capabilities) str
 	return o.Tool + " on " + card.Value(o.Request, promises.ResourceKey)
 }
 
-// due is how far a person's time for an operation has gone; the zero one is nobody's.
+// due describes an operation's review deadline. The zero value shows nothing.
 type due struct{ Tone, Text string }
 
 func (t toolCard) due(since time.Time) due {
@@ -57,7 +57,7 @@ func (t toolCard) due(since time.Time) due {
 	}
 }
 
-// waitsSince is since when an operation waits for a person.
+// waitsSince returns when an operation started to wait for an operator.
 func waitsSince(o store.OperationView) time.Time {
 	if o.UnknownSince != nil {
 		return *o.UnknownSince
@@ -65,11 +65,10 @@ func waitsSince(o store.OperationView) time.Time {
 	return o.CreatedAt
 }
 
-// maxSentences is how many rows of the inbox say what they are about: who has more
-// needs another view of them.
+// maxSentences limits the inbox rows that show a summary. A longer inbox needs a filtered view.
 const maxSentences = 200
 
-// effects are the sentences of a list.
+// effects adds the summaries to the rows.
 func (c *Console) effects(q *request, list []inboxRow) error {
 	var ids []protocol.OperationID
 	for _, i := range list[:min(len(list), maxSentences)] {

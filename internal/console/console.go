@@ -16,26 +16,25 @@ import (
 //go:embed static
 var static embed.FS
 
-// Options is what a console stands on.
+// Options configures a console.
 type Options struct {
 	Control *control.Service
-	// Who says who asks; false is answered with 401. Whatever it goes by has been
-	// verified before. A page that is kept fresh asks again with each tick.
+	// Who returns the authenticated user. If it returns false, the response is 401. It must rely
+	// only on verified credentials. Live pages call it again on each update.
 	Who func(*http.Request) (access.Person, bool)
-	// SignOut is the path that a form is sent to for signing out; "" is none.
+	// SignOut is the path of the sign-out form, or empty for none.
 	SignOut string
-	// Trace is where people look at a run's trace, "" if there is none; nil: nobody knows.
+	// Trace returns the URL of a run's trace, or "". It may be nil.
 	Trace func(protocol.RunID) string
-	// ReadOnly leaves out every act.
+	// ReadOnly disables all actions.
 	ReadOnly bool
-	// Interval is how often the database is looked at for the plots and for pages
-	// that are open; 0 means 5 s.
+	// Interval is how often the database is sampled for plots and live pages. Zero means 5 seconds.
 	Interval time.Duration
 	Version  string
 	Logger   *slog.Logger
 }
 
-// Console answers a browser. It is safe for concurrent use.
+// Console is the HTTP handler of the web console. It is safe for concurrent use.
 type Console struct {
 	Options
 
@@ -45,10 +44,10 @@ type Console struct {
 	handler http.Handler
 }
 
-// maxForm bounds what a form may bring, a result as JSON among it.
+// maxForm limits the size of a form, which may include a JSON result.
 const maxForm = 1 << 20
 
-// New makes a console. It answers at once; Run has it look at the database.
+// New returns a console that can serve requests at once. Call Run to sample the database.
 func New(o Options) (*Console, error) {
 	if o.Control == nil || o.Who == nil {
 		return nil, errors.New("console: Control and Who are required")
@@ -89,7 +88,7 @@ func (c *Console) routes() {
 	get("/search", c.search)
 	get("/live", c.live)
 	get("/", func(*request) error { return errNoPage })
-	// Nothing in them is anybody's.
+	// Static files contain no user data.
 	c.mux.Handle("GET /static/", http.HandlerFunc(c.file))
 	if c.ReadOnly {
 		return
@@ -103,7 +102,7 @@ func (c *Console) routes() {
 	post("/runs/{id}/signal", access.Operator, c.sendSignal)
 	post("/retry", access.Operator, c.retryTask)
 	post("/decide", access.Operator, c.decide)
-	post("/care", access.Operator, c.careForMany)
+	post("/care", access.Operator, c.triageMany)
 	post("/query", access.Operator, c.queryTool)
 	post("/tools/pause", access.Operator, c.pauseTool)
 	post("/tools/resume", access.Operator, c.resumeTool)
@@ -119,7 +118,7 @@ func (c *Console) routes() {
 // ServeHTTP implements http.Handler.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	// Nothing from elsewhere, nothing inline, and no page of ours in another's.
+	// Forbid external and inline resources, and framing.
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "+
 		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -129,14 +128,14 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Permissions-Policy", "camera=(), geolocation=(), microphone=()")
 	h.Set("X-Robots-Tag", "noindex")
 	if r.TLS != nil {
-		// Whoever came in safely is not to be led back to where they can be overheard.
+		// Keep browsers that used TLS from being downgraded to plain HTTP.
 		h.Set("Strict-Transport-Security", "max-age=31536000")
 	}
 	c.handler.ServeHTTP(w, r)
 }
 
-// Run looks at the database until ctx ends: for the plots, for the number in every
-// page's title, and to tell pages that are open.
+// Run samples the database until ctx ends. Samples feed the plots and the inbox count in page
+// titles, and notify live pages.
 func (c *Console) Run(ctx context.Context) error {
 	tick := time.NewTicker(c.Interval)
 	defer tick.Stop()

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestTheConsoleLetsInWhoIsKnownAndDoesWhatTheyMay(t *testing.T) {
+func TestConsoleEnforcesAuthenticationAndRoles(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	id := s.Doubt("mail", mail, `{"to":"ann@example.com"}`)
@@ -85,12 +85,12 @@ func TestTheConsoleLetsInWhoIsKnownAndDoesWhatTheyMay(t *testing.T) {
 	}
 }
 
-// ticked is a row of the inbox, as a form has it.
+// ticked encodes a selected inbox row as form data.
 func ticked(id protocol.OperationID, revision int) string {
 	return url.Values{"seen": {url.Values{"id": {string(id)}, "revision": {strconv.Itoa(revision)}}.Encode()}}.Encode()
 }
 
-func TestWhatADataPolicyHidesIsOnNoPage(t *testing.T) {
+func TestPagesOmitHiddenFields(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	secret := mail
@@ -111,7 +111,7 @@ func TestWhatADataPolicyHidesIsOnNoPage(t *testing.T) {
 	}
 }
 
-func TestTwoPeopleDecideWhatTakesTwo(t *testing.T) {
+func TestSecondPersonRuleNeedsTwoOperators(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	id := s.Doubt("mail", two, `{"to":"ann"}`)
@@ -130,7 +130,7 @@ func TestTwoPeopleDecideWhatTakesTwo(t *testing.T) {
 	}
 }
 
-func TestAConsoleThatOnlyReadsHasNoActs(t *testing.T) {
+func TestReadOnlyConsoleHasNoActions(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	reading, err := console.New(console.Options{Control: s.console.Control, Who: who, ReadOnly: true})
@@ -146,7 +146,7 @@ func TestAConsoleThatOnlyReadsHasNoActs(t *testing.T) {
 	}
 }
 
-func TestACancellationIsToldOfOnceItIsThere(t *testing.T) {
+func TestCancelledHookRunsAfterCommit(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	run := runOf(t, s.Plan("mail", mail, `{"to":"ann"}`)[0])

@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// decide does one thing about one operation, as the person saw it.
+// decide applies one action to the version of an operation that the operator saw.
 func (c *Console) decide(q *request) (string, error) {
 	id := protocol.OperationID(q.PostFormValue("operation"))
 	act := q.PostFormValue("act")
 	typed := func() error {
 		if q.PostFormValue("confirm") != tail(id) {
-			return mistake{"Confirm: type the last four characters of the operation's id, " + tail(id) + "."}
+			return formError{"Confirm: type the last four characters of the operation's id, " + tail(id) + "."}
 		}
 		return nil
 	}
@@ -25,16 +25,16 @@ func (c *Console) decide(q *request) (string, error) {
 	back := operationPath(id) + "?done="
 	switch tools.Decision(act) {
 	case tools.DecideHappened:
-		return back + "decided", c.verdict(q, id, protocol.OperationSucceeded)
+		return back + "decided", c.resolve(q, id, protocol.OperationSucceeded)
 	case tools.DecideDidNotHappen:
 		if err := typed(); err != nil {
 			return "", err
 		}
-		return back + "decided", c.verdict(q, id, protocol.OperationFailedFinal)
+		return back + "decided", c.resolve(q, id, protocol.OperationFailedFinal)
 	case tools.DecideQuery:
 		got, err := c.Control.QueryDoubts(ctx, []protocol.OperationID{id}, "", by)
 		if err == nil && got.Brought == 0 {
-			err = mistake{"No query was scheduled: the operation is not unknown, its tool has no query, or a reconciler is already working on it."}
+			err = formError{"No query was scheduled: the operation is not unknown, its tool has no query, or a reconciler is already working on it."}
 		}
 		return back + "asked", err
 	case tools.DecideResend:
@@ -57,19 +57,19 @@ func (c *Console) decide(q *request) (string, error) {
 		}
 		return back + "settled", c.Control.SettleOperation(ctx, s)
 	case tools.DecideApprove, tools.DecideDeny:
-		return c.judge(q, id, tools.Decision(act) == tools.DecideApprove)
+		return c.approveOrDeny(q, id, tools.Decision(act) == tools.DecideApprove)
 	case tools.DecideAcknowledge:
 		_, err := c.Control.AcknowledgeContradiction(ctx, id, by)
 		return back + "looked", err
 	case "allow_repeat":
 		return back + "allowed", c.Control.AllowRepeat(ctx, id, by)
-	case tools.DecideAmend: // its request may be sealed: the command does it
+	case tools.DecideAmend: // only the CLI amends, because the request may be encrypted
 	}
-	return c.care(q, id, act)
+	return c.triage(q, id, act)
 }
 
-// verdict says that an operation in doubt happened, or did not.
-func (c *Console) verdict(q *request, id protocol.OperationID, status protocol.OperationStatus) error {
+// resolve records that an unknown operation did or did not happen.
+func (c *Console) resolve(q *request, id protocol.OperationID, status protocol.OperationStatus) error {
 	rev, err := q.revision()
 	if err != nil {
 		return err
@@ -88,8 +88,8 @@ func (c *Console) verdict(q *request, id protocol.OperationID, status protocol.O
 	return err
 }
 
-// judge approves or denies the request that the person saw.
-func (c *Console) judge(q *request, id protocol.OperationID, approve bool) (string, error) {
+// approveOrDeny approves or denies the request that the operator saw.
+func (c *Console) approveOrDeny(q *request, id protocol.OperationID, approve bool) (string, error) {
 	a := store.Approval{OperationID: id, Digest: q.PostFormValue("digest"), Actor: q.by()}
 	back := operationPath(id) + "?done="
 	if !approve {
@@ -102,12 +102,12 @@ func (c *Console) judge(q *request, id protocol.OperationID, approve bool) (stri
 	return back + "approved", c.Control.ApproveOperation(q.Context(), a)
 }
 
-// queryTool has all doubts of one tool asked about: nothing but their next query is
-// changed.
+// queryTool schedules an immediate query for all unknown operations of a tool. It changes nothing
+// else.
 func (c *Console) queryTool(q *request) (string, error) {
 	tool := q.PostFormValue("tool")
 	if tool == "" {
-		return "", mistake{"Tool must be given."}
+		return "", formError{"Tool must be given."}
 	}
 	_, err := c.Control.QueryDoubts(q.Context(), nil, tool, q.by())
 	return "/inbox?done=asked", err

@@ -11,18 +11,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// maxMoments is how much of a run's history one page shows of each journal.
+// maxMoments limits the entries of each journal on a history page.
 const maxMoments = 2000
 
 // moment is one entry of a run's timeline.
 type moment struct {
 	At    time.Time
 	After time.Duration // since the run was created
-	Kind  string        // epoch, or what the dot's colour is
+	Kind  string        // "epoch", or the colour of the dot
 	What  string
 	More  string
 	Tag   string // a status
-	// Operation is what it is about; "" the run itself.
+	// Operation is empty for an event of the run itself.
 	Operation protocol.OperationID
 	Epoch     protocol.Epoch
 	Evidence  json.RawMessage
@@ -66,8 +66,7 @@ func (c *Console) history(q *request) error {
 	return nil
 }
 
-// timeline merges who owned a run, what it wrote, and what happened to its
-// operations.
+// timeline merges a run's leases, journal entries and operation events.
 func timeline(
 	r store.RunView, terms []store.LeaseTerm, entries []store.JournalEntry, ops []store.OperationView, events []store.RunEvent,
 ) []moment {
@@ -142,7 +141,7 @@ func entryMoment(j store.JournalEntry) moment {
 	return m
 }
 
-// eventWords say what an entry of an operation's journal is.
+// eventWords describes each kind of operation journal entry.
 var eventWords = map[string]string{
 	"claim":         "claimed by a dispatcher",
 	"result":        "result recorded",
@@ -197,7 +196,7 @@ func eventMore(e store.OperationEvent) string {
 	if e.RemoteID != "" {
 		parts = append(parts, "remote id "+e.RemoteID)
 	}
-	// An act of a person has nobody's claim behind it.
+	// An operator's action has no claim owner.
 	var by struct{ Actor, Reason string }
 	if e.Owner == "" && json.Unmarshal(e.Evidence, &by) == nil && by.Actor != "" {
 		parts = append(parts, by.Actor+": "+by.Reason)

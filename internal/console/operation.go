@@ -10,27 +10,27 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// cardPage is an operation, and what a person may do about it.
+// cardPage shows an operation and its available decisions.
 type cardPage struct {
 	frame
 
 	Operation store.OperationView
 	Run       store.RunView
 	Events    []event
-	Asked     *event  // what a reconciler learnt last
-	Queries   []event // and before, newest first
-	Last      *event  // the last fact about the way to the tool
+	Asked     *event  // the latest query
+	Queries   []event // earlier queries, newest first
+	Last      *event  // the latest event about sending
 	Choices   []verdict
 	Desk      store.Desk
 	Promises  tools.Capabilities
-	// Others of the same tool are in doubt.
+	// Others counts the tool's other unknown operations.
 	Others int64
-	// Effect is what it does, in one sentence; "" if nobody has put it into one.
+	// Effect is the operation's one-sentence summary, or empty.
 	Effect string
-	// Due is how far a person's time has gone, if it waits for one.
+	// Due is the review deadline, if the operation waits for an operator.
 	Due due
-	// Lookup is where the provider shows the effect, Trace where the run's trace is;
-	// "" is nowhere.
+	// Lookup links to the effect at the provider, and Trace to the run's trace. Either may be
+	// empty.
 	Lookup, Trace string
 	// Sender is the owner of the last claim under which it was sent.
 	Sender string
@@ -43,20 +43,20 @@ func (p cardPage) Repeatable() bool {
 	return o.Repeats != "" && o.Hold == "" || p.Promises.OnceWithinMS > 0 && o.Status == protocol.OperationSucceeded && !o.RepeatAllowed
 }
 
-// event is an entry of the operation's history, in words.
+// event is an operation journal entry with its display text.
 type event struct {
 	store.OperationEvent
 
 	What, More, Tone string
 }
 
-// verdict is a choice as the card shows it.
+// verdict is a tools.Choice with its display text.
 type verdict struct {
 	tools.Choice
 
 	Title string
 	Means string
-	// Confirm: the last four characters of the id have to be typed.
+	// Confirm requires the operator to type the last four characters of the ID.
 	Confirm bool
 	Command string
 }
@@ -121,7 +121,7 @@ func (c *Console) operation(q *request) error {
 	return nil
 }
 
-// eventsOf puts an operation's history into words.
+// eventsOf adds display text to an operation's journal entries.
 func eventsOf(list []store.OperationEvent) []event {
 	out := make([]event, 0, len(list))
 	for _, e := range list {
@@ -173,7 +173,7 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 	return v
 }
 
-// Soon is how long until it may be made, in words; "" is now.
+// Soon formats the time until the decision is allowed, or returns "" if it is allowed now.
 func (v verdict) Soon() string {
 	if v.NotBefore <= 0 {
 		return ""

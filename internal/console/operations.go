@@ -11,17 +11,17 @@ type inboxPage struct {
 
 	Items  []inboxRow
 	Asleep bool
-	Mine   int // of them, that the person looks after
+	Mine   int // the number assigned to the user
 	Tabs   []tab
-	// ByTool counts the doubts of each tool that can be asked about at once.
-	ByTool  []toolDoubts
+	// ByTool counts each tool's unknown operations that can be queried together.
+	ByTool  []toolUnknownCount
 	Blocked []store.BlockedRun
 
 	Questions      []store.OpenQuestion
 	OlderQuestions string
 }
 
-// inboxRow is an operation that waits, and how urgent it is.
+// inboxRow is a waiting operation and its urgency.
 type inboxRow struct {
 	store.InboxItem
 
@@ -29,16 +29,16 @@ type inboxRow struct {
 	// Arguments is the masked request of an approval, unless the tool's card has a summary.
 	Arguments []byte
 	Due       due
-	// Seen is the row as the person sees it, for what is done with many at once.
+	// Seen encodes the displayed row for bulk triage.
 	Seen string
 }
 
-type toolDoubts struct {
+type toolUnknownCount struct {
 	Tool string
 	N    int
 }
 
-// inbox is what needs a human, what has waited longest first.
+// inbox shows what needs an operator, longest waiting first.
 func (c *Console) inbox(q *request) error {
 	p := inboxPage{frame: q.frame("Inbox", "inbox"), Asleep: q.URL.Query().Get("snoozed") != ""}
 	items, err := c.Control.BrowseInbox(q.Context(), p.Asleep)
@@ -80,7 +80,7 @@ func (c *Console) inbox(q *request) error {
 			continue
 		}
 		row := inboxRow{InboxItem: i}
-		if i.Waiting != store.WaitingContradiction { // its end is there
+		if i.Waiting != store.WaitingContradiction { // a contradicted operation is already resolved
 			row.Due, row.Seen = c.toolOf(i.Tool).due(waitsSince(i.OperationView)), seenOf(i.OperationView)
 		}
 		p.Items = append(p.Items, row)
@@ -90,7 +90,7 @@ func (c *Console) inbox(q *request) error {
 	}
 	for _, t := range c.Control.Tools() {
 		if n := count[t.Name]; n > 1 && t.Capabilities.Query {
-			p.ByTool = append(p.ByTool, toolDoubts{t.Name, n})
+			p.ByTool = append(p.ByTool, toolUnknownCount{t.Name, n})
 		}
 	}
 	q.show(200, "inbox", p)

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// overviewPage is how the platform is.
+// overviewPage summarizes the platform's state.
 type overviewPage struct {
 	frame
 
@@ -21,7 +21,7 @@ type overviewPage struct {
 	Pauses  []store.ToolPause
 }
 
-// figure is a number with its recent past.
+// figure is a number and a plot of its recent values.
 type figure struct {
 	Label, Value, Unit, More, Tone string
 	Line                           line
@@ -116,7 +116,7 @@ func oldestValue(n int64, d time.Duration) string {
 	return span(d)
 }
 
-// setGate is the gate's switch. It cannot open a server that the gate does not know.
+// setGate changes the gate's state. It cannot open the gate on a server with another identity.
 func (c *Console) setGate(q *request) (string, error) {
 	if err := c.Control.SetGate(q.Context(), q.PostFormValue("state"), q.by()); err != nil {
 		return "", err

@@ -81,7 +81,7 @@ func words() template.FuncMap {
 	}
 }
 
-// dict makes the parameters of a part: name, value, name, value, …
+// dict builds a template's arguments from alternating names and values.
 func dict(pairs ...any) (map[string]any, error) {
 	out := make(map[string]any, len(pairs)/2)
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -124,7 +124,7 @@ func stampOf(t any) string {
 
 func isoOf(t any) string { return timeOf(t).UTC().Format(time.RFC3339Nano) }
 
-// span is a duration as a person says it, to two units.
+// span formats a duration with at most two units.
 func span(d time.Duration) string {
 	if d < 0 {
 		d = 0
@@ -142,7 +142,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d d %d h", int(d.Hours())/24, int(d.Hours())%24)
 }
 
-// number is a count; one that stopped counting says so.
+// number formats a count, and marks one that reached the counting limit.
 func number(n any) string {
 	var v int64
 	switch n := n.(type) {
@@ -161,7 +161,7 @@ func number(n any) string {
 	return text
 }
 
-// tone is the colour of a status; the word beside it says the same.
+// tone returns the colour of a status. The status is always shown as text too.
 func tone(status any) string {
 	switch fmt.Sprint(status) {
 	case "succeeded", "open", "complete", "approved", "active":
@@ -176,7 +176,7 @@ func tone(status any) string {
 	return "calm"
 }
 
-// word is a status as a person says it.
+// word returns the display text of a status.
 func word(status any) string {
 	switch s := fmt.Sprint(status); s {
 	case "failed_final":
@@ -188,7 +188,7 @@ func word(status any) string {
 	}
 }
 
-// basis is the newest evidence as a person says it.
+// basis returns the display text of the latest evidence.
 func basis(kind string) string {
 	if kind == "unknown" {
 		return "no response"
@@ -196,7 +196,7 @@ func basis(kind string) string {
 	return strings.ReplaceAll(kind, "_", " ")
 }
 
-// class is what a tool promises as a person says it.
+// class returns the display text of a capability class.
 func class(c any) string {
 	switch text := fmt.Sprint(c); text {
 	case "none":
@@ -206,7 +206,7 @@ func class(c any) string {
 	}
 }
 
-// sentence begins with a capital letter and ends with a full stop.
+// sentence capitalizes text and ends it with a full stop.
 func sentence(text string) string {
 	if text == "" {
 		return ""
@@ -214,7 +214,7 @@ func sentence(text string) string {
 	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
 }
 
-// short is the beginning of a long id.
+// short abbreviates a long ID.
 func short(id any) string {
 	text := fmt.Sprint(id)
 	if len(text) > 13 {
@@ -223,7 +223,7 @@ func short(id any) string {
 	return text
 }
 
-// tail is the last four characters, for a person to type.
+// tail returns the last four characters of an ID, which operators type to confirm.
 func tail(id any) string {
 	text := fmt.Sprint(id)
 	return text[max(len(text)-4, 0):]
@@ -237,7 +237,7 @@ func operationPath(id protocol.OperationID) string {
 	return "/operations/" + strings.Join(parts, "/")
 }
 
-// operationName is what tells operations of one run apart.
+// operationName returns the part of an ID that distinguishes a run's operations.
 func operationName(id protocol.OperationID) string {
 	p, err := protocol.ParseOperationID(id)
 	if err != nil {
@@ -249,7 +249,7 @@ func operationName(id protocol.OperationID) string {
 	return fmt.Sprintf("%s, version %d", p.StepID, p.EffectVersion)
 }
 
-// pretty is JSON, laid out. Numbers stay what they are.
+// pretty indents JSON without changing its numbers.
 func pretty(doc json.RawMessage) string {
 	var b bytes.Buffer
 	if json.Indent(&b, doc, "", "  ") != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The plots are SVG that the server draws: they need no script, and their title says
-// in words what they show.
+// Plots are SVG rendered on the server. They need no script, and each has a text description as its
+// title.
 const (
 	lineWidth, lineHeight = 240, 48
 	barsWidth, barsHeight = 600, 120
@@ -35,8 +35,8 @@ type line struct {
 	axes
 
 	Title      string
-	Points     string // of the line
-	Area       string // below it
+	Points     string // the line
+	Area       string // the area below the line
 	Width      int
 	Height     int
 	Empty      bool
@@ -62,7 +62,7 @@ func plotLine(what string, list []sample, f func(sample) float64) line {
 	if total <= 0 {
 		total = 1
 	}
-	// From zero: a small wobble must not look like a storm.
+	// Start the axis at zero, so that small changes look small.
 	var top float64
 	l.axes, top = newAxes(l.Max, time.TimeOnly, l.First, l.End)
 	var points strings.Builder
@@ -88,7 +88,7 @@ type bars struct {
 	Title         string
 	Width, Height int
 	Rects         []rect
-	Top           string // the highest bar, in numbers
+	Top           string // the value of the highest bar
 	Total         int64
 }
 

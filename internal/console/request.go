@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// request is one question of one person.
+// request is an authenticated HTTP request.
 type request struct {
 	*http.Request
 
@@ -27,19 +27,19 @@ type request struct {
 	w       http.ResponseWriter
 }
 
-// pageTimeout bounds what one page may cost the database.
+// pageTimeout limits the database time of one page.
 const pageTimeout = 15 * time.Second
 
 var (
-	errNoPage = errors.New("there is no such page")
-	errNotYou = errors.New("your role may not do this")
+	errNoPage    = errors.New("there is no such page")
+	errForbidden = errors.New("your role may not do this")
 )
 
-// mistake is a fault of a form, told at the field's name.
-type mistake struct{ text string }
+// formError reports an invalid form field.
+type formError struct{ text string }
 
-func (m mistake) Error() string        { return m.text }
-func (m mistake) Is(target error) bool { return target == protocol.ErrInvalid }
+func (m formError) Error() string        { return m.text }
+func (m formError) Is(target error) bool { return target == protocol.ErrInvalid }
 
 func (c *Console) serve(f func(*request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -61,7 +61,7 @@ func (c *Console) serve(f func(*request) error) http.Handler {
 	})
 }
 
-// by is the person as the audit log has them.
+// by returns the user and reason for the audit log.
 func (q *request) by() store.Actor {
 	return store.Actor{Name: q.person.Name, Reason: strings.TrimSpace(q.PostFormValue("reason"))}
 }
@@ -69,15 +69,15 @@ func (q *request) by() store.Actor {
 // checkAction requires a role and a form with a reason.
 func (q *request) checkAction(least access.Role) error {
 	if q.person.Role < least {
-		return errNotYou
+		return errForbidden
 	}
 	if err := q.ParseForm(); err != nil {
-		return mistake{"the form could not be read, or is larger than 1 MiB"}
+		return formError{"the form could not be read, or is larger than 1 MiB"}
 	}
 	return control.CheckReason(q.by())
 }
 
-// act does something that the person may do, and shows where it led.
+// act checks the user's role, runs f and redirects to the path that it returns.
 func (q *request) act(least access.Role, f func(*request) (string, error)) error {
 	if err := q.checkAction(least); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (q *request) redirect(to string) {
 	http.Redirect(q.w, q.Request, to, http.StatusSeeOther)
 }
 
-// failure is what is told about an error.
+// failure is the error page.
 type failure struct {
 	frame
 
@@ -102,19 +102,19 @@ type failure struct {
 	Headline string
 	Detail   string
 	Back     string
-	// Since is what has become of the operation since the person looked.
+	// Since lists the operation's events after the revision that the operator saw.
 	Since []event
 }
 
 func (q *request) fail(err error) {
 	f := failure{Detail: err.Error(), Back: q.back()}
-	var some partly
+	var some partialError
 	switch {
 	case errors.As(err, &some):
 		f.Status, f.Headline = http.StatusConflict, "Some operations have changed"
 	case errors.Is(err, errNoPage), errors.Is(err, protocol.ErrNotFound):
 		f.Status, f.Headline = http.StatusNotFound, "Not found"
-	case errors.Is(err, errNotYou):
+	case errors.Is(err, errForbidden):
 		f.Status, f.Headline = http.StatusForbidden, "Permission denied"
 		f.Detail = "You are " + q.person.Name + ", " + q.person.Role.String() + ". Nothing was done."
 	case errors.Is(err, protocol.ErrInvalid):
@@ -143,7 +143,7 @@ func (q *request) fail(err error) {
 	q.show(f.Status, "error", f)
 }
 
-// changes says what has become of the operation that the request was about.
+// changes adds the newer events of the request's operation.
 func (f *failure) changes(q *request) {
 	id := protocol.OperationID(q.PostFormValue("operation"))
 	seen, err := q.revision()
@@ -152,7 +152,7 @@ func (f *failure) changes(q *request) {
 	}
 	o, err := q.console.Control.GetOperation(q.Context(), id)
 	if err != nil {
-		return // what is known is told
+		return // show the error without them
 	}
 	events, err := q.console.Control.OperationEvents(q.Context(), id)
 	if err != nil {
@@ -168,7 +168,7 @@ func (f *failure) changes(q *request) {
 	}
 }
 
-// back is the page of ours that the request came from, or the inbox.
+// back returns the console page that submitted the request, or the inbox.
 func (q *request) back() string {
 	u, err := url.Parse(q.Referer())
 	if err != nil || u.Host != q.Host || q.Method != http.MethodPost {
@@ -177,8 +177,7 @@ func (q *request) back() string {
 	return u.RequestURI()
 }
 
-// show writes a page. It is rendered before the first byte is sent: half a page
-// looks like a whole one.
+// show writes a page. It renders the whole page first, because a partial page could look complete.
 func (q *request) show(status int, name string, data any) {
 	var b bytes.Buffer
 	if err := q.console.pages[name].ExecuteTemplate(&b, "layout", data); err != nil {
@@ -188,10 +187,10 @@ func (q *request) show(status int, name string, data any) {
 	}
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.WriteHeader(status)
-	_, _ = io.WriteString(q.w, escapeInvisible(b.String())) // nothing to do about a browser that has gone
+	_, _ = io.WriteString(q.w, escapeInvisible(b.String())) // an error means that the client has disconnected
 }
 
-// frame is what every page has around it.
+// frame holds the data of the layout that all pages share.
 type frame struct {
 	Title    string
 	Nav      string
@@ -205,12 +204,12 @@ type frame struct {
 	Known    bool // Contract was read
 	Done     string
 	Search   string
-	// Still: the page says what became of one request, and is not asked for again.
+	// Still disables refreshing, for a page that shows the result of one request.
 	Still bool
 }
 
-// done are the words for what was done, by the name that the address has: nobody
-// else's words are shown as ours.
+// done maps the done parameter to a confirmation. The URL carries only a key, so that a link cannot
+// inject text.
 var done = map[string]string{
 	"continued": "The run continues when a worker takes it.",
 	"cancelled": "Run cancelled. Operations already sent are still resolved.",
@@ -250,13 +249,13 @@ func (q *request) frame(title, nav string) frame {
 	return f
 }
 
-// MayAct reports whether the page offers acts of an operator.
+// MayAct reports whether the page offers operator actions.
 func (f frame) MayAct() bool { return !f.ReadOnly && f.Person.Role >= access.Operator }
 
-// MayGate reports whether the page offers the gate's switch.
+// MayGate reports whether the page offers the gate controls.
 func (f frame) MayGate() bool { return !f.ReadOnly && f.Person.Role >= access.Admin }
 
-// cursor is where the page begins.
+// cursor returns the position at which the page starts.
 func (q *request) cursor() (store.Cursor, error) {
 	at, id := q.URL.Query().Get("before"), q.URL.Query().Get("id")
 	if at == "" {
@@ -264,13 +263,12 @@ func (q *request) cursor() (store.Cursor, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, at)
 	if err != nil {
-		return store.Cursor{}, mistake{"before must be an RFC 3339 time"}
+		return store.Cursor{}, formError{"before must be an RFC 3339 time"}
 	}
 	return store.Cursor{At: t, ID: id}, nil
 }
 
-// next is the address of the next page, with the filters of this one; "" if there
-// is none.
+// next returns the URL of the next page with the same filters, or "" if there is none.
 func (q *request) next(c store.Cursor) string {
 	if c.IsZero() {
 		return ""
@@ -282,11 +280,11 @@ func (q *request) next(c store.Cursor) string {
 	return q.URL.Path + "?" + v.Encode()
 }
 
-// revision is what the person saw.
+// revision returns the revision that the operator saw.
 func (q *request) revision() (protocol.Revision, error) {
 	n, err := strconv.ParseInt(q.PostFormValue("revision"), 10, 64)
 	if err != nil {
-		return 0, mistake{"The form has no revision. Reload the page."}
+		return 0, formError{"The form has no revision. Reload the page."}
 	}
 	return protocol.Revision(n), nil
 }
@@ -296,7 +294,7 @@ func (q *request) runFilter() (protocol.RunID, error) {
 	text := q.URL.Query().Get("run")
 	id, err := parseRun(text)
 	if err != nil && text != "" {
-		return id, mistake{"Run must be a run id."}
+		return id, formError{"Run must be a run id."}
 	}
 	return id, nil
 }

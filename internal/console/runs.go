@@ -12,13 +12,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// tab is one state that a list is narrowed to.
+// tab is a link that filters a list by state.
 type tab struct {
 	Name, Href string
 	On         bool
 }
 
-// tabsOf are the states of a list; the other filters stay.
+// tabsOf returns a tab for each state. The tabs keep the other filters.
 func (q *request) tabsOf(key string, states ...string) []tab {
 	now := q.URL.Query().Get(key)
 	var out []tab
@@ -56,7 +56,7 @@ type runsPage struct {
 	Bulk     []tab
 }
 
-// sinces are the ages that a list of runs can be narrowed to.
+// sinces are the choices of the run list's age filter.
 var sinces = []string{"15m", "1h", "24h", "168h"}
 
 // runFilterValues returns the URL's parameters that filter runs.
@@ -105,7 +105,7 @@ type taskPage struct {
 
 	Task store.TaskView
 	Runs []store.RunView
-	// May: the task's run is final, so that a new one may be asked for.
+	// May reports whether the task can be retried.
 	May bool
 }
 
@@ -129,7 +129,7 @@ func (c *Console) cancelRun(q *request) (string, error) {
 		return "", err
 	}
 	if q.PostFormValue("confirm") != tail(id) {
-		return "", mistake{"Confirm: type the last four characters of the run's id, " + tail(id) + "."}
+		return "", formError{"Confirm: type the last four characters of the run's id, " + tail(id) + "."}
 	}
 	return "/runs/" + id.String() + "?done=cancelled", c.Control.CancelRun(q.Context(), id, q.by())
 }
@@ -151,7 +151,7 @@ func (c *Console) retryTask(q *request) (string, error) {
 	run, err := c.Control.RetryTask(q.Context(), r)
 	var effects *store.EffectsExistError
 	if errors.As(err, &effects) {
-		return "", mistake{"A fresh run would repeat effects: " + effects.Error() +
+		return "", formError{"A fresh run would repeat effects: " + effects.Error() +
 			". Resume instead, or allow repeating them."}
 	}
 	if err != nil {

@@ -12,21 +12,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// kept is how many samples the plots have: an hour of them at 5 s.
+// kept is the number of samples in a plot: one hour at 5-second intervals.
 const kept = 720
 
-// sample is how the platform was at one moment.
+// sample is the platform's state at one time.
 type sample struct {
 	store.Overview
 
 	Contract store.Contract
 	Inbox    int
 	Known    bool
-	// Writes and Transitions per second since the sample before.
+	// WriteRate and TransitionRate are per second since the previous sample.
 	WriteRate, TransitionRate float64
 }
 
-// samples are taken once for all who look.
+// samples holds the recent samples, which all users share.
 type samples struct {
 	control *control.Service
 
@@ -40,7 +40,7 @@ func newSamples(service *control.Service) *samples {
 	return &samples{control: service, waiting: make(map[chan struct{}]struct{})}
 }
 
-// take looks at the database and tells all who wait.
+// take samples the database and notifies the subscribers.
 func (s *samples) take(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(ctx, pageTimeout)
 	defer stop()
@@ -75,13 +75,13 @@ func (s *samples) take(ctx context.Context) error {
 	for c := range s.waiting {
 		select {
 		case c <- struct{}{}:
-		default: // it has not read the last one yet
+		default: // a notification is already pending
 		}
 	}
 	return nil
 }
 
-// now is the newest sample; the zero one if none was taken.
+// now returns the latest sample, or the zero sample.
 func (s *samples) now() sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,12 +97,11 @@ func (s *samples) all() []sample {
 	return append([]sample(nil), s.list...)
 }
 
-// maxStreams is how many pages may be kept fresh at once; the others are loaded
-// again by hand.
+// maxStreams limits the number of live pages. Further pages must be reloaded manually.
 const maxStreams = 200
 
-// subscribe returns a channel that hears of each sample, and is closed at the end.
-// False: there are too many.
+// subscribe returns a channel that is notified of each sample and closed at shutdown. It returns
+// false if there are too many subscribers.
 func (s *samples) subscribe() (<-chan struct{}, func(), bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +117,7 @@ func (s *samples) subscribe() (<-chan struct{}, func(), bool) {
 	}, true
 }
 
-// end lets all streams end.
+// end closes all streams.
 func (s *samples) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,8 +131,8 @@ func (s *samples) end() {
 // streamWrite bounds one write to a browser that does not read.
 const streamWrite = 10 * time.Second
 
-// live tells a page that there is something new to look at. It carries no data: the
-// page asks for itself again, under its person's rights as they are then.
+// live notifies a page of each new sample. It sends no data: the page reloads itself, with the
+// user's current permissions.
 func (c *Console) live(q *request) error {
 	ticks, stop, ok := c.samples.subscribe()
 	if !ok {
@@ -144,7 +143,7 @@ func (c *Console) live(q *request) error {
 	q.w.Header().Set("Content-Type", "text/event-stream")
 	response := http.NewResponseController(q.w)
 	send := func(text string) error {
-		_ = response.SetWriteDeadline(time.Now().Add(streamWrite)) // where it cannot be set, the server's own holds
+		_ = response.SetWriteDeadline(time.Now().Add(streamWrite)) // if this fails, the server's timeout applies
 		if _, err := fmt.Fprint(q.w, text); err != nil {
 			return err
 		}
@@ -161,7 +160,7 @@ func (c *Console) live(q *request) error {
 			if !ok || send("event: tick\ndata: \n\n") != nil {
 				return nil
 			}
-			// A session that has ended gets no more ticks.
+			// Stop when the session has ended.
 			if _, ok := c.Who(q.Request); !ok {
 				return nil
 			}

@@ -59,11 +59,11 @@ func (c *Console) createSchedule(q *request) (string, error) {
 		Overlap: store.Overlap(field("overlap")), CatchUp: store.CatchUp(field("catch_up")),
 	}
 	if err := taskspec.ReadTemplate("task", strings.NewReader(q.PostFormValue("task")), &n); err != nil {
-		return "", mistake{err.Error()}
+		return "", formError{err.Error()}
 	}
 	err := c.Control.CreateSchedule(q.Context(), n, q.by())
 	if errors.Is(err, protocol.ErrConflict) {
-		err = mistake{err.Error()} // the name is taken; reloading the page would not help
+		err = formError{err.Error()} // the name is taken; reloading the page would not help
 	}
 	return "/schedules/" + url.PathEscape(n.Name) + "?done=schedule_created", err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/httpserver"
 )
 
-// A site can have its name resolve to 127.0.0.1 and then be of the same origin.
-func TestAloneAnswersOnlyWhatIsAddressedToLoopback(t *testing.T) {
+// With DNS rebinding, another site's name resolves to 127.0.0.1 and counts as the same origin.
+func TestAloneRequiresLoopbackHostAndPeer(t *testing.T) {
 	t.Parallel()
 	alone := console.Alone(access.Person{Name: "dev", Role: access.Admin})
 	for _, c := range []struct {
@@ -43,7 +43,7 @@ func TestAloneAnswersOnlyWhatIsAddressedToLoopback(t *testing.T) {
 	}
 }
 
-func TestAServerAnswersUntilItsEnd(t *testing.T) {
+func TestServerServesUntilContextEnds(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)

@@ -31,10 +31,10 @@ var (
 	two    = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, SecondPerson: true}
 )
 
-// hidden is what nobody may read on any page.
+// hidden is a value that must appear on no page.
 const hidden = "4242-4242-4242-4242"
 
-// people are who may come in, by the cookie that they bring.
+// people maps cookie values to users.
 var people = map[string]access.Person{
 	"vera": {Name: "vera", Role: access.Viewer},
 	"otto": {Name: "otto", Role: access.Operator},
@@ -51,7 +51,7 @@ func who(r *http.Request) (access.Person, bool) {
 	return p, ok
 }
 
-// scene is a console on a ledger with something of everything.
+// scene is a console on a test ledger.
 type scene struct {
 	*ledgertest.Scene
 
@@ -90,7 +90,7 @@ func setup(t *testing.T) *scene {
 	return s
 }
 
-// runOf is an operation's run.
+// runOf returns an operation's run ID.
 func runOf(t *testing.T, id protocol.OperationID) string {
 	t.Helper()
 	p, err := protocol.ParseOperationID(id)
@@ -100,8 +100,8 @@ func runOf(t *testing.T, id protocol.OperationID) string {
 	return p.RunID.String()
 }
 
-// contradicted is an operation that a person said had not happened, and whose sender
-// came back with the opposite.
+// contradicted returns an operation that an operator resolved as failed, and whose late response
+// reported success.
 func (s *scene) contradicted() protocol.OperationID {
 	s.t.Helper()
 	id := s.Doubt("letters", mail, `{"to":"carl"}`)
@@ -124,14 +124,15 @@ func (s *scene) contradicted() protocol.OperationID {
 	return id
 }
 
-// answer is what a person without a browser gets.
+// answer is a raw response.
 type answer struct {
 	status int
 	body   string
 	header http.Header
 }
 
-// send asks as a person; form is a POST if not empty, and change alters the request.
+// send makes a request as the named user. A non-empty form is sent as a POST. change may modify the
+// request.
 func (s *scene) send(person, path, form string, change func(*http.Request)) answer {
 	s.t.Helper()
 	method := http.MethodGet

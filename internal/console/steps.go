@@ -37,7 +37,7 @@ func (c *Console) stepTable(q *request, run store.RunView) (t stepTable, err err
 	v := q.URL.Query()
 	query := store.StepQuery{StepID: protocol.StepID(v.Get("step")), Status: store.StepStatus(v.Get("status"))}
 	if query.After, err = strconv.Atoi(v.Get("after")); err != nil && v.Has("after") {
-		return t, mistake{"After must be a step number."}
+		return t, formError{"After must be a step number."}
 	}
 	page, err := c.Control.RunSteps(q.Context(), run.RunID, query)
 	if err != nil {

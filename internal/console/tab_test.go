@@ -48,7 +48,7 @@ func chromium(t *testing.T) *rod.Browser {
 	return b
 }
 
-// tab is a page that fails its test by itself if the browser complains.
+// tab is a browser page that fails its test on browser errors.
 type tab struct {
 	*rod.Page
 
@@ -68,7 +68,7 @@ func (s *scene) open(t *testing.T, b *rod.Browser, person, path string) *tab {
 	return tb
 }
 
-// newTab is a window of its own, with no cookies yet.
+// newTab opens a new window without cookies.
 func newTab(t *testing.T, b *rod.Browser, url string) *tab {
 	t.Helper()
 	own, err := b.Timeout(browserTime).Incognito()
@@ -108,7 +108,7 @@ func (tb *tab) fault(text string) {
 	tb.faults = append(tb.faults, text)
 }
 
-// quiet fails the test if the browser has complained.
+// quiet fails the test if the browser has logged an error.
 func (tb *tab) quiet() {
 	tb.t.Helper()
 	tb.mu.Lock()
@@ -118,7 +118,7 @@ func (tb *tab) quiet() {
 	}
 }
 
-// forgive passes over the one complaint that a refusal brings with it.
+// forgive discards the one browser error that a rejected request causes.
 func (tb *tab) forgive(text string) {
 	tb.t.Helper()
 	tb.mu.Lock()
@@ -139,7 +139,7 @@ func (tb *tab) visit(path string) {
 	}
 }
 
-// find returns the element that a person would use.
+// find returns the element that a user would interact with.
 func (tb *tab) find(css string) *rod.Element {
 	tb.t.Helper()
 	e, err := tb.Element(css)
@@ -166,8 +166,8 @@ func (tb *tab) submit(css string) {
 	wait()
 }
 
-// follow goes where a link leads, as it is at this moment: a list that keeps itself
-// fresh may replace it between being found and being pressed.
+// follow navigates to a link's current target. A live list could replace the link between finding
+// and clicking it.
 func (tb *tab) follow(css string) {
 	tb.t.Helper()
 	wait := tb.WaitNavigation(proto.PageLifecycleEventNameLoad)
@@ -175,7 +175,7 @@ func (tb *tab) follow(css string) {
 	wait()
 }
 
-// says fails the test unless the page has a text.
+// says fails the test unless the page contains text.
 func (tb *tab) says(text string) {
 	tb.t.Helper()
 	body, err := tb.find("body").Text()
@@ -184,8 +184,7 @@ func (tb *tab) says(text string) {
 	}
 }
 
-// reach presses Tab until the focus is on what a person would use next, which has to
-// be seen there.
+// reach presses Tab until the element has the focus, which must be visible.
 func (tb *tab) reach(css string) {
 	tb.t.Helper()
 	for range 40 {
@@ -230,15 +229,15 @@ func (tb *tab) eval(js string) string {
 	return r.Result.Value.String()
 }
 
-// views are how each page is looked at.
+// views are the sizes and colour schemes in which each page is checked.
 var views = []struct {
 	name   string
 	scheme string
 	width  int
 }{{"light-1280", "light", 1280}, {"dark-1280", "dark", 1280}, {"light-390", "light", 390}, {"dark-390", "dark", 390}}
 
-// look judges a page in every view and keeps a picture of each.
-func (tb *tab) look(src, name string) {
+// checkViews checks a page in every view and saves screenshots.
+func (tb *tab) checkViews(src, name string) {
 	tb.t.Helper()
 	for _, v := range views {
 		if err := (proto.EmulationSetEmulatedMedia{Features: []*proto.EmulationMediaFeature{
@@ -252,9 +251,9 @@ func (tb *tab) look(src, name string) {
 		if wide := tb.eval(`String(document.documentElement.scrollWidth - document.documentElement.clientWidth)`); wide != "0" {
 			tb.t.Errorf("%s, %s: the page is %s px wider than the window", name, v.name, wide)
 		}
-		// The widths differ in layout, the schemes in colour: each is judged once.
+		// Run axe once for each width and each colour scheme.
 		if v.name == "light-1280" || v.name == "dark-390" {
-			tb.judge(src, name+", "+v.name)
+			tb.checkAccessibility(src, name+", "+v.name)
 		}
 		picture, err := tb.Screenshot(true, &proto.PageCaptureScreenshot{Format: proto.PageCaptureScreenshotFormatPng})
 		if err != nil {

@@ -19,7 +19,7 @@ type toolsPage struct {
 	Tools []toolRow
 }
 
-// toolRow is a tool and how it is.
+// toolRow is a tool and its current state.
 type toolRow struct {
 	control.ToolStatus
 
@@ -29,7 +29,7 @@ type toolRow struct {
 	Bottleneck store.ToolLimit
 }
 
-// tools shows those of the configuration, and those that the ledger knows besides.
+// tools lists the tools that are configured or appear in the ledger.
 func (c *Console) tools(q *request) error {
 	known, err := c.Control.ListTools(q.Context())
 	if err != nil {
@@ -91,7 +91,7 @@ type fleetPage struct {
 
 	Workers  []store.WorkerLoad
 	Sessions []store.Session
-	Missing  []string // roles of which nobody is connected
+	Missing  []string // roles without a connected process
 }
 
 func (c *Console) fleet(q *request) error {
@@ -138,7 +138,7 @@ func (c *Console) audit(q *request) error {
 	if f.RunID, err = q.runFilter(); err != nil {
 		return err
 	}
-	_, _ = fmt.Sscan(v.Get("before"), &f.Before) // anything else is the first page
+	_, _ = fmt.Sscan(v.Get("before"), &f.Before) // an invalid value selects the first page
 	page, err := c.Control.BrowseAudit(q.Context(), f)
 	if err != nil {
 		return err

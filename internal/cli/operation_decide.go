@@ -30,7 +30,7 @@ first if it can.`,
 		Args:    exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			id := protocol.OperationID(args[0])
-			rev, err := e.seen(ctx, st, id, revision)
+			rev, err := e.revisionOf(ctx, st, id, revision)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ it. It leaves the inbox unless its run still waits for it.`,
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			q.OperationID, q.CompensatedBy, q.Actor = protocol.OperationID(args[0]), protocol.OperationID(by), e.by()
 			var err error
-			if q.Revision, err = e.seen(ctx, st, q.OperationID, revision); err != nil {
+			if q.Revision, err = e.revisionOf(ctx, st, q.OperationID, revision); err != nil {
 				return err
 			}
 			if err := st.SettleOperation(ctx, q); err != nil {
@@ -136,8 +136,8 @@ func revisionFlag(cmd *cobra.Command, revision *int64) {
 	cmd.Flags().Int64Var(revision, "revision", -1, "only if the operation is still at this revision (default: the current one)")
 }
 
-// seen is the revision that a person acts on.
-func (e *env) seen(ctx context.Context, st ledger, id protocol.OperationID, revision int64) (protocol.Revision, error) {
+// revisionOf returns the given revision, or the operation's current one if it is negative.
+func (e *env) revisionOf(ctx context.Context, st ledger, id protocol.OperationID, revision int64) (protocol.Revision, error) {
 	if revision >= 0 {
 		return protocol.Revision(revision), nil
 	}
@@ -145,13 +145,13 @@ func (e *env) seen(ctx context.Context, st ledger, id protocol.OperationID, revi
 	return o.Revision, err
 }
 
-// choice is what a person may do, as it is printed.
+// choice is a tools.Choice in the CLI's output format.
 type choice struct {
 	tools.Choice
 	NotBeforeMS int64 `json:"not_before_ms,omitempty"`
 }
 
-// choices says what may be done about an operation now, and why not the rest.
+// choices returns the decisions for an operation, and why any are not allowed.
 func choices(ctx context.Context, st ledger, id protocol.OperationID) ([]choice, error) {
 	list, err := st.Choices(ctx, id)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 
-// A person who has come in is bounded as everybody else: the browser may be anybody's.
-func TestWhoIsSlowOrLongIsCutOff(t *testing.T) {
+// Limits apply to authenticated users too, because their browser is untrusted.
+func TestSlowOrOversizedRequestsAreCutOff(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	server, err := httpserver.Listen(t.Context(), httpserver.Options{Name: "the console", Address: "127.0.0.1:0", Handler: s.console, Logger: slog.New(slog.DiscardHandler)})

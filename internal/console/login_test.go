@@ -73,7 +73,7 @@ func (s *scene) command(t *testing.T) string {
 			if m := regexp.MustCompile(`Console +(https://\S+)`).FindStringSubmatch(text.String()); m != nil {
 				select {
 				case address <- m[1]:
-				default: // it has been said, and may have been read
+				default: // the address has already been reported
 				}
 			}
 			if err != nil {
@@ -96,9 +96,8 @@ func (s *scene) command(t *testing.T) string {
 	}
 }
 
-// Through the door that people use: the command's own login, over TLS, with the headers
-// that a browser keeps to.
-func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
+// Use the real entry point: the command's login, over TLS, with the security headers.
+func signInAndOut(t *testing.T, b *rod.Browser) {
 	s, src := setup(t), axe(t)
 	id := s.Doubt("mail", mail, `{"to":"ann@example.com"}`)
 	p := newTab(t, b, s.command(t))
@@ -112,19 +111,19 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 		p.submit("button")
 	}
 	p.visit("/operations/" + string(id))
-	p.look(src, "login")
+	p.checkViews(src, "login")
 	signIn("otto", "a guess")
 	p.says("Incorrect name or password")
-	p.look(src, "login-wrong")
+	p.checkViews(src, "login-wrong")
 	p.forgive("401")
 	signIn("otto", password)
 	p.says("otto · operator")
-	p.says("Actions") // it is where they wanted to go
+	p.says("Actions") // the login redirects to the requested page
 	if got := p.eval(`fetch('/inbox').then(r => r.headers.get('Content-Security-Policy'))`); !strings.Contains(got, "default-src 'none'") {
 		t.Errorf("the policy is %q", got)
 	}
 
-	// Somebody else is faster.
+	// Another operator decides first.
 	if _, err := s.Operator.DecideOperation(t.Context(), store.Decision{
 		OperationID: id, Revision: 2, Status: protocol.OperationSucceeded, Actor: store.Actor{Name: "olga", Reason: "seen"},
 	}); err != nil {
@@ -135,7 +134,7 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 	p.typeIn("#happened-reason", "seen")
 	p.submit("details.verdict[open] button")
 	p.says("The page is out of date")
-	p.look(src, "conflict")
+	p.checkViews(src, "conflict")
 	p.forgive("409")
 	p.submit(".me form button")
 	p.says("Sign in")
@@ -146,7 +145,7 @@ func peopleSignInAndOut(t *testing.T, b *rod.Browser) {
 	signIn("vera", password)
 	p.says("vera · viewer")
 	p.visit("/operations/" + string(other))
-	p.look(src, "viewer")
+	p.checkViews(src, "viewer")
 	if n := p.eval(`String(document.querySelectorAll('main form').length)`); n != "0" {
 		t.Errorf("a viewer is offered %s forms", n)
 	}

@@ -12,30 +12,30 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The acts about how an operation is looked after; they decide nothing.
+// The triage actions. They do not decide an operation's outcome.
 const (
 	actAssign = "assign"
 	actSnooze = "snooze"
 )
 
-// care says who looks after an operation, or puts it off.
-func (c *Console) care(q *request, id protocol.OperationID, act string) (string, error) {
+// triage assigns or snoozes an operation.
+func (c *Console) triage(q *request, id protocol.OperationID, act string) (string, error) {
 	rev, err := q.revision()
 	if err != nil {
 		return "", err
 	}
-	done, err := c.careFor(q, act, seen{id, rev, q.PostFormValue("from")})
+	done, err := c.triageOne(q, act, seen{id, rev, q.PostFormValue("from")})
 	return operationPath(id) + "?done=" + done, err
 }
 
-// seen is an operation as a person saw it.
+// seen identifies the version of an operation that the operator saw.
 type seen struct {
 	id       protocol.OperationID
 	revision protocol.Revision
-	from     string // who looked after it
+	from     string // its assignee
 }
 
-func (c *Console) careFor(q *request, act string, o seen) (done string, err error) {
+func (c *Console) triageOne(q *request, act string, o seen) (done string, err error) {
 	switch act {
 	case actAssign:
 		return "assigned", c.Control.AssignOperation(q.Context(), store.Assignment{
@@ -49,36 +49,36 @@ func (c *Console) careFor(q *request, act string, o seen) (done string, err erro
 		_, err = c.Control.SnoozeOperation(q.Context(), store.Snooze{OperationID: o.id, Revision: o.revision, For: d, Actor: q.by()})
 		return "snoozed", err
 	}
-	return "", mistake{"Unknown action."}
+	return "", formError{"Unknown action."}
 }
 
-// seenOf is a row of the inbox for a form: its name, its revision and whose it was.
+// seenOf encodes an inbox row's ID, revision and assignee for a form.
 func seenOf(o store.OperationView) string {
 	return url.Values{"id": {string(o.OperationID)}, "revision": {strconv.FormatInt(int64(o.Revision), 10)}, "from": {o.AssignedTo}}.Encode()
 }
 
-// maxTogether is how many operations one form may be about: each is an act of its own.
+// maxTogether limits the operations in one form, because each is a separate action.
 const maxTogether = 200
 
-// careForMany assigns or puts off what was ticked in the inbox. It decides nothing, so
-// it goes on after one that has changed, and says which they were.
-func (c *Console) careForMany(q *request) (string, error) {
+// triageMany assigns or snoozes the selected inbox rows. Nothing is decided, so it skips operations
+// that have changed and reports them.
+func (c *Console) triageMany(q *request) (string, error) {
 	list := q.PostForm["seen"]
 	if len(list) == 0 || len(list) > maxTogether {
-		return "", mistake{fmt.Sprintf("Choose 1 to %d operations, not %d.", maxTogether, len(list))}
+		return "", formError{fmt.Sprintf("Choose 1 to %d operations, not %d.", maxTogether, len(list))}
 	}
 	var (
 		done string
-		not  partly
+		not  partialError
 	)
 	for _, row := range list {
 		v, err := url.ParseQuery(row)
 		rev, bad := strconv.ParseInt(v.Get("revision"), 10, 64)
 		if err != nil || bad != nil {
-			return "", mistake{"The selection is invalid. Reload the page."}
+			return "", formError{"The selection is invalid. Reload the page."}
 		}
 		o := seen{protocol.OperationID(v.Get("id")), protocol.Revision(rev), v.Get("from")}
-		word, err := c.careFor(q, q.PostFormValue("act"), o)
+		word, err := c.triageOne(q, q.PostFormValue("act"), o)
 		switch {
 		case err == nil:
 			done = word
@@ -95,13 +95,13 @@ func (c *Console) careForMany(q *request) (string, error) {
 	return "/inbox?done=" + done, nil
 }
 
-// partly is an act that some of its operations had no need of any more.
-type partly struct {
+// partialError reports that some operations were skipped because they had changed.
+type partialError struct {
 	done int
 	rest []protocol.OperationID
 }
 
-func (p partly) Error() string {
+func (p partialError) Error() string {
 	names := make([]string, len(p.rest))
 	for i, id := range p.rest {
 		names[i] = string(id)
