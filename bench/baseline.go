@@ -10,10 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The protected commit as it is usually written down: one transaction of five
-// round trips, in which the client locks, reads, judges and writes. It has the
-// fence and the compare-and-set, and none of the gate, the journal, the call id
-// and the triggers.
+// The baseline is the conventional protected commit: one transaction of five round trips, in which
+// the client locks, reads, checks and writes. It has the fence and the compare-and-set, but no
+// gate, journal, call ID or triggers.
 
 const baselineSchema = `
 CREATE SCHEMA baseline;
@@ -22,7 +21,7 @@ CREATE TABLE baseline.agent_runs (run_id uuid PRIMARY KEY, status text NOT NULL,
 CREATE TABLE baseline.worker_leases (run_id uuid PRIMARY KEY, owner text NOT NULL, epoch bigint NOT NULL,
   expires_at timestamptz NOT NULL, updated_at timestamptz NOT NULL) WITH (fillfactor = 50);`
 
-// baselineRuns makes n runs with leases that do not expire here.
+// baselineRuns creates n runs whose leases outlast the benchmark.
 func baselineRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
 	if err := d.exec(ctx, baselineSchema); err != nil {
 		return nil, err

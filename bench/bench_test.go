@@ -15,14 +15,14 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// An experiment starts this program again as another process.
+	// Some experiments start this program as a child process.
 	if len(os.Args) > 2 && os.Args[1] == "child" {
 		main()
 	}
 	os.Exit(m.Run())
 }
 
-// cheap are the names of the experiments that a test can afford.
+// cheap returns the names of the experiments that are fast enough for tests.
 func cheap() string {
 	var names []string
 	for _, e := range experiments() {
@@ -59,7 +59,7 @@ func parse(t *testing.T, stdout []byte) (header, map[string]result) {
 	return head, results
 }
 
-func TestTheTableNamesEachFigureOnceAndSaysWhatItMeans(t *testing.T) {
+func TestFiguresHaveUniqueNamesAndDescriptions(t *testing.T) {
 	t.Parallel()
 	name := regexp.MustCompile(`^[a-z0-9_]+$`)
 	seen := map[string]bool{}
@@ -85,7 +85,7 @@ func TestTheTableNamesEachFigureOnceAndSaysWhatItMeans(t *testing.T) {
 	}
 }
 
-func TestAMissedGoalIsRedAndAFigureWithoutAValueTooButWithoutAGoalNeither(t *testing.T) {
+func TestGoalIsMissedByBadOrMissingValue(t *testing.T) {
 	t.Parallel()
 	e := experiment{Name: "e", Figures: []figure{
 		{Name: "missed", Goal: ratioAtLeast(2), Baseline: "x"},
@@ -112,8 +112,8 @@ func TestAMissedGoalIsRedAndAFigureWithoutAValueTooButWithoutAGoalNeither(t *tes
 	}
 }
 
-// One peer that failed took the figures of all others with it.
-func TestASideThatFailsLosesItsOwnFiguresOnly(t *testing.T) {
+// A failing peer once caused the figures of all other sides to be lost.
+func TestFailedSideLosesOnlyItsOwnFigures(t *testing.T) {
 	t.Parallel()
 	e := experiment{Name: "e", Figures: []figure{
 		{Name: "vs_good", Goal: ratioAtLeast(1), Baseline: "good"},
@@ -138,7 +138,7 @@ func TestASideThatFailsLosesItsOwnFiguresOnly(t *testing.T) {
 	}
 }
 
-func TestAMissedGoalIsExplainedAndAMetOneNoLonger(t *testing.T) {
+func TestExplanationExistsOnlyForMissedGoal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	b := &bench{stderr: t.Output(), opts: options{explain: dir}}
@@ -157,7 +157,7 @@ func TestAMissedGoalIsExplainedAndAMetOneNoLonger(t *testing.T) {
 	}
 }
 
-func TestPlansAreKeptOnceForEachStatementTheSlowestFirstWhileThereIsRoom(t *testing.T) {
+func TestPlansAreDeduplicatedSortedAndTruncated(t *testing.T) {
 	t.Parallel()
 	p := &plans{taken: true}
 	p.forget()
@@ -181,7 +181,7 @@ func TestPlansAreKeptOnceForEachStatementTheSlowestFirstWhileThereIsRoom(t *test
 	}
 }
 
-func TestTheDocumentExplainsEveryFigure(t *testing.T) {
+func TestDocsListEveryFigure(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile("../docs/reference/benchmarks.md")
 	if err != nil {

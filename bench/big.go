@@ -11,22 +11,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// probe is a figure in a form that can be taken of any migrated database.
+// probe measures a figure on any migrated database.
 type probe struct {
 	name string
-	// of is the figure that the probe repeats, in short; "" if it is measured here alone.
+	// of names the figure that the probe repeats, or is empty if it is measured only here.
 	of   string
 	unit string
 	what string
-	// latency: less is better, and the sample's median is what counts; otherwise
-	// its rate.
+	// latency selects the sample's median, where less is better, instead of its rate.
 	latency bool
 	// open prepares the probe on a database, once.
 	open func(ctx context.Context, b *bench, d *database) (func(ctx context.Context) (sample, error), error)
 }
 
-// slower is how much a latency may grow on large tables; 0.77 is its inverse, for
-// rates.
+// slower is the factor by which a latency may grow on large tables. Rates use its inverse, 0.77.
 const slower = 1.3
 
 func bigExperiments() []experiment {
@@ -67,9 +65,9 @@ func probes() []probe {
 	}, browseProbes()...)
 }
 
-// repeated is for the header: which figures are taken again on large tables. Not
-// repeated are those whose subject is another amount of rows (claims under a held
-// snapshot, 30,000 leases for 10 minutes), a process's memory or the peers.
+// repeated lists, for the header, the figures that are measured again on large tables. It excludes
+// figures about a specific row count (claims under a held snapshot, 30,000 leases for 10 minutes),
+// memory or peers.
 func repeated() map[string]string {
 	out := map[string]string{}
 	for _, p := range probes() {
@@ -125,7 +123,7 @@ func openClaims(ctx context.Context, b *bench, d *database) (func(context.Contex
 	}
 	n := b.opts.size(20_000, 500)
 	return func(ctx context.Context) (sample, error) {
-		// What the steps with operations have left behind is processed, too.
+		// This also processes the operations that the step probes left behind.
 		if err := s.prepare(ctx, n); err != nil {
 			return sample{}, err
 		}
@@ -148,7 +146,7 @@ func openReplay(ctx context.Context, b *bench, d *database) (func(context.Contex
 		return nil, err
 	}
 	return func(ctx context.Context) (sample, error) {
-		// Other probes take their time: the lease is asked for again.
+		// Renew the lease, because other probes have run in the meantime.
 		if err := renewAll(ctx, st, []protocol.Lease{runs[0].lease}); err != nil {
 			return sample{}, err
 		}
@@ -172,9 +170,9 @@ func openDurable(inFlight int) func(context.Context, *bench, *database) (func(co
 	}
 }
 
-// bigRows makes finished runs behind the store's back: each with a task, a term,
-// 10 journal rows, 10 operations and a journal row for each of these. Run ids
-// grow with time, as the product's do: ten in a second. $1 and $2 number the runs.
+// bigRows inserts finished runs directly. Each has a task, a lease term, 10 journal rows, and 10
+// operations with one journal row each. Run IDs increase with time, as real ones do, at ten per
+// second. $1 and $2 are the range of run numbers.
 var bigRows = []string{
 	`INSERT INTO leasehold.agent_tasks (task_id, workflow, definition_digest, active_run_id)
 	 SELECT 'big-' || i, 'big', 'd', bench_run(i) FROM generate_series($1::bigint, $2::bigint) AS g(i)`,
@@ -246,7 +244,7 @@ func runBig(ctx context.Context, b *bench, r *recorder) error {
 	}
 	for _, p := range probes() {
 		if err := b.probe(ctx, r, p, small, big, "finished_runs", runs, "database_gb", size/(1<<30)); err != nil {
-			// One figure is missing; the others are not.
+			// Only this figure is lost.
 			b.note("  FAILED: %v", err)
 			b.faults = append(b.faults, err)
 		}
@@ -257,7 +255,7 @@ func runBig(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// probe takes one figure of both databases, in turns.
+// probe measures one figure alternately on both databases.
 func (b *bench) probe(ctx context.Context, r *recorder, p probe, small, big *database, detail ...any) error {
 	var sides []side
 	for _, on := range []struct {

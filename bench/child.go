@@ -25,8 +25,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// job tells a child process which role to play. A role that is killed, or whose
-// memory is measured, must be a process of its own.
+// job selects the role of a child process. A role needs its own process if it is killed or its
+// memory is measured.
 type job struct {
 	Role  string        `json:"role"` // worker or dispatcher
 	DSN   string        `json:"dsn"`
@@ -36,9 +36,8 @@ type job struct {
 	ParkAfter time.Duration `json:"park_after"`
 }
 
-// childMain is `bench child JOB`: it plays its role until its standard input
-// ends, so that it cannot outlive its parent. For each line of input it prints
-// the CPU time that it has used, in nanoseconds.
+// childMain implements `bench child JOB`. It runs the role until standard input closes, so that it
+// cannot outlive its parent. For each input line it prints its CPU time in nanoseconds.
 func childMain(ctx context.Context, args []string) int {
 	var j job
 	if err := json.Unmarshal([]byte(args[0]), &j); err != nil {
@@ -109,15 +108,15 @@ func (j job) run(ctx context.Context) error {
 	return disp.Run(ctx)
 }
 
-// timing fits a heartbeat to a lease lifetime; 0 leaves the defaults.
+// timing derives the heartbeat settings from a lease TTL. Zero keeps the defaults.
 func timing(cfg *worker.Config, ttl time.Duration) {
 	if ttl > 0 {
 		cfg.LeaseTTL, cfg.HeartbeatInterval, cfg.HeartbeatTimeout, cfg.TrustMargin = ttl, ttl/6, ttl/12, ttl/12
 	}
 }
 
-// waitingFlow does what its input says: {"sleep":true} stores 6 kB and parks on a
-// call, so that the worker caches it; anything else is in the middle of a step until its lease is over.
+// waitingFlow waits in one of two ways. With the input {"sleep":true}, it stores 6 kB and parks on
+// a call, so that the worker caches it. Otherwise it blocks in a step until its lease ends.
 func waitingFlow() workflow.Workflow {
 	return workflow.New(benchFlow, func(ctx context.Context, run *workflow.Run) (any, error) {
 		var in struct {
@@ -141,7 +140,7 @@ func waitingFlow() workflow.Workflow {
 	})
 }
 
-// silent is a tool that does not answer before the deadline.
+// silent is a tool that does not respond before the deadline.
 type silent struct{}
 
 func (silent) Call(ctx context.Context, _ tools.Request) tools.Outcome {
@@ -177,7 +176,7 @@ func startChild(ctx context.Context, j job) (*child, error) {
 	return c, c.cmd.Start()
 }
 
-// cpu is the CPU time that the child has used. /proc has it only to 10 ms.
+// cpu returns the child's CPU time. /proc has a resolution of only 10 ms.
 func (c *child) cpu() (time.Duration, error) {
 	var used time.Duration
 	_, err := fmt.Fprintln(c.stdin)
@@ -190,14 +189,14 @@ func (c *child) cpu() (time.Duration, error) {
 	return used, nil
 }
 
-// kill ends the child as a power cut would.
+// kill stops the child without any cleanup.
 func (c *child) kill() error {
 	err := c.cmd.Process.Kill()
-	_ = c.cmd.Wait() // it tells of the signal that was sent
+	_ = c.cmd.Wait() // the error only reports the signal
 	return err
 }
 
-// rss is the child's resident memory in bytes: now, and at its highest.
+// rss returns the child's current and peak resident memory in bytes.
 func (c *child) rss() (now, peak float64, err error) {
 	f, err := os.Open("/proc/" + strconv.Itoa(c.cmd.Process.Pid) + "/status")
 	if err != nil {

@@ -124,22 +124,21 @@ func runLeases30k(ctx context.Context, b *bench, r *recorder) (err error) {
 	return nil
 }
 
-// cpu is the processor time that the server's processes have used so far, those
-// that have ended included.
+// cpu returns the CPU time of the server's processes, including those that have exited.
 func (s *server) cpu() (time.Duration, error) {
 	parent := s.cluster.Pid()
 	files, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil || len(files) == 0 {
 		return 0, fmt.Errorf("read processor time: no /proc here: %w", err)
 	}
-	const ticks = 100 // a second; the kernel's USER_HZ, the same everywhere
+	const ticks = 100 // per second; the kernel's USER_HZ is the same everywhere
 	var sum int64
 	for _, path := range files {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			continue // it has just ended
 		}
-		// The name, in parentheses, may hold anything.
+		// The name in parentheses can contain any character.
 		line := string(text)
 		pid, _, _ := strings.Cut(line, " ")
 		fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
@@ -149,7 +148,7 @@ func (s *server) cpu() (time.Duration, error) {
 		number := func(i int) int64 { n, _ := strconv.ParseInt(fields[i], 10, 64); return n }
 		switch {
 		case pid == strconv.Itoa(parent):
-			sum += number(11) + number(12) + number(13) + number(14) // its own, and of children that ended
+			sum += number(11) + number(12) + number(13) + number(14) // its own time and that of exited children
 		case fields[1] == strconv.Itoa(parent):
 			sum += number(11) + number(12)
 		}

@@ -77,7 +77,7 @@ func (s *claimScene) claim(ctx context.Context, n int) ([]store.ClaimedOperation
 	})
 }
 
-// claims makes calls claims of n, and counts the time of the calls alone.
+// claims makes the given number of claims of n operations each, and times only those calls.
 func (s *claimScene) claims(ctx context.Context, calls, n int) (sample, error) {
 	var out sample
 	for range calls {
@@ -149,8 +149,7 @@ func runClaims(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// resultsOf answers for claimed operations as a dispatcher does whose tool has
-// confirmed them.
+// resultsOf returns a successful result for each claimed operation.
 func resultsOf(claimed []store.ClaimedOperation) []store.OperationResult {
 	out := make([]store.OperationResult, len(claimed))
 	for i, op := range claimed {
@@ -162,7 +161,7 @@ func resultsOf(claimed []store.ClaimedOperation) []store.OperationResult {
 	return out
 }
 
-// process claims and answers for n operations, 100 at a time.
+// process claims and completes n operations, 100 at a time.
 func (s *claimScene) process(ctx context.Context, n int) error {
 	for done := 0; done < n; {
 		claimed, err := s.claim(ctx, 100)

@@ -81,8 +81,8 @@ func rawStepper(b *bench, conn *pgx.Conn, runs []*heldRun, operation bool) side 
 	}}
 }
 
-// commitScene is a database with two sets of held runs: for the store and for
-// raw calls, so that neither side sees the other's rows.
+// commitScene is a database with separate held runs for the store and for raw calls, so that the
+// sides share no rows.
 type commitScene struct {
 	db    *database
 	limit *limit
@@ -105,7 +105,7 @@ func (b *bench) commitScene(ctx context.Context, n int) (_ *commitScene, err err
 	if s.db, err = b.server.migrated(ctx); err != nil {
 		return nil, err
 	}
-	// Others' leases are around, so that the tables have their usual depth.
+	// Extra leases give the tables a realistic size.
 	runs, err := holdRuns(ctx, s.db, 2*n+b.opts.size(30_000, 300))
 	if err != nil {
 		return nil, err

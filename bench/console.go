@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// browseProbes are what pages of the console ask of the store. They come last, so that
-// the small tables have runs and operations for full pages.
+// browseProbes are the queries of the console's pages. They run last, so that the small tables have
+// enough rows for full pages.
 func browseProbes() []probe {
 	page := func(name, what string, read func(ctx context.Context, s browsed) (rows int, err error)) probe {
 		return probe{name, "", "us", what, true, openBrowse(read)}
@@ -36,7 +36,7 @@ func browseProbes() []probe {
 	}
 }
 
-// browsed is a database that somebody looks at.
+// browsed is the store and cursor that the browse probes use.
 type browsed struct {
 	store   *store.Store
 	halfWay store.Cursor

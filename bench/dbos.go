@@ -17,7 +17,7 @@ type dbosScene struct {
 	db    *database
 	ctx   dbos.Context
 	queue dbos.Queue
-	// started hears when a queued workflow begins; nil while unused.
+	// started, if not nil, is called when a queued workflow begins.
 	started func(n int)
 	worked  atomic.Int64
 }
@@ -31,7 +31,7 @@ func (s *dbosScene) queued(_ dbos.Context, n int) (int, error) {
 	return n, nil
 }
 
-// enqueue puts one workflow with an id of the caller's into the queue.
+// enqueue adds one workflow with an explicit ID to the queue.
 func (s *dbosScene) enqueue(n int) error {
 	_, err := dbos.RunWorkflow(s.ctx, s.queued, n, dbos.WithQueue(s.queue),
 		dbos.WithWorkflowID("queued-"+strconv.Itoa(n)))
@@ -57,8 +57,7 @@ func (b *bench) dbosQueue(ctx context.Context, n int) (sample, error) {
 	})
 }
 
-// execute enqueues the workflows from one number up to another, and waits until as many
-// as the latter have run.
+// execute enqueues the workflows in the range [from, to), and waits until a total of to have run.
 func (s *dbosScene) execute(ctx context.Context, from, to int) error {
 	if err := enqueueAll(from, to, s.enqueue); err != nil {
 		return err
@@ -66,7 +65,7 @@ func (s *dbosScene) execute(ctx context.Context, from, to int) error {
 	return until(ctx, 3*time.Minute, "DBOS's queue", func() (bool, error) { return s.worked.Load() >= int64(to), nil })
 }
 
-// enqueueAll has 8 clients call enqueue for each number from one up to another.
+// enqueueAll calls enqueue for each number in [from, to) from 8 clients.
 func enqueueAll(from, to int, enqueue func(i int) error) error {
 	var group errgroup.Group
 	const clients = 8
@@ -136,8 +135,7 @@ func (b *bench) dbos(ctx context.Context, conns int) (_ *dbosScene, err error) {
 
 func (s *dbosScene) close() { s.db.close() }
 
-// dbosSteps measures durable steps a second with so many workflows of five
-// steps in flight.
+// dbosSteps measures durable steps per second with inFlight concurrent five-step workflows.
 func (b *bench) dbosSteps(ctx context.Context, conns, inFlight int) (sample, error) {
 	s, err := b.dbos(ctx, conns)
 	if err != nil {

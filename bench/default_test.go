@@ -75,7 +75,7 @@ func TestReportShowsOnlyTheCurrentRun(t *testing.T) {
 	}
 }
 
-func TestCallRateIgnoresWhereWavesFall(t *testing.T) {
+func TestCallRateIsIndependentOfWindowAlignment(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
 	var arrivals []time.Time

@@ -13,8 +13,8 @@ import (
 //go:embed fence.sql
 var fenceSQL string
 
-// rungs are forms of one commit of one run, each with one guard more than the
-// one before; fence.sql has them.
+// rungs are variants of a single-run commit. Each adds one check to the previous one. They are
+// defined in fence.sql.
 var rungs = []struct {
 	function string
 	sql      string
@@ -122,7 +122,7 @@ func runFence(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// setTriggers switches the tables' own triggers; foreign keys stay.
+// setTriggers enables or disables the tables' user triggers. Foreign keys stay enabled.
 func setTriggers(ctx context.Context, d *database, on bool) error {
 	verb := "DISABLE"
 	if on {

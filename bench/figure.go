@@ -8,22 +8,21 @@ import (
 	"strings"
 )
 
-// figure is one line of the output: what is measured, against what, and what
-// would be good enough.
+// figure defines one output line: a measurement, its baseline and its goal.
 type figure struct {
 	Name string
 	Unit string
-	// Baseline says what the value is compared with; "" if the value stands alone.
+	// Baseline describes what the value is compared with, or is empty.
 	Baseline string
 	Goal     goal
-	// What says in one sentence what the figure means, for docs/reference/benchmarks.md.
+	// What describes the figure in one sentence, for docs/reference/benchmarks.md.
 	What string
 	// Default figures are measured without -all, and are those of the performance page.
 	Default bool
 }
 
-// goal is a bound on a figure's ratio to its baseline, or on its value. The zero
-// goal is none: the figure is reported and judged by nobody.
+// goal is a bound on a figure's value or on its ratio to the baseline. A figure with the zero goal
+// is only reported.
 type goal struct {
 	of    string // "ratio" or "value"
 	op    string // ">=" or "<="
@@ -42,7 +41,7 @@ func (g goal) String() string {
 	return fmt.Sprintf("%s %s %g", g.of, g.op, g.limit)
 }
 
-// met is nil if there is no goal. A value that is not a number meets none.
+// met reports whether the goal is met, or returns nil without a goal. NaN meets no goal.
 func (g goal) met(value, ratio float64) *bool {
 	if g.of == "" {
 		return nil
@@ -67,10 +66,10 @@ type experiment struct {
 	Row string
 	// Cheap experiments run in the module's own tests.
 	Cheap bool
-	// Loops: its sides need no time to begin, so they take more and shorter turns.
+	// Loops is set if the sides start instantly, which allows more and shorter turns.
 	Loops bool
-	// Operational experiments report what a person who runs a database asks
-	// for; they are listed apart and have no goals.
+	// Operational experiments report figures for database administrators. They are listed
+	// separately and have no goals.
 	Operational bool
 	// Programs says that it runs the shipped binaries, which are built before any experiment.
 	Programs bool
@@ -135,7 +134,7 @@ func (r *recorder) ratio(name string, value, baseline float64, detail ...any) {
 	r.put(name, value, &baseline, detail)
 }
 
-// put takes detail as pairs of a name and a value.
+// put records a figure. detail alternates names and values.
 func (r *recorder) put(name string, value float64, baseline *float64, detail []any) {
 	f := r.figure(name)
 	res := &result{
@@ -161,8 +160,7 @@ func (r *recorder) put(name string, value float64, baseline *float64, detail []a
 	r.results[name] = res
 }
 
-// finish returns the figures in the order of the table. One that was not
-// measured is there with the reason, and its goal is missed.
+// finish returns the figures in table order. An unmeasured figure has an error and misses its goal.
 func (r *recorder) finish(err error) []result {
 	var out []result
 	for _, f := range r.exp.Figures {
@@ -188,7 +186,7 @@ func finite(x float64) *float64 {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return nil
 	}
-	// Four digits are more than the noise allows.
+	// Four digits already exceed the measurement's precision.
 	y := roundTo(x, 4)
 	return &y
 }

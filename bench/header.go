@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// header says under which conditions the figures came about.
+// header describes the conditions of the run.
 type header struct {
 	Header   bool              `json:"header"`
 	Started  time.Time         `json:"started"`
@@ -23,7 +23,7 @@ type header struct {
 	Machine  machine           `json:"machine"`
 	Versions map[string]string `json:"versions"`
 	Settings map[string]string `json:"settings"`
-	// Large says which figures are taken again on large tables, and as what.
+	// Large maps each figure that is repeated on large tables to its name there.
 	Large map[string]string `json:"large_tables"`
 }
 
@@ -34,11 +34,11 @@ type machine struct {
 	CPU    string `json:"cpu"`
 	Memory string `json:"memory"`
 	Kernel string `json:"kernel"`
-	// Load is the one-minute load average when the run began: above a few
-	// tenths, somebody else was working.
+	// Load is the one-minute load average at the start. More than a few tenths means that the
+	// machine was busy.
 	Load string `json:"load"`
-	// FsyncUS is what a write of 8 kB and an fsync took in the median, in
-	// microseconds, in the temporary folder, where the server's data are.
+	// FsyncUS is the median time of an 8 kB write and fsync, in microseconds. It is measured in the
+	// temporary directory, which holds the server's data.
 	FsyncUS float64 `json:"fsync_us"`
 }
 
@@ -118,7 +118,7 @@ func firstLine(path string) string {
 	return line
 }
 
-// procLine finds "key : value" in a file of /proc; "" where there is none.
+// procLine returns the value of a "key : value" line in a /proc file, or "".
 func procLine(path, key string) string {
 	f, err := os.Open(path)
 	if err != nil {

@@ -43,7 +43,7 @@ func longStep(ctx context.Context, st *store.Store, r *heldRun) error {
 	return got.Err
 }
 
-// grow writes steps until the run has so many.
+// grow writes steps until the run has the given number.
 func grow(ctx context.Context, st *store.Store, r *heldRun, steps int) error {
 	for r.steps < steps {
 		if err := longStep(ctx, st, r); err != nil {

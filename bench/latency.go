@@ -48,8 +48,7 @@ func latencyExperiments() []experiment {
 	}
 }
 
-// oneByOne makes n samples: begin starts something, and started receives when
-// it was seen to start.
+// oneByOne measures n start latencies. It calls begin and waits for the start time on started.
 func oneByOne(ctx context.Context, n int, started <-chan time.Time, begin func(ctx context.Context, i int) error) (sample, error) {
 	var out sample
 	for i := range n {
@@ -67,8 +66,7 @@ func oneByOne(ctx context.Context, n int, started <-chan time.Time, begin func(c
 		case <-ctx.Done():
 			return out, ctx.Err()
 		}
-		// The system is idle again before the next: it has stored the end of
-		// this one, and its hints are out.
+		// Let the system become idle: it must store this run's end and send its notifications.
 		select {
 		case <-time.After(15 * time.Millisecond):
 		case <-ctx.Done():
@@ -219,7 +217,7 @@ func runPreparedToSent(ctx context.Context, b *bench, r *recorder) (err error) {
 	if err != nil {
 		return err
 	}
-	// The database's clock and ours are one: it runs on this machine.
+	// The database runs on this machine, so the clocks agree.
 	rows, err := d.super.Query(ctx, "SELECT operation_id, created_at FROM leasehold.tool_operations")
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func runRenewals(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	leases := leasesOf(runs)
-	// Each acquisition was an update, too, and must have been counted before.
+	// Acquisitions are updates too, so wait until they have been counted.
 	before, err := d.tableSettled(ctx, "worker_leases", float64(len(runs)-1))
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func runRenewals(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// renewAll renews leases in one call; a lease that was not renewed is an error.
+// renewAll renews leases in one call, and fails if any is not renewed.
 func renewAll(ctx context.Context, st *store.Store, leases []protocol.Lease) error {
 	out, err := st.RenewLeases(ctx, leases, leaseTTL)
 	if err != nil {
@@ -110,8 +110,8 @@ func renewAll(ctx context.Context, st *store.Store, leases []protocol.Lease) err
 	return nil
 }
 
-// expiredFleetSQL makes n running runs whose leases ran out a second ago, behind
-// the store's back: no triggers, since a lease is born without an owner.
+// expiredFleetSQL inserts n running runs whose leases expired a second ago. It must run without
+// triggers, which require a new lease to have no owner.
 const expiredFleetSQL = `
 WITH made AS (
   SELECT gen_random_uuid() AS run_id, gen_random_uuid()::text AS owner, 'fleet-' || i || '-' || gen_random_uuid() AS task_id
@@ -167,8 +167,8 @@ func runFleetTakeover(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// takeOver requeues and acquires expired leases until n are taken, by all takers
-// together. It adds the time of the calls, in nanoseconds, where that is wanted.
+// takeOver requeues and acquires expired leases until all callers together have taken n. It adds
+// the calls' durations in nanoseconds to the counters that are not nil.
 func takeOver(ctx context.Context, st *store.Store, n int, taken, requeuing, acquiring *atomic.Int64) error {
 	add := func(to *atomic.Int64, from time.Time) {
 		if to != nil {

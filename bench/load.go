@@ -12,17 +12,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// sample is what one load loop came to.
+// sample is the result of one load loop.
 type sample struct {
 	Items   int
 	Elapsed time.Duration
 	// Sorted durations of the calls.
 	Calls []time.Duration
-	// Extra has what the loop counted beside (WAL bytes, commits, …).
+	// Extra holds further counters, such as WAL bytes and commits.
 	Extra map[string]float64
 }
 
-// rate is items in a second.
+// rate returns items per second.
 func (s sample) rate() float64 { return float64(s.Items) / s.Elapsed.Seconds() }
 
 func (s sample) quantile(q float64) time.Duration {
@@ -47,17 +47,15 @@ func (s sample) mean() time.Duration {
 func us(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
 func ms(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e6 }
 
-// errDrained ends one client of a load loop: there is nothing left to do.
+// errDrained stops one client of a load loop that has no work left.
 var errDrained = errors.New("nothing left")
 
-// call is what client i of a loop does again and again; it returns how many items that
-// was worth.
+// call is one iteration of client i. It returns the number of items processed.
 type call func(ctx context.Context, i int) (int, error)
 
-// closedLoop runs n clients, each of which calls do again and again until d has
-// passed. Each client's first call is not counted: it prepares statements, and on a
-// busy machine logging in. The first error ends the loop, except errDrained, which
-// ends that client.
+// closedLoop runs n clients that call do repeatedly for d. Each client's first call is not counted,
+// because it prepares statements and on a busy machine may still be logging in. The first error
+// stops the loop. errDrained stops only that client.
 func closedLoop(ctx context.Context, n int, d time.Duration, do call) (sample, error) {
 	if err := firstCalls(ctx, n, do); err != nil {
 		return sample{}, err
@@ -65,7 +63,7 @@ func closedLoop(ctx context.Context, n int, d time.Duration, do call) (sample, e
 	return countedCalls(ctx, n, d, do)
 }
 
-// meteredLoop is closedLoop with what the counted calls cost the server.
+// meteredLoop is like closedLoop but also measures the cost to the server.
 func (d *database) meteredLoop(ctx context.Context, n int, length time.Duration, do call) (sample, error) {
 	if err := firstCalls(ctx, n, do); err != nil {
 		return sample{}, err
@@ -128,7 +126,7 @@ func countedCalls(ctx context.Context, n int, d time.Duration, do call) (sample,
 	return out, nil
 }
 
-// side is one party of a comparison.
+// side is one of the alternatives in a comparison.
 type side struct {
 	name string
 	run  func(ctx context.Context) (sample, error)
@@ -145,7 +143,7 @@ func (m medians) of(f func(sample) float64) float64 {
 	return median(all)
 }
 
-// first is the first turn's sample, empty if there was none.
+// first returns the first turn's sample, or an empty one.
 func (m medians) first() sample {
 	if len(m) == 0 {
 		return sample{}
@@ -173,10 +171,9 @@ func median(all []float64) float64 {
 	return all[len(all)/2]
 }
 
-// compare lets the sides take turns (A B A B …), so that what else happens on
-// the machine meets all of them alike. A side that fails is left out from then on:
-// its figures have no value, and those of the others are kept. The error is for
-// when none is left.
+// compare runs the sides alternately (A B A B …), so that other load on the machine affects them
+// equally. A side that fails is dropped and its figures have no value. compare returns an error
+// only if all sides fail.
 func (b *bench) compare(ctx context.Context, sides ...side) ([]medians, error) {
 	out, failed := make([]medians, len(sides)), make([]bool, len(sides))
 	for turn := range b.opts.turns() {
@@ -202,7 +199,7 @@ func (b *bench) compare(ctx context.Context, sides ...side) ([]medians, error) {
 	return out, nil
 }
 
-// until asks met every few milliseconds, for at most limit.
+// until polls met every few milliseconds, for at most limit.
 func until(ctx context.Context, limit time.Duration, what string, met func() (bool, error)) error {
 	ctx, stop := context.WithTimeout(ctx, limit)
 	defer stop()

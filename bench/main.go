@@ -47,9 +47,9 @@ type bench struct {
 	server *server
 	stderr io.Writer
 	began  time.Time
-	// statements says that the server counts them.
+	// statements reports whether pg_stat_statements is available.
 	statements bool
-	// faults are sides of comparisons that failed in the present experiment.
+	// faults are the errors of the current experiment's failed sides.
 	faults []error
 	// known are baselines that more than one experiment needs, measured once.
 	known    map[string]float64
@@ -59,7 +59,7 @@ type bench struct {
 	programsErr error
 }
 
-// note prints a line for people, with the time since the start.
+// note prints a progress line with the elapsed time.
 func (b *bench) note(format string, args ...any) {
 	passed := time.Since(b.began).Round(time.Second)
 	fmt.Fprintf(b.stderr, "%02d:%02d "+format+"\n", append([]any{int(passed.Minutes()), int(passed.Seconds()) % 60}, args...)...)
@@ -67,8 +67,8 @@ func (b *bench) note(format string, args ...any) {
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// run measures what was asked for. A missed goal is not an error; an experiment
-// that could not be made is one, after all others had their turn.
+// run runs the selected experiments. A missed goal is not an error. A failed experiment is, but
+// only after all others have run.
 func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	chosen, err := opts.selected()
 	if err != nil {
@@ -134,7 +134,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 		b.table(results)
 		all = append(all, results...)
 		if errors.Is(context.Cause(ctx), context.Canceled) {
-			break // a person has interrupted
+			break // interrupted by the user
 		}
 	}
 	b.note("")
@@ -151,14 +151,12 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	return errors.Join(faults...)
 }
 
-// runLimit bounds the whole. What had no turn by then is in the output, as not
-// measured.
+// runLimit limits the whole run. The remaining figures are reported as not measured.
 const runLimit = time.Hour
 
 var errRunLimit = errors.New("the run's hour is over")
 
-// experimentLimit bounds one experiment, so that a hang costs its figures and
-// not the run.
+// experimentLimit limits one experiment, so that a hang loses only its figures.
 const experimentLimit = 15 * time.Minute
 
 // defaultExperimentLimit replaces it for default figures.
@@ -198,7 +196,7 @@ func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error)
 	return results, err
 }
 
-// table prints figures for people.
+// table prints the figures as text.
 func (b *bench) table(results []result) {
 	for _, r := range results {
 		line := fmt.Sprintf("  %-36s %12s %-10s", r.Name, number(r.Value), r.Unit)

@@ -9,8 +9,8 @@ import (
 // meter reads the server's own counters around a load.
 type meter struct {
 	wal   float64 // bytes inserted into the write-ahead log
-	xacts float64 // transaction ids given out: transactions that wrote
-	ends  float64 // transactions that ended, reading ones included
+	xacts float64 // transaction IDs assigned, one per writing transaction
+	ends  float64 // finished transactions, including read-only ones
 }
 
 const meterSQL = `SELECT pg_wal_lsn_diff(pg_current_wal_insert_lsn(), '0/0')::float8,
@@ -26,8 +26,7 @@ func (d *database) meter(ctx context.Context) (meter, error) {
 	return m, nil
 }
 
-// metered adds to a load's sample what it cost the server: "wal" bytes and
-// "commits", both for one item.
+// metered adds the server's cost per item to a load's sample: "wal" bytes and "commits".
 func (d *database) metered(ctx context.Context, load func() (sample, error)) (sample, error) {
 	before, err := d.meter(ctx)
 	if err != nil {
@@ -50,8 +49,8 @@ func (d *database) metered(ctx context.Context, load func() (sample, error)) (sa
 	return s, nil
 }
 
-// hot reads how many of a table's updates stayed heap-only, and its sizes. The
-// counters of a session arrive when it is idle; the caller has closed it.
+// tableStats holds a table's update counts, including heap-only updates, and its sizes. A session
+// reports its counters only when idle, so close it first.
 type tableStats struct {
 	Updates, HotUpdates, Dead float64
 	Table, Indexes            float64 // bytes
@@ -70,8 +69,7 @@ func (d *database) table(ctx context.Context, name string) (tableStats, error) {
 	return t, nil
 }
 
-// tableSettled waits until the sessions' counters have arrived: they report at
-// most once a second.
+// tableSettled waits for the sessions' counters, which are reported at most once a second.
 func (d *database) tableSettled(ctx context.Context, name string, more float64) (tableStats, error) {
 	last, err := d.table(ctx, name)
 	if err != nil {
@@ -89,8 +87,8 @@ func (d *database) tableSettled(ctx context.Context, name string, more float64) 
 	return last, err
 }
 
-// behindGuards executes a statement without triggers and foreign-key checks: to
-// seed large tables in the time that there is.
+// behindGuards executes a statement without triggers and foreign key checks, to seed large tables
+// quickly.
 func (d *database) behindGuards(ctx context.Context, sql string, args ...any) error {
 	conn, err := d.super.Acquire(ctx)
 	if err != nil {

@@ -65,7 +65,7 @@ func opsExperiments() []experiment {
 	}
 }
 
-// place is where the database is, as seen from the worker.
+// place is a simulated database location: a network delay or a slow disk.
 type place struct {
 	name, what string
 	delay      time.Duration // added to each round trip
@@ -92,7 +92,7 @@ func runOpsLatency(ctx context.Context, b *bench, r *recorder) error {
 			continue
 		}
 		if err != nil {
-			// One place is missing; the others are not.
+			// Only this location's figures are lost.
 			faults = firstOf(faults, fmt.Errorf("%s: %w", p.name, err))
 			continue
 		}
@@ -112,11 +112,10 @@ func runOpsLatency(ctx context.Context, b *bench, r *recorder) error {
 	return faults
 }
 
-// seenFrom is what a place makes of the hot path.
+// seenFrom holds the hot path's samples for one place.
 type seenFrom struct{ one, many, claims, steps sample }
 
-// measureAt measures commits of one run and of 64, claims, and whole steps, from a
-// place.
+// measureAt measures single commits, commits of 64 runs, claims and whole steps for a place.
 func (b *bench) measureAt(ctx context.Context, p place) (s seenFrom, err error) {
 	srv := b.server
 	if p.slowDisk {
@@ -344,8 +343,8 @@ func runOpsBloat(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	leases := leasesOf(runs)
-	// 30,000 leases every 5 s for an hour are 720 rounds. Autovacuum has far less
-	// time for them here than it would have.
+	// Renewing 30,000 leases every 5 s for an hour takes 720 rounds. They run back to back here, so
+	// autovacuum has much less time than in production.
 	rounds := 0
 	var renewals atomic.Int64
 	limit := time.Now().Add(150 * time.Second)
@@ -374,7 +373,7 @@ func runOpsBloat(ctx context.Context, b *bench, r *recorder) error {
 	if _, err := b.stepWork(ctx, d, 256, steps); err != nil {
 		return err
 	}
-	if err := wait(ctx, b.opts.time(65*time.Second, 0)); err != nil { // one nap of autovacuum's
+	if err := wait(ctx, b.opts.time(65*time.Second, 0)); err != nil { // one autovacuum_naptime
 		return err
 	}
 	var vacuums, dead float64

@@ -14,7 +14,7 @@ import (
 type options struct {
 	short bool
 	all   bool
-	// loops: the experiment under way has sides that begin at once.
+	// loops is the current experiment's Loops.
 	loops   bool
 	only    string
 	report  string
@@ -48,8 +48,8 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	return o, flags.Parse(args)
 }
 
-// turns is how often the sides of a comparison alternate. A shared machine may be a
-// third slower for some seconds: the more turns, the less that decides.
+// turns returns how often the sides of a comparison alternate. A shared machine can be a third
+// slower for several seconds, and more turns reduce that effect.
 func (o options) turns() int {
 	switch {
 	case o.short:
@@ -71,7 +71,7 @@ func (o options) load() time.Duration {
 	return 4 * time.Second
 }
 
-// size is full, or the given small number in the short form.
+// size returns full, or small in a short run.
 func (o options) size(full, small int) int {
 	if o.short {
 		return small
@@ -79,7 +79,7 @@ func (o options) size(full, small int) int {
 	return full
 }
 
-// time is full, or the given short time in the short form.
+// time returns full, or small in a short run.
 func (o options) time(full, small time.Duration) time.Duration {
 	if o.short {
 		return small
@@ -105,7 +105,7 @@ func (o options) selected() ([]experiment, error) {
 		if pattern = strings.TrimSpace(pattern); pattern == "" {
 			continue
 		}
-		// A whole name selects only itself: commit_64 is not commit_64_operation.
+		// An exact name selects only itself, so commit_64 does not select commit_64_operation.
 		names := matching(table, func(name string) bool { return name == pattern })
 		if len(names) == 0 {
 			expr, err := regexp.Compile(pattern)

@@ -14,11 +14,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// limit is what the machine can do at all: pgbench updating one small row by
-// its key, prepared, which is one durable commit without any protocol.
+// limit is the machine's upper bound: pgbench updates one small row by key with a prepared
+// statement. That is one durable commit without any protocol.
 type limit struct {
 	db      *database
-	program string // "" where there is no pgbench: a loop of ours instead
+	program string // if empty, a Go loop replaces pgbench
 	script  string
 	dir     string
 }
@@ -83,7 +83,7 @@ var (
 	latencyLine = regexp.MustCompile(`latency average = ([0-9.]+) ms`)
 )
 
-// group is the first group of a match; nil if there is none.
+// group returns the first group of a match, or nil.
 func group(line *regexp.Regexp, text []byte) []byte {
 	if found := line.FindSubmatch(text); found != nil {
 		return found[1]
@@ -91,13 +91,13 @@ func group(line *regexp.Regexp, text []byte) []byte {
 	return nil
 }
 
-// run gives a sample without single calls: pgbench reports a mean.
+// run returns a sample without individual calls, because pgbench reports only a mean.
 func (l *limit) run(ctx context.Context, clients int, d time.Duration) (sample, error) {
 	if l.program == "" {
 		return l.loop(ctx, clients, d)
 	}
-	// pgbench counts in whole seconds, and logs in within them: on a busy machine
-	// 64 logins can take the first ones, and then it is given more.
+	// pgbench's duration is in whole seconds and includes logging in. On a busy machine 64 logins
+	// can use all of it, so retry with a longer one.
 	seconds := max(2, int(d.Round(time.Second)/time.Second))
 	var out, tps, latency []byte
 	for ; tps == nil; seconds *= 2 {
@@ -138,7 +138,7 @@ func (l *limit) loop(ctx context.Context, clients int, d time.Duration) (sample,
 	})
 }
 
-// side is the limit as a party of a comparison.
+// side returns the limit as a side of a comparison.
 func (l *limit) side(b *bench, clients int) side {
 	return side{fmt.Sprintf("pgbench, %d clients", clients), func(ctx context.Context) (sample, error) {
 		return l.run(ctx, clients, b.opts.load())

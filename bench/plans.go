@@ -22,9 +22,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// plans are how the server executes the hot statements, those inside functions
-// included, on the data that an experiment has left behind. They are taken of the first
-// of its databases that is closed, when nothing is measured there any more.
+// plans holds the query plans of the hot statements, including those inside functions, on an
+// experiment's final data. They come from its first database to be closed, after measurement has
+// ended there.
 type plans struct {
 	mu sync.Mutex // guards all: notices arrive on the connections' own goroutines
 	// slowest is the slowest execution of each statement.
@@ -38,7 +38,7 @@ type plan struct {
 	text string
 }
 
-// explainSettings load auto_explain, which takes a superuser.
+// explainSettings load auto_explain, which requires a superuser.
 var explainSettings = map[string]string{
 	"session_preload_libraries":          "auto_explain",
 	"auto_explain.log_min_duration":      "0",
@@ -46,7 +46,7 @@ var explainSettings = map[string]string{
 	"auto_explain.log_buffers":           "on",
 	"auto_explain.log_triggers":          "on",
 	"auto_explain.log_nested_statements": "on",
-	// Bodies would be most of the text. PostgreSQL 15 does not know the setting, and says so.
+	// Parameters would be most of the text. PostgreSQL 15 reports this setting as unknown.
 	"auto_explain.log_parameter_max_length": "0",
 	"client_min_messages":                   "log",
 }
@@ -71,7 +71,7 @@ func (p *plans) take(d *database) {
 	})
 	if err == nil {
 		defer st.Close()
-		// The first round reads pages and makes plans, the second is as usual.
+		// The first round warms the caches and plans. The second is representative.
 		for range 2 {
 			p.forget()
 			if err = hotRound(ctx, d, st); err != nil {
@@ -104,7 +104,7 @@ func (p *plans) hear(message string) {
 	}
 }
 
-// list writes whole plans, the slowest first, as far as there is room.
+// list writes complete plans, slowest first, until room is used up.
 func (p *plans) list(out *strings.Builder, room int) error {
 	if !p.taken {
 		return errors.Join(errors.New("no database of ours could be explained"), p.err)
@@ -123,9 +123,9 @@ func (p *plans) list(out *strings.Builder, room int) error {
 	return nil
 }
 
-// hotRound makes each call of the hot path once, 100 in each: a dead fleet is taken
-// over, one half of it plans an operation each and the other half ends; operations that
-// wait are claimed and answered for.
+// hotRound makes each hot-path call once, with batches of 100. It takes over expired leases, plans
+// an operation for half of the runs and completes the others. It then claims and completes the
+// prepared operations.
 func hotRound(ctx context.Context, d *database, st *store.Store) error {
 	const batch = 100
 	if err := d.behindGuards(ctx, expiredFleetSQL, 2*batch); err != nil {
@@ -149,7 +149,7 @@ func hotRound(ctx context.Context, d *database, st *store.Store) error {
 		return errors.New("the runs of the round are not to be had")
 	}
 	leases := leasesOf(going)
-	whole := make([]store.Acquired, len(leases)) // not fresh: with their journals
+	whole := make([]store.Acquired, len(leases)) // resumed runs, so their journals are read
 	for i, l := range leases {
 		whole[i].Lease = l
 	}

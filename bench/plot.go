@@ -25,14 +25,14 @@ type drawing struct {
 	plot *plot.Plot
 }
 
-// draw keeps a plot for the end of the run; nothing happens without -plots.
+// draw saves a plot to write at the end of the run. Without -plots it does nothing.
 func (b *bench) draw(file string, p *plot.Plot) {
 	if b.opts.plots != "" {
 		b.drawings = append(b.drawings, drawing{file, p})
 	}
 }
 
-// writePlots writes what was drawn, and the ratios of all goals. It returns the files.
+// writePlots writes the saved plots and the goal plot, and returns their files.
 func (b *bench) writePlots(all []result) (files []string, err error) {
 	if b.opts.plots == "" {
 		return nil, nil
@@ -61,8 +61,8 @@ func (b *bench) writePlots(all []result) (files []string, err error) {
 	return files, nil
 }
 
-// goalPlot shows each judged figure as its distance from its goal on a
-// logarithmic scale: right of one is met.
+// goalPlot shows each figure's margin to its goal on a logarithmic scale. Values above one meet the
+// goal.
 func goalPlot(all []result) (*plot.Plot, int, error) {
 	p := plot.New()
 	p.Title.Text = "distance from the goal (1 is just met; right is better)"
@@ -137,8 +137,7 @@ func goalMargin(r result) (float64, bool) {
 	return 0, false
 }
 
-// distribution draws the share of calls that took at most so long, a line for
-// each named sample.
+// distribution plots the cumulative distribution of call latencies, with one line for each sample.
 func distribution(title string, samples map[string]sample, order []string) (*plot.Plot, error) {
 	p := plot.New()
 	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = title, "milliseconds", "share of calls"

@@ -38,7 +38,7 @@ func prefilterExperiments() []experiment {
 	}}
 }
 
-// counting counts the questions to the queue.
+// counting counts queue polls.
 type counting struct {
 	*store.Store
 
@@ -70,7 +70,7 @@ func runPrefilter(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// eight is what eight workers came to.
+// eight holds the results for eight workers.
 type eight struct{ calls, start, rate float64 }
 
 func (b *bench) eightWorkers(ctx context.Context, url string) (out eight, err error) {
@@ -154,7 +154,7 @@ func (b *bench) eightWorkers(ctx context.Context, url string) (out eight, err er
 	return out, nil
 }
 
-// startRedis starts one that keeps nothing.
+// startRedis starts a Redis server without persistence.
 func startRedis(ctx context.Context) (url string, stop func(), err error) {
 	program, err := exec.LookPath("redis-server")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// openFence is the product's function called for one run at a time by 8 clients.
+// openFence has 8 clients call the commit function, each for one run.
 func openFence(ctx context.Context, b *bench, d *database) (func(context.Context) (sample, error), error) {
 	const clients = 8
 	runs, err := holdRuns(ctx, d, clients)
@@ -36,7 +36,7 @@ func openFence(ctx context.Context, b *bench, d *database) (func(context.Context
 	}, nil
 }
 
-// renewHeld renews leases that waited while other probes took their time.
+// renewHeld renews leases that aged while other probes ran.
 func renewHeld(ctx context.Context, d *database, runs []*heldRun) error {
 	st, err := d.store(ctx, "worker", 2)
 	if err != nil {
@@ -46,7 +46,7 @@ func renewHeld(ctx context.Context, d *database, runs []*heldRun) error {
 	return renewAll(ctx, st, leasesOf(runs))
 }
 
-// openLongRun takes a step of 1 KB in a run that has many.
+// openLongRun measures a 1 KB step in a run with many steps.
 func openLongRun(ctx context.Context, b *bench, d *database) (func(context.Context) (sample, error), error) {
 	runs, err := holdRuns(ctx, d, 1)
 	if err != nil {
@@ -89,8 +89,7 @@ func openFleet(_ context.Context, b *bench, d *database) (func(context.Context) 
 		}
 		err = group.Wait()
 		took := time.Since(began)
-		// These runs are nobody's from here on, and no worker of a later probe is
-		// to find them.
+		// Cancel these runs, so that the workers of later probes do not take them.
 		err = errors.Join(err, d.behindGuards(ctx, "DELETE FROM leasehold.worker_leases WHERE run_id IN (SELECT active_run_id FROM leasehold.agent_tasks WHERE task_id LIKE 'fleet-%')"),
 			d.behindGuards(ctx, "DELETE FROM leasehold.run_queue WHERE run_id IN (SELECT active_run_id FROM leasehold.agent_tasks WHERE task_id LIKE 'fleet-%')"),
 			d.behindGuards(ctx, `UPDATE leasehold.agent_runs SET status = 'cancelled', finished_at = now()
@@ -99,8 +98,8 @@ func openFleet(_ context.Context, b *bench, d *database) (func(context.Context) 
 	}, nil
 }
 
-// openStart is the time from a task's creation to its workflow's first line, or,
-// with an operation, to the call of its tool.
+// openStart measures the time from a task's creation to the start of its workflow or, with
+// operation set, to its tool call.
 func openStart(operation bool) func(context.Context, *bench, *database) (func(context.Context) (sample, error), error) {
 	return func(_ context.Context, b *bench, d *database) (func(context.Context) (sample, error), error) {
 		made := 0
@@ -137,7 +136,7 @@ func openStart(operation bool) func(context.Context, *bench, *database) (func(co
 	}
 }
 
-// openLook is what an idle reconciler asks once a second.
+// openLook measures the query that an idle reconciler makes once a second.
 func openLook(ctx context.Context, b *bench, d *database) (func(context.Context) (sample, error), error) {
 	st, err := d.store(ctx, "reconciler", 2)
 	if err != nil {

@@ -56,12 +56,11 @@ func processExperiments() []experiment {
 	}
 }
 
-// settled is how long a session that does nothing may keep its counters to itself:
-// PostgreSQL's limit is 10 s. What the start cost arrives before.
+// settled is how long to wait for the start-up counters. An idle PostgreSQL session can delay
+// reporting them for up to 10 s.
 const settled = 12 * time.Second
 
-// quietly watches databases for a while in which nothing is asked of them: their
-// transactions a second, and the server's log.
+// quietly measures idle databases: the transactions per second of each, and the server's WAL.
 func (b *bench) quietly(ctx context.Context, list ...*database) (ends []float64, wal float64, err error) {
 	if err := wait(ctx, b.opts.time(settled, time.Second)); err != nil {
 		return nil, 0, err
@@ -150,8 +149,8 @@ func runIdle(ctx context.Context, b *bench, r *recorder) (err error) {
 	return nil
 }
 
-// idleOurs watches the roles at the same time, each in a database of its own. The
-// log is the server's, so it is that of all three together.
+// idleOurs measures the idle roles concurrently, each in its own database. The WAL figure is the
+// server's total for all three.
 func (b *bench) idleOurs(ctx context.Context, roles []string) (ends []float64, wal float64, err error) {
 	loops, life := newRoles(ctx)
 	var list []*database
@@ -217,7 +216,7 @@ func runTakeover(ctx context.Context, b *bench, r *recorder) (err error) {
 	if err := startReconciler(life, loops, d); err != nil {
 		return err
 	}
-	// A renewal in the very last moment gives the longest wait.
+	// A renewal just before the kill gives the longest wait.
 	killed := time.Now()
 	if err := victim.kill(); err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/internal/localpg"
 )
 
-// profileSettings makes the server count statements. Those inside functions are
-// counted with -profile only: that adds work to each of them.
+// profileSettings enables statement statistics. Statements inside functions are tracked only with
+// -profile, because that slows each of them.
 func profileSettings(o options) map[string]string {
 	track := "top"
 	if o.profile {
@@ -46,21 +46,20 @@ func (b *bench) startProfiled(ctx context.Context) error {
 	return err
 }
 
-// evidence is where an experiment's time went: what the server's sessions waited
-// for, which statements took longest, and a CPU profile of this program. It is
-// taken always and written down for what was missed, so that a red figure needs
-// no second run to be understood.
+// evidence shows where an experiment spent its time: the server's wait events, the slowest
+// statements, and a CPU profile of this program. It is always collected, and written for missed
+// goals, so that they need no second run.
 type evidence struct {
 	waits   map[string]int // "event  statement" -> samples
 	samples int
 	cpu     string // file of the profile; "" without
-	// heap is what was allocated until the experiment began, and until it ended.
+	// heap holds the allocation profiles from before and after the experiment.
 	heap  [2]string
 	took  time.Duration
 	plans plans
 }
 
-// observed runs an experiment and watches where its time goes.
+// observed runs an experiment and collects its evidence.
 func (b *bench) observed(ctx context.Context, do func() error) (*evidence, error) {
 	ev := &evidence{waits: map[string]int{}}
 	if b.statements {
@@ -106,8 +105,7 @@ func (ev *evidence) close() {
 	}
 }
 
-// allocations writes a profile of all that this program has allocated so far, and
-// returns its file; "" without.
+// allocations writes this program's allocation profile and returns the file, or "" on failure.
 func (b *bench) allocations() string {
 	file, err := os.CreateTemp("", "leasehold-bench-*.pprof")
 	if err == nil {
@@ -125,8 +123,8 @@ const waitsSQL = `SELECT coalesce(wait_event_type || ':' || wait_event, 'running
   WHERE state = 'active' AND backend_type = 'client backend' AND pid <> pg_backend_pid()
     AND query !~* '^(create|drop|alter|checkpoint|vacuum|-- migration)'`
 
-// sampleWaits looks often at first and rarely later: an experiment that lasts for
-// minutes must not pay for it.
+// sampleWaits samples wait events, often at first and then less often, to limit the overhead for
+// long experiments.
 func (b *bench) sampleWaits(ctx context.Context, ev *evidence) error {
 	conn, err := pgx.Connect(ctx, b.server.cluster.DSN("postgres", localpg.Superuser))
 	if err != nil {
@@ -166,7 +164,7 @@ func (b *bench) explain(ctx context.Context, e *experiment, results []result, ev
 	}
 	path := filepath.Join(b.opts.explain, e.Name+".txt")
 	if !red && !b.opts.profile {
-		// What an earlier run explained is no longer so.
+		// Remove the stale explanation of an earlier run.
 		if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -219,7 +217,7 @@ func (ev *evidence) listWaits(out *strings.Builder) {
 	}
 }
 
-// top is a profile's first functions, by Go's own tool.
+// top returns the output of `go tool pprof -top` for a profile.
 func top(ctx context.Context, profile string, options ...string) string {
 	if profile == "" {
 		return "no profile\n"
@@ -237,8 +235,8 @@ const statementsSQL = `SELECT s.calls, s.total_exec_time, s.rows, s.shared_blks_
   FROM pg_stat_statements s
   WHERE s.query !~* '^(create|drop|alter|checkpoint|vacuum|revoke|grant|-- migration)' ORDER BY s.total_exec_time DESC LIMIT $1`
 
-// listStatements lists the statements by their time; with -profile those inside
-// functions too: a function's own line includes theirs.
+// listStatements lists the statements by total time. With -profile it includes statements inside
+// functions, whose time also counts for the function.
 func (b *bench) listStatements(ctx context.Context, out *strings.Builder) error {
 	if !b.statements {
 		return errors.New("the server has no pg_stat_statements")

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// proxy stands between a client and the server and adds a network's delay: half
-// of the round trip in each direction. What was sent together arrives together,
-// and nothing is held up by what went before it.
+// proxy adds network latency between a client and the server: half of the round trip in each
+// direction. Each chunk is delayed independently of earlier ones.
 type proxy struct {
 	listener net.Listener
 	target   string
@@ -47,7 +46,7 @@ func (p *proxy) close() {
 	p.all.Wait()
 }
 
-// keep remembers a connection; false: the proxy is closed.
+// keep tracks a connection. It returns false if the proxy is closed.
 func (p *proxy) keep(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +78,7 @@ func (p *proxy) accept(ctx context.Context) {
 	}
 }
 
-// carry passes bytes on, each chunk so long after it was read, and counts them.
+// carry forwards and counts bytes, delaying each chunk by half a round trip.
 func (p *proxy) carry(from, to net.Conn, count *atomic.Int64) {
 	type chunk struct {
 		due  time.Time
@@ -94,7 +93,7 @@ func (p *proxy) carry(from, to net.Conn, count *atomic.Int64) {
 				break
 			}
 		}
-		for range queue { // so that the reader is not stuck
+		for range queue { // drain, so that the reader does not block
 		}
 	})
 	defer close(queue)

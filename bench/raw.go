@@ -11,20 +11,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The product's functions, called as barely as pgx allows: what a comparison
-// with the store says is what our Go code adds. The statements are the store's.
+// These are the store's statements, called directly with pgx. Comparing them with the store shows
+// the overhead of its Go code.
 
 const rawCommitSQL = `SELECT leasehold.commit_steps(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
 
 const rawStepSQL = `SELECT leasehold.commit_step($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
-// leaseTTLms outlasts an experiment: a side that has no turn must not lose its
-// leases, on a slow machine either.
+// leaseTTLms outlasts an experiment, so that a side keeps its leases between turns even on a slow
+// machine.
 const leaseTTLms = 1_800_000
 
-// rawStep writes one step of a held run, alone in its call. Like nearly all writes of a
-// worker that makes more than one in half a heartbeat, it leaves the lease's end alone.
+// rawStep writes one step of a held run in a single call. It does not extend the lease, like most
+// writes of a worker that writes more than once per half heartbeat.
 func rawStep(ctx context.Context, conn *pgx.Conn, run *heldRun) error {
 	var written bool
 	err := conn.QueryRow(ctx, rawStepSQL, uuid.UUID(run.lease.RunID), run.owner, int64(run.lease.Epoch), int64(run.revision),
@@ -36,8 +36,7 @@ func rawStep(ctx context.Context, conn *pgx.Conn, run *heldRun) error {
 	return err
 }
 
-// rawCommit writes one step of each held run in one call and moves the runs'
-// revisions on.
+// rawCommit writes one step of each held run in one call, and advances their revisions.
 func rawCommit(ctx context.Context, conn *pgx.Conn, runs []*heldRun, operation bool) error {
 	n := len(runs)
 	var (
@@ -112,7 +111,7 @@ func rawRenew(ctx context.Context, conn *pgx.Conn, runs []*heldRun) error {
 	return err
 }
 
-// storeStep is the same write through the product's store.
+// storeStep makes the same write through the store.
 func storeStep(ctx context.Context, st *store.Store, r *heldRun, operation bool) (store.WriteResult, error) {
 	step := protocol.StepID(r.nextStep())
 	w := store.Write{

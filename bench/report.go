@@ -39,7 +39,7 @@ func updateReport(path string, h header, all []result, plots []string) error {
 		return err
 	}
 	for _, link := range plotLink.FindAllStringSubmatch(old, -1) {
-		// Only beside the new plots: a run without -plots deletes nothing.
+		// Delete only in the new plots' directory. A run without -plots deletes nothing.
 		file := filepath.Join(filepath.Dir(path), link[1])
 		if len(plots) == 0 || filepath.Dir(file) != filepath.Dir(plots[0]) || slices.Contains(plots, file) {
 			continue
@@ -53,7 +53,7 @@ func updateReport(path string, h header, all []result, plots []string) error {
 
 var plotLink = regexp.MustCompile(`(?m)^!\[.*\]\((.+\.svg)\)$`)
 
-// pictures shows each plot, by its path as seen from the report.
+// pictures returns a Markdown image for each plot, relative to the report.
 func pictures(report string, files []string) (string, error) {
 	var out strings.Builder
 	for _, file := range files {
@@ -67,7 +67,7 @@ func pictures(report string, files []string) (string, error) {
 	return out.String(), nil
 }
 
-// reportBlock is the results as markdown: goals first, operations apart.
+// reportBlock renders the results as Markdown: goals first, then operational figures.
 func reportBlock(h header, all []result) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Source: %s.\n\nServer settings: %s.\n", h, h.settings())

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// rest sleeps for d. A sleep of the runtime's ends in whole milliseconds when
-// nothing else runs, which is longer than a network's delay in one data centre.
+// rest sleeps for d with nanosleep. In an idle process, time.Sleep rounds to whole milliseconds,
+// which exceeds the latency within a data centre.
 func rest(d time.Duration) {
 	if d <= 0 {
 		return

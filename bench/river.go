@@ -20,7 +20,7 @@ type riverScene struct {
 	pool   *pgxpool.Pool
 	client *river.Client[pgx.Tx]
 	worked atomic.Int64
-	// started hears when the job of that number begins; nil while unused.
+	// started, if not nil, is called when job n begins.
 	started func(n int)
 }
 
@@ -98,7 +98,7 @@ func (s *riverScene) insert(ctx context.Context, queue string, n int) error {
 	return nil
 }
 
-// start starts the client and returns what stops it.
+// start starts the client and returns a function that stops it.
 func (s *riverScene) start(ctx context.Context) (stop func() error, err error) {
 	return startRiver(ctx, s.client)
 }
@@ -114,8 +114,7 @@ func startRiver(ctx context.Context, client *river.Client[pgx.Tx]) (stop func() 
 	}, nil
 }
 
-// execute starts a client and says how long it took for a queue's n jobs, until the
-// last is stored as completed.
+// execute starts a client and returns the time until a queue's n jobs are stored as completed.
 func (s *riverScene) execute(ctx context.Context, queue string, n int) (took time.Duration, err error) {
 	client, err := s.newClient(queue)
 	if err != nil {
@@ -139,8 +138,8 @@ func (s *riverScene) execute(ctx context.Context, queue string, n int) (took tim
 	return time.Since(began), err
 }
 
-// riverWork measures a backlog of n no-op jobs; as with our runs, another queue's go
-// first and are not counted.
+// riverWork measures a backlog of n no-op jobs. As for Leasehold, uncounted warm-up jobs run first,
+// in another queue.
 func (b *bench) riverWork(ctx context.Context, n int) (sample, error) {
 	s, err := b.river(ctx)
 	if err != nil {

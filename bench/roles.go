@@ -17,15 +17,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// roles are the product's loops in this process, with the product's own roles
-// of the database.
+// roles runs Leasehold's roles in this process, each with its own database role.
 type roles struct {
 	cancel context.CancelFunc
 	all    sync.WaitGroup
 	mu     sync.Mutex // guards err
 	err    error
-	// closes their stores: an experiment that starts loops again and again would
-	// otherwise use up the server's connections.
+	// closes closes their stores. An experiment that restarts roles repeatedly would otherwise
+	// exhaust the server's connections.
 	closes []func()
 }
 
@@ -57,8 +56,7 @@ func (r *roles) stop() error {
 	return r.err
 }
 
-// workerConns is the pool of a process in these measurements: enough for reads
-// beside the one connection that writes.
+// workerConns is each role's pool size: one connection for writes, and enough for reads.
 const workerConns = 8
 
 func startWorker(
@@ -147,7 +145,7 @@ func echoRegistry(slots int, adapter tools.Adapter) (*tools.Registry, error) {
 	})
 }
 
-// echo is a tool in this process: it answers at once with what it was asked.
+// echo is an in-process tool that immediately returns its request.
 type echo struct {
 	called func(tools.Request)
 }
@@ -162,7 +160,7 @@ func (e echo) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Succeeded, RemoteID: "echo", Result: req.Body}
 }
 
-// plainFlow does nothing and counts itself.
+// plainFlow only counts its runs.
 func plainFlow(name string, done *atomic.Int64) workflow.Workflow {
 	return workflow.New(name, func(context.Context, *workflow.Run) (any, error) {
 		done.Add(1)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestAShortRunPrintsEveryFigureOfItsExperiments(t *testing.T) {
+func TestShortRunPrintsEveryFigure(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	report := filepath.Join(dir, "performance.md")

@@ -60,11 +60,11 @@ func runExperiments() []experiment {
 	}
 }
 
-// warmFlow is the workflow of runs that are not counted: they open the connections of
-// a store and have it plan its statements, while the backlog waits.
+// warmFlow is the workflow of uncounted warm-up runs. They open the store's connections and plan
+// its statements while the backlog waits.
 const warmFlow = "warm"
 
-// backlog creates n runs that are counted, and those before them.
+// backlog creates n counted runs and the warm-up runs.
 func (b *bench) backlog(ctx context.Context, d *database, n int) error {
 	if err := createRuns(ctx, d, benchFlow, n, nil); err != nil {
 		return err
@@ -75,10 +75,10 @@ func (b *bench) backlog(ctx context.Context, d *database, n int) error {
 	return d.settle(ctx)
 }
 
-// warmRuns is how many runs, or jobs of a peer, go before those that are counted.
+// warmRuns returns the number of warm-up runs, or of a peer's warm-up jobs.
 func (b *bench) warmRuns() int { return b.opts.size(200, 20) }
 
-// shift is a worker's work on one workflow's runs.
+// shift configures a worker for one workflow's runs.
 type shift struct {
 	store  *store.Store
 	slots  int
@@ -86,7 +86,7 @@ type shift struct {
 	flow   func(name string, done *atomic.Int64) workflow.Workflow
 }
 
-// execute starts a worker and says how long it took for n runs.
+// execute starts a worker and returns the time that it takes for n runs.
 func (s shift) execute(ctx context.Context, d *database, name string, n int) (took time.Duration, err error) {
 	var done atomic.Int64
 	began := time.Now()
@@ -99,7 +99,7 @@ func (s shift) execute(ctx context.Context, d *database, name string, n int) (to
 	return time.Since(began), err
 }
 
-// plainWork is a backlog of n runs that do nothing.
+// plainWork measures a backlog of n empty runs.
 func (b *bench) plainWork(ctx context.Context, d *database, n int) (sample, error) {
 	if err := b.backlog(ctx, d, n); err != nil {
 		return sample{}, err
@@ -203,8 +203,7 @@ func (b *bench) stepWork(ctx context.Context, d *database, inFlight, runs int) (
 	if err := startDispatcher(life, r, d, 256, echo{}, dispatcher.Hooks{}); err != nil {
 		return sample{}, err
 	}
-	// A waiting run keeps its slot here: what is measured is so many runs in
-	// flight, and not the queue.
+	// A waiting run keeps its slot here, so that this measures concurrent runs and not the queue.
 	stay := func(c *worker.Config) { c.ParkAfter = time.Minute }
 	work := shift{store: st, slots: inFlight, change: stay, flow: stepsFlow}
 	if _, err := work.execute(ctx, d, warmFlow, b.warmRuns()); err != nil {
@@ -255,7 +254,7 @@ func runDurableSteps(ctx context.Context, b *bench, r *recorder) error {
 	recordAgainstDBOS(r, "steps_256_vs_dbos", got[2], got[3:])
 	r.value("steps_256_commits", got[0].extra("commits"))
 	r.value("steps_256_wal", got[0].extra("wal"))
-	// Once each: with 10,000 runs one turn is as many steps as three with 256.
+	// One turn each is enough: a turn with 10,000 runs has as many steps as three with 256.
 	for _, more := range []struct {
 		name           string
 		inFlight, runs int

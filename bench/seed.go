@@ -18,8 +18,8 @@ import (
 const (
 	leaseTTL  = leaseTTLms * time.Millisecond
 	benchFlow = "bench"
-	// heldFlow is the workflow of runs that this program holds itself: no worker
-	// of ours takes them.
+	// heldFlow is the workflow of runs whose leases this program holds directly. No worker takes
+	// them.
 	heldFlow = "held"
 	echoTool = "echo"
 )
@@ -32,7 +32,7 @@ var (
 	result2kB = jsonOfSize(2048)
 	// body200 is a request of 200 bytes, in canonical form.
 	body200 = jsonOfSize(200)
-	// echoPromises: the key makes repeats harmless, and nothing can be asked.
+	// echoPromises declares an idempotency key and no query.
 	echoPromises = tools.Capabilities{Class: tools.ClassIdempotencyKey, RetentionMS: 3_600_000, MaxRequestMS: 5000}
 	echoSnapshot = echoPromises.Snapshot()
 	bodyDigest   = protocol.Digest(body200)
@@ -138,9 +138,8 @@ func acquireRequest(workflow string, n int) store.AcquireRequest {
 	}
 }
 
-// prepareOperations inserts n prepared operations of the echo tool behind the
-// store's back, spread over a handful of live runs, as the planning of steps
-// would have left them. start numbers them.
+// prepareOperations directly inserts n prepared operations of the echo tool, spread over the given
+// live runs. They are numbered from start.
 func prepareOperations(ctx context.Context, d *database, runs []*heldRun, start, n int) error {
 	ids := make([][16]byte, len(runs))
 	for i, r := range runs {

@@ -16,8 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// serverSettings are the same for us, for pgbench and for the peers. Nothing
-// that a commit promises is switched off.
+// serverSettings are the same for Leasehold, pgbench and the peers. They keep full durability.
 func serverSettings() map[string]string {
 	return map[string]string{
 		"fsync":                       "on",
@@ -42,17 +41,17 @@ const (
 	loginPrefix  = "bench_"
 )
 
-// server is a PostgreSQL of this program's own, with a migrated template.
+// server is a private PostgreSQL with a migrated template database.
 type server struct {
 	cluster *localpg.Cluster
 	pgbin   string
 	made    atomic.Int64
-	// plans, if not nil, wants to see a migrated database before it is dropped.
+	// plans, if not nil, explains statements on a migrated database before it is dropped.
 	plans *plans
 }
 
-// startServer starts one. extra settings are laid over the usual ones; env is
-// added to the server's environment.
+// startServer starts a server. extra overrides the default settings, and env is added to its
+// environment.
 func startServer(ctx context.Context, pgbin string, extra map[string]string, env ...string) (*server, error) {
 	settings := serverSettings()
 	maps.Copy(settings, extra)
@@ -101,21 +100,20 @@ func (s *server) admin(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// database is one experiment's own: nothing of another experiment is in its
-// tables, plans or statistics.
+// database belongs to one experiment, so that others cannot affect its tables, plans or statistics.
 type database struct {
 	server *server
 	name   string
-	// ours says that it has our schema.
+	// ours reports whether it has the Leasehold schema.
 	ours bool
 	// via, if not "", is the address of a proxy to connect through.
 	via string
-	// super sees everything; it stands outside what is measured.
+	// super is a superuser pool for queries that are not measured.
 	super  *pgxpool.Pool
 	closes []func()
 }
 
-// migrated makes a database with our schema, empty one without.
+// migrated creates a database with the Leasehold schema.
 func (s *server) migrated(ctx context.Context) (*database, error) {
 	d, err := s.create(ctx, "TEMPLATE "+templateName)
 	if err == nil {
@@ -150,7 +148,7 @@ func (d *database) dsn(role string) string {
 	}
 	at, err := url.Parse(dsn)
 	if err != nil {
-		panic(err) // localpg made it
+		panic(err) // localpg returns valid URLs
 	}
 	at.Host = d.via
 	return at.String()
@@ -202,10 +200,9 @@ func (d *database) conns(ctx context.Context, role string, n int) ([]*pgx.Conn, 
 	return out, nil
 }
 
-// settle makes the next measurement start from the same point: statistics for
-// the planner and no backlog of vacuum. There is no checkpoint here, since the
-// first touch of each page after one writes the whole page to the log: it was
-// made when the database was created.
+// settle updates the planner's statistics and vacuums, so that measurements start from the same
+// state. The checkpoint was made when the database was created. One here would cause full-page WAL
+// writes during the measurement.
 func (d *database) settle(ctx context.Context) error { return d.exec(ctx, "VACUUM (ANALYZE)") }
 
 func (d *database) exec(ctx context.Context, sql string, args ...any) error {
@@ -215,7 +212,7 @@ func (d *database) exec(ctx context.Context, sql string, args ...any) error {
 	return nil
 }
 
-// close ends all that was opened on the database and drops it.
+// close closes the database's connections and drops it.
 func (d *database) close() {
 	for i := len(d.closes) - 1; i >= 0; i-- {
 		d.closes[i]()
@@ -226,8 +223,7 @@ func (d *database) close() {
 	d.super.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	// The server is thrown away at the end: a database that will not go only
-	// takes room until then.
+	// Ignore errors, because the whole server is deleted at the end.
 	_ = d.server.admin(ctx, "DROP DATABASE IF EXISTS "+d.name+" WITH (FORCE)")
 }
 
@@ -240,7 +236,7 @@ func query[T any](ctx context.Context, d *database, sql string, args ...any) (T,
 	return v, nil
 }
 
-// show is a setting as the server has it.
+// show returns the value of a server setting.
 func (s *server) show(ctx context.Context, name string) (string, error) {
 	conn, err := pgx.Connect(ctx, s.cluster.DSN("postgres", localpg.Superuser))
 	if err != nil {

@@ -15,8 +15,8 @@ var slowsyncC []byte
 
 var errNoCompiler = errors.New("no C compiler on this machine: a slower disk cannot be imitated")
 
-// buildSlowsync compiles the library that makes fsync 1 ms slower, where every
-// user can read it. It needs no privilege and no mount, but a compiler.
+// buildSlowsync compiles a library that slows each fsync by 1 ms, into a world-readable location.
+// It needs a C compiler but no privileges or mounts.
 func buildSlowsync(ctx context.Context) (path string, remove func(), err error) {
 	compiler := ""
 	for _, name := range []string{"cc", "gcc", "clang"} {

@@ -2,8 +2,8 @@ package main
 
 import "slices"
 
-// experiments is the table of all that is measured, in the order of the run:
-// the default figures first, the large tables last.
+// experiments returns all experiments in run order: the default figures first and the large tables
+// last.
 func experiments() []experiment {
 	return slices.Concat(
 		stepExperiments(),

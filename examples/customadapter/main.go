@@ -1,4 +1,4 @@
-// Command tickets is the leasehold command with one more kind of tool.
+// Command tickets is the leasehold command with an additional kind of tool.
 package main
 
 import (

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestHeldAnswerIsHeldAfterTheCommit(t *testing.T) {
+func TestHoldFaultDelaysResponseAfterCommit(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	p.arm(`{"endpoint": "charges", "fault": "hold_answer", "where": {"order": "b"}}`)
@@ -25,7 +25,7 @@ func TestHeldAnswerIsHeldAfterTheCommit(t *testing.T) {
 		t.Fatalf("answered %v although the answer is held", a)
 	default:
 	}
-	// The answer is held, the fact is not.
+	// The response is held, but the effect is already visible.
 	want(t, p.do(http.MethodGet, "/charges?key=b", ""), http.StatusOK)
 	want(t, p.charge("b", `{"amount": 1, "order": "b"}`), http.StatusCreated)
 
@@ -33,7 +33,7 @@ func TestHeldAnswerIsHeldAfterTheCommit(t *testing.T) {
 	want(t, <-held, http.StatusCreated)
 }
 
-func TestDroppedAnswerIsNoAnswerButAnEffect(t *testing.T) {
+func TestDropFaultCausesEffectWithoutResponse(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	p.arm(`{"endpoint": "notifications", "fault": "drop_answer"}`)
@@ -86,7 +86,7 @@ func TestFaultIsNotUsedUpByAReplay(t *testing.T) {
 	}
 }
 
-func TestFaultStrikesAsOftenAsItSays(t *testing.T) {
+func TestFaultAppliesGivenNumberOfTimes(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	p.arm(`{"endpoint": "notifications", "fault": "drop_answer", "times": 2}`)
@@ -98,7 +98,7 @@ func TestFaultStrikesAsOftenAsItSays(t *testing.T) {
 	want(t, p.do(http.MethodPost, "/notifications", `{"to": "Ada"}`), http.StatusCreated)
 }
 
-func TestSenselessFaultsAreRefused(t *testing.T) {
+func TestInvalidFaultsAreRejected(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	tests := []struct{ name, fault string }{

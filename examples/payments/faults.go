@@ -9,27 +9,26 @@ import (
 	"time"
 )
 
-// The faults that POST /faults can arm. Each waits for requests that match it
-// and would cause a new effect; replays do not use one up.
+// The faults that POST /faults can arm. Each applies to matching requests that would cause a new
+// effect. Replays do not consume a fault.
 const (
-	// FaultHoldAnswer: cause the effect, then keep the answer back until the
-	// caller is gone, the limit is over, or DELETE /faults.
+	// FaultHoldAnswer causes the effect and then holds the response until the caller disconnects,
+	// the limit passes, or DELETE /faults is called.
 	FaultHoldAnswer = "hold_answer"
-	// FaultDropAnswer: cause the effect, then close the connection.
+	// FaultDropAnswer causes the effect and then closes the connection.
 	FaultDropAnswer = "drop_answer"
-	// FaultDelay: take a while before causing the effect, even if the caller
-	// goes away meanwhile.
+	// FaultDelay waits before causing the effect, even if the caller disconnects.
 	FaultDelay = "delay"
 )
 
-// Fault is one order to misbehave.
+// Fault describes a fault to inject.
 type Fault struct {
 	Endpoint string `json:"endpoint"`
 	Fault    string `json:"fault"`
-	// Where narrows it to requests with these fields in their body: it can be
-	// armed before anybody knows the run and operation ids that will come.
+	// Where selects requests by body fields, so that a fault can be armed before the run and
+	// operation IDs are known.
 	Where map[string]string `json:"where,omitempty"`
-	// Times is how many requests it strikes (default 1).
+	// Times is the number of requests affected. The default is 1.
 	Times int `json:"times,omitempty"`
 	// Millis is the delay, or the limit of a hold (default one minute).
 	Millis int64 `json:"millis,omitempty"`
@@ -83,7 +82,7 @@ func (f *faults) arm(fault Fault) error {
 	return nil
 }
 
-// take lets the oldest fault that matches strike; the channel ends its hold.
+// take consumes the oldest matching fault. Closing the returned channel ends its hold.
 func (f *faults) take(endpoint string, body map[string]any) (Fault, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,7 +98,7 @@ func (f *faults) take(endpoint string, body map[string]any) (Fault, <-chan struc
 	return Fault{}, nil
 }
 
-// clear disarms all faults and lets held answers go.
+// clear disarms all faults and releases held responses.
 func (f *faults) clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

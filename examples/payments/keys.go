@@ -5,18 +5,18 @@ import "sync"
 // keyID names a key within its endpoint.
 type keyID struct{ endpoint, key string }
 
-// keyState says what the service knows of a key.
+// keyState is the state of a key.
 type keyState int
 
 const (
-	keyFree       keyState = iota // the caller now has it and must finish or release it
-	keyInProgress                 // another request of the same key is at work
+	keyFree       keyState = iota // the caller now holds the key and must finish or release it
+	keyInProgress                 // another request with the key is in progress
 	keyDone                       // the effect exists
-	keyMismatch                   // the key belongs to another body
+	keyMismatch                   // the key was used with another body
 )
 
-// keys remembers which effect each key stands for. Only effects survive a
-// restart: a request that was in progress then has had no effect.
+// keys maps each key to its effect. Only effects survive a restart, because a request that was
+// still in progress has had none.
 type keys struct {
 	mu      sync.Mutex // guards both maps
 	effects map[keyID]Entry
@@ -33,8 +33,8 @@ func newKeys(entries []Entry) *keys {
 	return k
 }
 
-// begin takes the arrival's key, or says why it cannot be taken; the entry is
-// the effect's where there is one.
+// begin reserves the request's key, or returns the state that prevents it. It also returns the
+// effect, if one exists.
 func (k *keys) begin(arrival Entry) (Entry, keyState) {
 	id := keyID{arrival.Endpoint, arrival.Key}
 	k.mu.Lock()
@@ -55,7 +55,7 @@ func (k *keys) begin(arrival Entry) (Entry, keyState) {
 	return Entry{}, keyFree
 }
 
-// finish binds the key to its effect for ever.
+// finish permanently binds the key to its effect.
 func (k *keys) finish(effect Entry) {
 	id := keyID{effect.Endpoint, effect.Key}
 	k.mu.Lock()
@@ -64,14 +64,14 @@ func (k *keys) finish(effect Entry) {
 	k.effects[id] = effect
 }
 
-// release gives the key up: there was no effect.
+// release frees the key of a request that had no effect.
 func (k *keys) release(arrival Entry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.working, keyID{arrival.Endpoint, arrival.Key})
 }
 
-// find answers a query.
+// find returns a key's state and effect.
 func (k *keys) find(endpoint, key string) (Entry, keyState) {
 	id := keyID{endpoint, key}
 	k.mu.Lock()

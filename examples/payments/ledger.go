@@ -16,26 +16,26 @@ import (
 
 // The kinds of ledger entry.
 const (
-	// KindArrival: a request reached the service. It is written before the
-	// service decides anything, so no effect is without an arrival.
+	// KindArrival records that a request reached the service. It is written first, so every effect
+	// has an arrival.
 	KindArrival = "arrival"
-	// KindEffect: something happened in the world, once for each line.
+	// KindEffect records one effect.
 	KindEffect = "effect"
 )
 
 // Entry is one line of the ledger.
 type Entry struct {
-	// Seq counts the lines from 1 and At never goes back along them.
+	// Seq numbers the lines from 1. At never decreases.
 	Seq      int64     `json:"seq"`
 	At       time.Time `json:"at"`
 	Kind     string    `json:"kind"`
 	Endpoint string    `json:"endpoint"`
-	// OperationID and RunID are what the caller said it was calling for.
+	// OperationID and RunID are the IDs that the caller sent.
 	OperationID string `json:"operation_id,omitempty"`
 	RunID       string `json:"run_id,omitempty"`
-	// Client is which of the caller's processes sent it.
+	// Client identifies the calling process.
 	Client string `json:"client,omitempty"`
-	// Key is what the endpoint deduplicates by; empty where it does not.
+	// Key is the deduplication key, or empty if the endpoint has none.
 	Key    string `json:"key,omitempty"`
 	Digest string `json:"digest,omitempty"`
 	// EffectID and Answer are set on effects.
@@ -48,8 +48,8 @@ type Entry struct {
 type Ledger struct {
 	file *os.File
 
-	// flushing is held while a batch is written; those who wait for it usually
-	// find that their entry went to disk with somebody else's.
+	// flushing is held while a batch is written. A waiter usually finds that another goroutine has
+	// already written its entry.
 	flushing sync.Mutex
 
 	mu      sync.Mutex // guards all below
@@ -69,9 +69,8 @@ type batch struct {
 	err     error
 }
 
-// OpenLedger opens or creates the ledger at path and reads it back. A last line
-// that a crash cut off was never acknowledged to anybody: it is removed. Damage
-// anywhere else is an error.
+// OpenLedger opens or creates the ledger at path and reads it. It removes a last line that a crash
+// truncated, which was never acknowledged. Other damage is an error.
 func OpenLedger(path string) (*Ledger, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -115,8 +114,8 @@ func (l *Ledger) load() error {
 	return nil
 }
 
-// Append numbers and dates the entry and returns once it is on disk. After a
-// failed write the file's end is unknown, so every later Append fails too.
+// Append assigns the entry's number and time, and returns once it is on disk. After a failed write
+// the end of the file is unknown, so every later Append fails too.
 func (l *Ledger) Append(e Entry) (Entry, error) {
 	e, mine, err := l.enqueue(e)
 	if err != nil {
@@ -182,7 +181,7 @@ func (l *Ledger) write(lines []byte) error {
 	return nil
 }
 
-// Entries returns what is on disk after the given sequence number, in order.
+// Entries returns the durable entries after the given sequence number, in order.
 func (l *Ledger) Entries(after int64) []Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,7 +189,7 @@ func (l *Ledger) Entries(after int64) []Entry {
 	return slices.Clone(l.entries[after:])
 }
 
-// Close closes the file and lets another process have it.
+// Close unlocks and closes the file.
 func (l *Ledger) Close() error {
 	// Closing alone keeps the lock while a forked child still has the descriptor.
 	return errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close())

@@ -66,7 +66,7 @@ func TestRequestInProgressAtAKill9HadNoEffect(t *testing.T) {
 	}
 }
 
-func TestLastLineThatACrashCutOffIsRemoved(t *testing.T) {
+func TestTruncatedLastLineIsRemoved(t *testing.T) {
 	t.Parallel()
 	path := ledgerPath(t)
 	p := start(t, path)
@@ -84,7 +84,7 @@ func TestLastLineThatACrashCutOffIsRemoved(t *testing.T) {
 	}
 }
 
-func TestDamageInTheMiddleIsNotPassedOver(t *testing.T) {
+func TestCorruptLedgerLineIsAnError(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, damage, names string }{
 		{"torn line", `{"seq":2,"ki` + "\n", "line 2"},
@@ -106,7 +106,7 @@ func TestDamageInTheMiddleIsNotPassedOver(t *testing.T) {
 	}
 }
 
-func TestSecondProcessIsRefusedTheLedger(t *testing.T) {
+func TestLedgerIsLockedToOneProcess(t *testing.T) {
 	t.Parallel()
 	path := ledgerPath(t)
 	start(t, path)
@@ -193,7 +193,7 @@ func TestAppendAfterAFailedWriteFails(t *testing.T) {
 	if _, err := l.Append(Entry{Kind: KindArrival}); err == nil {
 		t.Fatal("an entry that is on no disk was acknowledged")
 	}
-	l.file = healthy // too late: half a line may stand at the end
+	l.file = healthy // too late: the file may end in a partial line
 	if _, err := l.Append(Entry{Kind: KindArrival}); err == nil {
 		t.Fatal("an entry was written after what may be half a line")
 	}
@@ -202,7 +202,7 @@ func TestAppendAfterAFailedWriteFails(t *testing.T) {
 	}
 }
 
-func TestServiceStopsInOrderOnSIGTERM(t *testing.T) {
+func TestServiceShutsDownGracefullyOnSIGTERM(t *testing.T) {
 	t.Parallel()
 	path := ledgerPath(t)
 	p := start(t, path)
@@ -213,7 +213,7 @@ func TestServiceStopsInOrderOnSIGTERM(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	want(t, <-held, http.StatusCreated) // a held answer is let go, not cut off
+	want(t, <-held, http.StatusCreated) // a held response is released, not dropped
 	if err := p.cmd.Wait(); err != nil {
 		t.Errorf("exit: %v", err)
 	}

@@ -1,16 +1,12 @@
-// Command payments is an example of the kind of service that Leasehold calls:
-// a separate process with its own durable ledger, which knows nothing of
-// Leasehold.
+// Command payments is an example of a service that Leasehold calls. It is a separate process with
+// its own durable ledger, and knows nothing about Leasehold.
 //
-// It promises that every request that arrives and every effect that it causes
-// is a line of its ledger, on disk before anything else happens; that
-// POST /charges and /refunds are idempotent by their Idempotency-Key and can be queried; that
-// POST /shipments is idempotent by the id in its body and can be queried; and
-// that after a kill -9 and a restart it still knows all of this.
+// Every request and every effect is written to the ledger before anything else happens. POST
+// /charges and /refunds are idempotent by their Idempotency-Key, and POST /shipments by the id in
+// its body. All three can be queried, even after kill -9 and a restart.
 //
-// It does not promise anything about POST /notifications: each one that arrives
-// is an effect, and nobody can ask afterwards whether it did. There is no
-// authentication, and POST /faults makes it misbehave on demand: it is for
+// POST /notifications has no such guarantees: each request is an effect, and it cannot be queried.
+// The service has no authentication, and POST /faults injects faults. Use it only for
 // demonstrations and tests.
 package main
 
@@ -41,7 +37,7 @@ func main() {
 	}
 }
 
-// run serves until ctx ends. Its one line on stdout says where it listens.
+// run serves until ctx ends. It prints its address to standard output.
 func run(ctx context.Context, addr, path string) (err error) {
 	ledger, err := OpenLedger(path)
 	if err != nil {
@@ -58,7 +54,7 @@ func run(ctx context.Context, addr, path string) (err error) {
 		Handler:           service.Handler(),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       10 * time.Second,
-		// An answer may be held back for a minute, on demand.
+		// A fault can hold a response for a minute.
 		WriteTimeout:   2 * time.Minute,
 		IdleTimeout:    time.Minute,
 		MaxHeaderBytes: 16 << 10,

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // limit bounds every wait of these tests.
 const limit = 20 * time.Second
 
-// process is a payments service of its own.
+// process is a payments service in a separate process.
 type process struct {
 	t   *testing.T
 	cmd *exec.Cmd
@@ -58,7 +58,7 @@ func start(t *testing.T, ledger string) *process {
 		Transport: &http.Transport{DisableKeepAlives: true},
 	}}
 	t.Cleanup(p.kill)
-	// If it never speaks, its end ends the read.
+	// Kill a process that prints nothing, so that the read ends.
 	silent := time.AfterFunc(limit, func() { _ = cmd.Process.Kill() })
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	silent.Stop()
@@ -69,7 +69,7 @@ func start(t *testing.T, ledger string) *process {
 	return p
 }
 
-// kill is kill -9; nothing is flushed, closed or answered.
+// kill sends SIGKILL, so nothing is flushed or closed.
 func (p *process) kill() {
 	if p.cmd.ProcessState == nil {
 		_ = p.cmd.Process.Signal(syscall.SIGKILL)
@@ -77,7 +77,7 @@ func (p *process) kill() {
 	}
 }
 
-// answer is what a request got; err is set if it got none.
+// answer is a response, or the error if there was none.
 type answer struct {
 	status int
 	header http.Header

@@ -14,16 +14,16 @@ import (
 type resource struct {
 	// name is the endpoint (POST /name) and prefix starts its effects' ids.
 	name, prefix string
-	// key returns what makes two requests the same effect. nil: nothing does,
-	// every arrival is an effect, and there is nothing to query by.
+	// key returns the request's deduplication key. If it is nil, every request is an effect and
+	// there is no query.
 	key func(r *http.Request, body map[string]any) string
-	// keyIs says in an error message where the key belongs.
+	// keyIs describes the key's location, for error messages.
 	keyIs string
-	// check refuses what the service would never do, before any effect.
+	// check rejects invalid requests before any effect.
 	check func(body map[string]any) *refusal
 }
 
-// refusal is a definite no: there was no effect and there will not be one.
+// refusal is a permanent rejection without an effect.
 type refusal struct {
 	status int
 	reason string
@@ -70,8 +70,8 @@ func checkCharge(body map[string]any) *refusal {
 	return nil
 }
 
-// arrival reads who is calling for what. Where the caller does not name the
-// operation apart, its key names it.
+// arrival returns the ledger entry for a request. Without an operation ID header, the key serves as
+// the ID.
 func (res *resource) arrival(r *http.Request, body map[string]any) (Entry, error) {
 	e := Entry{
 		Kind:        KindArrival,
@@ -86,8 +86,7 @@ func (res *resource) arrival(r *http.Request, body map[string]any) (Entry, error
 	if e.OperationID == "" {
 		e.OperationID = e.Key
 	}
-	// Marshal sorts the keys, so the order in which a caller writes them does
-	// not make another request of it.
+	// Marshal sorts the keys, so their order does not affect the digest.
 	sorted, err := json.Marshal(body)
 	if err != nil {
 		return Entry{}, fmt.Errorf("encode body: %w", err)
@@ -97,8 +96,8 @@ func (res *resource) arrival(r *http.Request, body map[string]any) (Entry, error
 	return e, nil
 }
 
-// effect is what the arrival caused, with the answer that every later request
-// of the same key will get too.
+// effect returns the ledger entry for a request's effect. It includes the response to replay for
+// the same key.
 func (res *resource) effect(arrival Entry, n int64, body map[string]any) (Entry, error) {
 	e := arrival
 	e.Kind = KindEffect

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Service answers requests. All that it must not forget is in the ledger.
+// Service handles requests. All its durable state is in the ledger.
 type Service struct {
 	ledger *Ledger
 	keys   *keys
@@ -21,7 +21,7 @@ type Service struct {
 	counts map[string]int64
 }
 
-// NewService returns a service that knows what the ledger knows.
+// NewService returns a service with its state restored from the ledger.
 func NewService(ledger *Ledger, log *slog.Logger) *Service {
 	s := &Service{ledger: ledger, log: log, counts: map[string]int64{}}
 	var names []string
@@ -49,7 +49,7 @@ func (s *Service) Handler() http.Handler {
 		mux.HandleFunc("GET /"+res.name, func(w http.ResponseWriter, r *http.Request) {
 			s.query(w, res, r.URL.Query().Get("key"))
 		})
-		// Keys may have slashes in them, escaped by a careful caller or not.
+		// Keys may contain slashes, escaped or not.
 		mux.HandleFunc("GET /"+res.name+"/by-key/{key...}", func(w http.ResponseWriter, r *http.Request) {
 			s.query(w, res, r.PathValue("key"))
 		})
@@ -105,13 +105,12 @@ func (s *Service) post(w http.ResponseWriter, r *http.Request, res *resource) {
 	s.cause(w, r, res, arrival, body)
 }
 
-// cause makes the effect, durably, and then answers, as far as an armed fault
-// lets it.
+// cause records the effect durably and responds, subject to any armed fault.
 func (s *Service) cause(w http.ResponseWriter, r *http.Request, res *resource, arrival Entry, body map[string]any) {
 	fault, released := s.faults.take(res.name, body)
 	if fault.Fault == FaultDelay {
-		// Not cut short when the caller hangs up: a remote that has accepted a
-		// request goes on with it, which is why a timeout proves nothing.
+		// Keep waiting if the caller disconnects. A real service continues with an accepted
+		// request, which is why a timeout proves nothing.
 		wait(fault.limit(), released, nil)
 	}
 	effect, err := res.effect(arrival, s.count(res.name), body)
@@ -148,7 +147,7 @@ func (s *Service) query(w http.ResponseWriter, res *resource, key string) {
 	}
 }
 
-// list answers with the whole ledger, or with what came after a line.
+// list responds with the ledger, optionally only after a sequence number.
 func (s *Service) list(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseInt(cmp.Or(r.URL.Query().Get("after"), "0"), 10, 64)
 	if err != nil {
@@ -165,8 +164,8 @@ func (s *Service) count(endpoint string) int64 {
 	return s.counts[endpoint]
 }
 
-// internal answers when the ledger failed: the effect may or may not be on
-// disk, and the caller must treat it so.
+// internal responds to a ledger failure. The effect may or may not be on disk, so the caller must
+// treat it as unknown.
 func (s *Service) internal(w http.ResponseWriter, err error) {
 	s.log.Error("the ledger failed", "error", err)
 	fail(w, http.StatusInternalServerError, "the ledger failed")

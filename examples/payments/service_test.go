@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestSameKeyAndSameBodyIsChargedOnceAndAnsweredAlike(t *testing.T) {
+func TestRepeatedChargeReplaysFirstResponse(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 
@@ -41,7 +41,7 @@ func TestSameKeyWithAnotherBodyIsRefused(t *testing.T) {
 	}
 }
 
-func TestRefusedRequestsHaveNoEffectButAreArrivals(t *testing.T) {
+func TestRejectedRequestsAreRecordedWithoutEffect(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 
@@ -60,7 +60,7 @@ func TestRefusedRequestsHaveNoEffectButAreArrivals(t *testing.T) {
 	}
 }
 
-func TestKeyInProgressIsRefusedAndSaidSoInAQuery(t *testing.T) {
+func TestKeyInProgressIsRejectedAndShownByQuery(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	p.arm(`{"endpoint": "charges", "fault": "delay", "millis": 60000}`)
@@ -82,7 +82,7 @@ func TestKeyInProgressIsRefusedAndSaidSoInAQuery(t *testing.T) {
 	}
 }
 
-func TestQueryFindsWhatExistsAndOnlyThat(t *testing.T) {
+func TestQueryFindsOnlyExistingEffects(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	key := "default/0190f6de/charge/1"
@@ -142,7 +142,7 @@ func TestEachNotificationThatArrivesIsAnEffect(t *testing.T) {
 	}
 }
 
-func TestLedgerSaysWhoCalledForWhat(t *testing.T) {
+func TestLedgerRecordsClientOperationAndRun(t *testing.T) {
 	t.Parallel()
 	p := start(t, ledgerPath(t))
 	want(t, p.do(http.MethodPost, "/notifications", `{"to": "Ada"}`, "X-Operation-Id", "op-1", "X-Run-Id", "run-1",

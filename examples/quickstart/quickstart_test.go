@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestQuickstartConfigurationGivesTheToolsOfTheExamplePlans(t *testing.T) {
+func TestQuickstartConfigDefinesExampleTools(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Load(config.Options{File: "leasehold.yaml"})
 	if err != nil {

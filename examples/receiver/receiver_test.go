@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// receiver is the example's database with one machine in it.
+// receiver is the example's database with one virtual machine.
 type receiver struct {
 	*pgx.Conn
 
@@ -33,8 +33,8 @@ type receiver struct {
 	db *pgtest.DB
 }
 
-// newReceiver names the database in the environment, as the example does: its
-// tests do not run beside each other.
+// newReceiver passes the DSN in the environment, as the example does, so its tests cannot run in
+// parallel.
 func newReceiver(t *testing.T) receiver {
 	t.Helper()
 	schema, err := os.ReadFile("receiver.sql")
@@ -52,7 +52,7 @@ func newReceiver(t *testing.T) receiver {
 	return r
 }
 
-// sender is the tool of leasehold.yaml, with connections of its own.
+// sender builds the tool in leasehold.yaml, with its own connections.
 func (r receiver) sender() tools.Tool {
 	r.t.Helper()
 	cfg, err := config.Load(config.Options{File: "leasehold.yaml"})
@@ -82,7 +82,7 @@ func (r receiver) number(sql string, args ...any) (n int) {
 func operation(run protocol.RunID, step string, f protocol.Fence, cpus int) tools.Request {
 	id, err := protocol.NewOperationID("acme", run, protocol.StepID(step), 1)
 	if err != nil {
-		panic(err) // the tests' own names
+		panic(err) // the tests use valid names
 	}
 	body, digest, err := protocol.DigestRequest(fmt.Appendf(nil, `{"vm":"web","cpus":%d}`, cpus))
 	if err != nil {
@@ -100,15 +100,15 @@ func at(incarnation protocol.Incarnation, epoch protocol.Epoch) protocol.Fence {
 	return protocol.Fence{Incarnation: incarnation, Epoch: epoch}
 }
 
-func TestALateSenderIsRefusedAndHasDoneNothing(t *testing.T) {
+func TestStaleSenderIsRejectedWithoutEffect(t *testing.T) {
 	r := newReceiver(t)
 	made := r.sender()
 	asked := made.Adapter.(tools.Querier)
 	for _, step := range []struct {
 		name string
 		req  tools.Request
-		late string // what a refusal says; "" for none
-		cpus int    // what the machine has afterwards
+		late string // the expected rejection message, or "" for none
+		cpus int    // the machine's CPUs afterwards
 	}{
 		{"the first", operation(first, "a", at(1, 1), 2), "", 2},
 		{"after a takeover", operation(first, "b", at(1, 3), 3), "", 3},
@@ -136,8 +136,8 @@ func TestALateSenderIsRefusedAndHasDoneNothing(t *testing.T) {
 	}
 }
 
-// Several processes send the same operations, each to its own order.
-func TestSendersThatMeetLeaveOneOrder(t *testing.T) {
+// Several processes send the same operations, each in a different order.
+func TestConcurrentSendersApplyInFenceOrder(t *testing.T) {
 	r := newReceiver(t)
 	var all []tools.Request
 	for epoch := range protocol.Epoch(6) {
@@ -189,8 +189,8 @@ func TestSendersThatMeetLeaveOneOrder(t *testing.T) {
 	}
 }
 
-// The check must not be of what was there before the sender had to wait.
-func TestASenderThatWaitedForANewerOneIsLate(t *testing.T) {
+// The fence check must see what was committed while the sender waited for the lock.
+func TestSenderBlockedByNewerOneIsRejected(t *testing.T) {
 	r := newReceiver(t)
 	made := r.sender()
 	if o := made.Adapter.Call(t.Context(), operation(first, "a", at(1, 1), 2)); o.Kind != tools.Succeeded {
@@ -227,9 +227,9 @@ func TestASenderThatWaitedForANewerOneIsLate(t *testing.T) {
 	}
 }
 
-// The fence is the ledger's: of two owners of one run, the intent of the earlier
-// is delivered last, by a dispatcher that was frozen with its claim in hand.
-func TestAFrozenDispatcherThatWasOvertakenIsRefused(t *testing.T) {
+// The fences come from the real ledger. A run has two successive owners, and a frozen dispatcher
+// delivers the first owner's operation last.
+func TestFrozenDispatcherWithStaleFenceIsRejected(t *testing.T) {
 	r := newReceiver(t)
 	made := r.sender()
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -302,7 +302,7 @@ func TestAFrozenDispatcherThatWasOvertakenIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheReceiverIsTheOneOfTheDocs(t *testing.T) {
+func TestReceiverMatchesDocs(t *testing.T) {
 	docs := doctest.Read(t, "../../docs/reference/tools/sql.md", "../../docs/guides/fencing.md")
 	schema, err := os.ReadFile("receiver.sql")
 	if err != nil {

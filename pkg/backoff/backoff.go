@@ -1,14 +1,11 @@
-// Package backoff says how long to wait before trying again.
+// Package backoff computes exponential retry delays with jitter.
 //
-// It promises that every delay is above zero and never above its limit,
-// whatever the attempt's number, that its upper bound never shrinks from one
-// attempt to the next, and that two processes which failed at the same instant
-// do not try again at the same instant. It keeps no state: the attempt's number
-// is the caller's, and usually a column of the ledger, so that a restart does
-// not begin again at the shortest delay.
+// Every delay is positive and at most its limit, for any attempt number. The upper bound never
+// shrinks from one attempt to the next. Jitter spreads the retries of processes that failed at the
+// same time. The package keeps no state: the caller supplies the attempt number, usually from the
+// ledger, so a restart does not reset the delay.
 //
-// It does not promise that the next delay is longer than the last one (that is
-// what jitter means), and it does not sleep.
+// Because of jitter, a delay can be shorter than the previous one. The package does not sleep.
 package backoff
 
 import (
@@ -16,20 +13,18 @@ import (
 	"time"
 )
 
-// least keeps a careless configuration (a base of zero) from becoming a loop
-// that never rests.
-const least = time.Millisecond
+// minDelay stops a base of zero from causing a busy loop.
+const minDelay = time.Millisecond
 
 // Rand returns a uniform number in [0, n) for n > 0. math/rand/v2.Int64N is one.
 type Rand func(n int64) int64
 
-// Bound is the upper bound of the delay before attempt+1: base, doubled with
-// each attempt after the first, and at most limit.
+// Bound returns the upper bound of the delay after attempt: base, doubled for each attempt after
+// the first, and at most limit.
 func Bound(base, limit time.Duration, attempt int) time.Duration {
-	limit = max(limit, least)
-	bound := min(max(base, least), limit)
-	// Doubling stops below the limit, so it cannot overflow into a negative or
-	// zero delay however large attempt is.
+	limit = max(limit, minDelay)
+	bound := min(max(base, minDelay), limit)
+	// Doubling stops at the limit, so it cannot overflow for any attempt.
 	for ; attempt > 1 && bound < limit; attempt-- {
 		if bound > limit/2 {
 			return limit
@@ -39,32 +34,30 @@ func Bound(base, limit time.Duration, attempt int) time.Duration {
 	return bound
 }
 
-// Delay is how long to wait after the attempt of that number (from 1) before
-// the next: between half of Bound and all of it.
+// Delay returns the delay after the given attempt, counted from 1. It is between half of Bound and
+// Bound.
 //
-// Half is kept because the remote asked for by the next attempt is usually the
-// one that has just failed; the other half is random so that those who failed
-// together do not come back together.
+// The fixed half gives the failed service time to recover. The random half separates callers that
+// failed together.
 func Delay(base, limit time.Duration, attempt int) time.Duration {
 	return DelayFrom(rand.Int64N, base, limit, attempt)
 }
 
-// DelayFrom is Delay with the caller's random numbers.
+// DelayFrom is like Delay but uses r for random numbers.
 func DelayFrom(r Rand, base, limit time.Duration, attempt int) time.Duration {
 	bound := Bound(base, limit, attempt)
 	half := bound / 2
 	return half + time.Duration(r(int64(bound-half))) + 1
 }
 
-// Spread is period, more or less a quarter of it. A loop that waits a fresh
-// Spread after each pass drifts out of step with every other loop; a ticker
-// re-armed at the same instant in every process never does.
+// Spread returns period plus or minus up to a quarter. Loops that wait a new Spread after each pass
+// drift apart, whereas tickers that start together stay synchronized.
 func Spread(period time.Duration) time.Duration {
 	return SpreadFrom(rand.Int64N, period)
 }
 
-// SpreadFrom is Spread with the caller's random numbers.
+// SpreadFrom is like Spread but uses r for random numbers.
 func SpreadFrom(r Rand, period time.Duration) time.Duration {
-	period = max(period, least)
+	period = max(period, minDelay)
 	return period - period/4 + time.Duration(r(int64(period/2)))
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-func TestEveryDelayIsAboveZeroAndAtMostTheLimitForAMillionAttempts(t *testing.T) {
+func TestDelayIsPositiveAndLimitedForAMillionAttempts(t *testing.T) {
 	t.Parallel()
 	const base, limit = 500 * time.Millisecond, time.Minute
 	previous := time.Duration(0)
@@ -27,7 +27,7 @@ func TestEveryDelayIsAboveZeroAndAtMostTheLimitForAMillionAttempts(t *testing.T)
 	}
 }
 
-func TestTheBoundsDoubleFromTheBaseUpToTheLimit(t *testing.T) {
+func TestBoundDoublesUpToLimit(t *testing.T) {
 	t.Parallel()
 	want := []time.Duration{5, 10, 20, 40, 60, 60, 60}
 	for i, seconds := range want {
@@ -37,7 +37,7 @@ func TestTheBoundsDoubleFromTheBaseUpToTheLimit(t *testing.T) {
 	}
 }
 
-func TestAnyBaseLimitAndAttemptGiveADelayBetweenHalfTheBoundAndTheBound(t *testing.T) {
+func TestDelayIsInUpperHalfOfBound(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		base := time.Duration(rapid.Int64().Draw(t, "base"))
@@ -65,7 +65,7 @@ func TestAnyBaseLimitAndAttemptGiveADelayBetweenHalfTheBoundAndTheBound(t *testi
 	})
 }
 
-func TestTheExtremesOfTheRandomNumbersReachBothEndsOfTheRange(t *testing.T) {
+func TestDelayReachesBothEndsOfRange(t *testing.T) {
 	t.Parallel()
 	lowest := func(int64) int64 { return 0 }
 	highest := func(n int64) int64 { return n - 1 }
@@ -77,8 +77,7 @@ func TestTheExtremesOfTheRandomNumbersReachBothEndsOfTheRange(t *testing.T) {
 	}
 }
 
-// Sixteen pollers that start in the same instant must not still be in step
-// after some passes.
+// Sixteen pollers that start together must be out of step after a few passes.
 func TestPollersThatStartTogetherDriftApart(t *testing.T) {
 	t.Parallel()
 	const pollers, period = 16, time.Second
@@ -99,7 +98,7 @@ func TestPollersThatStartTogetherDriftApart(t *testing.T) {
 	}
 }
 
-func TestASpreadStaysWithinAQuarterOfItsPeriod(t *testing.T) {
+func TestSpreadStaysWithinQuarterOfPeriod(t *testing.T) {
 	t.Parallel()
 	for range 1000 {
 		if d := backoff.Spread(time.Second); d < 750*time.Millisecond || d >= 1250*time.Millisecond {

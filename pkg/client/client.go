@@ -21,12 +21,12 @@ import (
 
 const (
 	prefix = "/api/v1"
-	// maxAnswer bounds what is read of an answer.
+	// maxAnswer limits the size of a response.
 	maxAnswer = 4 * protocol.MaxValueBytes
-	// callTimeout bounds one attempt whose caller brought no earlier deadline.
+	// callTimeout limits one attempt, unless the caller's deadline is earlier.
 	callTimeout = 30 * time.Second
 	attempts    = 4
-	// longestPause bounds what a server may ask for by Retry-After.
+	// longestPause limits the delay that a server can request with Retry-After.
 	longestPause = 10 * time.Second
 )
 
@@ -49,7 +49,7 @@ func WithToken(token string) Option { return func(c *Client) { c.token = token }
 func WithHTTPClient(h *http.Client) Option {
 	return func(c *Client) {
 		own := *h
-		own.CheckRedirect = stay
+		own.CheckRedirect = noRedirect
 		c.http = &own
 	}
 }
@@ -68,15 +68,15 @@ func New(address string, options ...Option) (*Client, error) {
 	if base.Scheme == "http" && !loopback(base.Hostname()) {
 		return nil, fmt.Errorf("%w: %s would send the token in the clear: use https", protocol.ErrInvalid, address)
 	}
-	c := &Client{base: base, http: &http.Client{Transport: transport(), CheckRedirect: stay}, agent: "leasehold-client"}
+	c := &Client{base: base, http: &http.Client{Transport: transport(), CheckRedirect: noRedirect}, agent: "leasehold-client"}
 	for _, option := range options {
 		option(c)
 	}
 	return c, nil
 }
 
-// stay follows no redirect.
-func stay(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+// noRedirect is a CheckRedirect function that follows no redirects.
+func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func transport() *http.Transport {
 	return &http.Transport{
@@ -96,13 +96,13 @@ func loopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// call is one call.
+// call describes one API request.
 type call struct {
 	method string
 	path   []string // segments, not yet encoded
 	query  url.Values
 	body   any
-	// repeat: the same call again does what one does.
+	// repeat is set if the request is idempotent, and so may be retried.
 	repeat bool
 }
 
@@ -112,7 +112,7 @@ func post(body any, path ...string) call {
 	return call{method: http.MethodPost, path: path, body: body}
 }
 
-// do makes a call and reads its answer.
+// do sends a request and decodes its response.
 func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 	var text []byte
 	if one.body != nil {
@@ -121,7 +121,7 @@ func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 		}
 	}
 	var last error
-	doubted := false
+	outcomeUnknown := false
 	pauses := retry.WithMaxRetries(attempts-1, retry.WithJitterPercent(50, retry.NewExponential(100*time.Millisecond)))
 	err = retry.Do(ctx, pauses, func(ctx context.Context) error {
 		var answered []byte
@@ -133,10 +133,10 @@ func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 				last = fmt.Errorf("read the server's response: %w", err)
 			}
 			return last
-		case errors.As(last, &p) && !p.maybe():
-			return last // an answer: nothing was done
+		case errors.As(last, &p) && !p.mayHaveApplied():
+			return last // a definite error: nothing was changed
 		}
-		doubted = true
+		outcomeUnknown = true
 		if !one.repeat {
 			return last
 		}
@@ -154,9 +154,9 @@ func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 	if last == nil {
 		last = err
 	}
-	if doubted && one.method != http.MethodGet && !errors.Is(last, protocol.ErrOutcomeUnknown) {
+	if outcomeUnknown && one.method != http.MethodGet && !errors.Is(last, protocol.ErrOutcomeUnknown) {
 		var p *Problem
-		if !errors.As(last, &p) || p.maybe() {
+		if !errors.As(last, &p) || p.mayHaveApplied() {
 			last = fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, last)
 		}
 	}
@@ -202,11 +202,12 @@ func (c *Client) once(ctx context.Context, one call, text []byte) ([]byte, error
 	return nil, problemOf(resp, b)
 }
 
-// problemOf reads an error; one that is not the API's own is told by its status.
+// problemOf parses an error response. One that does not come from the API is classified by its
+// status.
 func problemOf(resp *http.Response, b []byte) error {
 	p := &Problem{Status: resp.StatusCode, Title: resp.Status}
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") {
-		_ = json.Unmarshal(b, p) // its status is known
+		_ = json.Unmarshal(b, p) // the status is enough if this fails
 		p.Status = resp.StatusCode
 	}
 	if n, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestATokenIsNotSentInTheClear(t *testing.T) {
+func TestPlainHTTPIsAllowedOnlyOnLoopback(t *testing.T) {
 	t.Parallel()
 	for address, fine := range map[string]bool{
 		"https://console.example.org":      true,
@@ -40,8 +40,8 @@ func TestATokenIsNotSentInTheClear(t *testing.T) {
 	}
 }
 
-// A redirect would lead the token to whoever a server names.
-func TestNoRedirectTakesTheTokenElsewhere(t *testing.T) {
+// A redirect would send the token to any host that the server names.
+func TestRedirectsAreNotFollowed(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
@@ -63,7 +63,7 @@ func newClient(t *testing.T, address string) *client.Client {
 	return c
 }
 
-// flaky fails n times in some way and then answers.
+// flaky returns a handler that fails n times and then responds.
 func flaky(n int32, fail func(w http.ResponseWriter), answer string) (http.Handler, *atomic.Int32) {
 	var calls atomic.Int32
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -76,7 +76,7 @@ func flaky(n int32, fail func(w http.ResponseWriter), answer string) (http.Handl
 	}), &calls
 }
 
-func TestOnlyWhatIsSafeToRepeatIsRepeated(t *testing.T) {
+func TestOnlyIdempotentRequestsAreRetried(t *testing.T) {
 	t.Parallel()
 	cut := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 	status := func(code int) func(http.ResponseWriter) {
@@ -104,7 +104,7 @@ func TestOnlyWhatIsSafeToRepeatIsRepeated(t *testing.T) {
 		times  int32
 		answer string
 		calls  int32
-		want   error // nil: it succeeds
+		want   error // nil means success
 	}{
 		"a read that is cut off":               {read, cut, 2, `{}`, 3, nil},
 		"a read that is too early":             {read, status(http.StatusBadGateway), 2, `{}`, 3, nil},
@@ -146,7 +146,7 @@ func TestOnlyWhatIsSafeToRepeatIsRepeated(t *testing.T) {
 
 var errAny = errors.New("any error")
 
-func TestACallThatHangsEndsWithItsContext(t *testing.T) {
+func TestHangingRequestEndsWithContext(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

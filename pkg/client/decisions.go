@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// act makes a call whose answer tells nothing.
+// act sends an action and discards the response body.
 func (c *Client) act(ctx context.Context, body any, path ...string) error {
 	_, err := do[struct{}](ctx, c, post(body, path...))
 	return err
@@ -185,7 +185,7 @@ func (c *Client) BrowseOverview(ctx context.Context) (store.Overview, error) {
 
 func seconds(n float64) time.Duration { return time.Duration(n * float64(time.Second)) }
 
-// fleet is who is connected, and who holds leases.
+// fleet returns the workers that hold leases and the connected sessions.
 func (c *Client) fleet(ctx context.Context) (workers []store.WorkerLoad, sessions []store.Session, err error) {
 	type worker struct {
 		store.WorkerLoad

@@ -13,13 +13,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// page is a list as the API has it.
+// page is one page of an API list.
 type page[T any] struct {
 	Items []T    `json:"items"`
 	Next  string `json:"next"`
 }
 
-// all follows a list to its end.
+// all iterates over every page of a list.
 func all[T any](ctx context.Context, c *Client, one call) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		if one.query == nil {
@@ -45,9 +45,9 @@ func all[T any](ctx context.Context, c *Client, one call) iter.Seq2[T, error] {
 	}
 }
 
-// collect reads a list to its end, or to limit entries (0: all).
+// collect reads up to limit entries of a list. Zero means all.
 func collect[T any](ctx context.Context, c *Client, one call, limit int) ([]T, error) {
-	out := []T{} // as the store's lists, which are never null in JSON
+	out := []T{} // not nil, like the store's lists, so that JSON shows []
 	for item, err := range all[T](ctx, c, one) {
 		if err != nil {
 			return nil, err
@@ -273,7 +273,7 @@ func (c *Client) Choices(ctx context.Context, id protocol.OperationID) ([]tools.
 	return out, err
 }
 
-// values are those of the pairs that are not empty.
+// values builds a query from name and value pairs, omitting empty values.
 func values(pairs ...string) url.Values {
 	v := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -284,7 +284,7 @@ func values(pairs ...string) url.Values {
 	return v
 }
 
-// paged asks for a page, and returns how many it has at most.
+// paged adds the pagination parameters to v and returns the row limit.
 func paged(v url.Values, p store.Page) int {
 	limit := limitOf(p.Limit)
 	v.Set("limit", strconv.Itoa(min(limit, 1000)))
@@ -297,7 +297,7 @@ func paged(v url.Values, p store.Page) int {
 	return limit
 }
 
-// limitOf is what the store takes a limit for.
+// limitOf applies the store's default limit.
 func limitOf(limit int) int {
 	if limit <= 0 {
 		return 50

@@ -48,8 +48,8 @@ func (p *Problem) Error() string {
 
 const problemType = "urn:leasehold:problem:"
 
-// stands maps a problem's type to what it stands for.
-var stands = map[string]error{
+// errorsByType maps problem types to protocol errors.
+var errorsByType = map[string]error{
 	"not-found":       protocol.ErrNotFound,
 	"invalid":         protocol.ErrInvalid,
 	"conflict":        protocol.ErrConflict,
@@ -68,7 +68,7 @@ var stands = map[string]error{
 
 // Unwrap returns the error that corresponds to the problem.
 func (p *Problem) Unwrap() error {
-	if err, ok := stands[strings.TrimPrefix(p.Type, problemType)]; ok {
+	if err, ok := errorsByType[strings.TrimPrefix(p.Type, problemType)]; ok {
 		return err
 	}
 	switch p.Status {
@@ -84,9 +84,9 @@ func (p *Problem) Unwrap() error {
 	return nil
 }
 
-// maybe says that the call may have been done all the same: the answer is not the
-// handler's own, or says so.
-func (p *Problem) maybe() bool {
+// mayHaveApplied reports whether the request may have taken effect despite the error. That is so if
+// the API says so, or if the response may not come from its handler.
+func (p *Problem) mayHaveApplied() bool {
 	switch strings.TrimPrefix(p.Type, problemType) {
 	case "outcome-unknown", "unavailable":
 		return true

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// maxStartBytes is the room that every signal request has for its task.
+// maxStartBytes limits the task in a signal request.
 const maxStartBytes = 1 << 20
 
 // SendSignal sends a signal to a run or a task, and with signal.Start creates the task unless it

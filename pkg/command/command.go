@@ -1,5 +1,5 @@
-// Package command is the whole `leasehold` command, with what you have written
-// linked in:
+// Package command provides the full `leasehold` command with your own workflows and tools linked
+// in:
 //
 //	func main() { // main.go of your own module
 //		p := runner.Builtins()
@@ -7,13 +7,12 @@
 //		os.Exit(command.Main(p))
 //	}
 //
-// It promises that such a program takes the same arguments, configuration and
-// signals as the stock one: `process worker`, `process dispatcher` and
-// `process reconciler` are the three processes, `dev` runs all of them on a
-// private PostgreSQL, `config validate` knows your kinds of tool.
+// The program takes the same arguments, configuration and signals as the stock one. `process
+// worker`, `process dispatcher` and `process reconciler` run the three roles. `dev` runs all of
+// them on a private PostgreSQL, and `config validate` knows your kinds of tool.
 //
-// It does not promise to be small, and it can start and fetch a PostgreSQL. What
-// is deployed is better made of package runner: a main for each role.
+// The binary is large, and it can download and start PostgreSQL. For deployment, prefer package
+// runner with one main for each role.
 package command
 
 import (
@@ -26,8 +25,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
-// Main runs the command that this program's arguments name and returns the
-// program's exit code. It owns the signals: call it once, from main.
+// Main runs the command in the program's arguments and returns the exit code. It handles signals,
+// so call it once, from main.
 func Main(p runner.Program) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

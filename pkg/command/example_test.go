@@ -18,7 +18,7 @@ func (bell) Call(ctx context.Context, _ tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Succeeded}
 }
 
-// The leasehold command with one more kind of tool.
+// This builds the leasehold command with an additional kind of tool.
 func Example() {
 	p := runner.Builtins()
 	p.Tools = append(p.Tools, tools.Factory{

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// A worker with a workflow of one's own, beside the built-in ones.
+// This runs a worker with a custom workflow and the built-in ones.
 func Example() {
 	greet := workflow.New("greet", func(context.Context, *workflow.Run) (any, error) {
 		return "hello", nil

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/runner"
 )
 
-// asProcess makes this test binary be the stock process that it names.
+// asProcess makes this test binary run the named stock process.
 const asProcess = "LEASEHOLD_TEST_PROCESS"
 
 func TestMain(m *testing.M) {
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-func TestTheStockProcessesJudgeAConfigurationByWhatIsLinkedIn(t *testing.T) {
+func TestStockProcessesValidateConfigAgainstBuiltins(t *testing.T) {
 	t.Parallel()
 	tool := t.TempDir() + "/leasehold.yaml"
 	content := "tools: [{name: hook, kind: http, config: {url: 'https://example.com/hook'}}]\n"

@@ -75,7 +75,8 @@ func (s *Span) ChatFailed(kind string) {
 	}
 }
 
-// agentCall matches the step ids of an agent's tool calls. Dispatchers know no more of a run.
+// agentCall matches the step IDs of an agent's tool calls. Dispatchers have no other way to
+// recognise them.
 var agentCall = regexp.MustCompile(`^turn-\d+\.call-\d+$`)
 
 // markToolCall turns the span of a send into an execute_tool span if an agent requested the call.

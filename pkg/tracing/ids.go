@@ -10,12 +10,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// rootKey is where a context names the run whose root span is to be made.
+// rootKey is the context key of the run whose root span is being created.
 type rootKey struct{}
 
-// IDs gives spans their ids: those of a run's root are the run's own, so that
-// every process can name it as a parent; all others are random. It is an
-// IDGenerator of OpenTelemetry's SDK.
+// IDs is an IDGenerator for the OpenTelemetry SDK. A run's root span gets IDs derived from the run
+// ID, so that every process can use it as a parent. All other IDs are random.
 type IDs struct{}
 
 // NewIDs returns the ids of a root span.
@@ -35,12 +34,12 @@ func (IDs) NewSpanID(context.Context, trace.TraceID) (id trace.SpanID) {
 	return id
 }
 
-// random is never zero, which would be no id.
+// random returns a non-zero number, because zero is not a valid ID.
 func random() uint64 { return rand.Uint64N(1<<64-1) + 1 }
 
-// OneIn reports whether id is among the traces of which one in n is kept. It
-// looks at the 56 bits that are random in a version 7 UUID, as in every trace id
-// of W3C's level 2, so that all processes, and collectors, keep the same ones.
+// OneIn reports whether id is sampled at a rate of one in n. It uses the last 56 bits, which are
+// random in a version 7 UUID and in a W3C Trace Context Level 2 ID. All processes and collectors
+// therefore keep the same traces.
 func OneIn(n int, id trace.TraceID) bool {
 	const space = 1 << 56
 	return binary.BigEndian.Uint64(id[8:])%space < space/uint64(max(1, n))

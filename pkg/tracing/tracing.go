@@ -1,16 +1,12 @@
-// Package tracing is one trace for each run, across the processes that work on
-// it.
+// Package tracing records one trace for each run, across all processes that work on it.
 //
-// It promises: every process knows a run's trace without being told, since the
-// trace id is the run's id and the id of the root span is a part of it, so the
-// ledger stores nothing and no call grows; a span has identities, names, counts
-// and outcomes, and never a request, an answer, a URL, a text of an error or
-// anything else that may hold a secret; with a nil [Tracer] nothing is made,
-// allocated or sent.
+// The trace ID is the run ID, and the root span's ID is a part of it. Every process can derive
+// both, so they are neither stored nor passed to the database. Spans hold IDs, names, counts and
+// outcomes. They never hold requests, responses, URLs, error texts or anything else that may
+// contain a secret. A nil [Tracer] allocates and exports nothing.
 //
-// It does not promise that a trace is complete: spans of a process that is killed
-// die with it, and an exporter that cannot keep up drops some. The ledger is the
-// record; a trace is a picture.
+// Traces can be incomplete. A killed process loses its spans, and an overloaded exporter drops
+// some. The ledger is the authoritative record.
 package tracing
 
 import (
@@ -25,8 +21,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The attributes of spans. What is called like a key of the log has the same
-// value there.
+// The span attributes. One that is named like a log key has the same value.
 const (
 	keyRun       = attribute.Key("leasehold.run_id")
 	keyTask      = attribute.Key("leasehold.task_id")
@@ -44,19 +39,18 @@ const (
 	keyWaited    = attribute.Key("leasehold.waited_ms")
 )
 
-// Tracer makes the spans of one process. A nil Tracer makes none.
+// Tracer creates the spans of one process. A nil Tracer creates none.
 type Tracer struct{ tracer trace.Tracer }
 
-// New returns a tracer whose spans go to p. p must take the ids of root spans
-// from [IDs].
+// New returns a tracer that uses p, whose ID generator must be [IDs].
 func New(p trace.TracerProvider) *Tracer {
 	return &Tracer{p.Tracer("github.com/leasehold/leasehold")}
 }
 
-// Span is one span under way. A nil Span takes everything and keeps nothing.
+// Span is an open span. The methods of a nil Span do nothing.
 type Span struct {
 	span trace.Span
-	// tracer and run make the run's root span when it ends.
+	// The remaining fields are used to create the root span when the run ends.
 	tracer *Tracer
 	run    protocol.RunID
 	task   protocol.TaskID
@@ -64,12 +58,11 @@ type Span struct {
 	link   trace.SpanContext
 }
 
-// rootSpan is the id of the span that stands for the whole run: the part of the
-// run's id that is random.
+// rootSpan returns the ID of a run's root span: the random part of the run ID.
 func rootSpan(run protocol.RunID) trace.SpanID { return trace.SpanID(run[8:]) }
 
-// within returns ctx inside the trace of run: below the span that ctx has if it
-// is of that trace, and else below the run's root.
+// within returns a context in the run's trace. The parent is ctx's span if that belongs to the
+// trace, and otherwise the run's root.
 func within(ctx context.Context, run protocol.RunID) context.Context {
 	if trace.SpanContextFromContext(ctx).TraceID() == trace.TraceID(run) {
 		return ctx
@@ -87,8 +80,8 @@ type Execution struct {
 	Attempt  int
 }
 
-// Execution begins the span of an execution. What the workflow does with the
-// context is below it.
+// Execution begins the span of an execution. Spans started from the returned context are its
+// children.
 func (t *Tracer) Execution(ctx context.Context, e Execution) (context.Context, *Span) {
 	if t == nil {
 		return ctx, nil
@@ -100,14 +93,14 @@ func (t *Tracer) Execution(ctx context.Context, e Execution) (context.Context, *
 	return ctx, &Span{span: span, tracer: t, run: e.Lease.RunID, task: e.TaskID, flow: e.Workflow}
 }
 
-// Call is one approach of a tool about one operation.
+// Call identifies one request to a tool about an operation.
 type Call struct {
 	RunID       protocol.RunID
 	OperationID protocol.OperationID
 	StepID      protocol.StepID
 	Tool        string
 	Attempt     int
-	Waited      time.Duration // prepared, before it was claimed
+	Waited      time.Duration // the time between preparation and claim
 }
 
 func (c Call) attributes() trace.SpanStartEventOption {
@@ -117,8 +110,8 @@ func (c Call) attributes() trace.SpanStartEventOption {
 	)
 }
 
-// Call begins the span of a request to a tool; verb is call, resend, query or
-// cancel. [TraceParent] of the context goes with the request.
+// Call begins the span of a request to a tool. verb is call, resend, query or cancel. Send the
+// context's [TraceParent] with the request.
 func (t *Tracer) Call(ctx context.Context, verb string, c Call) (context.Context, *Span) {
 	if t == nil {
 		return ctx, nil
@@ -129,7 +122,7 @@ func (t *Tracer) Call(ctx context.Context, verb string, c Call) (context.Context
 	return ctx, &Span{span: span}
 }
 
-// Doubt begins the span of one round about an operation in doubt.
+// Doubt begins the span of one reconciliation round for an unknown operation.
 func (t *Tracer) Doubt(ctx context.Context, c Call) (context.Context, *Span) {
 	if t == nil {
 		return ctx, nil
@@ -138,7 +131,7 @@ func (t *Tracer) Doubt(ctx context.Context, c Call) (context.Context, *Span) {
 	return ctx, &Span{span: span}
 }
 
-// ClaimExpired notes that a claim ran out, which made its operation unknown.
+// ClaimExpired records that a claim expired and its operation became unknown.
 func (t *Tracer) ClaimExpired(ctx context.Context, c Call, revision protocol.Revision) {
 	if t == nil {
 		return
@@ -150,7 +143,7 @@ func (t *Tracer) ClaimExpired(ctx context.Context, c Call, revision protocol.Rev
 	span.End()
 }
 
-// LeaseExpired notes that a lease ran out and its run is in the queue again.
+// LeaseExpired records that a lease expired and its run was requeued.
 func (t *Tracer) LeaseExpired(ctx context.Context, l protocol.Lease, since time.Duration) {
 	if t == nil {
 		return
@@ -161,11 +154,11 @@ func (t *Tracer) LeaseExpired(ctx context.Context, l protocol.Lease, since time.
 	span.End()
 }
 
-// Sampled reports whether anything that the span is told is kept.
+// Sampled reports whether the span is recording.
 func (s *Span) Sampled() bool { return s != nil && s.span.IsRecording() }
 
-// Link names the span, of somebody else's trace, in which the task was created.
-// A text that is no W3C traceparent is passed over.
+// Link links the span to the external span in which the task was created. It ignores an invalid
+// traceparent.
 func (s *Span) Link(traceparent string) {
 	if !s.Sampled() || traceparent == "" {
 		return
@@ -177,14 +170,14 @@ func (s *Span) Link(traceparent string) {
 	}
 }
 
-// TakenOver: the lease's last owner let it run out that long ago.
+// TakenOver records a takeover of a lease that expired the given time ago.
 func (s *Span) TakenOver(since time.Duration) {
 	if s.Sampled() {
 		s.span.AddEvent("takeover", trace.WithAttributes(keyWaited.Int64(since.Milliseconds())))
 	}
 }
 
-// Wrote: a protected write was accepted.
+// Wrote records an accepted protected write.
 func (s *Span) Wrote(kind string, step protocol.StepID, revision protocol.Revision) {
 	if s.Sampled() {
 		s.span.AddEvent("write", trace.WithAttributes(
@@ -192,7 +185,7 @@ func (s *Span) Wrote(kind string, step protocol.StepID, revision protocol.Revisi
 	}
 }
 
-// Refused: a protected write or a renewal was refused.
+// Refused records a refused protected write or renewal.
 func (s *Span) Refused(reason string) {
 	if s.Sampled() {
 		s.span.AddEvent("refused", trace.WithAttributes(keyReason.String(reason)))
@@ -200,15 +193,15 @@ func (s *Span) Refused(reason string) {
 	}
 }
 
-// RunEnded makes the root span of the run, which began age ago and has just ended
-// with that status.
+// RunEnded creates the root span of the run, which has just ended with status and was created age
+// ago.
 func (s *Span) RunEnded(status protocol.RunStatus, age time.Duration) {
 	if s.Sampled() {
 		s.tracer.ended(Ended{s.run, s.task, s.flow, status, age}, s.link)
 	}
 }
 
-// Ended is a run that has just ended, age after its creation.
+// Ended describes a run that has just ended. Age is the time since its creation.
 type Ended struct {
 	RunID    protocol.RunID
 	TaskID   protocol.TaskID
@@ -217,8 +210,8 @@ type Ended struct {
 	Age      time.Duration
 }
 
-// RunEnded makes the root span of a run that nobody executed when it ended, such as
-// one that was cancelled. Whoever ends a run makes it, and nobody else.
+// RunEnded creates the root span of a run that ended outside an execution, such as a cancelled run.
+// Only the process that ended the run calls it.
 func (t *Tracer) RunEnded(e Ended) {
 	if t != nil {
 		t.ended(e, trace.SpanContext{})
@@ -241,8 +234,8 @@ func (t *Tracer) ended(e Ended, link trace.SpanContext) {
 	root.End()
 }
 
-// Answered: the tool was called; kind is a tools.Kind. unknown says that it proves
-// nothing about the effect.
+// Answered records the outcome of a call. kind is a tools.Kind. unknown reports that the outcome
+// proves nothing about the effect.
 func (s *Span) Answered(kind string, unknown bool) {
 	if !s.Sampled() {
 		return
@@ -254,7 +247,7 @@ func (s *Span) Answered(kind string, unknown bool) {
 	}
 }
 
-// Settled: the ledger took the round's conclusion.
+// Settled records that the ledger accepted the result of a reconciliation round.
 func (s *Span) Settled(status protocol.OperationStatus, by string) {
 	if !s.Sampled() {
 		return
@@ -266,8 +259,7 @@ func (s *Span) Settled(status protocol.OperationStatus, by string) {
 	s.span.AddEvent(name, trace.WithAttributes(keyStatus.String(string(status)), keyReason.String(by)))
 }
 
-// Kept is the id of the trace that ctx is in, for an exemplar, or "" if that trace is
-// not kept: nobody would find it.
+// Kept returns the trace ID of ctx for an exemplar, or "" if the trace is not sampled.
 func Kept(ctx context.Context) string {
 	if c := trace.SpanContextFromContext(ctx); c.IsSampled() && c.HasTraceID() {
 		return c.TraceID().String()
@@ -282,11 +274,10 @@ func (s *Span) End() {
 	}
 }
 
-// TraceParent is the W3C traceparent of ctx for a request that leaves, or "" if
-// there is no trace.
+// TraceParent returns the W3C traceparent of ctx for an outgoing request, or "" without a trace.
 func TraceParent(ctx context.Context) string {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
-		return "" // and no map is made
+		return "" // avoids allocating the map
 	}
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)

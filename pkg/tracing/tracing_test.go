@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// everySpan is what the roles do about one run.
+// everySpan creates each span that the roles create for a run.
 func everySpan(ctx context.Context, t *tracing.Tracer, run protocol.RunID) {
 	lease := protocol.Lease{RunID: run, Epoch: 1}
 	inner, s := t.Execution(ctx, tracing.Execution{Lease: lease, TaskID: "task", Workflow: "plan", Attempt: 1})
@@ -38,7 +38,7 @@ func everySpan(ctx context.Context, t *tracing.Tracer, run protocol.RunID) {
 }
 
 // Not parallel: allocations are counted for the whole process.
-func TestNothingIsAllocatedWhereNothingIsTraced(t *testing.T) {
+func TestNilTracerDoesNotAllocate(t *testing.T) {
 	ctx, run := t.Context(), protocol.RunID(uuid.New())
 	if n := testing.AllocsPerRun(100, func() { everySpan(ctx, nil, run) }); n != 0 {
 		t.Errorf("%v allocations", n)
@@ -53,9 +53,9 @@ func BenchmarkOff(b *testing.B) {
 	}
 }
 
-// The SDK's own sampler compares the first bits of the second half, and those of a
-// UUID are always 10: it would keep every run or none.
-func TestOneRunInSoManyIsTraced(t *testing.T) {
+// The SDK's sampler compares the first bits of the ID's second half. In a UUID they are always 10,
+// so it would keep every run or none.
+func TestOneInSamplesAtConfiguredRate(t *testing.T) {
 	t.Parallel()
 	const runs = 20_000
 	for _, n := range []int{1, 2, 10, 100} {

@@ -1,5 +1,5 @@
-// Command desk is somebody else's service, to try the adapter against: it knows
-// nothing of Leasehold. Its tickets live as long as it does.
+// Command desk is an example third-party service for the adapter to call. It knows nothing about
+// Leasehold and keeps its tickets in memory.
 package main
 
 import (
@@ -55,7 +55,7 @@ func main() {
 	}
 }
 
-// answer is "" for an answer that gets lost.
+// answer returns the response to a request, or "" to simulate a lost response.
 func (d *desk) answer(words []string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

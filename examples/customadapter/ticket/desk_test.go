@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-// faultyDesk is a desk that misbehaves on order.
+// faultyDesk is a desk server that injects faults.
 type faultyDesk struct {
 	address string
 	closed  chan struct{}
@@ -24,7 +24,7 @@ type faultyDesk struct {
 	tickets map[string]*entry
 }
 
-// entry is what the desk knows of one name.
+// entry is the desk's state for one name.
 type entry struct {
 	id, digest        string
 	busy              bool
@@ -113,7 +113,7 @@ func (d *faultyDesk) at(name string) *entry {
 	return e
 }
 
-// open is the effect; mu is held.
+// open creates a ticket. mu must be held.
 func (d *faultyDesk) open(e *entry, digest string) {
 	e.id, e.digest, e.busy = fmt.Sprintf("T-%d", len(d.tickets)), digest, false
 	e.effects++
@@ -128,14 +128,14 @@ func (d *faultyDesk) serve(conn net.Conn) {
 	d.mu.Lock()
 	answer, struck := d.answer(words)
 	d.mu.Unlock()
-	_, _ = fmt.Fprint(conn, answer) // none: the connection is dropped
+	_, _ = fmt.Fprint(conn, answer) // an empty response drops the connection
 	if struck.Fault == toolstest.SlowCommit {
 		struck.Struck()
-		<-d.closed // no answer, for as long as anybody waits
+		<-d.closed // never respond
 	}
 }
 
-// answer is what the desk says, and the fault that struck; mu is held.
+// answer returns the desk's response and the fault that it applied. mu must be held.
 func (d *faultyDesk) answer(words []string) (string, toolstest.Order) {
 	e := d.at(words[1])
 	if words[0] == "FIND" {

@@ -9,7 +9,7 @@ import (
 	"example.com/tickets/ticket"
 )
 
-func TestTheAdapterConforms(t *testing.T) {
+func TestAdapterConforms(t *testing.T) {
 	t.Parallel()
 	toolstest.Run(t, toolstest.Suite{Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {
 		desk := newFaultyDesk(t)
@@ -23,7 +23,7 @@ func TestTheAdapterConforms(t *testing.T) {
 	}})
 }
 
-func TestMistakesInTheSettingsAreNamed(t *testing.T) {
+func TestSettingsErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	for key, bad := range map[string]ticket.Settings{
 		"address":     {Address: "desk", Timeout: 1e9, MaxRequest: 1e9},
@@ -37,7 +37,7 @@ func TestMistakesInTheSettingsAreNamed(t *testing.T) {
 	}
 }
 
-func TestARefusalIsFinalAndADeskThatIsNotThereWasSentNothing(t *testing.T) {
+func TestRefusalIsRejectedAndUnreachableDeskIsNotSent(t *testing.T) {
 	t.Parallel()
 	desk := newFaultyDesk(t)
 	for _, c := range []struct {
