@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// dearer amends the amounts 1 and 2 by one each, one after the other.
-func dearer(in workflow.Intent) json.RawMessage {
+// raiseAmount amends an amount of 1 to 2, and of 2 to 3.
+func raiseAmount(in workflow.Intent) json.RawMessage {
 	switch string(in.Body) {
 	case "1":
 		return json.RawMessage("2")
@@ -20,10 +20,10 @@ func dearer(in workflow.Intent) json.RawMessage {
 	return nil
 }
 
-func TestACallAnswersWithWhatItWasAmendedTo(t *testing.T) {
+func TestCallReturnsResultOfAmendedOperation(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
-	l.amend = dearer
+	l.amend = raiseAmount
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
 		results, err := r.CallAll(ctx,
 			workflow.Call{Step: "charge", Tool: "payments", Request: 1},
@@ -37,10 +37,10 @@ func TestACallAnswersWithWhatItWasAmendedTo(t *testing.T) {
 	if len(l.records) != 1 {
 		t.Fatalf("the workflow wrote %d records, want its one plan", len(l.records))
 	}
-	// From the journal it is the same, and nothing is registered or waited for.
+	// A replay gets the same result without registering or waiting.
 	l.amend, l.answer = nil, func(workflow.Intent) workflow.Operation { panic("waited for what has ended") }
 	succeeded(t, l.execute(t.Context(), wf), "[3,7]")
-	// So it is for a run that resumes this one.
+	// So does a run that resumes this one.
 	next := l.inherit()
 	succeeded(t, next.execute(t.Context(), wf), "[3,7]")
 	if len(next.records) != 0 {
@@ -48,10 +48,10 @@ func TestACallAnswersWithWhatItWasAmendedTo(t *testing.T) {
 	}
 }
 
-func TestWhatWasAmendedAndThenNotDoneIsAskedAnewByTheNextRun(t *testing.T) {
+func TestRetryRepeatsAmendedCallThatHadNoEffect(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
-	l.amend = dearer
+	l.amend = raiseAmount
 	l.answer = func(workflow.Intent) workflow.Operation {
 		return workflow.Operation{Status: protocol.OperationCancelled}
 	}

@@ -47,7 +47,7 @@ type pendingCall struct {
 	follows        protocol.OperationID
 	// span is taken before the step's failed operations are forgotten.
 	span span
-	// op answers the call. Its ID is empty until the call is matched or registered.
+	// op is the call's operation. Its ID is empty until the call is matched or registered.
 	op operation
 }
 
@@ -110,7 +110,7 @@ func (b *batch) start(ctx context.Context) error {
 	return nil
 }
 
-// match sets c.op to the recorded operation that answers the call, if there is one.
+// match sets c.op to the recorded operation for the call, if there is one.
 func (b *batch) match(ctx context.Context, c *pendingCall) error {
 	j, in := b.journal, c.intent
 	latest, ok := j.latest(in.Step)
@@ -168,8 +168,8 @@ func (b *batch) matchEarlierVersion(ctx context.Context, c *pendingCall, latest 
 	return nil
 }
 
-// register writes a plan and its operations in one commit, so that a state that says "asked"
-// without a ledger row cannot exist.
+// register writes a plan and its operations in one commit, so that no call is journaled without its
+// ledger row.
 func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 	rec, intents, replaces := record{Calls: []callRecord{}}, make([]Intent, len(calls)), false
 	for i, c := range calls {
@@ -185,7 +185,7 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 	}
 	err := b.write(ctx, Record{Kind: RecordPlan, Step: intents[0].Step, Intents: intents}, rec, b.result)
 	if errors.Is(err, protocol.ErrIntentMismatch) || replaces && errors.Is(err, protocol.ErrOpenOperations) {
-		// The ledger has changed since it was read. The next attempt sees how.
+		// The ledger has changed since it was read. The next attempt reads it again.
 		return b.abort(err)
 	}
 	if err != nil {
@@ -207,7 +207,7 @@ func (b *batch) poll(_ context.Context, w *waitSet) (time.Time, bool) {
 	return b.local(b.journal.last(b.calls[0].op).UpdatedAt), true
 }
 
-// outcome is that of the only call.
+// outcome returns the outcome of a batch with one call.
 func (b *batch) outcome(ctx context.Context) (json.RawMessage, error) {
 	results, err := b.finish(ctx)
 	if err != nil {

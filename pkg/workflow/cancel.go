@@ -21,7 +21,7 @@ type cancellation struct {
 // saveCancel journals a cancellation under step id.
 func (r *Run) saveCancel(ctx context.Context, id protocol.StepID, c cancelRecord) error {
 	if cause := context.Cause(r.ctx); cause != nil {
-		return r.saw(&Stopped{Cause: cause}) // the worker ended the wait, and the code still wants the result
+		return r.recordStop(&Stopped{Cause: cause}) // the worker ended the wait, and the code still wants the result
 	}
 	r.journal.addCancel(id, c, math.MaxInt)
 	return r.saveEvent(ctx, id, record{Cancel: &c}, nil)
@@ -78,7 +78,7 @@ func (b *batch) cancelsUnsent() bool {
 // abandon is the outcome of a batch whose start failed with err. An earlier write or execution may
 // have registered some of its calls, or an earlier version.
 func (b *batch) abandon(ctx context.Context, err error) error {
-	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) || b.over() != nil {
+	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) || b.endedError() != nil {
 		return b.fail(b.id, err)
 	}
 	if !b.cancelsUnsent() {
@@ -101,7 +101,7 @@ func (b *batch) abandon(ctx context.Context, err error) error {
 func (b *batch) finish(ctx context.Context) ([]Result, error) {
 	if len(b.open(b.calls...)) > 0 && !b.cancelsUnsent() {
 		err := b.fail(b.id, b.interruption(ctx))
-		if b.over() == nil && b.failures[len(b.failures)-1].expiry != nil {
+		if b.endedError() == nil && b.failures[len(b.failures)-1].expiry != nil {
 			b.failures[len(b.failures)-1].expiry.Renewed = true // the pending note shares it
 		}
 		return nil, err
@@ -118,7 +118,7 @@ func (b *batch) finish(ctx context.Context) ([]Result, error) {
 // timeoutError is the outcome of a step that stopped waiting for the calls.
 func (b *batch) timeoutError(ctx context.Context, id protocol.StepID, mayTakeEffect bool) error {
 	err := b.fail(id, Fail(b.interrupted(ctx, id, mayTakeEffect)))
-	if b.over() == nil {
+	if b.endedError() == nil {
 		// If the workflow returns the error, a task retry sends the cancelled calls.
 		last := &b.failures[len(b.failures)-1]
 		last.journaled = true

@@ -57,7 +57,7 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 // LastCheckpoint decodes the newest checkpoint into v, and reports false if
 // there is none. The code may then skip the steps that came before that checkpoint.
 func (r *Run) LastCheckpoint(v any) (bool, error) {
-	// A run is born with an empty object.
+	// A new run's checkpoint is an empty object.
 	if raw := bytes.TrimSpace(r.state.Checkpoint); null(raw) || bytes.Equal(raw, []byte("{}")) {
 		return false, nil
 	}

@@ -34,12 +34,12 @@ type Undo struct {
 	Inherited bool `json:"inherited,omitempty"`
 }
 
-// resultSource is what a compensation's references begin with.
+// resultSource is the prefix of a compensation's references.
 const resultSource = "result"
 
-// A compensation looks again at a call whose outcome is open after a tenth of its
-// own age, within these bounds: a doubt that waits for a person for days costs
-// little, and one that ends soon is seen soon.
+// A compensation polls an unresolved call at a tenth of its own age, within these bounds. An
+// operation that waits days for manual review then costs little, and a quick resolution is noticed
+// soon.
 const (
 	shortestPause = 10 * time.Second
 	longestPause  = 10 * time.Minute
@@ -129,7 +129,7 @@ func (u *Undo) same(other *Undo) bool {
 	return u.Digest == other.Digest
 }
 
-// size is roughly what an intent puts on the wire.
+// size estimates the encoded size of an intent.
 func (in Intent) size() int {
 	n := len(in.Body)
 	if in.Compensate != nil {
@@ -151,7 +151,7 @@ func (r *Run) Original(ctx context.Context, id protocol.OperationID) (Operation,
 		if err != nil || op.Status.Final() {
 			return op, err
 		}
-		if err := r.saw(r.backend.Pause(ctx, min(max(r.state.Age/10, shortestPause), longestPause))); err != nil {
+		if err := r.recordStop(r.backend.Pause(ctx, min(max(r.state.Age/10, shortestPause), longestPause))); err != nil {
 			return Operation{}, err
 		}
 	}
@@ -160,7 +160,7 @@ func (r *Run) Original(ctx context.Context, id protocol.OperationID) (Operation,
 func (r *Run) original(ctx context.Context, id protocol.OperationID) (Operation, error) {
 	ops, err := r.backend.Compensated(ctx)
 	if err != nil {
-		return Operation{}, r.saw(err)
+		return Operation{}, r.recordStop(err)
 	}
 	for _, op := range ops {
 		if op.ID != id {

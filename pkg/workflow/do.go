@@ -132,8 +132,7 @@ func fromStorable(raw json.RawMessage) (json.RawMessage, error) {
 	return protocol.FromStorable(raw)
 }
 
-// decode reads JSON without rounding: a number read into an untyped value
-// stays a json.Number.
+// decode decodes JSON without rounding. A number in an untyped value stays a json.Number.
 func decode(raw json.RawMessage, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()

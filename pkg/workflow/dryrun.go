@@ -13,7 +13,7 @@ var errDryRun = errors.New("a dry run reached a new local step")
 // mayExecute stops a dry run before the function of a local step.
 func (r *Run) mayExecute() error {
 	if r.state.DryRun {
-		return r.saw(&Stopped{Cause: errDryRun})
+		return r.recordStop(&Stopped{Cause: errDryRun})
 	}
 	r.live.Store(true)
 	r.deadlines.passed() // so that the function sees the cause of an ended context

@@ -81,8 +81,8 @@ type failure struct{ err error }
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// final reports whether executing the run again cannot change err: it was
-// marked so, or it comes from an operation whose ledger row is final.
+// final reports whether a retry cannot change err: it is marked with Fail, or comes from a final
+// operation.
 func final(err error) bool {
 	var f *failure
 	var c *CallError

@@ -10,9 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// A workflow that asks a model once, pays once, and gives the customer a day
-// before it ships. It may be executed many times by many workers; each line
-// with a step id happens once.
+// This workflow calls a model, charges the customer, and waits a day before shipping. Many workers
+// may execute it, but each step happens once.
 func Example() {
 	type order struct {
 		ID     json.Number `json:"id"` // 64-bit ids stay exact
@@ -24,7 +23,7 @@ func Example() {
 			return nil, workflow.Fail(err)
 		}
 		greeting, err := workflow.Do(ctx, run, "greeting", func(context.Context) (string, error) {
-			return "Thank you!", nil // ask a model here: it is never asked again
+			return "Thank you!", nil // call a model here; a replay uses the stored result
 		})
 		if err != nil {
 			return nil, err

@@ -120,8 +120,8 @@ func failedAttempt(err error, permanent bool) Outcome {
 	return Outcome{Kind: Retry, Err: err}
 }
 
-// invoke calls user code in a goroutine of its own, so that neither a panic
-// nor a runtime.Goexit takes the worker's goroutine along.
+// invoke runs the workflow in its own goroutine, so that a panic or runtime.Goexit cannot end the
+// worker's goroutine.
 func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error) {
 	type answer struct {
 		result json.RawMessage

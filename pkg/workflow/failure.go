@@ -30,12 +30,13 @@ func (r *Run) addFailure(f stepFailure) {
 
 // fail returns err as the outcome of a step, and queues it for the journal.
 func (r *Run) fail(id protocol.StepID, err error) error {
-	if r.over() != nil {
+	if r.endedError() != nil {
 		return err // it ended the execution, and says nothing about the step
 	}
 	if cause := context.Cause(r.ctx); cause != nil {
-		// The step was told to stop. A workflow that swallows the error must not go on.
-		return r.saw(&Stopped{Cause: cause})
+		// The step was cancelled with the execution. A workflow that ignores the error must not
+		// continue.
+		return r.recordStop(&Stopped{Cause: cause})
 	}
 	n := note{step: id, Error: recordError(err, 0, encodeFields)}
 	if depth := r.deadlines.passed(); depth > 0 {

@@ -199,13 +199,13 @@ func (r *Run) resolveAll(ctx context.Context, futures ...*future) error {
 		}
 		// Two futures may wait for the same signal name. The second is no longer ready after the first.
 		futures = slices.DeleteFunc(futures, func(f *future) bool {
-			if _, ready := f.poll(ctx, &waitSet{}); r.over() == nil && (ready || ctx.Err() != nil && !f.mayHaveSignal()) {
+			if _, ready := f.poll(ctx, &waitSet{}); r.endedError() == nil && (ready || ctx.Err() != nil && !f.mayHaveSignal()) {
 				f.resolve(ctx)
 			}
 			return f.done
 		})
 	}
-	return r.over()
+	return r.endedError()
 }
 
 func (f *future) poll(ctx context.Context, w *waitSet) (time.Time, bool) {

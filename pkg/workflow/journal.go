@@ -25,10 +25,9 @@ type journal struct {
 	steps map[protocol.StepID]step
 	// calls has the operations of each step, oldest first.
 	calls map[protocol.StepID][]operation
-	// compensations has those that were registered; an operation without one has
-	// none.
+	// compensations has the registered compensation of each operation that has one.
 	compensations map[protocol.OperationID]*Undo
-	// sealed has how requests were sealed; one without was not.
+	// sealed has the encryption of each request that was encrypted.
 	sealed map[protocol.OperationID]*protocol.Sealing
 
 	// positions has the last entry of each step. end is the last of these, and ends that of each run.
@@ -340,7 +339,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 	(*m)[key] = value
 }
 
-// null reports whether raw holds nothing.
+// null reports whether raw is empty or JSON null.
 func null(raw json.RawMessage) bool {
 	raw = bytes.TrimSpace(raw)
 	return len(raw) == 0 || bytes.Equal(raw, []byte("null"))

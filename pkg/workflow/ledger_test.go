@@ -12,10 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// ledger is a run's journal and operations in memory: what a worker's session
-// and the database are to a handle. It exists because the handle's own rules
-// are about what is in the journal, not about how it gets there; the sessions
-// of pkg/worker are tested against PostgreSQL.
+// ledger is an in-memory backend with a run's journal and operations. It is enough to test Run,
+// whose rules concern only the journal's content. Package worker tests the real backend against
+// PostgreSQL.
 type ledger struct {
 	run protocol.RunID
 	now time.Time
@@ -27,14 +26,14 @@ type ledger struct {
 	records []workflow.Record
 	pauses  []time.Duration
 
-	// answer decides an operation when it is waited for; nil means success
-	// with the request as the result.
+	// answer resolves an operation when it is awaited. If it is nil, the operation succeeds with
+	// its request as the result.
 	answer func(workflow.Intent) workflow.Operation
 	intent map[protocol.OperationID]workflow.Intent
-	// amend, if not nil, is asked when an operation is waited for: another
-	// request means that a person has amended it.
+	// amend, if not nil, is called when an operation is awaited. Returning another request
+	// simulates an operator's amendment.
 	amend func(workflow.Intent) json.RawMessage
-	// stop, if not nil, is the answer to everything.
+	// stop, if not nil, is returned by every method.
 	stop error
 }
 
@@ -53,7 +52,7 @@ func (l *ledger) state(input string) workflow.State {
 	}
 }
 
-// execute runs wf once more on what the ledger has.
+// execute runs fn once against the ledger's current state.
 func (l *ledger) execute(ctx context.Context, fn func(context.Context, *workflow.Run) (any, error)) workflow.Outcome {
 	return workflow.Execute(ctx, workflow.New("test", fn), l.state(`{"order": 9007199254740993}`), l)
 }
@@ -115,8 +114,7 @@ func (l *ledger) decide(op workflow.Operation) workflow.Operation {
 	return op
 }
 
-// replace registers the operation that op is amended to, and returns what
-// becomes of op.
+// replace registers the amended version of op and returns op's new state.
 func (l *ledger) replace(op workflow.Operation, body json.RawMessage) workflow.Operation {
 	next := op
 	next.Version++
@@ -148,7 +146,7 @@ func (l *ledger) Pause(_ context.Context, d time.Duration) error {
 	return nil
 }
 
-// asJSONB changes what jsonb changes: white space and nothing that matters.
+// asJSONB imitates a round trip through jsonb, which changes only the formatting.
 func asJSONB(raw json.RawMessage) json.RawMessage {
 	var b bytes.Buffer
 	if err := json.Indent(&b, raw, "", " "); err != nil {
@@ -186,7 +184,7 @@ func succeeded(t *testing.T, out workflow.Outcome, want string) {
 
 var errBoom = errors.New("boom")
 
-// executeWith runs wf and calls after each accepted record.
+// executeWith is like execute, and calls after for each accepted record.
 func (l *ledger) executeWith(ctx context.Context, fn func(context.Context, *workflow.Run) (any, error), after func(workflow.Record)) workflow.Outcome {
 	return workflow.Execute(ctx, workflow.New("test", fn), l.state(`null`), &watched{ledger: l, after: after})
 }

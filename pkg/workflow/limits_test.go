@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestAnOversizedValueFailsTheRunAndNamesTheLimit(t *testing.T) {
+func TestOversizedValueFailsRunAndNamesLimit(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", protocol.MaxValueBytes)
 	for want, code := range map[string]func(context.Context, *workflow.Run) (any, error){

@@ -21,7 +21,7 @@ type liveHandler struct {
 }
 
 func (h liveHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return h.run.live.Load() && h.run.over() == nil && h.Handler.Enabled(ctx, level)
+	return h.run.live.Load() && h.run.endedError() == nil && h.Handler.Enabled(ctx, level)
 }
 
 func (h liveHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -80,7 +80,7 @@ func (r *Run) flush(ctx context.Context) error {
 		written := r.shapes.attach(&rec, n.result)
 		payload, err := toStorable(rec)
 		if err == nil {
-			err = r.saw(r.backend.Commit(ctx, Record{Kind: RecordStep, Step: n.step, Payload: payload, Note: true}))
+			err = r.recordStop(r.backend.Commit(ctx, Record{Kind: RecordStep, Step: n.step, Payload: payload, Note: true}))
 		}
 		if err != nil {
 			return r.abort(fmt.Errorf("save outcome of step %q: %w", n.step, err))

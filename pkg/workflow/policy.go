@@ -154,8 +154,8 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 	}
 	finished := make(chan *localStep)
 	for next, running := 0, 0; ; running-- {
-		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.over() == nil; next, running = next+1, running+1 {
-			if r.mayExecute() != nil || r.saw(r.backend.Ready(context.WithoutCancel(ctx))) != nil {
+		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.endedError() == nil; next, running = next+1, running+1 {
+			if r.mayExecute() != nil || r.recordStop(r.backend.Ready(context.WithoutCancel(ctx))) != nil {
 				break
 			}
 			go todo[next].execute(ctx, p.Timeout, finished)
@@ -174,7 +174,7 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 		}
 		s.err = r.fail(s.attempt, s.err)
 	}
-	return r.over()
+	return r.endedError()
 }
 
 // execute runs one attempt, and reports it even if fn panics or exits its goroutine.

@@ -13,7 +13,7 @@ type record struct {
 	// Millis is how long Do took.
 	Millis int64        `json:"ms,omitempty"`
 	Sleep  *sleepRecord `json:"sleep,omitempty"`
-	Calls  []callRecord `json:"calls,omitzero"` // empty, but there, in a plan of plain calls
+	Calls  []callRecord `json:"calls,omitzero"` // empty but present in a plan of plain calls
 	Note   *note        `json:"note,omitempty"`
 
 	// The rest are written as [RecordEvent].
@@ -65,15 +65,15 @@ type sleepRecord struct {
 	Millis int64 `json:"ms"`
 }
 
-// callRecord names an operation that was registered in the same write, if there is more
-// to know of it than the ledger has: nothing of most calls. A later version is always
-// named: it may be what an earlier one was amended to, and was then asked for, too.
+// callRecord adds details to an operation that was registered in the same write. Most calls need
+// none. A version above 1 always has a record, to distinguish a version that the code requested
+// from one that an amendment created.
 type callRecord struct {
 	OperationID protocol.OperationID `json:"operation_id"`
-	// Sealed says how its request was sealed, so that it is digested the same way
-	// whatever the data policy is by then.
+	// Sealed records how the request was encrypted, so that its digest survives changes of the data
+	// policy.
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
-	// Compensate is what the database goes by when the run fails or is cancelled.
+	// Compensate is the compensation that the database runs if the run fails or is cancelled.
 	Compensate *Undo `json:"compensate,omitempty"`
 	// Once has the database refuse the plan if an earlier version was sent meanwhile.
 	Once bool `json:"once,omitempty"`

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestAFinishedStepReturnsItsStoredResultAndIsNeverExecutedAgain(t *testing.T) {
+func TestFinishedStepReplaysWithoutExecuting(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	executed := 0
@@ -31,7 +31,7 @@ func TestAFinishedStepReturnsItsStoredResultAndIsNeverExecutedAgain(t *testing.T
 	}
 }
 
-func TestAStepsResultSurvivesTheJournalExactly(t *testing.T) {
+func TestStepResultRoundTripsExactly(t *testing.T) {
 	t.Parallel()
 	cases := map[string]string{
 		"integer beyond a double":  `18446744073709551615`,
@@ -60,7 +60,7 @@ func TestAStepsResultSurvivesTheJournalExactly(t *testing.T) {
 	}
 }
 
-func TestAStepThatFailsIsNotJournaledAndRunsAgain(t *testing.T) {
+func TestFailedStepIsNotJournaledAndRunsAgain(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	executed := 0
@@ -79,7 +79,7 @@ func TestAStepThatFailsIsNotJournaledAndRunsAgain(t *testing.T) {
 	succeeded(t, l.execute(t.Context(), wf), "2")
 }
 
-func TestACallIsRegisteredOnceAndAnswersFromTheLedger(t *testing.T) {
+func TestCallIsRegisteredOnceAndReplaysFromLedger(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
@@ -101,9 +101,9 @@ func TestACallIsRegisteredOnceAndAnswersFromTheLedger(t *testing.T) {
 	}
 }
 
-// What undoes an operation undoes the version that it was amended to, but not one that
-// the workflow asked for itself: such a version must be named to be told from the other.
-func TestAPlanNamesTheCallsThatTheLedgerDoesNotKnowAllAbout(t *testing.T) {
+// An operation's compensation also covers its amended version, but not a version that the workflow
+// requested itself. The plan must name such a version to distinguish the two.
+func TestPlanRecordListsOnlyCallsWithExtraDetails(t *testing.T) {
 	t.Parallel()
 	for want, call := range map[string]workflow.Call{
 		`{"calls":[]}`: {Step: "s", Tool: "payments"},
@@ -123,7 +123,7 @@ func TestAPlanNamesTheCallsThatTheLedgerDoesNotKnowAllAbout(t *testing.T) {
 	}
 }
 
-func TestAnExecutionThatDiedWhileWaitingTakesUpTheSameOperation(t *testing.T) {
+func TestReplayAfterCrashWaitsForSameOperation(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
@@ -141,7 +141,7 @@ func TestAnExecutionThatDiedWhileWaitingTakesUpTheSameOperation(t *testing.T) {
 	}
 }
 
-func TestAllCallsOfAFanOutAreRegisteredInOneWrite(t *testing.T) {
+func TestFanOutIsRegisteredInOneWrite(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	l.answer = func(in workflow.Intent) workflow.Operation {
@@ -170,7 +170,7 @@ func TestAllCallsOfAFanOutAreRegisteredInOneWrite(t *testing.T) {
 	}
 }
 
-func TestAFanOutOfMoreThanOneWriteCanTakeIsSplit(t *testing.T) {
+func TestLargeFanOutIsSplitIntoSeveralWrites(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
@@ -191,7 +191,7 @@ func TestAFanOutOfMoreThanOneWriteCanTakeIsSplit(t *testing.T) {
 	}
 }
 
-func TestAStepThatComesBackWithAnotherIntentIsRefusedLoudly(t *testing.T) {
+func TestChangedIntentIsMismatch(t *testing.T) {
 	t.Parallel()
 	call := func(tool string, request any) func(context.Context, *workflow.Run) error {
 		return func(ctx context.Context, r *workflow.Run) error {
@@ -228,7 +228,7 @@ func TestAStepThatComesBackWithAnotherIntentIsRefusedLoudly(t *testing.T) {
 				return nil, c.first(ctx, r)
 			}), "null")
 			before := len(l.records)
-			// The code ignores the error, and still the run does not succeed.
+			// The run must not succeed even though the code ignores the error.
 			out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
 				if err := c.then(ctx, r); !errors.Is(err, protocol.ErrIntentMismatch) {
 					t.Errorf("error is %v, want ErrIntentMismatch", err)
@@ -245,7 +245,7 @@ func TestAStepThatComesBackWithAnotherIntentIsRefusedLoudly(t *testing.T) {
 	}
 }
 
-func TestTheSameIntentInAnotherSpellingIsTheSameIntent(t *testing.T) {
+func TestEquivalentJSONIsSameIntent(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	for _, request := range []string{`{"a": 1.0, "b": 2}`, `{"b":2,"a":1}`} {
@@ -257,7 +257,7 @@ func TestTheSameIntentInAnotherSpellingIsTheSameIntent(t *testing.T) {
 	}
 }
 
-func TestAStepIDUsedTwiceInOneExecutionIsAnErrorThatNamesIt(t *testing.T) {
+func TestRepeatedStepIDIsAnError(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {

@@ -11,14 +11,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// inherit makes the ledger that of a new run which resumes l's.
+// inherit returns the ledger of a new run that resumes l's run.
 func (l *ledger) inherit() *ledger {
 	next := newLedger()
 	next.steps, next.ops = l.steps, l.ops
 	return next
 }
 
-func TestARunThatResumesAnotherRepeatsNoSuccessAndAsksAnewForTheRest(t *testing.T) {
+func TestResumedRunRepeatsOnlyUnsuccessfulCalls(t *testing.T) {
 	t.Parallel()
 	old := newLedger()
 	old.answer = func(in workflow.Intent) workflow.Operation {
@@ -55,7 +55,7 @@ func TestARunThatResumesAnotherRepeatsNoSuccessAndAsksAnewForTheRest(t *testing.
 	}
 }
 
-func TestAnotherIntentUnderAnEarlierRunsSucceededStepIsRefused(t *testing.T) {
+func TestResumedRunRejectsChangedIntentOfSucceededStep(t *testing.T) {
 	t.Parallel()
 	old := newLedger()
 	call := func(amount int) func(context.Context, *workflow.Run) (any, error) {
@@ -71,7 +71,7 @@ func TestAnotherIntentUnderAnEarlierRunsSucceededStepIsRefused(t *testing.T) {
 	}
 }
 
-func TestACheckpointIsReplacedAndReadBack(t *testing.T) {
+func TestCheckpointIsReplacedAndReadBack(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
@@ -97,7 +97,7 @@ func TestACheckpointIsReplacedAndReadBack(t *testing.T) {
 	}
 }
 
-func TestARetriedCallDoesNotRepeatWhatALaterRunDidInstead(t *testing.T) {
+func TestRetriedCallDoesNotDuplicateLaterRunsEffect(t *testing.T) {
 	t.Parallel()
 	pay := func(step workflow.StepID) func(context.Context, *workflow.Run) (any, error) {
 		return func(ctx context.Context, r *workflow.Run) (any, error) { return r.Call(ctx, step, "payments", 1) }

@@ -66,10 +66,10 @@ type Run struct {
 	busy atomic.Bool
 
 	mu sync.Mutex // guards the fields below, which misuse may reach from another goroutine
-	// stopped is the first *Stopped that a call was given.
+	// stopped is the first *Stopped that a call returned.
 	stopped error
-	// misuse is the first error of the code itself. A run whose code has broken
-	// the rules of replay never succeeds, even if the code ignores the error.
+	// misuse is the first violation of the replay rules. It stops the run from succeeding, even if
+	// the code ignores the error.
 	misuse error
 	// aborted is the error after which this execution must write nothing more.
 	aborted error
@@ -111,16 +111,16 @@ func (r *Run) Attempt() int { return r.state.Attempt }
 // enter begins a handle call. A nil error must be followed by leave.
 func (r *Run) enter(ctx context.Context) error {
 	if !r.busy.CompareAndSwap(false, true) {
-		return r.misused(ErrConcurrentUse)
+		return r.recordMisuse(ErrConcurrentUse)
 	}
-	if err := r.over(); err != nil {
+	if err := r.endedError(); err != nil {
 		r.busy.Store(false)
 		return err
 	}
 	// The caller's timeout must not end this wait: that error would not be journaled.
 	if err := r.backend.Ready(context.WithoutCancel(ctx)); err != nil {
 		r.busy.Store(false)
-		return r.saw(err)
+		return r.recordStop(err)
 	}
 	return nil
 }
@@ -142,14 +142,14 @@ func (r *Run) reach(position int) {
 	}
 }
 
-// take notes that the code has come to a step, once in an execution.
+// take records that the code has reached a step. A step may be reached once per execution.
 func (r *Run) take(id protocol.StepID, kind string) error {
 	return r.takeAt(id, kind, r.journal.positions[id])
 }
 
 func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
 	if _, dup := r.used[id]; dup {
-		return r.misused(fmt.Errorf("step %q: %w", id, ErrStepRepeated))
+		return r.recordMisuse(fmt.Errorf("step %q: %w", id, ErrStepRepeated))
 	}
 	r.used[id] = struct{}{}
 	r.reach(position)
@@ -157,16 +157,16 @@ func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
 	return r.checkKind(id, kind)
 }
 
-// commit makes a protected write and keeps its end of the execution, if any.
+// commit makes a protected write, and records an error that stops the execution.
 func (r *Run) commit(ctx context.Context, rec Record) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
-	return r.saw(r.backend.Commit(ctx, rec))
+	return r.recordStop(r.backend.Commit(ctx, rec))
 }
 
-// over answers a call that comes after the end.
-func (r *Run) over() error {
+// endedError returns the error for a call after the execution has ended.
+func (r *Run) endedError() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -178,8 +178,8 @@ func (r *Run) over() error {
 	return r.aborted
 }
 
-// saw keeps err if it ends the execution, so that every later call gets it.
-func (r *Run) saw(err error) error {
+// recordStop stores err if it ends the execution, so that every later call returns it.
+func (r *Run) recordStop(err error) error {
 	var stop *Stopped
 	if !errors.As(err, &stop) {
 		return err
@@ -192,8 +192,8 @@ func (r *Run) saw(err error) error {
 	return r.stopped
 }
 
-// misused keeps the first breach of the rules of replay.
-func (r *Run) misused(err error) error {
+// recordMisuse stores the first violation of the replay rules.
+func (r *Run) recordMisuse(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.misuse == nil {
@@ -211,7 +211,7 @@ func (r *Run) abort(err error) error {
 	return err
 }
 
-// close ends the handle and says what its calls have met.
+// close closes the handle and returns the recorded stop and misuse errors.
 func (r *Run) close() (stopped, misuse error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

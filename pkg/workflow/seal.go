@@ -21,9 +21,9 @@ func (r *Run) Encrypt(id protocol.StepID, tool string, request json.RawMessage) 
 	return in.Body, err
 }
 
-// seal encrypts what the tools' data policies hide in an intent. One that is
-// registered already is sealed the way it was then: it keeps its digest when the
-// policy or a key has changed since. registered is that operation, or empty.
+// seal encrypts an intent according to its tools' data policies. If the intent is already
+// registered, it reuses that encryption, so that the digest survives a change of policy or keys.
+// registered is that operation, or empty.
 func (r *Run) seal(in Intent, registered protocol.OperationID) (Intent, error) {
 	id, how := in.ID, (*protocol.Sealing)(nil)
 	if registered != "" {
@@ -54,7 +54,7 @@ func (r *Run) seal(in Intent, registered protocol.OperationID) (Intent, error) {
 	return r.sealUndo(in, id)
 }
 
-// sealUndo does the same for what undoes the intent.
+// sealUndo does the same for the intent's compensation.
 func (r *Run) sealUndo(in Intent, id protocol.OperationID) (Intent, error) {
 	if in.Compensate == nil {
 		return in, nil

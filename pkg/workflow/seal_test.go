@@ -13,9 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// sealing is a data policy and its keys as they are at one time. Its sealed values
-// have what counts: one commitment for one value, place and key, and another box
-// each time.
+// sealing is a fake data policy with its keys. Like real encryption, it gives one commitment for
+// each value, location and key, and a different ciphertext each time.
 type sealing struct {
 	fields []string
 	key    uint32
@@ -47,7 +46,7 @@ func (s *sealing) seal(
 	return request, &how, nil
 }
 
-func TestACallThatIsRegisteredKeepsItsDigestWhateverThePolicyAndTheKeysHaveBecome(t *testing.T) {
+func TestRegisteredCallKeepsDigestAfterPolicyOrKeyChange(t *testing.T) {
 	t.Parallel()
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
 		out, err := r.CallAll(ctx, workflow.Call{

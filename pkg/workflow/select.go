@@ -61,7 +61,7 @@ func (r *Run) race(ctx context.Context, id protocol.StepID, futures []*future, c
 		return Selection{}, err
 	}
 	winner.resolve(r.ctx)
-	return *chosen, r.over()
+	return *chosen, r.endedError()
 }
 
 func (s *Selection) won(f *future) bool { return f.id == s.Winner }

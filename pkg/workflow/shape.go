@@ -220,7 +220,7 @@ func decodeInput[T any](r *Run) (input T, err error) {
 		err = r.checkFit(storedValue{"input", "the input", inputShape, r.RawInput()}, t, err)
 	}
 	if err != nil {
-		return input, cmp.Or(r.over(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))
+		return input, cmp.Or(r.endedError(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))
 	}
 	if r.shapes.journaled[inputShape] == nil {
 		r.shapes.name(inputShape, t)

@@ -136,7 +136,7 @@ func (s *signalSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
 		return s.local(s.recorded.At), true
 	}
 	delete(s.journal.unvisited, parkedWaitID(s.name))
-	if s.over() != nil || s.checkNewSignal(s.id, s.name) != nil {
+	if s.endedError() != nil || s.checkNewSignal(s.id, s.name) != nil {
 		return time.Time{}, false
 	}
 	if e, ok := s.mailbox.events[s.name]; ok {

@@ -37,7 +37,7 @@ func (r *Run) startTimer(ctx context.Context, id protocol.StepID, d time.Duratio
 		if done := r.journal.steps[id]; done.Sleep != nil {
 			return timerSource{r, id, r.local(done.at.Add(time.Duration(done.Sleep.Millis) * time.Millisecond)), sleeps}, nil
 		}
-		// Whole milliseconds, upwards: the journal keeps no more.
+		// Round up to whole milliseconds, the journal's precision.
 		millis := (d + time.Millisecond - 1).Milliseconds()
 		err := r.save(ctx, RecordStep, id, record{Sleep: &sleepRecord{Millis: millis}}, nil)
 		return timerSource{r, id, time.Now().Add(time.Duration(millis) * time.Millisecond), sleeps}, err

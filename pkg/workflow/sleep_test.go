@@ -23,7 +23,7 @@ func whole(pauses []time.Duration) []time.Duration {
 	return out
 }
 
-func TestASleepIsJournaledBeforeItBegins(t *testing.T) {
+func TestSleepIsJournaledBeforeItBegins(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	succeeded(t, l.execute(t.Context(), nap), "null")
@@ -32,7 +32,7 @@ func TestASleepIsJournaledBeforeItBegins(t *testing.T) {
 	}
 }
 
-func TestASleepThatIsOverIsNotSleptAgain(t *testing.T) {
+func TestFinishedSleepIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	succeeded(t, l.execute(t.Context(), nap), "null")
@@ -43,7 +43,7 @@ func TestASleepThatIsOverIsNotSleptAgain(t *testing.T) {
 	}
 }
 
-func TestATakeoverInMidSleepSleepsOnlyTheRestByTheDatabasesClock(t *testing.T) {
+func TestTakeoverSleepsRemainderByDatabaseClock(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	l.executeWith(t.Context(), nap, func(workflow.Record) { l.stop = &workflow.Stopped{Cause: protocol.ErrLeaseLost} })
@@ -55,7 +55,7 @@ func TestATakeoverInMidSleepSleepsOnlyTheRestByTheDatabasesClock(t *testing.T) {
 	}
 }
 
-func TestTheJournaledLengthOfASleepCounts(t *testing.T) {
+func TestReplayUsesJournaledSleepDuration(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	succeeded(t, l.execute(t.Context(), nap), "null")

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func TestAStoppedExecutionIsNeverAnOutcomeOfTheRun(t *testing.T) {
+func TestStoppedExecutionDoesNotEndRun(t *testing.T) {
 	t.Parallel()
 	causes := map[string]error{
 		"lease lost":      protocol.ErrLeaseLost,
@@ -41,7 +41,7 @@ func TestAStoppedExecutionIsNeverAnOutcomeOfTheRun(t *testing.T) {
 						t.Errorf("error is %v, want %v", err, stop)
 					}
 					l.stop = nil
-					// It is over for good, even if the backend had second thoughts.
+					// The execution stays stopped, even if the backend would now accept a write.
 					if _, err := r.Do(ctx, "b", func(context.Context) (any, error) { return 1, nil }); !errors.Is(err, stop) {
 						t.Errorf("a later call answers %v, want %v", err, stop)
 					}
@@ -61,7 +61,7 @@ func TestAStoppedExecutionIsNeverAnOutcomeOfTheRun(t *testing.T) {
 	}
 }
 
-func TestAnErrorOfCodeWhoseContextWasCancelledIsNotAnOutcome(t *testing.T) {
+func TestErrorAfterCancellationDoesNotEndRun(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(context.Context, *workflow.Run) (any, error){
 		"an error of the code": func(ctx context.Context, _ *workflow.Run) (any, error) { return nil, ctx.Err() },
@@ -86,7 +86,7 @@ func TestAnErrorOfCodeWhoseContextWasCancelledIsNotAnOutcome(t *testing.T) {
 	}
 }
 
-func TestAResultFinishedAfterTheContextEndedIsStillOffered(t *testing.T) {
+func TestResultIsCommittedAfterContextEnds(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	l := newLedger()
@@ -102,7 +102,7 @@ func TestAResultFinishedAfterTheContextEndedIsStillOffered(t *testing.T) {
 	}
 }
 
-func TestOnlyAMarkedErrorOrALedgersNoFailsTheRun(t *testing.T) {
+func TestOnlyFailOrCallErrorFailsRun(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct {
 		err  error
@@ -126,7 +126,7 @@ func TestOnlyAMarkedErrorOrALedgersNoFailsTheRun(t *testing.T) {
 	}
 }
 
-func TestAPanicIsRetriedAndKeepsItsStack(t *testing.T) {
+func TestPanicIsRetriedAndKeepsStack(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(context.Context, *workflow.Run) (any, error){
 		"in the workflow": func(context.Context, *workflow.Run) (any, error) { panic("kaboom") },
@@ -154,7 +154,7 @@ type explosive struct{}
 
 func (explosive) MarshalJSON() ([]byte, error) { panic("kaboom") }
 
-func TestAResultThatIsNoJSONIsRetriedWithTheReason(t *testing.T) {
+func TestUnencodableResultIsRetriedWithReason(t *testing.T) {
 	t.Parallel()
 	out := newLedger().execute(t.Context(), func(context.Context, *workflow.Run) (any, error) { return make(chan int), nil })
 	if out.Kind != workflow.Retry || !strings.Contains(out.Err.Error(), "unsupported type") {
@@ -162,7 +162,7 @@ func TestAResultThatIsNoJSONIsRetriedWithTheReason(t *testing.T) {
 	}
 }
 
-func TestConcurrentUseOfTheHandleIsRefusedAndTheRunDoesNotSucceed(t *testing.T) {
+func TestConcurrentUseIsRejectedAndPreventsSuccess(t *testing.T) {
 	t.Parallel()
 	uses := map[string]func(context.Context, *workflow.Run) error{
 		"from another goroutine": func(ctx context.Context, r *workflow.Run) error {
@@ -193,7 +193,7 @@ func TestConcurrentUseOfTheHandleIsRefusedAndTheRunDoesNotSucceed(t *testing.T) 
 	}
 }
 
-func TestAHandleIsOfNoUseAfterItsWorkflowReturned(t *testing.T) {
+func TestHandleIsClosedAfterWorkflowReturns(t *testing.T) {
 	t.Parallel()
 	var kept *workflow.Run
 	newLedger().execute(t.Context(), func(_ context.Context, r *workflow.Run) (any, error) {

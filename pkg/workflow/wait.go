@@ -60,7 +60,7 @@ func (r *Run) waitFor(ctx context.Context, anyOne bool, futures ...*future) (int
 			}
 		}
 		over := ctx.Err() != nil || anyOne && open < len(futures)
-		if err := r.over(); err != nil || open == 0 || over && lastRead && !slices.ContainsFunc(w.Events, r.mailbox.isStale) {
+		if err := r.endedError(); err != nil || open == 0 || over && lastRead && !slices.ContainsFunc(w.Events, r.mailbox.isStale) {
 			return first, err
 		}
 		// When the wait is over, one more read finds what arrived earlier while no worker had the run.
@@ -82,7 +82,7 @@ func (r *Run) await(ctx context.Context, w waitSet) error {
 	w.Events = slices.Compact(w.Events)
 	ops, events, err := r.ask(ctx, w)
 	if _, stopped := errors.AsType[*Stopped](err); stopped || err != nil && ctx.Err() == nil {
-		return r.abort(r.saw(err))
+		return r.abort(r.recordStop(err))
 	}
 	for _, op := range ops {
 		r.journal.update(op)

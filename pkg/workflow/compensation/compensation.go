@@ -53,7 +53,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 	for _, st := range in.Steps {
 		original, err := r.Original(ctx, st.OperationID)
 		if errors.Is(err, protocol.ErrNotFound) {
-			// Somebody made the task by hand: it compensates no run.
+			// The task was created manually and compensates no run.
 			err = workflow.Fail(err)
 		}
 		if err != nil {
@@ -65,7 +65,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		}
 		request, err := workflow.FillCompensation(st.Request, original.Result)
 		if err != nil {
-			// The result is in the ledger for good: no retry finds more in it.
+			// The stored result is final, so a retry would fail the same way.
 			return nil, workflow.Fail(fmt.Errorf("step %q: request: %w", st.ID, err))
 		}
 		if err := undo(ctx, r, st, request); err != nil {

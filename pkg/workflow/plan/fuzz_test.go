@@ -9,10 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// FuzzPlan: a plan is refused whole, or it can be carried out. Carried out means
-// that waves of ready steps come to an end with every step done once, each after
-// what it needs, that its references are filled from its needs alone, and that
-// doing it all again asks for the same bytes.
+// FuzzPlan checks that every plan is either rejected or executable. In an executable plan, each
+// step runs once, after its dependencies. References resolve only to those dependencies, and a
+// second execution makes identical requests.
 func FuzzPlan(f *testing.F) {
 	for _, s := range []string{
 		`{"order":41,"steps":[{"id":"charge","tool":"p","request":{"order":{"$ref":"input#/order"},"n":9007199254740993}},
@@ -62,7 +61,7 @@ func toolsOf(t *testing.T, input []byte) []string {
 	return out
 }
 
-// carryOut does what run does, with tools that answer with their request.
+// carryOut imitates run, with tools that return their request.
 func carryOut(t *testing.T, input []byte) string {
 	t.Helper()
 	s, err := parse(input)
@@ -93,7 +92,7 @@ func carryOut(t *testing.T, input []byte) string {
 			}
 			request, err := s.fill(st.request, results)
 			if errors.Is(err, protocol.ErrNotFound) || errors.Is(err, protocol.ErrInvalid) {
-				// What an answer lacks fails a run, with a reason.
+				// A reference to a missing value would fail the run with an error.
 				request = json.RawMessage(`null`)
 			} else if err != nil {
 				t.Fatalf("step %q: %v", st.id, err)

@@ -46,8 +46,7 @@ func findCycle(steps []step, index map[protocol.StepID]int) string {
 	return ""
 }
 
-// ready returns the steps that have no result yet and whose needs all have, in
-// the order of the plan.
+// ready returns, in plan order, the unfinished steps whose dependencies have all finished.
 func ready(steps []step, done func(protocol.StepID) bool) []step {
 	var out []step
 	for _, st := range steps {

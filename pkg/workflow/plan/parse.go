@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// spec is a plan that has been checked.
+// spec is a validated plan.
 type spec struct {
 	input *protocol.Index
 	steps []step
@@ -24,7 +24,7 @@ type step struct {
 	tool    string
 	request json.RawMessage
 	version protocol.EffectVersion
-	// approval: a person must allow it before it is sent.
+	// approval holds the step until an operator approves it.
 	approval bool
 	// follows is the operation that the step deliberately repeats.
 	follows protocol.OperationID
@@ -32,9 +32,9 @@ type step struct {
 	reuse bool
 	// signal is set, in place of tool and request, for a step that waits for a signal.
 	signal *signalStep
-	// compensate undoes the step; nil: nothing does.
+	// compensate undoes the step, or is nil.
 	compensate *workflow.Compensation
-	needs      map[protocol.StepID]struct{} // those that are written and those that follow from references
+	needs      map[protocol.StepID]struct{} // both explicit and implied by references
 }
 
 // stepInput is a step as it is written.
@@ -89,7 +89,7 @@ func parse(input []byte) (spec, error) {
 	var doc struct {
 		Steps []json.RawMessage `json:"steps"`
 	}
-	// Canonical form is what the rest relies on: no duplicate names anywhere.
+	// The code below relies on the input having no duplicate names.
 	if _, err := protocol.Canonical(input); err != nil {
 		return spec{}, fmt.Errorf("plan: %w", err)
 	}
@@ -182,7 +182,7 @@ func parseStep(i int, raw json.RawMessage, input *protocol.Index) (step, []error
 	return st, problems
 }
 
-// checkReferences adds the steps that the request refers to to its needs.
+// checkReferences validates the request's references and adds the referenced steps to its needs.
 func (st *step) checkReferences(i int, input *protocol.Index) []error {
 	refs, err := protocol.References(st.request)
 	if err != nil {
@@ -197,8 +197,8 @@ func (st *step) checkReferences(i int, input *protocol.Index) []error {
 		case ref.step != "":
 			st.needs[ref.step] = struct{}{}
 		default:
-			// The input is there already, so a pointer into nothing can be told
-			// before anything runs.
+			// The input is already known, so an invalid pointer can be reported before anything
+			// runs.
 			if _, err := input.Lookup(ref.pointer); err != nil {
 				problems = append(problems, problem(i, "request", "reference %q: %w", text, err))
 			}
@@ -207,8 +207,8 @@ func (st *step) checkReferences(i int, input *protocol.Index) []error {
 	return problems
 }
 
-// checkID accepts ids that can be part of an operation's id; '#', which ends
-// the id in a reference, is not among their characters.
+// checkID validates a step ID as part of an operation ID. That excludes '#', which ends the ID in a
+// reference.
 func checkID(id string) error {
 	if id == "" {
 		return errors.New("is missing")

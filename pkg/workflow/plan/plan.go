@@ -51,8 +51,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		for i, st := range wave {
 			request, err := s.fill(st.request, results)
 			if err != nil {
-				// The results are in the ledger for good: no other execution
-				// would find in them what this one does not.
+				// The stored results are final, so a retry would fail the same way.
 				return nil, workflow.Fail(fmt.Errorf("step %q: request: %w", st.id, err))
 			}
 			calls[i] = workflow.Call{Step: st.id, Tool: st.tool, Request: request, Version: st.version, Compensate: st.compensate, Follows: st.follows}
@@ -62,8 +61,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		}
 		answers, err := r.CallAll(ctx, calls...)
 		if errors.Is(err, protocol.ErrInvalid) {
-			// A request that cannot be registered now never can be, for the same
-			// reason.
+			// For the same reason, an invalid request can never become valid.
 			err = workflow.Fail(err)
 		}
 		if err != nil {

@@ -14,8 +14,8 @@ type reference struct {
 	pointer string
 }
 
-// parseReference reads "input#/pointer" and "steps.ID#/pointer". The part from
-// '#' on may be left out and then means the whole value.
+// parseReference parses "input#/pointer" or "steps.ID#/pointer". Without '#', the reference selects
+// the whole value.
 func parseReference(text string) (reference, error) {
 	source, pointer, _ := strings.Cut(text, "#")
 	ref := reference{pointer: pointer}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
 )
 
-func TestABrokenPlanIsRefusedWithThePlaceAndTheReason(t *testing.T) {
+func TestInvalidPlanErrorsGiveLocationAndReason(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct {
 		input string
@@ -62,7 +62,7 @@ func TestABrokenPlanIsRefusedWithThePlaceAndTheReason(t *testing.T) {
 	}
 }
 
-func TestAGoodPlanIsAccepted(t *testing.T) {
+func TestValidPlanIsAccepted(t *testing.T) {
 	t.Parallel()
 	cases := map[string]string{
 		"one step":             `{"steps": [{"id": "a", "tool": "t", "request": null}]}`,
@@ -82,7 +82,7 @@ func TestAGoodPlanIsAccepted(t *testing.T) {
 	}
 }
 
-func TestAnUnknownToolIsAProblemOnlyForWhoKnowsTheTools(t *testing.T) {
+func TestUnknownToolIsRejectedOnlyIfToolsAreGiven(t *testing.T) {
 	t.Parallel()
 	const input = `{"steps": [{"id": "a", "tool": "charge", "request": 1}, {"id": "b", "tool": "chrage", "request": 1}]}`
 	if err := plan.Validate([]byte(input)); err != nil {
