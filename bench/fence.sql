@@ -1,5 +1,5 @@
--- One commit of one run, with one guard more in each function. They exist to say
--- what each guard costs and are used by nothing but the benchmark.
+-- Variants of a single-run commit. Each function adds one check, to measure its
+-- cost. Only the benchmark uses them.
 CREATE SCHEMA fence;
 
 -- No fence: compare and set.
@@ -12,7 +12,7 @@ BEGIN
   RETURN FOUND;
 END $$;
 
--- Lock, then judge in a later statement, then write.
+-- Lock, then check in a later statement, then write.
 CREATE FUNCTION fence.fenced(p_run uuid, p_owner text, p_epoch bigint, p_expected bigint, p_call uuid, p_payload jsonb, p_ttl_ms bigint)
 RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
@@ -110,7 +110,7 @@ BEGIN
   RETURN true;
 END $$;
 
--- A repeated call is recognised before the lease is judged.
+-- A repeated call is recognised before the lease is checked.
 CREATE FUNCTION fence.recognised(p_run uuid, p_owner text, p_epoch bigint, p_expected bigint, p_call uuid, p_payload jsonb, p_ttl_ms bigint)
 RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$

@@ -1,5 +1,5 @@
-/* Preloaded into a server, it makes each flush of a file take a millisecond
- * longer, as a network volume does. The server is otherwise the same. */
+/* When preloaded into a server, this library adds a millisecond to each file
+ * flush, as a network volume does. It changes nothing else. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <time.h>

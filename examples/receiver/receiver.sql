@@ -1,11 +1,11 @@
--- The receiver's database: what it owns, and what it remembers of its senders.
+-- The receiver's database: its resources, and the state that fences its senders.
 
 CREATE TABLE vms (
     id   text PRIMARY KEY,
     cpus integer NOT NULL CHECK (cpus > 0)
 );
 
--- Every change that was made, in the order in which they were made.
+-- The history of changes, in order.
 CREATE TABLE vm_changes (
     change       bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     vm           text NOT NULL REFERENCES vms,
@@ -15,7 +15,7 @@ CREATE TABLE vm_changes (
     epoch        bigint NOT NULL
 );
 
--- The record that an operation was executed: a repetition finds it.
+-- One record for each executed operation, so that a resend is detected.
 CREATE TABLE leasehold_effects (
     operation_id text PRIMARY KEY,
     run_id       uuid NOT NULL,
@@ -26,7 +26,7 @@ CREATE TABLE leasehold_effects (
     recorded_at  timestamptz NOT NULL DEFAULT clock_timestamp()
 );
 
--- The high-water of each resource: what is older does not pass.
+-- The high-water mark of each resource. Older fences are rejected.
 CREATE TABLE high_water (
     resource    text NOT NULL,
     run_id      uuid NOT NULL,
@@ -56,8 +56,8 @@ BEGIN
     ON CONFLICT (resource, run_id) DO UPDATE SET incarnation = i, epoch = e, changed_at = clock_timestamp();
 END $$;
 
--- The effect. Record, high-water and change are one transaction: the tool has
--- inserted the record before it calls this.
+-- The effect. The record, the high-water mark and the change commit together.
+-- The tool inserts the record before it calls this function.
 CREATE FUNCTION resize_vm(incarnation bigint, run uuid, epoch bigint, operation text, request jsonb) RETURNS jsonb
 LANGUAGE plpgsql AS $$
 BEGIN

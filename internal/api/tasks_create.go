@@ -164,7 +164,7 @@ func (a *API) create(ctx context.Context, in []store.NewTask) ([]createdTask, er
 		out[i] = createdTask{TaskID: string(c.TaskID), Existed: c.Existed}
 		if c.Err != nil {
 			err := a.problem(ctx, "create-task", c.Err)
-			p, ok := err.(*huma.ErrorModel) //nolint:errorlint // problem made it
+			p, ok := err.(*huma.ErrorModel) //nolint:errorlint // problem returns it unwrapped
 			if !ok {
 				return nil, fmt.Errorf("create task %s: %w", c.TaskID, c.Err)
 			}

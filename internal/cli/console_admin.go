@@ -21,7 +21,7 @@ func consoleAdmin(
 	ctx context.Context, cfg *config.Config, st *store.Store, registry *prometheus.Registry, log *slog.Logger,
 ) (func(context.Context) error, error) {
 	if cfg.HTTP.Listen == "" {
-		return nil, nil //nolint:nilnil // nothing to run is no fault
+		return nil, nil //nolint:nilnil // having no listener is not an error
 	}
 	if err := telemetry.RegisterPool(registry, st.Pool()); err != nil {
 		return nil, err

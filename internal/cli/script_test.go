@@ -124,8 +124,8 @@ func held(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv(args[0], string(op.ID))
 }
 
-// doubt makes the queued run plan one operation that becomes unknown: doubt NAME sets $NAME to its
-// id.
+// doubt makes the queued run plan one operation that becomes unknown:
+// doubt NAME sets $NAME to its id.
 func doubt(ts *testscript.TestScript, _ bool, args []string) {
 	ctx := context.Background()
 	op := plan(ts, "notify", `{"class":"none","max_request_ms":0}`)

@@ -7,9 +7,9 @@
 //		os.Exit(command.Main(p))
 //	}
 //
-// The program takes the same arguments, configuration and signals as the stock one. `process
-// worker`, `process dispatcher` and `process reconciler` run the three roles. `dev` runs all of
-// them on a private PostgreSQL, and `config validate` knows your kinds of tool.
+// The program takes the same arguments, configuration and signals as the stock one.
+// `process worker`, `process dispatcher` and `process reconciler` run the three roles. `dev` runs
+// all of them on a private PostgreSQL, and `config validate` knows your kinds of tool.
 //
 // The binary is large, and it can download and start PostgreSQL. For deployment, prefer package
 // runner with one main for each role.

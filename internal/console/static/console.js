@@ -1,7 +1,6 @@
-// Keeps what is marked data-live as it is in the database. Everything here can be
-// done by loading the page again. It stands still while the page is not looked at,
-// while somebody writes into it, has ticked or has unfolded a part of it, and at the switch. What
-// is under the cursor stays where it is.
+// Refreshes the elements marked data-live. Reloading the page has the same effect.
+// Refreshing pauses while the page is hidden, while the user is typing or has ticked or
+// expanded something, and when it is switched off. Content under the cursor does not move.
 'use strict'
 ;(function () {
   const all = document.getElementById('tick-all')

@@ -14,7 +14,7 @@ import (
 type callState struct {
 	// ctx is the adapter's original context. Unlike derived contexts, it accounts for system
 	// suspend.
-	ctx context.Context //nolint:containedctx // it is asked at the last moment, beneath the SDK
+	ctx context.Context //nolint:containedctx // the transport checks it before writing
 
 	reply reply
 	full  atomic.Bool // the HTTP response reached max_answer

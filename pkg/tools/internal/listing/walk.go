@@ -154,7 +154,7 @@ func (w *walk) effect(item json.RawMessage) (e tools.Effect, ours bool, err erro
 	}
 	e.OperationID = protocol.OperationID(text)
 	if _, err := protocol.ParseOperationID(e.OperationID); err != nil {
-		return e, false, nil //nolint:nilerr // it is somebody else's name for something
+		return e, false, nil //nolint:nilerr // not a Leasehold operation ID
 	}
 	if w.cfg.RemoteID != "" {
 		e.RemoteID, _ = textAt(item, w.cfg.RemoteID)
