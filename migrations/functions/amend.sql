@@ -1,9 +1,8 @@
--- Effect versions: a step's request is changed on purpose, by a later version of
--- the workflow's code or by a person. The new request is a new operation; the
--- step's earlier ones must have ended, or end in the same commit unsent.
+-- Effect versions. New workflow code or an operator can change a step's request on purpose. The new
+-- request is a new operation. The step's earlier operations must be final, or are cancelled unsent
+-- in the same commit.
 
--- open_versions lists the operations of earlier versions of the steps that are
--- being registered which have not ended.
+-- open_versions lists the open operations of earlier versions of the given steps.
 CREATE OR REPLACE FUNCTION leasehold.open_versions(
   p_run uuid[], p_item integer[], p_step text[], p_version integer[]
 ) RETURNS text[]
@@ -16,8 +15,8 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
   WHERE t.status IN ('prepared','dispatching','unknown')
 $$;
 
--- supersede cancels prepared operations, whose locks are held, in favour of
--- others; each names the version that took its place.
+-- supersede cancels prepared operations and records the version that replaces each. The caller
+-- holds their locks.
 CREATE OR REPLACE FUNCTION leasehold.supersede(p_ids text[], p_versions integer[], p_why jsonb, p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -35,11 +34,10 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
   FROM gone g
 $$;
 
--- amend_operation replaces a prepared operation's request by the one that a person
--- gives. The old operation is cancelled unsent and the new one registered, under
--- the next effect version, in one commit; the run that waits for the one waits
--- for the other. What needs an approval needs a new one, since that is bound to
--- the request. outcome: ok | missing | terminal | conflict | not_allowed.
+-- amend_operation replaces the request of a prepared operation. It cancels the operation unsent and
+-- registers the next effect version in one commit, and a parked run then waits for the new
+-- operation. An approval covers one request, so the new operation needs its own.
+-- outcome: ok | missing | terminal | conflict | not_allowed.
 CREATE OR REPLACE FUNCTION leasehold.amend_operation(
   p_id text, p_digest text, p_body jsonb, p_new_digest text, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, operation_id text)
@@ -55,8 +53,8 @@ DECLARE
   v_intent  operation_intents;
 BEGIN
   PERFORM require_reason(p_reason);
-  -- The run's lock keeps its own commits and its end away: neither must see the
-  -- step without its operation, or miss the new one.
+  -- The run's lock excludes its commits and its end. They must not see the step without an
+  -- operation, or miss the new one.
   SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
   PERFORM FROM worker_leases l WHERE l.run_id = v_op.run_id FOR NO KEY UPDATE;
   PERFORM FROM agent_runs r WHERE r.run_id = v_op.run_id FOR NO KEY UPDATE;
@@ -101,7 +99,7 @@ BEGIN
   INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body,
                                status, capabilities, registered_incarnation, registered_epoch, hold, resource_key,
                                intent_key, created_at, updated_at, lane)
-  -- Not an older fence than that of anything the run has sent meanwhile.
+  -- The epoch must not be lower than that of any operation that the run has sent since.
   VALUES (v_new, v_op.run_id, v_op.step_id, v_version, v_op.tool_name, p_new_digest, p_body, 'prepared',
           v_op.capabilities, (SELECT g.incarnation FROM database_gate g),
           (SELECT greatest(l.epoch, v_op.registered_epoch) FROM worker_leases l WHERE l.run_id = v_op.run_id),

@@ -129,8 +129,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.submit_task TO leasehold_submitter, leasehold_operator;
 
 -- signal_task accepts a signal for a task's active run. It is delivered after the commit
--- (signal_delivery.sql). Its checks take no lock, so the delivery judges the key again.
--- A refusal is an error, so that a caller cannot overlook it and commit.
+-- (run/signal_delivery.sql). Its checks take no lock, so the delivery checks the key again. A
+-- refusal is an error, so that a caller cannot overlook it and commit.
 CREATE OR REPLACE FUNCTION leasehold.signal_task(
   task_id text, name text, data jsonb DEFAULT NULL, key text DEFAULT NULL, OUT run_id uuid, OUT duplicate boolean
 )

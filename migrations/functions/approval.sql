@@ -1,15 +1,14 @@
--- Approvals: what a person must allow before it is sent.
+-- Approval of an operation before it is sent.
 
--- needs_approval: it waits for a person (its tool or its step says so, or its
--- intent was open already, or a failover may have lost that it was sent), or the
--- approval it had was not used in time. A lapsed approval is none; nobody has to come by and take it away.
+-- needs_approval reports whether an operation waits for an operator: its tool or step requires
+-- approval, its intent was already open, or a failover may have lost an earlier send. An expired
+-- approval counts as none, so no sweep has to revoke it.
 CREATE OR REPLACE FUNCTION leasehold.needs_approval(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT p.status = 'prepared' AND (coalesce(p.hold IN ('approval','intent','failover'), false) OR coalesce(p.approved_until <= p_at, false)) $$;
 
--- judge_approval is a person's verdict about an operation that needs one: it may
--- be sent within a while, or never will be. It is bound to the request that the
--- person saw, and used up by the one claim that an operation has.
+-- judge_approval approves an operation for a limited time, or denies it. The decision applies only
+-- to the request that the operator saw, and the operation's single claim uses it up.
 -- outcome: ok | missing | terminal | conflict | not_allowed.
 CREATE OR REPLACE FUNCTION leasehold.judge_approval(
   p_id text, p_digest text, p_approve boolean, p_valid_ms bigint, p_actor text, p_reason text

@@ -1,14 +1,13 @@
--- Retention: a task that is over, with all its runs, goes to the archive tables
--- in one transaction, and what no longer changes stops weighing on what does.
+-- Archiving moves a finished task and all its runs to the archive tables in one transaction, which
+-- keeps the live tables small.
 --
--- The unit is a task and the tasks that undo the effects of its runs: whatever
--- refers to one of their rows is one of them. What stays: the task's own row, by
--- which a repeated creation finds it, and the audit log. What moves is moved, not
--- thinned out: every row is in one place at any time, and a late answer finds its
--- operation in either.
+-- A task moves together with its compensation tasks, because no other rows refer to theirs. The
+-- task's own row stays, so that a repeated creation finds it, and so does the audit log. Rows move
+-- unchanged. Each is in exactly one place at any time, and a late response finds its operation in
+-- either.
 
--- retention_of is how long a task of this kind is kept, by the first rule that
--- fits; '' fits all. Null: for ever.
+-- retention_of returns the age of the first rule that matches a task. An empty string in a rule
+-- matches everything. Null means that the task is never archived.
 CREATE OR REPLACE FUNCTION leasehold.retention_of(
   p_of_tenant text, p_of_workflow text, p_of_queue text,
   p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[]
@@ -20,7 +19,7 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
   ORDER BY k.i LIMIT 1
 $$;
 
--- archive_family is the task and those that undo effects of its runs.
+-- archive_family returns a task and the tasks that compensate its runs.
 CREATE OR REPLACE FUNCTION leasehold.archive_family(p_task text) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off AS $$
@@ -29,9 +28,8 @@ SET enable_hashjoin = off SET enable_mergejoin = off AS $$
     WHERE r.task_id = p_task ORDER BY u.task_id)
 $$;
 
--- quiet_at is when its tool has nothing more to say about an operation by what it
--- declares: no request can be under way, a query shows what there is, and the key
--- is forgotten.
+-- quiet_at returns when, by the tool's capabilities, no new evidence about an operation can arrive:
+-- no request is in flight, queries are consistent, and the idempotency key has expired.
 CREATE OR REPLACE FUNCTION leasehold.quiet_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT greatest(
@@ -41,8 +39,8 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
     p.first_send_at + coalesce((p.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond')
 $$;
 
--- kept_because says why a task may not be archived, null if it may: everything of
--- it must have ended before p_before, in a fact, with nobody left to ask.
+-- kept_because returns why a task cannot be archived, or null if it can. Its runs must have ended
+-- before p_before, and its operations must be final and need no review.
 CREATE OR REPLACE FUNCTION leasehold.kept_because(p_task text, p_before timestamptz, p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -76,8 +74,8 @@ BEGIN
       THEN 'an operation of it is open or in doubt'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (v_runs) AND quiet_at(o) > p_at)
       THEN 'a tool may still answer, or still knows the key of an operation'
-    -- The name comes from the contradiction: asked of each operation, it would
-    -- read the audit log for each.
+    -- The id is taken from the contradiction, so that the audit log is not read for every
+    -- operation.
     WHEN EXISTS (SELECT FROM tool_operations o
                  CROSS JOIN LATERAL (SELECT c.operation_id FROM operation_journal c
                                      WHERE c.operation_id = o.operation_id AND c.kind = 'contradiction' LIMIT 1) c
@@ -86,7 +84,7 @@ BEGIN
   END;
 END $$;
 
--- why_kept is kept_because for a run's task under these rules.
+-- why_kept is kept_because under the given retention rules.
 CREATE OR REPLACE FUNCTION leasehold.why_kept(
   p_task text, p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[]
 ) RETURNS text
@@ -98,13 +96,12 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.why_kept TO leasehold_operator, leasehold_auditor;
 
--- archive_tasks makes one step of a pass: it looks at the runs that follow p_after
--- in the order of their ids, which is that of their creation, and moves the tasks
--- of those that may go. It waits for no lock: what somebody holds is left for the
--- next pass. A pass begins at null and is over when next is null.
+-- archive_tasks archives the eligible tasks among the runs after p_after, in id order, which is
+-- creation order. A pass starts with a null p_after and ends when next is null. Locked rows are
+-- left for the next pass.
 --
--- A step is one transaction and small: 100 runs at most, and no more once they
--- have 5,000 journal rows together. A task is never divided.
+-- One call is one short transaction. It covers at most 100 runs, and stops once they have 5,000
+-- journal rows. It never splits a task.
 CREATE OR REPLACE FUNCTION leasehold.archive_tasks(
   p_after uuid, p_limit integer, p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[], p_actor text
 ) RETURNS TABLE (next uuid, tasks integer, runs integer, entries bigint)
@@ -131,7 +128,7 @@ BEGIN
             ORDER BY r.run_id LIMIT least(p_limit, 100)) x) p
     WHERE p.so_far - p.revision < 5000 ORDER BY p.run_id);
   v_next := v_page[cardinality(v_page)];
-  -- Those that follow are younger still. A derived id is older than its run, so the id's time counts too.
+  -- Later runs are even newer. A derived id is older than its run, so the id's time counts too.
   IF v_next IS NULL OR (SELECT least(r.created_at, to_timestamp(('x' || left(replace(r.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0))
                         FROM agent_runs r WHERE r.run_id = v_page[1])
        > now() - (SELECT min(a.ms) FROM unnest(p_age_ms) AS a(ms) WHERE a.ms > 0) * interval '1 millisecond' THEN
@@ -144,7 +141,7 @@ BEGIN
       -- A task that keeps continuing as new has many old runs, which are not worth locking.
       AND NOT task_is_live(r.task_id));
 
-  -- In the order of everybody: tasks, runs, operations.
+  -- The usual lock order: tasks, runs, operations.
   v_tasks := ARRAY(SELECT t.task_id FROM agent_tasks t WHERE t.task_id = ANY (v_tasks) AND t.compensates IS NULL
                    ORDER BY t.task_id FOR NO KEY UPDATE SKIP LOCKED);
   IF cardinality(v_tasks) = 0 THEN
@@ -161,7 +158,7 @@ BEGIN
                  ORDER BY o.operation_id FOR UPDATE SKIP LOCKED);
   v_at := clock_timestamp();
 
-  -- Judged under the locks: all of a task's rows are ours, or none of it moves.
+  -- Check again under the locks. A task moves only if all its rows are locked.
   v_tasks := ARRAY(
     SELECT t.id FROM unnest(v_tasks) AS t(id)
     CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = t.id OFFSET 0) k
@@ -181,8 +178,8 @@ BEGIN
   v_runs := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.task_id = ANY (v_tasks));
   v_ops := ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.run_id = ANY (v_runs));
 
-  -- Copied, and then deleted: the triggers let go only of what is in the archive,
-  -- put there by this transaction, to the last byte (refuse_unarchived).
+  -- Copy first: the trigger refuse_unarchived allows a delete only if this transaction has archived
+  -- an identical row.
   INSERT INTO archived_runs SELECT r.* FROM agent_runs r WHERE r.run_id = ANY (v_runs);
   INSERT INTO archived_run_journal SELECT j.* FROM run_journal j WHERE j.run_id = ANY (v_runs);
   GET DIAGNOSTICS v_count = ROW_COUNT;
@@ -202,8 +199,8 @@ BEGIN
   v_moved := v_moved + v_count + cardinality(v_runs) + cardinality(v_ops);
 
   DELETE FROM operation_desk d WHERE d.operation_id = ANY (v_ops);
-  -- Evidence that came since it was copied stays: nobody locks an operation to
-  -- record what was heard about it.
+  -- Evidence that arrived after the copy stays, because recording evidence does not wait for the
+  -- operation's lock.
   DELETE FROM operation_journal e USING archived_operation_journal a
   WHERE a.operation_id = ANY (v_ops)
     AND e.operation_id = a.operation_id AND e.revision = a.revision AND e.entry = a.entry;
@@ -221,8 +218,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.archive_tasks TO leasehold_reconciler, leasehold_operator;
 
--- find_operation is an operation wherever it is. Archived columns are matched by name;
--- a JSON null in them reads as NULL.
+-- find_operation returns a live or archived operation. Archived columns are matched by name; a JSON
+-- null in them reads as NULL.
 CREATE OR REPLACE FUNCTION leasehold.find_operation(p_id text) RETURNS SETOF leasehold.tool_operations
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT o.* FROM tool_operations o WHERE o.operation_id = p_id
@@ -230,7 +227,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   SELECT o.* FROM archived_operations a, jsonb_populate_record(NULL::tool_operations, to_jsonb(a)) o WHERE a.operation_id = p_id
 $$;
 
--- operation_events are its transitions and all evidence about it, wherever they are.
+-- operation_events returns the live and archived journal entries of an operation.
 CREATE OR REPLACE FUNCTION leasehold.operation_events(p_id text) RETURNS SETOF leasehold.operation_journal
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT e.* FROM operation_journal e WHERE e.operation_id = p_id

@@ -1,9 +1,8 @@
--- The second wall around the one way in which history leaves the live tables.
+-- Triggers that let history leave the live tables only by archiving.
 
--- refuse_unarchived lets a row go that this very transaction has put into the
--- archive, equal to the last byte, and whose run or operation has ended in a fact.
--- A row that was copied earlier may have changed since; one that is copied in part
--- is lost. TG_ARGV[0] says what everybody else is told.
+-- refuse_unarchived allows a delete only if this transaction has archived an identical row, and the
+-- run or operation is final. An earlier copy may be stale, and a partial copy would lose data.
+-- TG_ARGV[0] is the error message.
 CREATE OR REPLACE FUNCTION leasehold.refuse_unarchived() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
@@ -48,7 +47,7 @@ BEGIN
   RAISE EXCEPTION '% on %: %', TG_OP, TG_TABLE_NAME, TG_ARGV[0] USING ERRCODE = 'LH004';
 END $$;
 
--- A run goes last, when nothing belongs to it any more.
+-- A run is deleted last, when no other row refers to it.
 CREATE OR REPLACE FUNCTION leasehold.agent_runs_last() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM gone g

@@ -1,9 +1,8 @@
--- Who looks after what waits for a person, and until when it is put off. Neither
--- changes the operation: a reconciler goes on with it, and it is measured as before.
+-- Assigning and snoozing operations in the inbox. Neither changes the operation: reconcilers still
+-- work on it, and metrics still count it.
 
--- lock_for_person locks an operation for an act of a person about it, and judges
--- it: it must be what the person saw, and wait for one. A doubt does, whether a
--- reconciler is at it or not, and so does what needs an approval.
+-- lock_for_person locks an operation and checks that it is unchanged and in the inbox: it is
+-- unknown, or needs approval.
 -- outcome: ok | missing | terminal | conflict | not_allowed.
 CREATE OR REPLACE FUNCTION leasehold.lock_for_person(p_id text, p_revision bigint)
 RETURNS TABLE (outcome text, status text, revision bigint, run_id uuid, at timestamptz)
@@ -28,9 +27,8 @@ BEGIN
     FROM tool_operations o WHERE o.operation_id = p_id;
 END $$;
 
--- assign_operation says who looks after an operation (null: nobody does). It is
--- refused if somebody else has become that since it was looked at, so that two
--- people do not both think that it is theirs.
+-- assign_operation sets or clears (null) an operation's assignee. It refuses if the assignee is no
+-- longer p_from, so that two operators cannot both take the operation.
 -- outcome: ok | missing | terminal | conflict | not_allowed | assigned.
 CREATE OR REPLACE FUNCTION leasehold.assign_operation(
   p_id text, p_revision bigint, p_from text, p_to text, p_actor text, p_reason text
@@ -66,8 +64,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.assign_operation TO leasehold_operator;
 
--- snooze_operation keeps an operation off people's lists until a time, or for a
--- while: at most seven days: what is put off for longer is forgotten.
+-- snooze_operation hides an operation from the inbox until a time or for a duration. The limit is
+-- seven days, so that the operation is not forgotten.
 -- outcome: ok | missing | terminal | conflict | not_allowed.
 CREATE OR REPLACE FUNCTION leasehold.snooze_operation(
   p_id text, p_revision bigint, p_until timestamptz, p_for_ms bigint, p_actor text, p_reason text

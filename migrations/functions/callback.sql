@@ -1,17 +1,14 @@
--- Callbacks: what a tool says later and by itself, in a message that it signed.
+-- Callbacks: signed messages in which a tool reports an outcome later.
 
--- receive_callback keeps what a verified message says about an operation. It
--- changes no status: a reconciler ends a doubt by this evidence, as by any other
--- late answer. It works with the gate closed, and for an id that is not known
--- here.
+-- receive_callback stores a verified message as evidence. It changes no status; a reconciler
+-- resolves the operation from it, as from any late response. It works with the gate closed, and for
+-- an id that this database does not know.
 --
--- The signature vouches for who speaks and not for what it is about. The evidence
--- is trusted only if the operation is a call of the tool that signed, belongs to
--- the run that the message names and, where it names a digest, has that one.
--- A message that is known is kept once; the same one under another claim about
--- its trust (an orphan whose operation is known by now) is kept again.
--- outcome: recorded | agreed | contradiction | duplicate
---        | wrong_tool | wrong_run | wrong_digest | unknown_operation.
+-- The signature proves the sender, but not the subject. The evidence is trusted only if the
+-- operation belongs to the signing tool and the named run, and has the named digest if there is
+-- one. A repeated message is stored again only if its trust has changed, as when its operation has
+-- appeared since.
+-- outcome: recorded | agreed | contradiction | duplicate | wrong_tool | wrong_run | wrong_digest | unknown_operation.
 CREATE OR REPLACE FUNCTION leasehold.receive_callback(
   p_id text, p_run uuid, p_tool text, p_digest text, p_status text, p_remote_id text, p_result jsonb,
   p_evidence jsonb, p_message text
@@ -32,7 +29,7 @@ BEGIN
   IF coalesce(p_message, '') = '' THEN
     RAISE EXCEPTION 'message must be given' USING ERRCODE = 'LH003';
   END IF;
-  -- The tool forgets what it was told is kept.
+  -- The tool does not repeat a message that was acknowledged.
   IF current_setting('synchronous_commit') IN ('off', 'local') THEN
     PERFORM set_config('synchronous_commit', 'on', true);
   END IF;
@@ -45,7 +42,7 @@ BEGIN
     WHEN v_op.run_id IS DISTINCT FROM p_run THEN 'wrong_run'
     WHEN v_op.request_digest <> p_digest THEN 'wrong_digest'
   END;
-  -- An effect of what was never sent is one that the ledger does not account for.
+  -- A success also contradicts an operation that was never sent.
   v_clash := v_wrong IS NULL AND CASE p_status
     WHEN 'succeeded' THEN v_op.status IN ('prepared','cancelled','failed_final')
     WHEN 'failed_final' THEN v_op.status = 'succeeded'
@@ -62,8 +59,8 @@ BEGIN
                       AND d.trusted = (v_wrong IS NULL));
   v_new := FOUND;
 
-  -- A doubt in a reconciler's hands stays there: it may be sending again just
-  -- now, and looks for new evidence when it puts the doubt back.
+  -- An operation that a reconciler holds is not made due: the reconciler may be resending it, and
+  -- checks for new evidence when it reschedules it.
   IF v_new AND v_wrong IS NULL AND p_status <> 'unknown' THEN
     UPDATE tool_operations o SET next_attempt_at = v_at
     WHERE o.operation_id = p_id AND o.status = 'unknown'
@@ -72,7 +69,7 @@ BEGIN
   END IF;
 
   IF v_wrong IN ('unknown_operation','wrong_tool') THEN
-    -- Another tool's operations are none of its business.
+    -- Do not reveal the state of another tool's operation.
     RETURN QUERY SELECT v_wrong, NULL::text, NULL::bigint;
     RETURN;
   END IF;
@@ -87,7 +84,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.receive_callback TO leasehold_callback;
 
--- called_back: the tool has said, and was believed, that it ended so.
+-- called_back reports whether a trusted callback gave the operation this status.
 CREATE OR REPLACE FUNCTION leasehold.called_back(p_operation text, p_status text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT EXISTS (SELECT FROM operation_journal e

@@ -1,10 +1,8 @@
--- A canary: part of a queue's new tasks goes to another queue, which only workers of
--- the new kind serve. What a task id once got it gets again, in every process and
--- after every restart, and a repeated creation finds the task wherever it went: the
--- definition that a caller gave, and its digest, are not changed by this.
+-- A canary sends a share of a queue's new tasks to another queue, which new workers serve. The
+-- choice depends only on the task id, so it is the same in every process. The task's definition and
+-- digest keep the original queue, so a repeated creation finds the task.
 
--- canaried is where tasks of these queues go now, in their order. The share counts
--- in ten-thousandths of the ids, by their digest.
+-- canaried returns the queue of each task. The share is in ten-thousandths of the hashed ids.
 CREATE OR REPLACE FUNCTION leasehold.canaried(p_queue text[], p_task text[]) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT ARRAY(
@@ -16,8 +14,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     ORDER BY q.i)
 $$;
 
--- set_canary sends a share of a queue's new tasks, in ten-thousandths, to another
--- queue; 0 ends it. Tasks that are there stay where they are. False: nothing changed.
+-- set_canary sends a share of a queue's new tasks, in ten-thousandths, to another queue. A share of
+-- 0 removes the canary. Existing tasks do not move. It returns whether anything changed.
 CREATE OR REPLACE FUNCTION leasehold.set_canary(
   p_queue text, p_to text, p_share integer, p_actor text, p_reason text
 ) RETURNS boolean

@@ -1,5 +1,3 @@
--- What an ended run has left in doubt is asked back, where its tool can do that
--- (on_cancel: cancel).
 
 -- grant_cancel journals that the tool is asked to give an unknown operation up,
 -- with its own owner and deadline. The operation stays unknown, and nothing that
@@ -67,14 +65,14 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.grant_cancel TO leasehold_reconciler;
 
--- cancelling: the tool was asked to give the operation up.
+-- cancelling reports whether the tool has been asked to cancel the operation.
 CREATE OR REPLACE FUNCTION leasehold.cancelling(p_id text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT EXISTS (SELECT FROM operation_journal j
                  WHERE j.operation_id = p_id AND j.entry = 0 AND j.kind = 'ask_cancel')
 $$;
 
--- seen_succeeded: somebody under a real claim saw the effect.
+-- seen_succeeded reports whether trusted evidence says that the effect exists.
 CREATE OR REPLACE FUNCTION leasehold.seen_succeeded(p_id text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT EXISTS (SELECT FROM operation_journal e

@@ -1,11 +1,8 @@
--- The database's clock was set back: leases that were given before are dated in the
--- future, and last that much longer than meant.
 
--- clamp_leases gives such leases the length that they were given, from now on: not
--- less, since the owner counts from when it asked. A lease beyond the ceiling of
--- checked_ttl is one in any case. The owner, if it lives, renews as ever; if it
--- does not, nobody waits longer than for any other. Claims keep their end, which is
--- part of their journaled revision: a doubt may come late, never early.
+-- clamp_leases shortens leases that last too long because the database clock was set back, and
+-- those beyond the limit of checked_ttl. Each gets its original length from now, and no less,
+-- because its owner counts from its own request. Claims are not shortened: their expiry is
+-- journaled, and an operation may become unknown late, but never early.
 CREATE OR REPLACE FUNCTION leasehold.clamp_leases(p_limit integer) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, clamped_ms bigint
 )

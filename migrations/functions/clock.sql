@@ -1,5 +1,5 @@
--- Durations cross the wire as integer milliseconds and are checked here, so
--- that no client can take a lease for a year or for less than nothing.
+-- checked_ttl converts a client's milliseconds to an interval, and rejects values outside 1 ms to 1
+-- h.
 
 CREATE OR REPLACE FUNCTION leasehold.checked_ttl(p_ms bigint, p_what text) RETURNS interval
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -11,16 +11,14 @@ BEGIN
   RETURN p_ms * interval '1 millisecond';
 END $$;
 
--- The two below have no settings of their own, so that they are inlined: as calls
--- they would be planned anew in each statement and cost a transaction's worth of
--- rows more than the rest of it.
+-- milliseconds and new_run_id are inlined. As calls, they would be planned again in each statement.
 
 CREATE OR REPLACE FUNCTION leasehold.milliseconds(p interval) RETURNS bigint
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
 $$ SELECT (extract(epoch FROM p) * 1000)::bigint $$;
 
--- Run ids are minted here: time-ordered (RFC 9562 version 7), so that new runs
--- sit together in the indexes, and never a caller's.
+-- new_run_id returns a time-ordered UUID (RFC 9562 version 7), so that new runs are adjacent in the
+-- indexes. Callers cannot choose a run id.
 CREATE OR REPLACE FUNCTION leasehold.new_run_id() RETURNS uuid
 LANGUAGE sql VOLATILE AS $$
   SELECT encode(

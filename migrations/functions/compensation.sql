@@ -1,12 +1,11 @@
--- Compensation: a run that fails or is cancelled leaves effects behind. Those
--- whose plan names a call that undoes them are undone by a run of another task,
--- which the terminal transition creates in its own transaction: an ended run
--- with effects to undo and nobody to undo them cannot exist.
+-- Compensation. A run that fails or is cancelled leaves effects behind. If their plans name calls
+-- that undo them, the transaction that ends the run also creates a compensation task. A run
+-- therefore never ends with effects to undo and no task to undo them.
 --
--- The registered call is in the plan's row of run_journal, beside the intent:
--- calls[].compensate = {tool, request, digest, inherited}. That row and the operation are
--- one commit, and the row never changes. The workflow withdraws a step's compensation with the
--- event {"discharge": step}, or makes it itself in a call with "undoes": step.
+-- The call is stored in the plan's journal entry, which commits with the operation and never
+-- changes: calls[].compensate = {tool, request, digest, inherited}. The workflow withdraws a step's
+-- compensation with the event {"discharge": step}, or makes it itself in a call with "undoes":
+-- step.
 
 -- compensation_of returns the active run of the task that compensates p_run, if there is one.
 CREATE OR REPLACE FUNCTION leasehold.compensation_of(p_run uuid) RETURNS TABLE (status text, steps jsonb)
@@ -145,12 +144,10 @@ BEGIN
   RETURN CASE WHEN v_version IS NULL THEN p_operation ELSE amended_to(regexp_replace(p_operation, '[0-9]+$', v_version::text)) END;
 END $$;
 
--- compensate_runs creates the compensation runs of runs that have just failed
--- or been cancelled. The caller holds their locks, which is why one run is never
--- compensated twice, and has cancelled what they had prepared. It locks no
--- operation: the new run looks at the originals itself, again until they are
--- final, so a result that arrives now is not missed. A compensation run is not
--- compensated.
+-- compensate_runs creates the compensation runs of runs that have just failed or been cancelled.
+-- The caller holds their locks, so no run is compensated twice, and has cancelled their prepared
+-- operations. No operation is locked: the new run polls the originals until they are final, so it
+-- misses no result. A compensation run is not compensated.
 CREATE OR REPLACE FUNCTION leasehold.compensate_runs(p_runs uuid[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -166,7 +163,7 @@ BEGIN
     WHERE r.run_id = ANY (p_runs) AND r.status IN ('failed','cancelled') AND t.compensates IS NULL
     ORDER BY r.run_id
   LOOP
-    -- Last registered, first undone.
+    -- Undo in reverse order of registration.
     SELECT jsonb_agg(jsonb_build_object('id', left(c.n || ':' || c.step_id, 128), 'operation_id', c.operation_id,
                                         'tool', c.call ->> 'tool', 'request', c.call -> 'request')
                      || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by)) ORDER BY c.place DESC)
@@ -195,9 +192,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- refuses_retry says why a run with a compensation cannot be tried again, null
--- if it can. A resumed run would take steps for done whose effects are undone;
--- a fresh one is refused while they are being undone.
+-- refuses_retry returns why a run's compensation prevents a retry, or null. A resumed run would
+-- skip steps whose effects have been undone. A fresh run must wait until the compensation has
+-- succeeded.
 CREATE OR REPLACE FUNCTION leasehold.refuses_retry(p_run uuid, p_fresh boolean) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT CASE WHEN r.status <> 'succeeded' THEN 'compensating' WHEN NOT p_fresh THEN 'compensated' END
@@ -205,9 +202,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE t.compensates = p_run
 $$;
 
--- read_compensated shows a compensation run the operations that its input
--- names, of another run: whoever does not hold the lease of a run whose task
--- compensates is shown nothing.
+-- read_compensated returns the operations that a compensation run undoes. It returns no rows unless
+-- the caller holds that run's lease.
 CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, p_epoch bigint) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer

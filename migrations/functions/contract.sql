@@ -1,9 +1,8 @@
--- The database contract: which server this is, whether it may be written, and how
--- far it has come. Reconcilers beat; whoever keeps the beats outside the database
--- (the witness) can tell later whether anything acknowledged is missing.
+-- The database contract: the server's identity, whether it may be written, and its WAL position.
+-- Reconcilers commit heartbeats and copy them to a witness outside the database, which later shows
+-- whether an acknowledged commit was lost.
 
--- contract_state is what every process of ours looks at about once a second. It
--- answers on a standby, too.
+-- contract_state is polled by every process about once a second. It also works on a standby.
 CREATE OR REPLACE FUNCTION leasehold.contract_state() RETURNS TABLE (
   state text, reason text, drained boolean, difference text, incarnation bigint, durability text, standby text, stuck boolean,
   known_system text, known_timeline text, known_start timestamptz,
@@ -30,8 +29,8 @@ GRANT EXECUTE ON FUNCTION leasehold.contract_state TO
   leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator,
   leasehold_callback, leasehold_auditor;
 
--- database_incarnation is what each new connection asks: contract_state answers a
--- dozen questions, and planning them took 20 ms of every connection's start.
+-- database_incarnation is read by each new connection. contract_state would add 20 ms of planning
+-- to every connection's start.
 CREATE OR REPLACE FUNCTION leasehold.database_incarnation() RETURNS bigint
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT g.incarnation FROM database_gate g
@@ -40,11 +39,11 @@ GRANT EXECUTE ON FUNCTION leasehold.database_incarnation TO
   leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator,
   leasehold_callback, leasehold_auditor;
 
--- beat_contract commits one beat. It goes on while an operator has closed the gate
--- (a switchover ends with a last beat), and never on a server that the gate does
--- not know: there it would count past what was lost. p_proven_at is the date of
--- the caller's newest acknowledged beat. Asking for synchronous durability is
--- enough to have it; taking it back is a person's act (set_durability).
+-- beat_contract commits one heartbeat. It works while an operator has closed the gate, because a
+-- switchover ends with a last heartbeat. It refuses on a server that the gate does not know, where
+-- it would count past the lost heartbeats. p_proven_at is the time of the caller's newest
+-- acknowledged heartbeat. Any caller can turn synchronous durability on; only set_durability turns
+-- it off.
 CREATE OR REPLACE FUNCTION leasehold.beat_contract(
   p_nonce uuid, p_proven_at timestamptz, p_durability text, p_measure boolean
 ) RETURNS TABLE (
@@ -87,11 +86,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, leasehold_operator;
 
--- reopen_after_restart lets a server that was only restarted go on, whatever state
--- an operator has given the gate. The caller says what it remembers, or the
--- witness does (nulls: nothing): a server that has less than that is a copy from
--- before, and a person's business, like any other timeline or system identifier.
--- Answer: ok | same | standby | promoted | other_system | superseded | behind.
+-- reopen_after_restart accepts a server that was only restarted, and keeps the gate's state. The
+-- arguments are the newest position that the caller or the witness has seen, or null. A server
+-- behind that position is an older copy. Like a new timeline or system identifier, it needs an
+-- operator.
+-- Returns ok | same | standby | promoted | other_system | superseded | behind.
 CREATE OR REPLACE FUNCTION leasehold.reopen_after_restart(
   p_incarnation bigint, p_lsn text, p_beat bigint, p_nonce uuid
 ) RETURNS text
@@ -134,8 +133,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.reopen_after_restart TO leasehold_reconciler, leasehold_operator;
 
--- supersede_gate closes the gate of a server whose ledger lives on elsewhere: an
--- old primary that came back. True: it was not closed before.
+-- supersede_gate closes the gate of an old primary that came back after a failover. It returns true
+-- if this call closed it.
 CREATE OR REPLACE FUNCTION leasehold.supersede_gate(p_incarnation bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '1s' AS $$

@@ -1,7 +1,7 @@
--- A late answer that contradicts a final state stays beside it, for a person.
+-- A late response that contradicts a final status is kept for manual review.
 
--- unseen_contradictions are those that nobody has acted on: no entry of the audit
--- log names the operation since.
+-- unseen_contradictions counts the contradictions that no later audit entry for the operation
+-- follows.
 CREATE OR REPLACE FUNCTION leasehold.unseen_contradictions(p_id text) RETURNS bigint
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT count(*) FROM operation_journal c
@@ -9,9 +9,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     SELECT FROM audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)
 $$;
 
--- acknowledge_contradiction notes that a person has looked at it and what was
--- done about it outside. It changes nothing of the operation, whose final state
--- is final. outcome: ok | missing | not_allowed.
+-- acknowledge_contradiction records that an operator has reviewed an operation's contradictions.
+-- The operation keeps its final status.
+-- outcome: ok | missing | not_allowed.
 CREATE OR REPLACE FUNCTION leasehold.acknowledge_contradiction(p_id text, p_actor text, p_reason text)
 RETURNS TABLE (outcome text, contradictions bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -21,7 +21,7 @@ DECLARE
   v_unseen bigint;
 BEGIN
   PERFORM require_reason(p_reason);
-  -- Two people do not acknowledge the same one.
+  -- The lock keeps two operators from acknowledging the same contradiction.
   SELECT o.run_id INTO v_run FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
   IF v_run IS NULL THEN

@@ -1,10 +1,9 @@
--- A second person: for a tool that says so (second_person), what one person
--- decides about a doubt is a proposal until another person decides the same.
+-- Checks shared by the decisions that operators make about an operation.
 
--- second_person journals a decision as a proposal, or finds that it is the one that
--- somebody else has proposed: at the revision that both saw, with the same content,
--- within 24 hours. Another decision takes the place of the proposal. Its caller
--- holds the operation's lock and has judged that the decision would be allowed.
+-- second_person applies the two-person rule of tools with second_person. It journals a decision as
+-- a proposal, which replaces any earlier one. The decision takes effect if another operator has
+-- proposed the same content at the same revision within 24 hours. The caller holds the operation's
+-- lock and has checked that the decision is allowed.
 -- Returns takes_effect | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.second_person(
   p_op leasehold.tool_operations, p_decision text, p_content jsonb, p_actor text, p_reason text, p_at timestamptz
@@ -21,7 +20,7 @@ BEGIN
   ORDER BY j.entry DESC LIMIT 1;
   IF (v_proposal ->> 'until')::timestamptz > p_at
      AND v_proposal ->> 'decision' = p_decision AND v_proposal -> 'content' = p_content THEN
-    -- "Ann" is no second person beside "ann".
+    -- Names are compared without case: "Ann" cannot confirm "ann".
     RETURN CASE WHEN same_person(v_proposal ->> 'actor', p_actor) THEN 'same_person' ELSE 'takes_effect' END;
   END IF;
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)

@@ -1,10 +1,9 @@
--- The decision desk: what a person may do about a doubt beside deciding it
--- (decide_operation). Each act names the revision that the person saw, has a
--- reason, and is in the operation's journal and in the audit log.
+-- Manual review of unknown operations. Each action names the revision that the operator saw and a
+-- reason, and is recorded in the operation's journal and the audit log.
 
--- resend_authorized: whether a person has authorised one more send of a doubt as
--- it is now, and if so, whether a second effect was accepted. A grant moves the
--- revision, so an authorisation is used up by the one that it leads to. Null: no.
+-- resend_authorized returns null unless an operator has authorised a resend at this revision, and
+-- otherwise whether they accepted a duplicate effect. A grant increments the revision, so it uses
+-- the authorisation up.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (j.evidence ->> 'accept_duplicate')::boolean FROM operation_journal j
@@ -12,12 +11,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   ORDER BY j.entry DESC LIMIT 1
 $$;
 
--- authorize_resend is a person's word that a doubt may be sent once more, under
--- its own id, although its run has ended or its tool could not recognise the
--- repetition; for the latter, a second effect must be accepted. The reconciler
--- sends it, under a grant and not before every other sender is dead.
--- outcome: ok | missing | terminal | conflict | not_allowed (why says so)
--- | proposed | same_person.
+-- authorize_resend allows one more send of an unknown operation under its own id, even if its run
+-- has ended or its tool cannot deduplicate. In the second case the operator must accept a
+-- duplicate. A reconciler sends it under a grant, once no earlier request can be in flight.
+-- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.authorize_resend(
   p_id text, p_revision bigint, p_accept_duplicate boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint, why text)
@@ -42,7 +39,7 @@ BEGIN
   v_why := CASE
     WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
     WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'
-    -- It was read before this word, and would be put away after it.
+    -- That reconciler has not seen this authorisation, and would overwrite its due time.
     WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
     WHEN seen_succeeded(p_id) THEN 'the effect is known to exist'
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
@@ -70,11 +67,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.authorize_resend TO leasehold_operator;
 
--- settle_operation notes that what a doubt may have done was made good: by another
--- operation of this ledger, or outside of it. It stays unknown, and is resolved
--- still if an answer comes; but nobody has to decide it, and its age alarms nobody.
--- outcome: ok | missing | terminal | conflict | not_allowed (why says so)
--- | proposed | same_person.
+-- settle_operation records that the possible effect of an unknown operation was compensated, by
+-- another operation or outside Leasehold. The operation stays unknown, and evidence can still
+-- resolve it. It no longer needs a decision, and its age raises no alert.
+-- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.settle_operation(
   p_id text, p_revision bigint, p_by text, p_external text, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint, why text)
@@ -130,10 +126,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.settle_operation TO leasehold_operator;
 
--- query_doubts has doubts asked about now: those named, or those of a tool (of
--- all tools, if that is empty). It only brings their next attempt forward, so it
--- is the one act that is allowed in bulk. What a reconciler has in hand is left
--- to it. At most p_limit at a time; left says how many there are beyond.
+-- query_doubts makes unknown operations due for a query now: the named ones, or those of p_tool (of
+-- all tools if it is empty). It only reschedules, which is why it is the one action allowed in
+-- bulk. It skips operations that a reconciler holds. left counts those beyond p_limit.
 CREATE OR REPLACE FUNCTION leasehold.query_doubts(
   p_ids text[], p_tool text, p_limit integer, p_actor text, p_reason text
 ) RETURNS TABLE (brought bigint, in_hand bigint, not_in_doubt bigint, cannot_be_asked bigint, "left" bigint)
@@ -180,7 +175,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.query_doubts TO leasehold_operator;
 
--- read_desk is what a person's choices about an operation are derived from.
+-- read_desk returns the facts that determine which decisions an operator can make.
 CREATE OR REPLACE FUNCTION leasehold.read_desk(p_id text) RETURNS TABLE (
   status text, revision bigint, capabilities jsonb, run_live boolean, last_basis text, none_executed boolean,
   seen_succeeded boolean, resend_after_ms bigint, retention_left_ms bigint, settled boolean, in_hand_ms bigint,

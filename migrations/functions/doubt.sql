@@ -1,8 +1,8 @@
--- The ledger, reconciler's half: what is unknown is converged by a query, by
--- late evidence, by a granted re-send under the same id, or by a person.
+-- Reconciliation. An unknown operation is resolved by a query, late evidence, a resend under the
+-- same id (resend.sql) or an operator (review.sql).
 
--- take_doubts takes up unknown operations for a while. It writes no new
--- revision: nothing is known better than before.
+-- take_doubts reserves due unknown operations for a reconciler until the TTL ends. The revision
+-- stays, because nothing new is known.
 CREATE OR REPLACE FUNCTION leasehold.take_doubts(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint
 ) RETURNS TABLE (
@@ -88,21 +88,21 @@ CREATE OR REPLACE FUNCTION leasehold.capability_ms(p_capabilities jsonb, p_key t
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce((p_capabilities ->> p_key)::bigint, 0) * interval '1 millisecond' $$;
 
--- send_window_end: when the last claim or grant is over, and the remote can no
--- longer be executing a request made under it.
+-- send_window_end returns when the last claim or grant has ended and the remote can no longer be
+-- executing a request made under it.
 CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(p.last_send_until, p.created_at) + capability_ms(p.capabilities, 'max_request_ms') $$;
 
--- sender_dead_at: when no request for this operation can be in flight any more.
--- Only the newest attempt matters, because its grant waited for all earlier ones.
--- Attempts of a read-only tool may overlap, but have no effect.
+-- sender_dead_at returns when no request of the operation can be in flight any more. Only the
+-- newest attempt matters, because its grant waited for all earlier ones. Attempts of a read-only
+-- tool may overlap, but have no effect.
 CREATE OR REPLACE FUNCTION leasehold.sender_dead_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT least(send_window_end(p), unexecuted_at(p.operation_id)) $$;
 
--- resend_until: until when the remote is sure to remember the key, a tenth of
--- the retention kept as margin. Null: never (retention unknown).
+-- resend_until returns until when the remote deduplicates a resend, with a tenth of the key's
+-- retention as margin. It is null if the remote does not, or the retention is unknown.
 CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT CASE
@@ -113,20 +113,19 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
   END
 $$;
 
--- recognised: the tool tells a repeated request from a new one, for as long as a
--- sender may take.
+-- recognised reports whether the remote still deduplicates a resend at p_until.
 CREATE OR REPLACE FUNCTION leasehold.recognised(p leasehold.tool_operations, p_until timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(resend_until(p) > p_until, false) $$;
 
--- settled_at: from when a query that finds nothing means something. It counts the
--- whole send window, which is how long the reconciler watches for clock steps.
+-- settled_at returns from when a query that finds nothing is conclusive. It counts the whole send
+-- window, which is how long the reconciler watches for clock jumps.
 CREATE OR REPLACE FUNCTION leasehold.settled_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT send_window_end(p) + capability_ms(p.capabilities, 'settle_ms') $$;
 
--- last_basis: the newest trusted piece of evidence. A claim or a re-send grant
--- is one ("unknown": a byte may have left).
+-- last_basis returns the basis of the newest trusted evidence. A claim or a grant counts, with the
+-- basis "unknown", because its request may have been sent.
 CREATE OR REPLACE FUNCTION leasehold.last_basis(p_operation text) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT j.basis FROM operation_journal j
@@ -134,10 +133,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   ORDER BY j.revision DESC, j.entry DESC LIMIT 1
 $$;
 
--- none_executed: every attempt of this operation is proven to have had no effect,
--- each by the one who made it: the answer bears the attempt's own owner and
--- revision. A second attempt that was refused at the door says nothing about the
--- first, and a throttled query nothing about any.
+-- none_executed reports whether every attempt is proven to have had no effect. The proof must carry
+-- the attempt's own owner and revision: a refused second attempt says nothing about the first, and
+-- a throttled query nothing about any.
 CREATE OR REPLACE FUNCTION leasehold.none_executed(p_operation text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT NOT EXISTS (
@@ -149,8 +147,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
           AND e.kind IN ('result','query') AND e.trusted AND e.basis IN ('not_sent','not_executed')))
 $$;
 
--- read_doubts gives the holder of taken-up doubts their bodies, and the late
--- answer where there is one. It locks nothing.
+-- read_doubts returns the requests and late responses of the operations that p_owner has reserved.
+-- It takes no lock.
 CREATE OR REPLACE FUNCTION leasehold.read_doubts(p_owner text, p_ids text[]) RETURNS TABLE (
   operation_id text, request_body jsonb, capabilities jsonb, late_status text, late_remote_id text, late_result jsonb,
   late_called_back boolean
@@ -381,8 +379,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.resolve_operations TO leasehold_reconciler;
 
--- decide_operation is a person's verdict about an unknown operation: compare
--- and set on the revision that the person saw, once, with a reason.
+-- decide_operation records an operator's verdict on an unknown operation, if the operation is still
+-- at the revision that they saw.
 -- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.decide_operation(
   p_id text, p_revision bigint, p_status text, p_remote_id text, p_result jsonb, p_actor text, p_reason text
@@ -407,7 +405,7 @@ BEGIN
     RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
   END IF;
-  -- While a sender may be alive, "it did not happen" is a guess.
+  -- An operation cannot be marked failed while a request may still be in flight.
   IF v_op.status <> 'unknown' OR (p_status = 'failed_final' AND sender_dead_at(v_op) > v_at) THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision;
     RETURN;

@@ -1,7 +1,7 @@
 -- Runs that have used up their attempts or passed their deadline.
 
--- fail_exhausted fails runs whose attempts or deadline are used up, under the
--- lease that was just taken for it.
+-- fail_exhausted fails runs without attempts or time left, under the leases that the caller has
+-- just taken.
 CREATE OR REPLACE FUNCTION leasehold.fail_exhausted(p_run uuid[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,8 +1,7 @@
--- What an operator does about a failover: close the gate before a planned one,
--- acknowledge one that happened, and let go what was held for it.
+-- Operator actions for a failover: close the gate before a planned one, acknowledge one that has
+-- happened, and release the operations that it held.
 
--- close_gate is set_gate('closed') for a switchover: it returns the transaction id
--- by which writers_before tells when every write that was let in has ended.
+-- close_gate closes the gate for a switchover. It returns the transaction id for writers_before.
 CREATE OR REPLACE FUNCTION leasehold.close_gate(p_actor text, p_reason text) RETURNS xid8
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -26,8 +25,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.writers_before TO leasehold_operator;
 
--- mark_drained notes that no such transaction is left. False: the gate has been
--- opened meanwhile, or one is left.
+-- mark_drained records that no earlier writer is left. It returns false if one is, or if the gate
+-- has been reopened.
 CREATE OR REPLACE FUNCTION leasehold.mark_drained(p_xid xid8) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -40,8 +39,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.mark_drained TO leasehold_operator;
 
--- set_durability takes back, or asks for, the promise that claims wait for a
--- standby.
+-- set_durability sets whether claims require a synchronous standby.
 CREATE OR REPLACE FUNCTION leasehold.set_durability(p_durability text, p_actor text, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -54,26 +52,18 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_durability TO leasehold_operator;
 
--- acts_twice: a second send of it may be a second effect. What a tool can only be
--- asked about is asked when it is in doubt, and not before a first send. (Without
--- settings of its own, so that it is inlined: a trigger asks it of every intent.)
+-- acts_twice reports whether a second send may cause a second effect. Query support does not
+-- prevent that, because a tool is not queried before a first send. It is inlined, because a trigger
+-- calls it for every new operation.
 CREATE OR REPLACE FUNCTION leasehold.acts_twice(p_capabilities jsonb) RETURNS boolean
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
   SELECT coalesce(p_capabilities ->> 'class', 'none') NOT IN ('idempotency_key','deterministic_id')
      AND NOT coalesce((p_capabilities ->> 'read_only')::boolean, false)
 $$;
 
--- acknowledge_failover begins a new life of the ledger on this server. The caller
--- has made sure that the old primary cannot write any more, and has the witness
--- say p_next already. Everything happens or nothing: until the commit the gate is
--- closed to everybody else.
---   - what was being sent is in doubt: its answer may have been lost;
---   - every epoch is raised past what anybody may have been given, so that an
---     owner of the lost history is refused by number, too;
---   - if anything acknowledged may be lost (p_lost), what a tool might do twice is
---     held for a person, also what the same tasks plan from now on.
--- outcome: ok | conflict (the gate is of another incarnation than p_seen) |
--- not_needed | standby.
+-- acknowledge_failover starts incarnation p_next on this server. The caller has fenced the old
+-- primary and written p_next to the witness. The gate stays closed until this transaction commits.
+-- outcome: ok | conflict (the incarnation is not p_seen) | not_needed | standby.
 CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover(
   p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
@@ -174,8 +164,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
 
--- release_failover_holds lets go what was held: of one tool; of all tools ('') also
--- what the held tasks will plan. Somebody has compared the remote's history.
+-- release_failover_holds releases the held operations of one tool, after an operator has checked
+-- the remote's history. An empty p_tool releases all tools, and stops holding new operations of the
+-- affected tasks.
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds(p_tool text, p_actor text, p_reason text) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -206,8 +197,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds TO leasehold_operator;
 
--- What such a task plans after the failover may be what it planned, and sent,
--- before it. (The trigger is in guard.sql, and asks acts_twice.)
+-- lost_in_failover reports whether a run's task may have lost history, so that a new operation may
+-- have been sent before. The trigger tool_operations_failover uses it.
 CREATE OR REPLACE FUNCTION leasehold.lost_in_failover(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

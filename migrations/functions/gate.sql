@@ -17,14 +17,13 @@ DECLARE
   v_durability pg_catalog.text;
   v_same       boolean;
 BEGIN
-  -- Under REPEATABLE READ a statement after a lock wait would still see the
-  -- state before it: the validation would be of a lease that is gone.
+  -- Under REPEATABLE READ, a statement after a lock wait would validate the lease as it was before
+  -- the wait.
   IF current_setting('transaction_isolation') <> 'read committed' THEN
     RAISE EXCEPTION 'leasehold functions run at read committed, not %', current_setting('transaction_isolation')
       USING ERRCODE = 'LH002';
   END IF;
-  -- A client may have weakened its own session; a function-level SET would be
-  -- undone before the commit, a transaction-level one is not.
+  -- The client may have weakened this setting. A SET clause would be undone before the commit.
   IF current_setting('synchronous_commit') IN ('off', 'local') THEN
     PERFORM pg_catalog.set_config('synchronous_commit', 'on', true);
   END IF;
@@ -37,9 +36,8 @@ BEGIN
       USING ERRCODE = 'LH001';
   END IF;
   IF v_state = 'open' OR (v_state = 'no_dispatch' AND NOT p_dispatch) THEN
-    -- Without a name in that setting no commit waits for anybody, and nothing says
-    -- so. With one, a write waits for its standby by itself, and only what acts on a
-    -- commit that it has just made needs more.
+    -- If synchronous_standby_names is empty, commits silently stop waiting for a standby. Otherwise
+    -- each commit waits by itself, and only a dispatch needs the full check.
     IF v_durability = 'synchronous' AND (current_setting('synchronous_standby_names') = '' OR p_dispatch)
        AND leasehold.standby_trouble() IS NOT NULL THEN
       RAISE EXCEPTION 'synchronous durability is unavailable: %', leasehold.standby_trouble() USING ERRCODE = 'LH001';
@@ -50,8 +48,8 @@ BEGIN
     USING ERRCODE = 'LH001';
 END $$;
 
--- gate_difference says how this server is not the one that the gate knows; null:
--- it is that one.
+-- gate_difference describes how this server differs from the one that the gate knows, or returns
+-- null.
 CREATE OR REPLACE FUNCTION leasehold.gate_difference() RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
@@ -78,15 +76,15 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- standby_trouble says why a commit may be lost with this server; null: a standby
--- has what is acknowledged. A wait for it that somebody cancels still looks like a
--- success, so a streaming standby is not enough: a beat must have been confirmed
--- within 2 s. A beat from the future is none: the clock was set back since.
+-- standby_trouble returns why a commit could be lost with this server, or null. A streaming standby
+-- is not enough, because a cancelled wait for it looks like a success: a heartbeat must also have
+-- been confirmed within 2 s. A heartbeat from the future means that the clock was set back, and
+-- does not count.
 CREATE OR REPLACE FUNCTION leasehold.standby_trouble() RETURNS text
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT CASE
     WHEN current_setting('synchronous_standby_names') = '' THEN 'synchronous_standby_names is empty'
-    WHEN disabled_features() = '{}'  -- as in stuck()
+    WHEN disabled_features() = '{}' -- as in commits_blocked
          AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() w
                          WHERE w.sync_state IN ('sync','quorum') AND w.state = 'streaming')
       THEN 'no synchronous standby is streaming'
@@ -95,9 +93,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
   END FROM contract_beat b
 $$;
 
--- stuck: commits wait for a standby, and none is there. Whoever breaks such a wait
--- off makes visible what this server alone has. Seeing a standby needs both a WAL function
--- and the watchdog's pg_read_all_stats.
+-- stuck reports whether commits wait for a synchronous standby that is absent. Cancelling such a
+-- wait would expose a commit that only this server has. The check needs the WAL functions and
+-- pg_read_all_stats.
 CREATE OR REPLACE FUNCTION leasehold.stuck() RETURNS boolean
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT disabled_features() = '{}' AND NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> ''
@@ -105,8 +103,7 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
                      WHERE w.sync_state IN ('sync','quorum') AND w.state = 'streaming')
 $$;
 
--- set_gate is the operator's switch. It waits for nobody: after it commits,
--- calls that began later are refused.
+-- set_gate sets the gate's state. It does not wait for calls in progress.
 CREATE OR REPLACE FUNCTION leasehold.set_gate(p_state text, p_actor text, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -118,8 +115,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_gate TO leasehold_operator;
 
--- Anybody of ours may ask, for readiness. A server that the gate does not know is
--- as good as closed.
+-- gate_state is for readiness checks. It reports a server that the gate does not know as closed.
 CREATE OR REPLACE FUNCTION leasehold.gate_state() RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT CASE WHEN gate_difference() IS NULL THEN g.state ELSE 'closed' END FROM database_gate g $$;
@@ -127,8 +123,7 @@ GRANT EXECUTE ON FUNCTION leasehold.gate_state TO
   leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator,
   leasehold_callback, leasehold_auditor;
 
--- write_audit is part of everything that a person is told is done: a session that
--- commits without waiting for its disk is corrected here, as at the gate.
+-- write_audit records an action in the audit log, and makes the transaction durable.
 CREATE OR REPLACE FUNCTION leasehold.write_audit(
   p_actor text, p_action text, p_task text, p_run uuid, p_operation text, p_reason text, p_detail jsonb
 ) RETURNS void

@@ -1,19 +1,16 @@
--- The second wall. These triggers repeat the protocol's rules for anybody who
--- reaches the tables without the functions: a mistaken grant, a wrong function,
--- a person with the owner's rights.
+-- These triggers repeat the protocol's rules for writes that bypass the functions: through a
+-- mistaken grant, a faulty function or the owner's privileges.
 --
--- On the tables that every step writes these rules also stand for CHECKs and foreign
--- keys, and are written to cost little. A WHEN clause and a CHECK are parsed anew by
--- each statement (up to 170 us on tool_operations), a function's expression once in a
--- session. "UPDATE OF column" costs nothing where the column is not written. What needs
--- a look at other rows asks once a statement, with all that it wrote (added, gone).
--- For the same reason these functions have no settings of their own; they name
--- every table and type with its schema, so that a temporary object cannot shadow it.
+-- On the tables that every step writes, they also replace CHECK constraints and foreign keys, and
+-- are written to be cheap. Each statement parses a WHEN clause or a CHECK again (up to 170 µs on
+-- tool_operations), but a function is compiled once in a session. "UPDATE OF column" is free if the
+-- column is not written. Checks that read other rows run once for each statement, on its transition
+-- table. The functions have no SET clauses, so they qualify every table and type.
 --
--- Write each trigger as pg_get_triggerdef prints it, apart from white space. The
--- migrator compares the two, and locks a table only for a trigger that differs.
+-- Write each trigger as pg_get_triggerdef prints it, apart from white space. The migrator compares
+-- the two, and locks a table only for a trigger that differs.
 
--- The two transition tables; a test holds them against those of the Go code.
+-- The state transition tables. A test compares them with those in pkg/protocol.
 CREATE OR REPLACE FUNCTION leasehold.run_may_become(p_from text, p_to text) RETURNS boolean
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
   SELECT CASE p_from
@@ -35,7 +32,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off 
 BEGIN
   RAISE EXCEPTION '% on %: %', p_op, p_table, p_why USING ERRCODE = 'LH004';
 END $$;
--- refuse_value is refuse for what a CHECK would say: the caller's value is at fault.
+-- refuse_value raises the error of a CHECK constraint, for an invalid value from the caller.
 CREATE OR REPLACE FUNCTION leasehold.refuse_value(p_table text, p_why text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -78,7 +75,7 @@ CREATE OR REPLACE TRIGGER agent_runs_transition BEFORE UPDATE ON leasehold.agent
   FOR EACH ROW EXECUTE FUNCTION leasehold.agent_runs_transition();
 CREATE OR REPLACE FUNCTION leasehold.agent_runs_end() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-  -- By the run: the index of what is prepared fits, too, and may be long.
+  -- Look up by run: the partial index of prepared operations also matches, and may be large.
   IF EXISTS (SELECT FROM changed c
              WHERE c.status IN ('succeeded','failed','cancelled') AND EXISTS (
                SELECT FROM (SELECT x.status FROM leasehold.tool_operations x WHERE x.run_id = c.run_id OFFSET 0) o
@@ -107,7 +104,7 @@ END $$;
 CREATE OR REPLACE TRIGGER agent_runs_birth AFTER INSERT ON leasehold.agent_runs REFERENCING NEW TABLE AS added
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.agent_runs_birth();
 
--- What belongs to a run belongs to one that exists.
+-- refuse_orphans replaces a foreign key to agent_runs.
 CREATE OR REPLACE FUNCTION leasehold.refuse_orphans() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM added a
@@ -121,8 +118,7 @@ CREATE OR REPLACE TRIGGER run_queue_run AFTER INSERT ON leasehold.run_queue REFE
 CREATE OR REPLACE TRIGGER run_waits_run AFTER INSERT ON leasehold.run_waits REFERENCING NEW TABLE AS added
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_orphans();
 
--- Every accepted write is one entry. Only the control plane writes without a lease,
--- and only a cancel.
+-- Every journal entry needs a lease, except an operator's cancellation.
 CREATE OR REPLACE FUNCTION leasehold.run_journal_entry() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM added a
@@ -149,11 +145,10 @@ BEGIN
   END IF;
   RETURN NEW;
 END $$;
--- A renewal writes none of these. AFTER: before an update the row would be locked once
--- more.
+-- A renewal writes none of these columns. A BEFORE trigger would lock the row a second time.
 CREATE OR REPLACE TRIGGER worker_leases_term AFTER UPDATE OF run_id, owner, epoch ON leasehold.worker_leases
   FOR EACH ROW EXECUTE FUNCTION leasehold.worker_leases_term();
--- The lease row goes with its run. A second one would hand out old epochs.
+-- A lease row is created once, with its run. A second row would reuse old epochs.
 CREATE OR REPLACE FUNCTION leasehold.refuse_second_lease() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM added a
@@ -207,7 +202,7 @@ BEGIN
   END IF;
   IF (OLD.first_send_at IS DISTINCT FROM NEW.first_send_at AND (OLD.first_send_at IS NOT NULL OR NEW.revision = OLD.revision))
      OR (NEW.attempts <> OLD.attempts AND (NEW.attempts <> OLD.attempts + 1 OR NEW.revision = OLD.revision))
-     -- Until when a sender may be alive is never shortened, and only a send moves it.
+     -- last_send_until only grows, and only with a new revision.
      OR (NEW.last_send_until IS DISTINCT FROM OLD.last_send_until
          AND (NEW.revision = OLD.revision
               OR (OLD.last_send_until IS NOT NULL AND (NEW.last_send_until > OLD.last_send_until) IS NOT TRUE)))
@@ -218,7 +213,7 @@ BEGIN
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
   END IF;
-  -- What a state has with it, and no other has.
+  -- Each status has its required columns.
   IF (NEW.status = 'dispatching') <> (NEW.dispatch_until IS NOT NULL)
      OR (NEW.status = 'dispatching' AND NEW.dispatch_owner IS NULL)
      OR (NEW.status = 'unknown' AND NEW.unknown_since IS NULL)

@@ -1,11 +1,8 @@
--- The second wall, continued: what is frozen whole, the desk, the journal's arcs, and
--- what says which life of which server this is.
---
--- "UPDATE OF column" costs nothing where the column is not written; what fires on
--- every write of a hot table is a function without settings (guard.sql says why).
+-- Triggers for immutable columns, the operation journal, the inbox and the server's identity.
+-- transition.sql explains their form.
 
--- A task points at its newest run, and never at somebody else's. Inserted, it names a
--- run that follows in the same transaction; a retry inserts the run first.
+-- A task's active run must be its own. Inserts are not checked, because a new task names a run that
+-- is inserted after it.
 CREATE OR REPLACE FUNCTION leasehold.agent_tasks_active() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF OLD.active_run_id IS DISTINCT FROM NEW.active_run_id
@@ -17,12 +14,11 @@ END $$;
 CREATE OR REPLACE TRIGGER agent_tasks_active BEFORE UPDATE OF active_run_id ON leasehold.agent_tasks
   FOR EACH ROW EXECUTE FUNCTION leasehold.agent_tasks_active();
 
--- What a run was created to do.
 CREATE OR REPLACE TRIGGER agent_runs_frozen
   BEFORE UPDATE OF input, queue, priority, max_attempts, deadline ON leasehold.agent_runs
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('the creation parameters of a run cannot change');
 
--- A transition that is journaled is one of the table. Evidence (entry > 0) is none.
+-- A journaled transition must be in the transition table. Evidence (entry > 0) is not a transition.
 CREATE OR REPLACE FUNCTION leasehold.operation_journal_arc() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM added a
@@ -36,17 +32,16 @@ END $$;
 CREATE OR REPLACE TRIGGER operation_journal_arc AFTER INSERT ON leasehold.operation_journal REFERENCING NEW TABLE AS added
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.operation_journal_arc();
 
--- The desk -----------------------------------------------------------------
+-- Inbox --------------------------------------------------------------------
 
 CREATE OR REPLACE TRIGGER operation_desk_identity BEFORE UPDATE OF operation_id ON leasehold.operation_desk
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an assignment cannot move to another operation');
 CREATE OR REPLACE TRIGGER operation_desk_kept BEFORE DELETE ON leasehold.operation_desk
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unarchived('assignments cannot be deleted');
 
--- The contract -------------------------------------------------------------
+-- Contract -----------------------------------------------------------------
 
--- A life of the ledger is counted once and never twice, and another server is
--- another life. A restart is not: only its time changes.
+-- The incarnation never decreases, and another server needs a new one. A restart does not.
 CREATE OR REPLACE FUNCTION leasehold.database_gate_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.incarnation < OLD.incarnation
@@ -59,8 +54,8 @@ END $$;
 CREATE OR REPLACE TRIGGER database_gate_forward BEFORE UPDATE ON leasehold.database_gate
   FOR EACH ROW EXECUTE FUNCTION leasehold.database_gate_forward();
 
--- A beat that was acknowledged and is not here was lost: a count that goes back
--- would look like that, and one that stands still would hide it.
+-- A missing heartbeat shows lost commits. A counter that went back would report a false loss, and
+-- one that stood still would hide a real one.
 CREATE OR REPLACE FUNCTION leasehold.contract_beat_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.beat <= OLD.beat OR NEW.top_epoch < OLD.top_epoch THEN

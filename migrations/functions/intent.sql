@@ -36,9 +36,10 @@ LANGUAGE sql STABLE AS $$
               ELSE leasehold.named_in('', pg_catalog.jsonb_build_array(p_body)) IS NULL END
 $$;
 
--- hold_doubled_intents is the rule of intent_key without once_within. It holds a new operation for
--- approval if its task has an open one with the same intent, in any run. Of two in one call the first
--- stays free. An operation that is only registered again is left alone: it may have been approved.
+-- hold_doubled_intents enforces intent_key without once_within. It holds a new operation for
+-- approval if any run of its task has an open one with the same intent. Of two in one call, the
+-- first is not held. An operation that is only registered again is skipped, because it may have
+-- been approved.
 CREATE OR REPLACE FUNCTION leasehold.hold_doubled_intents(p_ids text[], p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off

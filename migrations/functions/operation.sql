@@ -1,4 +1,4 @@
--- The ledger, dispatcher's half: results, evidence, expiry.
+-- Results that dispatchers report, and claims that expire without one.
 
 -- complete_plainly writes results that are all successes of their live claims, and knows
 -- no refusal: null says that nothing was written, and complete_operations judges each.
@@ -181,8 +181,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.complete_operations TO leasehold_dispatcher;
 
--- lock_operations locks operations in id order: without waiting, or a single
--- one with a short lock timeout.
+-- lock_operations locks operations and returns their ids. A batch skips locked rows. A single
+-- operation waits for up to p_lock_timeout_ms.
 CREATE OR REPLACE FUNCTION leasehold.lock_operations(p_id text[], p_lock_timeout_ms integer) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -195,11 +195,9 @@ BEGIN
                ORDER BY o.operation_id FOR NO KEY UPDATE SKIP LOCKED);
 END $$;
 
--- keep_evidence stores answers whose claim is over. Such evidence is trusted
--- only if its claim is in the journal and the digest is the operation's. A
--- trusted definite answer to an unknown operation has it taken up at once; one
--- that contradicts a final state is raised for a person. It never changes a
--- status.
+-- keep_evidence stores results whose claim has ended, and changes no status. A result is trusted
+-- only if its claim is journaled and its digest matches. A trusted final result makes an unknown
+-- operation due at once. One that conflicts with a final status is stored as a contradiction.
 CREATE OR REPLACE FUNCTION leasehold.keep_evidence(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
   p_remote_id text[], p_result jsonb[], p_basis text[], p_evidence jsonb[], p_locked text[], p_at timestamptz
@@ -215,12 +213,12 @@ BEGIN
                    AND o.status <> q.status
               THEN 'contradiction' ELSE 'evidence' END,
          o.status, q.status, q.owner, q.revision,
-         -- A late "not sent" proves nothing: somebody else may have sent since.
+         -- A late "not sent" proves nothing, because another process may have sent since.
          CASE WHEN q.basis IN ('not_sent','not_executed') THEN 'unknown' ELSE q.basis END,
          t.trusted, q.remote_id, q.result, q.evidence, q.call_id, p_at
   FROM unnest(p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result, p_basis, p_evidence)
          AS q(id, owner, revision, call_id, digest, status, remote_id, result, basis, evidence)
-  -- The operation, its claims and what was heard may be in the archive by now.
+  -- The operation and its journal may have been archived.
   LEFT JOIN LATERAL find_operation(q.id) o ON true
   CROSS JOIN LATERAL (
     SELECT o.request_digest IS NOT DISTINCT FROM q.digest AND EXISTS (
@@ -251,15 +249,15 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
   FROM generate_subscripts(p_outcome, 1) AS i WHERE p_outcome[i] IN ('claim_lost','missing')
 $$;
 
--- record_evidence keeps what was learnt, whatever the state of the gate and
--- whether or not the operation is known here.
+-- record_evidence stores results even if the gate is closed or the operation is not in this
+-- database.
 CREATE OR REPLACE FUNCTION leasehold.record_evidence(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
   p_remote_id text[], p_result jsonb[], p_basis text[], p_evidence jsonb[]
 ) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  -- Whoever hands an answer over forgets it.
+  -- The caller discards its copy after this call.
   PERFORM set_config('synchronous_commit', 'on', true)
   WHERE current_setting('synchronous_commit') IN ('off', 'local');
   PERFORM keep_evidence(p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result, p_basis,
@@ -312,15 +310,15 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.expire_claims TO leasehold_reconciler;
 
--- pause_tool stops claims of a tool for a while, for every dispatcher: its
--- queue stays prepared. A pause is only ever lengthened here.
+-- pause_tool stops all dispatchers from claiming a tool for a while, so that its operations stay
+-- prepared. It never shortens a pause.
 CREATE OR REPLACE FUNCTION leasehold.pause_tool(p_tool text, p_ms bigint, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
   INSERT INTO tool_state AS s (tool_name, paused_until, reason)
   VALUES (p_tool, clock_timestamp() + checked_ttl(p_ms, 'pause'), left(p_reason, 500))
   ON CONFLICT (tool_name) DO UPDATE
-    -- Who pauses it for longer says why.
+    -- The reason is that of the longer pause.
     SET paused_until = greatest(s.paused_until, excluded.paused_until),
         reason = CASE WHEN excluded.paused_until > s.paused_until THEN excluded.reason ELSE s.reason END,
         held_at = CASE WHEN excluded.paused_until > s.paused_until THEN NULL ELSE s.held_at END,

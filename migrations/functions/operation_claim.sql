@@ -8,23 +8,20 @@
 -- instead of 60 ms after 600,000 claims under an old snapshot. p_last marks the lane that had the
 -- last turn in its priority. These affect order and cost, never safety.
 --
--- The helper functions run under the planner settings of claim_operations_v2.
 
 -- lane_of sorts by priority, in 8 hexadecimal digits, and then by tenant.
 CREATE OR REPLACE FUNCTION leasehold.lane_of(p_priority integer, p_tenant text) RETURNS text
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
 $$ SELECT pg_catalog.lpad(pg_catalog.to_hex(p_priority + 2147483648), 8, '0') || p_tenant $$;
 
--- resource_of names the real thing that a request acts on: what the tool's
--- resource_key, a JSON Pointer, finds in it. Null: the tool names none, or there
--- is nothing there. It has no settings of its own, so that it is inlined.
+-- resource_of returns the value of the tool's resource_key, a JSON Pointer, in a request. It is
+-- null if the tool has none or the request lacks the field. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE AS
 $$ SELECT leasehold.named_in(pg_catalog.jsonb_object_field_text(p_capabilities, 'resource_key'), p_body) $$;
 
--- resource_is_free: no operation on the same real thing is in flight. A doubt is
--- in flight, for all that is known. VOLATILE is load-bearing: it sees what was
--- committed until this call, and not only until its caller's statement began.
+-- resource_is_free reports whether no operation on the resource is dispatching or unknown. It must
+-- be VOLATILE, so that it sees commits made after its caller's statement began.
 CREATE OR REPLACE FUNCTION leasehold.resource_is_free(p_tool text, p_resource text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -402,8 +399,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.claim_operations TO leasehold_dispatcher;
 
--- read_claimed gives a claim's holder the bodies. It locks nothing, so the
--- answer may be large: a dispatcher frozen while it reads blocks nobody.
+-- read_claimed returns the requests of an owner's claims. It takes no lock, so a dispatcher that
+-- freezes while it reads a large response blocks no other process.
 CREATE OR REPLACE FUNCTION leasehold.read_claimed(p_owner text, p_ids text[]) RETURNS TABLE (
   operation_id text, request_body jsonb, capabilities jsonb
 )

@@ -1,18 +1,16 @@
--- A person's hand on a queue: nobody takes its runs for a while. What runs goes on:
--- it renews, commits and finishes under the lease that it has, and waits here only
--- once it has parked or lost that.
+-- The run queue. No run is acquired from a paused queue. A run that has a lease goes on until it
+-- ends, parks or loses the lease.
 
--- unpaused is the given queues without those that are paused, in their order. It
--- locks nothing: an acquisition that looked before a pause was committed may still
--- take a run.
+-- unpaused returns the given queues that are not paused, in order. It takes no lock, so an
+-- acquisition that began before a pause committed may still take a run.
 CREATE OR REPLACE FUNCTION leasehold.unpaused(p_queues text[]) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT ARRAY(SELECT q.name FROM unnest(p_queues) WITH ORDINALITY AS q(name, i)
                WHERE NOT EXISTS (SELECT FROM queue_pauses p WHERE p.queue = q.name) ORDER BY q.i)
 $$;
 
--- pause_queue pauses a queue until somebody resumes it. Of a paused one it only
--- changes who says why; the same again changes nothing.
+-- pause_queue pauses a queue until it is resumed, and returns when the pause began. For a paused
+-- queue it only updates the actor and the reason.
 CREATE OR REPLACE FUNCTION leasehold.pause_queue(p_queue text, p_actor text, p_reason text) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -36,7 +34,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_queue TO leasehold_operator;
 
--- resume_queue goes on with a queue. False: it was not paused.
+-- resume_queue ends a queue's pause. It returns false if there was none.
 CREATE OR REPLACE FUNCTION leasehold.resume_queue(p_queue text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$

@@ -1,8 +1,7 @@
--- A worker's only reads: each shows runs under their own live leases, many in one call.
--- They lock nothing, so their answers may be large.
+-- A worker's reads. Each returns rows only for runs whose lease the caller holds. They take no
+-- locks, so their responses may be large.
 
--- held_runs are those of the given runs whose lease the given owner holds, in
--- the given epoch.
+-- held_runs returns those of the given runs whose lease the caller holds.
 CREATE OR REPLACE FUNCTION leasehold.held_runs(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS uuid[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -33,8 +32,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_runs_v2 TO leasehold_worker;
 
--- read_traceparent shows the trace context that a run's task was created in; none
--- if there was none. Only a worker that traces the run asks.
+-- read_traceparent returns the trace context in which a run's task was created, if there was one.
 CREATE OR REPLACE FUNCTION leasehold.read_traceparent(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -60,8 +58,8 @@ SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SE
   SELECT line.run_id, line.depth FROM line ORDER BY line.depth DESC
 $$;
 
--- read_journals shows the journal of each run (for_run) and, of the runs that it
--- resumes, the steps, plans, notes and events, the oldest run first.
+-- read_journals returns the journal of each run (for_run). The steps, plans, notes and events of
+-- the runs that it resumes come first.
 CREATE OR REPLACE FUNCTION leasehold.read_journals(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid, run_id uuid, revision bigint, kind text, step_id text, payload jsonb,
   owner text, epoch bigint, call_id uuid, created_at timestamptz
@@ -73,8 +71,7 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 DECLARE
   v_held uuid[] := held_runs(p_run, p_owner, p_epoch);
 BEGIN
-  -- One run that resumes none has its journal in the order of the index: no sort of
-  -- all payloads.
+  -- The index has a single journal in order, which avoids sorting its payloads.
   IF cardinality(v_held) = 1 AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = v_held[1] AND r.resumed_from IS NULL) THEN
     RETURN QUERY
       SELECT j.run_id, j.run_id, j.revision, j.kind, j.step_id, j.payload, j.owner, j.epoch, j.call_id, j.created_at
@@ -129,8 +126,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE o.operation_id = p_id
 $$;
 
--- read_runs_operations shows the operations of each run (for_run) and of those
--- that it resumes.
+-- read_runs_operations_v3 returns the operations of each run (for_run) and of the runs that it
+-- resumes.
 CREATE OR REPLACE FUNCTION leasehold.read_runs_operations_v3(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid,
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
@@ -160,8 +157,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations_v3 TO leasehold_worker;
 
--- finished_operations answers a worker's sessions that wait in process: those
--- of the given operations that are final, of runs that the caller holds.
+-- finished_operations_v3 returns those of the given operations that are final. Workers poll it for
+-- runs that wait without parking.
 CREATE OR REPLACE FUNCTION leasehold.finished_operations_v3(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ids text[]
 ) RETURNS TABLE (

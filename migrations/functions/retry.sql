@@ -1,4 +1,4 @@
--- The rules of a retry that involve the task's parent or children. retry_task is in task.sql.
+-- Retrying a task, and the rules that involve its parent or children.
 
 -- outcome_handled reports whether a line of p_parent has acted on the failure or cancellation of
 -- its child p_child. The workflow withdraws a journaled error by naming its step in a retry note,

@@ -13,8 +13,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
          OR p_application ~ '^leasehold (worker|dispatcher|reconciler|callback|console)( |$)')
 $$;
 
--- fleet_sessions is who is connected under our roles. When they came and what they
--- do is for the owner's eyes; no query's text leaves here.
+-- fleet_sessions summarises the connections of Leasehold's roles. It runs as the owner, which can
+-- see their start times and states. It returns no query text.
 CREATE OR REPLACE FUNCTION leasehold.fleet_sessions() RETURNS TABLE (
   role text, program text, address text, connections bigint, busy bigint, since timestamptz, last_active timestamptz
 )

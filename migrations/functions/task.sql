@@ -1,10 +1,9 @@
--- The control plane: tasks are created, retried and cancelled by an operator's
--- role, never by a worker. Every change is in the audit log.
+-- Task creation. Only operators and submitters create tasks, and each creation is audited.
 
--- insert_tasks makes tasks with their first runs, leases and queue rows. The
--- same id with the same definition is the same task; with another it is a
--- conflict. outcome: created | exists | conflict. The caller has entered the gate.
+-- insert_tasks creates tasks with their first runs, leases and queue rows. An existing id is the
+-- same task if its definition matches, and otherwise a conflict. The caller has entered the gate.
 -- p_key, or any of its elements, is NULL for no concurrency key.
+-- outcome: created | exists | conflict.
 CREATE OR REPLACE FUNCTION leasehold.insert_tasks(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
@@ -25,7 +24,7 @@ BEGIN
     RAISE EXCEPTION 'actor must be given' USING ERRCODE = 'LH003';
   END IF;
   v_run := ARRAY(SELECT new_run_id() FROM unnest(p_task));
-  IF EXISTS (SELECT FROM queue_canaries) THEN  -- a call would cost more than this look
+  IF EXISTS (SELECT FROM queue_canaries) THEN -- cheaper than the call
     p_queue := canaried(p_queue, p_task);
   END IF;
 
@@ -35,7 +34,7 @@ BEGIN
          q.key, CASE WHEN q.key IS NOT NULL THEN q.key_limit END, v_at, v_at
   FROM unnest(p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent, p_labels, p_key, p_limit) WITH ORDINALITY
          AS q(task_id, tenant, workflow, digest, run_id, traceparent, labels, key, key_limit, i)
-  ORDER BY q.task_id, q.i  -- one order for everybody, so that two creators never deadlock
+  ORDER BY q.task_id, q.i -- one lock order, so that two creators never deadlock
   ON CONFLICT (task_id) DO NOTHING;
   GET DIAGNOSTICS v_inserted = ROW_COUNT;
   v_all := v_inserted = cardinality(p_task);
@@ -120,8 +119,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 
--- open_operations_of lists up to 100 operations of a task and its descendants that prevent a retry:
--- those that an ended run left open.
+-- open_operations_of lists up to 100 operations that ended runs of a task and its descendants left
+-- open. They prevent a retry.
 CREATE OR REPLACE FUNCTION leasehold.open_operations_of(p_task text) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT ARRAY(
@@ -236,10 +235,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.retry_task TO leasehold_operator;
 
--- cancel_run ends a run for good. Its prepared operations are cancelled with
--- it; what is dispatching or unknown stays what it is and converges to the
--- remote fact. outcome: ok | missing | terminal (too late; status says how it
--- ended). Repeating the call with its id is answered 'ok'.
+-- cancel_run cancels a run and its prepared operations. Dispatching and unknown operations keep
+-- their status until their outcome is known. Repeating a call id returns 'ok'.
+-- outcome: ok | missing | terminal (status says how the run ended).
 CREATE OR REPLACE FUNCTION leasehold.cancel_run(
   p_run uuid, p_call uuid, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint)

@@ -1,8 +1,7 @@
--- A person's hand on a tool: leave it alone for a while, and go on with it. What is
--- under way is not touched, and no operation is changed.
+-- Pausing a tool. A pause changes no operation, and calls in flight continue.
 
--- hold_tool pauses a tool for every dispatcher and reconciler. It lengthens and
--- shortens: the last word is the newest person's.
+-- hold_tool pauses a tool for all dispatchers and reconcilers. It replaces any earlier pause, even
+-- a longer one.
 CREATE OR REPLACE FUNCTION leasehold.hold_tool(p_tool text, p_ms bigint, p_actor text, p_reason text) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -22,7 +21,7 @@ BEGIN
   INSERT INTO tool_state AS s (tool_name, paused_until, reason, held_at)
   VALUES (p_tool, v_until, left(p_actor || ': ' || p_reason, 500), v_at)
   ON CONFLICT (tool_name) DO UPDATE
-    -- Who pauses it for longer does not begin anew.
+    -- Extending a pause keeps its start time.
     SET held_at = CASE WHEN s.paused_until > v_at THEN coalesce(s.held_at, v_at) ELSE v_at END,
         paused_until = excluded.paused_until, reason = excluded.reason, updated_at = clock_timestamp();
   PERFORM write_audit(p_actor, 'pause_tool', NULL, NULL, NULL, p_reason,
@@ -31,8 +30,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
 
--- release_tool ends a pause, also one that a dispatcher made: a tool that still
--- cannot be reached pauses itself again. False: it was not paused.
+-- release_tool ends a pause, including one that a dispatcher set; a tool that is still unreachable
+-- is paused again. It returns false if there was none.
 CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$

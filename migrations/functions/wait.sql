@@ -1,13 +1,12 @@
--- No wake-up is lost: a park re-checks what it waits for under the locks of
--- the awaited operations, so whoever finishes one either committed before the
--- park looked, or finds its wait row here, in a later statement. Signals and the
--- ends of children use the same row, under the run's lock. run_waits.operations
--- holds their names beside the operation ids.
+-- Parked runs and their wake-ups.
+--
+-- No wake-up is lost, because a park checks the awaited operations while it holds their locks. A
+-- transaction that finishes one has either committed before that check, or finds the wait row in a
+-- later statement. Signals and the ends of children use the same row, under the run's lock;
+-- run_waits.operations holds their names beside the operation ids.
 
--- wake_waiters counts finished operations down in their runs' wait rows. Called
--- by whoever finished them, with the operations' locks held. It never touches a
--- lease or a run; wait rows are locked in run order by everybody. True: a run is
--- back in the queue.
+-- wake_waiters counts finished operations down in their runs' waits, and returns whether it queued
+-- a run. The caller holds the operations' locks. It never locks a lease or a run.
 CREATE OR REPLACE FUNCTION leasehold.wake_waiters(p_operations text[]) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -17,8 +16,6 @@ DECLARE
 BEGIN
   v_runs := ARRAY(
     SELECT w.run_id FROM run_waits w
-    -- By key: while the ledger is small, it may seem as well to walk all of it in the
-    -- order of its runs.
     WHERE w.run_id = ANY (ARRAY(SELECT DISTINCT o.run_id FROM unnest(p_operations) AS q(id)
                                 CROSS JOIN LATERAL (SELECT x.run_id FROM tool_operations x
                                                     WHERE x.operation_id = q.id OFFSET 0) o)));
@@ -33,9 +30,8 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 DECLARE
   v_runs uuid[] := p_runs;
 BEGIN
-  -- A run whose wait has a time limit is in the queue, too. Whoever acquires it then
-  -- holds its place there and removes the wait: the same order as here, or each waits
-  -- for the other.
+  -- Lock queue rows before waits, each in run order, as an acquisition does. A run whose wait has a
+  -- timeout has both rows, so another order could deadlock.
   PERFORM FROM run_queue q WHERE q.run_id = ANY (v_runs) ORDER BY q.run_id FOR UPDATE;
   v_runs := ARRAY(SELECT w.run_id FROM run_waits w WHERE w.run_id = ANY (v_runs) ORDER BY w.run_id FOR UPDATE);
   UPDATE run_waits w
@@ -55,8 +51,8 @@ BEGIN
   RETURN FOUND;
 END $$;
 
--- open_keys returns those of a park's operations and events that are still to come. It is empty if
--- the wait is over, which the first of them decides if the park says "any".
+-- open_keys returns the operations and events that a park must still wait for. It is empty if the
+-- wait is over. A park with "any" is over when the first has arrived.
 CREATE OR REPLACE FUNCTION leasehold.open_keys(p_run uuid, p_operations text[], p_park jsonb) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -71,10 +67,9 @@ BEGIN
           FROM jsonb_array_elements_text(p_park -> 'events') AS w(id) OFFSET 0) AS k(id, done));
 END $$;
 
--- cancel_prepared resolves what an ending run had planned and nobody has claimed.
--- Load-bearing order: the run is locked in one statement, this runs in a later one. In
--- one statement (a CTE) it would miss an operation inserted by a commit that the lock
--- waited for. The run ends after it: a final run has nothing prepared.
+-- cancel_prepared cancels the prepared operations of runs that are about to end. The caller must
+-- have locked the runs in an earlier statement. In the same statement, it would miss an operation
+-- inserted by a commit that the lock waited for.
 CREATE OR REPLACE FUNCTION leasehold.cancel_prepared(p_runs uuid[], p_at timestamptz) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,21 +1,19 @@
--- What the reconciler watches over besides the ledger's own sweeps.
+-- The reconciler's idle poll, and the counts behind its metrics.
 
--- silent_sessions are those whose client froze while it holds locks. A
--- transition function is one statement in autocommit, yet a client that is
--- stopped before its Sync was sent, or with our reply unread, leaves its
--- backend inside the transaction (ClientRead, ClientWrite), and every lock with
--- it. Only Leasehold's runtime connections count: those of its own programs, and others
--- that write the ledger under a runtime role. pg_dump and other readers do not. Neither
--- does a commit that waits for a standby (SyncRep): ending that one would show an
--- unreplicated commit.
+-- silent_sessions lists sessions whose client has frozen inside a transaction. Every function is
+-- one statement in autocommit, but a client that stops before it sends Sync, or before it reads the
+-- response, leaves the backend holding its locks (ClientRead, ClientWrite).
+--
+-- Only Leasehold's programs, and other sessions that write under a runtime role, are listed.
+-- Readers such as pg_dump are not. Neither is a commit that waits for a standby (SyncRep), because
+-- terminating it would make an unreplicated commit visible.
 CREATE OR REPLACE FUNCTION leasehold.silent_sessions() RETURNS TABLE (pid integer, since timestamptz)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT a.pid, a.xact_start
   FROM pg_stat_activity a
   WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
-    -- A listening session handles each notification in a transaction that bears
-    -- the time of its last statement, the LISTEN. It is idle meanwhile, also while
-    -- it passes the notification on to a client that is slow, and has no row's lock.
+    -- A listening session delivers each notification in a transaction that has the start time of
+    -- its LISTEN. It stays idle even if its client is slow, and holds no row lock.
     AND a.state <> 'idle' AND a.wait_event IN ('ClientRead','ClientWrite')
     AND CASE
       WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
@@ -28,10 +26,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
     END
 $$;
 
--- end_stuck_backends ends the sessions that have been silent for so long. It looks
--- twice: a session's state and what it waits for are not read at one moment, so that
--- one which has just finished may look as if it had waited for its client in its
--- transaction. The second time it is idle, or in another transaction.
+-- end_stuck_backends terminates sessions that have been silent for p_after_ms. It reads them twice,
+-- because pg_stat_activity does not sample state and wait event atomically: a session that has just
+-- finished can appear to wait inside its transaction.
 CREATE OR REPLACE FUNCTION leasehold.end_stuck_backends(p_after_ms bigint) RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
@@ -49,10 +46,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.end_stuck_backends TO leasehold_reconciler;
 
--- look_for_work is what an idle reconciler asks: is there anything to expire, to
--- requeue or to take up, and for how long has a client been silent in a
--- transaction? One round trip and no lock instead of one for each sweep. It decides
--- nothing: each sweep looks for itself again, under its own locks.
+-- look_for_work tells an idle reconciler which sweeps have work, and how long the oldest silent
+-- session has been silent. It replaces one round trip for each sweep and takes no lock. Each sweep
+-- checks again under its own locks.
 CREATE OR REPLACE FUNCTION leasehold.look_for_work(p_tools text[]) RETURNS TABLE (
   claims boolean, leases boolean, doubts boolean, silent_ms bigint, at timestamptz
 )
@@ -76,9 +72,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.look_for_work TO leasehold_reconciler;
 
--- ledger_stats is what the reconciler exports about the ledger. Counts stop at
--- 10,000 for each tool, so that a backlog does not make its own measurement
--- expensive.
+-- ledger_stats returns the counts behind the reconciler's metrics. Counts stop at 10,000 for each
+-- tool, so that a backlog stays cheap to measure.
 CREATE OR REPLACE FUNCTION leasehold.ledger_stats() RETURNS TABLE (
   status text, tool_name text, operations bigint, oldest_ms bigint, attention bigint
 )
@@ -107,9 +102,8 @@ SET statement_timeout = '5s' AS $$
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
   GROUP BY o.tool_name
   UNION ALL
-  -- Runs that a worker may take now: none of a paused queue. Beyond 10,000 the oldest
-  -- is that of those that were counted. Each part is ordered as its index is, so that
-  -- what is not ready is not read.
+  -- Runs that a worker may take now, outside paused queues. The age is that of the oldest counted
+  -- run. Each part follows its index, so runs that are not due are not read.
   SELECT 'queued', '', count(*), coalesce(milliseconds(clock_timestamp() - min(q.available_at)), 0), 0::bigint
   FROM (SELECT r.available_at FROM (SELECT x.available_at FROM run_queue x
                                     WHERE x.ready AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))
@@ -120,22 +114,22 @@ SET statement_timeout = '5s' AS $$
                                       AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))
                                     ORDER BY x.available_at LIMIT 10000) l) q
   UNION ALL
-  -- What waits for a person's approval (needs_approval), the oldest first.
+  -- Operations that need approval (needs_approval), oldest first.
   SELECT 'approval', '', count(*), coalesce(milliseconds(clock_timestamp() - min(h.created_at)), 0), 0::bigint
   FROM (SELECT o.created_at FROM tool_operations o
         WHERE o.status = 'prepared' AND (o.hold IS NOT NULL OR o.approved_until IS NOT NULL)
           AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= now())
         ORDER BY o.created_at LIMIT 10000) h
   UNION ALL
-  -- Contradictions that nobody has acted on (unseen_contradictions), among the
-  -- newest 10,000: those that somebody has acted on stay in the journal, too.
+  -- Unreviewed contradictions (unseen_contradictions). Reviewed ones stay in the journal, so only
+  -- the newest 10,000 are read.
   SELECT 'contradiction', '', count(*), coalesce(milliseconds(clock_timestamp() - min(c.created_at)), 0), 0::bigint
   FROM (SELECT j.operation_id, j.created_at FROM operation_journal j
         WHERE j.kind = 'contradiction' ORDER BY j.created_at DESC LIMIT 10000) c
   WHERE NOT EXISTS (
     SELECT FROM audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)
   UNION ALL
-  -- What a person has paused, and for how long it has been.
+  -- Pauses that operators have set, and their ages.
   SELECT 'queue_paused', p.queue, 1, milliseconds(clock_timestamp() - p.paused_at), 0::bigint FROM queue_pauses p
   UNION ALL
   SELECT 'tool_paused', s.tool_name, 1, milliseconds(clock_timestamp() - s.held_at), 0::bigint
@@ -143,8 +137,7 @@ SET statement_timeout = '5s' AS $$
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.ledger_stats TO leasehold_reconciler, leasehold_auditor, leasehold_operator;
 
--- expired_but_locked counts leases that ran out and cannot be taken over
--- because somebody holds the row.
+-- expired_but_locked counts expired leases that cannot be taken over because their rows are locked.
 CREATE OR REPLACE FUNCTION leasehold.expired_but_locked() RETURNS bigint
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (SELECT count(*) FROM (
