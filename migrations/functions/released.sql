@@ -108,3 +108,42 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   FROM finished_operations_v3(p_run, p_owner, p_epoch, p_ids) v
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.finished_operations_v2 TO leasehold_worker;
+
+-- claim_operations is the signature of protocol 1. It ignores p_since, because one bound for a
+-- whole tool would hide older operations in other lanes.
+CREATE OR REPLACE FUNCTION leasehold.claim_operations(
+  p_owner text, p_tools text[], p_slots integer[], p_since timestamptz[], p_ttl_ms bigint, p_repeat boolean
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
+  waited_ms bigint, registered_incarnation bigint, registered_epoch bigint, request_body jsonb, capabilities jsonb
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.operation_id, v.revision, v.run_id, v.step_id, v.effect_version, v.tool_name, v.request_digest, v.attempts,
+         v.first_send_at, v.remote_id, v.prepared_at, v.waited_ms, v.registered_incarnation, v.registered_epoch,
+         v.request_body, v.capabilities
+  FROM claim_operations_v2(p_owner, p_tools, p_slots, p_ttl_ms, p_repeat, '{}', '{}', '{}', '{}', '{}', '{}', '{}') v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations TO leasehold_dispatcher;
+
+-- create_tasks is create_tasks_v2 without labels.
+CREATE OR REPLACE FUNCTION leasehold.create_tasks(
+  p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
+  p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
+  p_traceparent text[], p_actor text
+) RETURNS TABLE (item integer, outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM create_tasks_v2(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
+    p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, NULL);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
+
+-- retry_task is retry_task_v2 that leaves unreceived signals with the old run.
+CREATE OR REPLACE FUNCTION leasehold.retry_task(
+  p_task text, p_fresh boolean, p_repeat_effects boolean, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, run_id uuid, effects text[])
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM retry_task_v2(p_task, p_fresh, p_repeat_effects, false, p_actor, p_reason)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.retry_task TO leasehold_operator;

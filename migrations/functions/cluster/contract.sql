@@ -1,0 +1,152 @@
+-- The database contract: the server's identity, whether it may be written, and its WAL position.
+-- Reconcilers commit heartbeats and copy them to a witness outside the database, which later shows
+-- whether an acknowledged commit was lost.
+
+-- contract_state is polled by every process about once a second. It also works on a standby.
+CREATE OR REPLACE FUNCTION leasehold.contract_state() RETURNS TABLE (
+  state text, reason text, drained boolean, difference text, incarnation bigint, durability text, standby text, stuck boolean,
+  known_system text, known_timeline text, known_start timestamptz,
+  system_identifier text, timeline text, postmaster_start timestamptz,
+  standing_by boolean, read_only boolean, lsn text, replayed text,
+  beat bigint, nonce uuid, beat_lsn text, beat_age_ms bigint, top_epoch bigint, at timestamptz
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY
+    SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
+           CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
+           g.system_identifier, g.timeline, g.postmaster_start,
+           live_system(),
+           CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
+           pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
+           CASE WHEN NOT pg_is_in_recovery() THEN flushed_lsn()::text END,
+           CASE WHEN 'wal' <> ALL (disabled_features()) THEN pg_last_wal_replay_lsn()::text END,
+           b.beat, b.nonce, b.lsn::text, milliseconds(clock_timestamp() - b.at), b.top_epoch, clock_timestamp()
+    FROM database_gate g, contract_beat b;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.contract_state TO
+  leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator,
+  leasehold_callback, leasehold_auditor;
+
+-- database_incarnation is read by each new connection. contract_state would add 20 ms of planning
+-- to every connection's start.
+CREATE OR REPLACE FUNCTION leasehold.database_incarnation() RETURNS bigint
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT g.incarnation FROM database_gate g
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.database_incarnation TO
+  leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator,
+  leasehold_callback, leasehold_auditor;
+
+-- beat_contract commits one heartbeat. It works while an operator has closed the gate, because a
+-- switchover ends with a last heartbeat. It refuses on a server that the gate does not know, where
+-- it would count past the lost heartbeats. p_proven_at is the time of the caller's newest
+-- acknowledged heartbeat. Any caller can turn synchronous durability on; only set_durability turns
+-- it off.
+CREATE OR REPLACE FUNCTION leasehold.beat_contract(
+  p_nonce uuid, p_proven_at timestamptz, p_durability text, p_measure boolean
+) RETURNS TABLE (
+  incarnation bigint, system_identifier text, timeline text, beat bigint, nonce uuid, lsn text, at timestamptz,
+  top_epoch bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '1s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_at  timestamptz;
+  v_top bigint := 0;
+  v_why text;
+BEGIN
+  PERFORM FROM contract_beat b FOR NO KEY UPDATE;
+  v_why := gate_difference();
+  IF v_why IS NOT NULL THEN
+    RAISE EXCEPTION 'the database gate is closed: %', v_why USING ERRCODE = 'LH001';
+  END IF;
+  IF current_setting('synchronous_commit') IN ('off', 'local') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  IF p_durability = 'synchronous' AND EXISTS (SELECT FROM database_gate g WHERE g.durability <> 'synchronous') THEN
+    UPDATE database_gate g SET durability = 'synchronous', updated_at = clock_timestamp();
+    PERFORM write_audit('contract', 'durability', NULL, NULL, NULL, 'a reconciler is configured so',
+                        jsonb_build_object('durability', 'synchronous'));
+  END IF;
+  IF p_measure THEN
+    v_top := coalesce((SELECT max(l.epoch) FROM worker_leases l), 0);
+  END IF;
+  v_at := clock_timestamp();
+  RETURN QUERY
+    UPDATE contract_beat b
+    SET beat = b.beat + 1, nonce = p_nonce, lsn = flushed_lsn(), at = v_at,
+        proven_at = CASE WHEN b.proven_at > v_at THEN coalesce(p_proven_at, 'epoch')
+                         ELSE greatest(b.proven_at, p_proven_at) END,
+        top_epoch = greatest(b.top_epoch, v_top)
+    FROM database_gate g
+    RETURNING g.incarnation, g.system_identifier, g.timeline, b.beat, b.nonce, b.lsn::text, b.at, b.top_epoch;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, leasehold_operator;
+
+-- reopen_after_restart accepts a server that was only restarted, and keeps the gate's state. The
+-- arguments are the newest position that the caller or the witness has seen, or null. A server
+-- behind that position is an older copy. Like a new timeline or system identifier, it needs an
+-- operator.
+-- Returns ok | same | standby | promoted | other_system | superseded | behind.
+CREATE OR REPLACE FUNCTION leasehold.reopen_after_restart(
+  p_incarnation bigint, p_lsn text, p_beat bigint, p_nonce uuid
+) RETURNS text
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '1s' AS $$
+DECLARE
+  g database_gate;
+  b contract_beat;
+BEGIN
+  IF pg_is_in_recovery() THEN
+    RETURN 'standby';
+  END IF;
+  PERFORM FROM database_gate FOR UPDATE;
+  SELECT * INTO g FROM database_gate;
+  SELECT * INTO b FROM contract_beat;
+  IF g.system_identifier <> live_system() THEN
+    RETURN 'other_system';
+  END IF;
+  IF g.timeline <> live_timeline() THEN
+    RETURN 'promoted';
+  END IF;
+  IF p_incarnation > g.incarnation THEN
+    RETURN 'superseded';
+  END IF;
+  IF g.postmaster_start = pg_postmaster_start_time() THEN
+    RETURN 'same';
+  END IF;
+  IF p_lsn::pg_lsn > flushed_lsn() OR p_beat > b.beat OR (p_beat = b.beat AND p_nonce <> b.nonce) THEN
+    RETURN 'behind';
+  END IF;
+  -- Without a timeline, another start time may also be a promotion that lost the newest commits.
+  IF 'wal' = ANY (disabled_features()) THEN
+    RETURN 'promoted';
+  END IF;
+  UPDATE database_gate SET postmaster_start = pg_postmaster_start_time(), updated_at = clock_timestamp();
+  PERFORM write_audit('contract', 'reopen', NULL, NULL, NULL, 'the same server was started again',
+                      jsonb_build_object('lsn', flushed_lsn()::text, 'witness_lsn', p_lsn, 'beat', b.beat,
+                                         'witness_beat', p_beat));
+  RETURN 'ok';
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.reopen_after_restart TO leasehold_reconciler, leasehold_operator;
+
+-- supersede_gate closes the gate of an old primary that came back after a failover. It returns true
+-- if this call closed it.
+CREATE OR REPLACE FUNCTION leasehold.supersede_gate(p_incarnation bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '1s' AS $$
+DECLARE
+  v_reason text := format('another server is the primary: the witness has seen incarnation %s', p_incarnation);
+BEGIN
+  UPDATE database_gate g SET state = 'closed', reason = v_reason, updated_at = clock_timestamp()
+  WHERE g.incarnation < p_incarnation AND g.state <> 'closed';
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM write_audit('contract', 'gate', NULL, NULL, NULL, v_reason, jsonb_build_object('state', 'closed'));
+  RETURN true;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.supersede_gate TO leasehold_reconciler;

@@ -1,0 +1,76 @@
+-- Database sessions of Leasehold's processes, and the watchdog that terminates frozen ones.
+
+-- runtime_roles returns the group roles that a connection works under. It is empty for
+-- administrators. From PostgreSQL 16 on the migrator is a member of every role that it
+-- created, so its connections count only if they come from a Leasehold process.
+CREATE OR REPLACE FUNCTION leasehold.runtime_roles(p_login oid, p_application text) RETURNS SETOF text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT substr(g.rolname, 11) FROM pg_roles g JOIN pg_roles u ON u.oid = p_login AND NOT u.rolsuper
+  WHERE g.rolname IN ('leasehold_worker','leasehold_dispatcher','leasehold_reconciler',
+                      'leasehold_operator','leasehold_callback','leasehold_auditor')
+    AND pg_has_role(p_login, g.oid, 'MEMBER')
+    AND (NOT pg_has_role(p_login, 'leasehold_owner', 'MEMBER')
+         OR p_application ~ '^leasehold (worker|dispatcher|reconciler|callback|console)( |$)')
+$$;
+
+-- fleet_sessions summarises the connections of Leasehold's roles. It runs as the owner, which can
+-- see their start times and states. It returns no query text.
+CREATE OR REPLACE FUNCTION leasehold.fleet_sessions() RETURNS TABLE (
+  role text, program text, address text, connections bigint, busy bigint, since timestamptz, last_active timestamptz
+)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT g.role, regexp_replace(a.application_name, ' (beats|doubts)$', ''),
+         coalesce(host(a.client_addr), 'local'), count(*), count(*) FILTER (WHERE a.state = 'active'),
+         min(a.backend_start), max(a.state_change)
+  FROM pg_stat_activity a
+  CROSS JOIN LATERAL runtime_roles(a.usesysid, a.application_name) AS g(role)
+  WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
+  GROUP BY 1, 2, 3 ORDER BY 1, 2, 3
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.fleet_sessions TO leasehold_operator, leasehold_auditor;
+
+-- silent_sessions lists sessions whose client has frozen inside a transaction. Every function is
+-- one statement in autocommit, but a client that stops before it sends Sync, or before it reads the
+-- response, leaves the backend holding its locks (ClientRead, ClientWrite).
+--
+-- Only Leasehold's programs, and other sessions that write under a runtime role, are listed.
+-- Readers such as pg_dump are not. Neither is a commit that waits for a standby (SyncRep), because
+-- terminating it would make an unreplicated commit visible.
+CREATE OR REPLACE FUNCTION leasehold.silent_sessions() RETURNS TABLE (pid integer, since timestamptz)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT a.pid, a.xact_start
+  FROM pg_stat_activity a
+  WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
+    -- A listening session delivers each notification in a transaction that has the start time of
+    -- its LISTEN. It stays idle even if its client is slow, and holds no row lock.
+    AND a.state <> 'idle' AND a.wait_event IN ('ClientRead','ClientWrite')
+    AND CASE
+      WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
+      -- An application's transaction holds no row that another process needs.
+      WHEN a.pid IN (SELECT s.pid FROM open_submissions() s) THEN false
+      WHEN starts_with(a.application_name, 'leasehold ') THEN true
+      -- A program that embeds the libraries names its connections itself.
+      ELSE EXISTS (SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
+                   WHERE l.pid = a.pid AND l.mode <> 'AccessShareLock' AND c.relnamespace = 'leasehold'::regnamespace)
+    END
+$$;
+
+-- end_stuck_backends terminates sessions that have been silent for p_after_ms. It reads them twice,
+-- because pg_stat_activity does not sample state and wait event atomically: a session that has just
+-- finished can appear to wait inside its transaction.
+CREATE OR REPLACE FUNCTION leasehold.end_stuck_backends(p_after_ms bigint) RETURNS integer
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_pids  integer[];
+  v_since timestamptz[];
+BEGIN
+  SELECT array_agg(s.pid), array_agg(s.since) INTO v_pids, v_since
+  FROM silent_sessions() s WHERE s.since < clock_timestamp() - p_after_ms * interval '1 millisecond';
+  IF v_pids IS NULL OR 'watchdog' = ANY (disabled_features()) THEN
+    RETURN 0;
+  END IF;
+  PERFORM pg_stat_clear_snapshot();
+  RETURN (SELECT count(*) FILTER (WHERE pg_terminate_backend(s.pid))
+          FROM unnest(v_pids, v_since) AS q(pid, since) JOIN silent_sessions() s ON s.pid = q.pid AND s.since = q.since);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.end_stuck_backends TO leasehold_reconciler;

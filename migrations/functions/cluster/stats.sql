@@ -1,0 +1,103 @@
+-- The reconciler's idle poll, and the counts behind its metrics.
+
+-- look_for_work tells an idle reconciler which sweeps have work, and how long the oldest silent
+-- session has been silent. It replaces one round trip for each sweep and takes no lock. Each sweep
+-- checks again under its own locks.
+CREATE OR REPLACE FUNCTION leasehold.look_for_work(p_tools text[]) RETURNS TABLE (
+  claims boolean, leases boolean, doubts boolean, silent_ms bigint, at timestamptz
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY SELECT
+    EXISTS (SELECT FROM tool_operations o
+            WHERE o.status = 'dispatching' AND o.dispatch_until <= now() ORDER BY o.dispatch_until LIMIT 1),
+    (first_expiry() <= now()) IS TRUE AND EXISTS (
+            SELECT FROM worker_leases l
+            WHERE l.owner IS NOT NULL AND l.expires_at <= now()
+              AND NOT EXISTS (SELECT FROM run_queue q WHERE q.run_id = l.run_id OFFSET 0))
+      OR ((SELECT min(r.deadline) FROM agent_runs r WHERE r.finished_at IS NULL) <= now()) IS TRUE
+      OR (SELECT min(p.signal_id) FROM pending_signals p) IS NOT NULL,
+    ARRAY(SELECT due_tools()) && p_tools,
+    (SELECT milliseconds(clock_timestamp() - min(s.since)) FROM silent_sessions() s),
+    clock_timestamp();
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.look_for_work TO leasehold_reconciler;
+
+-- ledger_stats returns the counts behind the reconciler's metrics. Counts stop at 10,000 for each
+-- tool, so that a backlog stays cheap to measure.
+CREATE OR REPLACE FUNCTION leasehold.ledger_stats() RETURNS TABLE (
+  status text, tool_name text, operations bigint, oldest_ms bigint, attention bigint
+)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET statement_timeout = '5s' AS $$
+  WITH RECURSIVE tool(name) AS (
+    (SELECT o.tool_name FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL ORDER BY 1 LIMIT 1)
+    UNION ALL
+    SELECT (SELECT o.tool_name FROM tool_operations o
+            WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name > tool.name ORDER BY 1 LIMIT 1)
+    FROM tool WHERE tool.name IS NOT NULL
+  )
+  SELECT 'prepared', tool.name, p.n, p.oldest, 0::bigint
+  FROM tool CROSS JOIN LATERAL (
+    SELECT count(*) AS n, milliseconds(clock_timestamp() - min(x.updated_at)) AS oldest
+    FROM (SELECT o.updated_at FROM tool_operations o
+          WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = tool.name
+          ORDER BY o.lane, o.updated_at LIMIT 10000) x) p
+  WHERE tool.name IS NOT NULL
+  UNION ALL
+  SELECT 'unknown', o.tool_name, count(*), milliseconds(clock_timestamp() - min(o.unknown_since)),
+         count(*) FILTER (WHERE o.attention IS NOT NULL)
+  FROM tool_operations o
+  WHERE o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
+      SELECT FROM run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))
+    AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
+  GROUP BY o.tool_name
+  UNION ALL
+  -- Runs that a worker may take now, outside paused queues. The age is that of the oldest counted
+  -- run. Each part follows its index, so runs that are not due are not read.
+  SELECT 'queued', '', count(*), coalesce(milliseconds(clock_timestamp() - min(q.available_at)), 0), 0::bigint
+  FROM (SELECT r.available_at FROM (SELECT x.available_at FROM run_queue x
+                                    WHERE x.ready AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))
+                                    ORDER BY x.workflow, x.queue, x.priority, x.run_created_at, x.available_at LIMIT 10000) r
+        UNION ALL
+        SELECT l.available_at FROM (SELECT x.available_at FROM run_queue x
+                                    WHERE NOT x.ready AND x.available_at <= now()
+                                      AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))
+                                    ORDER BY x.available_at LIMIT 10000) l) q
+  UNION ALL
+  -- Operations that need approval (needs_approval), oldest first.
+  SELECT 'approval', '', count(*), coalesce(milliseconds(clock_timestamp() - min(h.created_at)), 0), 0::bigint
+  FROM (SELECT o.created_at FROM tool_operations o
+        WHERE o.status = 'prepared' AND (o.hold IS NOT NULL OR o.approved_until IS NOT NULL)
+          AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= now())
+        ORDER BY o.created_at LIMIT 10000) h
+  UNION ALL
+  -- Unreviewed contradictions (unseen_contradictions). Reviewed ones stay in the journal, so only
+  -- the newest 10,000 are read.
+  SELECT 'contradiction', '', count(*), coalesce(milliseconds(clock_timestamp() - min(c.created_at)), 0), 0::bigint
+  FROM (SELECT j.operation_id, j.created_at FROM operation_journal j
+        WHERE j.kind = 'contradiction' ORDER BY j.created_at DESC LIMIT 10000) c
+  WHERE NOT EXISTS (
+    SELECT FROM audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)
+  UNION ALL
+  -- Pauses that operators have set, and their ages.
+  SELECT 'queue_paused', p.queue, 1, milliseconds(clock_timestamp() - p.paused_at), 0::bigint FROM queue_pauses p
+  UNION ALL
+  SELECT 'tool_paused', s.tool_name, 1, milliseconds(clock_timestamp() - s.held_at), 0::bigint
+  FROM tool_state s WHERE s.held_at IS NOT NULL AND s.paused_until > clock_timestamp()
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.ledger_stats TO leasehold_reconciler, leasehold_auditor, leasehold_operator;
+
+-- expired_but_locked counts expired leases that cannot be taken over because their rows are locked.
+CREATE OR REPLACE FUNCTION leasehold.expired_but_locked() RETURNS bigint
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT (SELECT count(*) FROM (
+            SELECT FROM worker_leases l WHERE l.owner IS NOT NULL AND l.expires_at <= now() LIMIT 1000) e)
+       - (SELECT count(*) FROM (
+            SELECT FROM worker_leases l WHERE l.owner IS NOT NULL AND l.expires_at <= now() LIMIT 1000
+            FOR NO KEY UPDATE SKIP LOCKED) f)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.expired_but_locked TO leasehold_reconciler;

@@ -1,0 +1,251 @@
+-- Manual review of unknown operations. Each action names the revision that the operator saw and a
+-- reason, and is recorded in the operation's journal and the audit log.
+
+-- resend_authorized returns null unless an operator has authorised a resend at this revision, and
+-- otherwise whether they accepted a duplicate effect. A grant increments the revision, so it uses
+-- the authorisation up.
+CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT (j.evidence ->> 'accept_duplicate')::boolean FROM operation_journal j
+  WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind = 'authorize'
+  ORDER BY j.entry DESC LIMIT 1
+$$;
+
+-- authorize_resend allows one more send of an unknown operation under its own id, even if its run
+-- has ended or its tool cannot deduplicate. In the second case the operator must accept a
+-- duplicate. A reconciler sends it under a grant, once no earlier request can be in flight.
+-- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
+CREATE OR REPLACE FUNCTION leasehold.authorize_resend(
+  p_id text, p_revision bigint, p_accept_duplicate boolean, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint, why text)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_at  timestamptz;
+  v_op  tool_operations;
+  v_why text;
+  v_second text;
+  v_outcome text;
+BEGIN
+  PERFORM require_reason(p_reason);
+  v_op := lock_for_decision(p_id);
+  v_at := clock_timestamp();
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision, NULL::text;
+    RETURN;
+  END IF;
+  v_why := CASE
+    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
+    WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'
+    -- That reconciler has not seen this authorisation, and would overwrite its due time.
+    WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
+    WHEN seen_succeeded(p_id) THEN 'the effect is known to exist'
+    WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
+    WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
+      THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
+  END;
+  IF v_why IS NOT NULL THEN
+    RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
+    RETURN;
+  END IF;
+  v_second := second_person(v_op, 'resend', jsonb_build_object('accept_duplicate', p_accept_duplicate),
+                            p_actor, p_reason, v_at);
+  IF v_second <> 'takes_effect' THEN
+    RETURN QUERY SELECT v_second, v_op.status, v_op.revision, NULL::text;
+    RETURN;
+  END IF;
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
+          jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
+  UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
+  WHERE o.operation_id = p_id;
+  PERFORM write_audit(p_actor, 'authorize', NULL, v_op.run_id, p_id, p_reason,
+                      jsonb_build_object('revision', v_op.revision, 'accept_duplicate', p_accept_duplicate));
+  RETURN QUERY SELECT 'ok', 'unknown', v_op.revision, NULL::text;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.authorize_resend TO leasehold_operator;
+
+-- settle_operation records that the possible effect of an unknown operation was compensated, by
+-- another operation or outside Leasehold. The operation stays unknown, and evidence can still
+-- resolve it. It no longer needs a decision, and its age raises no alert.
+-- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
+CREATE OR REPLACE FUNCTION leasehold.settle_operation(
+  p_id text, p_revision bigint, p_by text, p_external text, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint, why text)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_at  timestamptz;
+  v_op  tool_operations;
+  v_why text;
+  v_second text;
+  v_outcome text;
+BEGIN
+  PERFORM require_reason(p_reason);
+  IF (coalesce(p_by, '') = '') = (coalesce(p_external, '') = '') THEN
+    RAISE EXCEPTION 'exactly one of the compensating operation and an external reference must be given' USING ERRCODE = 'LH003';
+  END IF;
+  v_op := lock_for_decision(p_id);
+  v_at := clock_timestamp();
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision, NULL::text;
+    RETURN;
+  END IF;
+  v_why := CASE
+    WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
+    WHEN v_op.settled_at IS NOT NULL THEN 'it is already marked compensated'
+    WHEN p_by = p_id THEN 'an operation cannot compensate itself'
+    WHEN coalesce(p_by, '') <> '' AND NOT EXISTS (
+        SELECT FROM tool_operations c JOIN agent_runs cr USING (run_id)
+        JOIN agent_runs r ON r.run_id = v_op.run_id AND r.tenant_id = cr.tenant_id
+        WHERE c.operation_id = p_by AND c.status = 'succeeded')
+      THEN 'no operation with that id has succeeded for this tenant'
+  END;
+  IF v_why IS NOT NULL THEN
+    RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
+    RETURN;
+  END IF;
+  v_second := second_person(v_op, 'settle', jsonb_build_object('compensated_by', p_by, 'external', p_external),
+                            p_actor, p_reason, v_at);
+  IF v_second <> 'takes_effect' THEN
+    RETURN QUERY SELECT v_second, v_op.status, v_op.revision, NULL::text;
+    RETURN;
+  END IF;
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'settle', 'unknown',
+          jsonb_strip_nulls(jsonb_build_object('actor', p_actor, 'reason', p_reason,
+            'compensated_by', nullif(p_by, ''), 'external', nullif(p_external, ''))), v_at);
+  UPDATE tool_operations o SET settled_at = v_at WHERE o.operation_id = p_id;
+  PERFORM write_audit(p_actor, 'settle', NULL, v_op.run_id, p_id, p_reason,
+                      jsonb_strip_nulls(jsonb_build_object('compensated_by', nullif(p_by, ''), 'external', nullif(p_external, ''))));
+  RETURN QUERY SELECT 'ok', 'unknown', v_op.revision, NULL::text;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.settle_operation TO leasehold_operator;
+
+-- query_doubts makes unknown operations due for a query now: the named ones, or those of p_tool (of
+-- all tools if it is empty). It only reschedules, which is why it is the one action allowed in
+-- bulk. It skips operations that a reconciler holds. left counts those beyond p_limit.
+CREATE OR REPLACE FUNCTION leasehold.query_doubts(
+  p_ids text[], p_tool text, p_limit integer, p_actor text, p_reason text
+) RETURNS TABLE (brought bigint, in_hand bigint, not_in_doubt bigint, cannot_be_asked bigint, "left" bigint)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_at     timestamptz;
+  v_named  boolean := coalesce(cardinality(p_ids), 0) > 0;
+  v_locked text[];
+BEGIN
+  PERFORM require_reason(p_reason);
+  IF p_limit < 1 OR p_limit > 1000 OR cardinality(p_ids) > 1000 THEN
+    RAISE EXCEPTION 'at most 1000 operations can be queried at a time' USING ERRCODE = 'LH003';
+  END IF;
+  v_locked := ARRAY(
+    SELECT o.operation_id FROM tool_operations o
+    WHERE o.status = 'unknown' AND coalesce((o.capabilities ->> 'query')::boolean, false)
+      AND CASE WHEN v_named THEN o.operation_id = ANY (p_ids) ELSE p_tool IN ('', o.tool_name) END
+      AND (v_named OR o.next_attempt_at IS NULL OR o.next_attempt_at > now())
+      AND (o.reconcile_until IS NULL OR o.reconcile_until <= now())
+    ORDER BY o.operation_id LIMIT p_limit FOR NO KEY UPDATE SKIP LOCKED);
+  PERFORM pg_current_xact_id();  -- there may be no row to lock
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  UPDATE tool_operations o SET next_attempt_at = v_at
+  WHERE o.operation_id = ANY (v_locked) AND (o.reconcile_until IS NULL OR o.reconcile_until <= v_at)
+    AND (o.next_attempt_at IS NULL OR o.next_attempt_at > v_at);
+  IF cardinality(v_locked) > 0 THEN
+    PERFORM write_audit(p_actor, 'query', NULL, NULL, CASE WHEN cardinality(v_locked) = 1 THEN v_locked[1] END, p_reason,
+                        jsonb_build_object('operations', cardinality(v_locked), 'tool', nullif(p_tool, '')));
+  END IF;
+  RETURN QUERY
+    SELECT cardinality(v_locked)::bigint,
+           count(*) FILTER (WHERE o.status = 'unknown' AND coalesce((o.capabilities ->> 'query')::boolean, false)
+                              AND o.reconcile_until > v_at AND NOT o.operation_id = ANY (v_locked)),
+           count(*) FILTER (WHERE v_named AND o.status <> 'unknown'),
+           count(*) FILTER (WHERE o.status = 'unknown' AND NOT coalesce((o.capabilities ->> 'query')::boolean, false)),
+           count(*) FILTER (WHERE NOT v_named AND o.status = 'unknown' AND coalesce((o.capabilities ->> 'query')::boolean, false)
+                              AND (o.next_attempt_at IS NULL OR o.next_attempt_at > v_at)
+                              AND (o.reconcile_until IS NULL OR o.reconcile_until <= v_at)
+                              AND NOT o.operation_id = ANY (v_locked))
+    FROM tool_operations o
+    WHERE CASE WHEN v_named THEN o.operation_id = ANY (p_ids) ELSE o.status = 'unknown' AND p_tool IN ('', o.tool_name) END;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.query_doubts TO leasehold_operator;
+
+-- read_desk returns the facts that determine which decisions an operator can make.
+CREATE OR REPLACE FUNCTION leasehold.read_desk(p_id text) RETURNS TABLE (
+  status text, revision bigint, capabilities jsonb, run_live boolean, last_basis text, none_executed boolean,
+  seen_succeeded boolean, resend_after_ms bigint, retention_left_ms bigint, settled boolean, in_hand_ms bigint,
+  paused_ms bigint, authorized boolean, needs_approval boolean, contradictions bigint
+)
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY
+  SELECT o.status, o.revision, o.capabilities, r.status IN ('pending','running'), last_basis(o.operation_id),
+         none_executed(o.operation_id), seen_succeeded(o.operation_id), milliseconds(in_flight_until(o) - c.at),
+         coalesce(milliseconds(resend_until(o) - c.at), 0), o.settled_at IS NOT NULL,
+         coalesce(milliseconds(o.reconcile_until - c.at), 0),
+         coalesce((SELECT milliseconds(s.paused_until - c.at) FROM tool_state s WHERE s.tool_name = o.tool_name), 0),
+         resend_authorized(o.operation_id, o.revision) IS NOT NULL, needs_approval(o, c.at),
+         unseen_contradictions(o.operation_id)
+  FROM tool_operations o JOIN agent_runs r USING (run_id) CROSS JOIN (SELECT clock_timestamp() AS at) c
+  WHERE o.operation_id = p_id;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_desk TO leasehold_operator, leasehold_auditor;
+
+-- decide_operation records an operator's verdict on an unknown operation, if the operation is still
+-- at the revision that they saw.
+-- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person.
+CREATE OR REPLACE FUNCTION leasehold.decide_operation(
+  p_id text, p_revision bigint, p_status text, p_remote_id text, p_result jsonb, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_at timestamptz;
+  v_op tool_operations;
+  v_second text;
+  v_outcome text;
+BEGIN
+  IF p_status NOT IN ('succeeded','failed_final') THEN
+    RAISE EXCEPTION 'status must be succeeded or failed_final, got %', p_status USING ERRCODE = 'LH003';
+  END IF;
+  PERFORM require_reason(p_reason);
+  v_op := lock_for_decision(p_id);
+  v_at := clock_timestamp();
+  v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
+  IF v_outcome <> 'ok' THEN
+    RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
+    RETURN;
+  END IF;
+  -- An operation cannot be marked failed while a request may still be in flight.
+  IF v_op.status <> 'unknown' OR (p_status = 'failed_final' AND in_flight_until(v_op) > v_at) THEN
+    RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision;
+    RETURN;
+  END IF;
+  v_second := second_person(v_op, 'resolve',
+    jsonb_build_object('status', p_status, 'remote_id', p_remote_id, 'result', p_result), p_actor, p_reason, v_at);
+  IF v_second <> 'takes_effect' THEN
+    RETURN QUERY SELECT v_second, v_op.status, v_op.revision;
+    RETURN;
+  END IF;
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, basis, trusted, remote_id,
+                                 evidence, created_at)
+  VALUES (p_id, v_op.revision + 1, 'decide', 'unknown', p_status, 'decision', true, p_remote_id,
+          jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at);
+  UPDATE tool_operations o
+  SET status = p_status, revision = o.revision + 1, updated_at = v_at, resolved_by = 'operator',
+      remote_id = coalesce(p_remote_id, o.remote_id), result = coalesce(p_result, 'null'),
+      reconcile_owner = NULL, reconcile_until = NULL, next_attempt_at = NULL, attention = NULL
+  WHERE o.operation_id = p_id;
+  PERFORM wake_waiters(ARRAY[p_id]);
+  PERFORM write_audit(p_actor, 'resolve', NULL, v_op.run_id, p_id, p_reason,
+                      jsonb_build_object('status', p_status, 'remote_id', p_remote_id, 'from_revision', p_revision));
+  RETURN QUERY SELECT 'ok', p_status, v_op.revision + 1;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.decide_operation TO leasehold_operator;

@@ -1,0 +1,65 @@
+-- Pausing a tool. A pause changes no operation, and calls in flight continue.
+
+-- hold_tool pauses a tool for all dispatchers and reconcilers. It replaces any earlier pause, even
+-- a longer one.
+CREATE OR REPLACE FUNCTION leasehold.hold_tool(p_tool text, p_ms bigint, p_actor text, p_reason text) RETURNS timestamptz
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_at    timestamptz := clock_timestamp();
+  v_until timestamptz;
+BEGIN
+  PERFORM require_reason(p_reason);
+  IF coalesce(p_tool, '') = '' THEN
+    RAISE EXCEPTION 'tool must be given' USING ERRCODE = 'LH003';
+  END IF;
+  IF p_ms IS NULL OR p_ms <= 0 OR p_ms > 30 * 86400000::bigint THEN
+    RAISE EXCEPTION 'pause duration must be positive and at most 30 days, not % ms', coalesce(p_ms::text, 'null')
+      USING ERRCODE = 'LH003';
+  END IF;
+  v_until := v_at + p_ms * interval '1 millisecond';
+  INSERT INTO tool_state AS s (tool_name, paused_until, reason, held_at)
+  VALUES (p_tool, v_until, left(p_actor || ': ' || p_reason, 500), v_at)
+  ON CONFLICT (tool_name) DO UPDATE
+    -- Extending a pause keeps its start time.
+    SET held_at = CASE WHEN s.paused_until > v_at THEN coalesce(s.held_at, v_at) ELSE v_at END,
+        paused_until = excluded.paused_until, reason = excluded.reason, updated_at = clock_timestamp();
+  PERFORM write_audit(p_actor, 'pause_tool', NULL, NULL, NULL, p_reason,
+                      jsonb_build_object('tool', p_tool, 'paused_until', v_until));
+  RETURN v_until;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
+
+-- release_tool ends a pause, including one that a dispatcher set; a tool that is still unreachable
+-- is paused again. It returns false if there was none.
+CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+BEGIN
+  PERFORM require_reason(p_reason);
+  UPDATE tool_state s SET paused_until = clock_timestamp(), held_at = NULL, reason = left(p_actor || ': ' || p_reason, 500),
+    updated_at = clock_timestamp()
+  WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM write_audit(p_actor, 'resume_tool', NULL, NULL, NULL, p_reason, jsonb_build_object('tool', p_tool));
+  RETURN true;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
+
+-- pause_tool stops all dispatchers from claiming a tool for a while, so that its operations stay
+-- prepared. It never shortens a pause.
+CREATE OR REPLACE FUNCTION leasehold.pause_tool(p_tool text, p_ms bigint, p_reason text) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  INSERT INTO tool_state AS s (tool_name, paused_until, reason)
+  VALUES (p_tool, clock_timestamp() + checked_ttl(p_ms, 'pause'), left(p_reason, 500))
+  ON CONFLICT (tool_name) DO UPDATE
+    -- The reason is that of the longer pause.
+    SET paused_until = greatest(s.paused_until, excluded.paused_until),
+        reason = CASE WHEN excluded.paused_until > s.paused_until THEN excluded.reason ELSE s.reason END,
+        held_at = CASE WHEN excluded.paused_until > s.paused_until THEN NULL ELSE s.held_at END,
+        updated_at = clock_timestamp();
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.pause_tool TO leasehold_dispatcher, leasehold_reconciler;

@@ -1,0 +1,188 @@
+-- Child workflows. A run that ends holds its own locks, so it must not wait for those of its parent
+-- or its children. It adds rows to child_updates instead, which relay_child_updates applies later.
+
+CREATE OR REPLACE FUNCTION leasehold.task_is_live(p_task text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT EXISTS (SELECT FROM worker_leases l WHERE l.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task))
+$$;
+
+CREATE OR REPLACE FUNCTION leasehold.start_child(p_parent uuid, p_child jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_task  text := p_child ->> 'task_id';
+  v_queue text := nullif(p_child ->> 'queue', '');
+  v_key   text := nullif(p_child ->> 'concurrency_key', '');
+  v_limit text := coalesce(nullif(p_child ->> 'concurrency_limit', '0'), CASE WHEN v_key IS NOT NULL THEN '1' END);
+BEGIN
+  IF coalesce(v_queue, v_limit) IS NOT NULL THEN
+    PERFORM
+      require_field('queue', v_queue IS NULL OR is_printable(v_queue, 1000), 'must be 1 to 1000 bytes of printable text'),
+      require_field('concurrency_key', v_key IS NULL OR is_printable(v_key, 200), 'must be 1 to 200 bytes of printable text'),
+      require_field('concurrency_limit', v_limit IS NULL OR v_key IS NOT NULL, 'needs a concurrency_key'),
+      require_field('concurrency_limit', v_limit IS NULL OR v_limit ~ '^([1-9][0-9]{0,3}|10000)$', 'must be between 1 and 10000');
+  END IF;
+  INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent, labels,
+                           concurrency_key, concurrency_limit, created_at, updated_at)
+  SELECT v_task, t.tenant_id, p_child ->> 'workflow', p_child ->> 'digest', derived_run_id(p_parent, v_task),
+         t.traceparent, t.labels, v_key, v_limit::integer, p_at, p_at
+  FROM agent_tasks t
+  WHERE t.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_parent) AND starts_with(v_task, 'child/' || p_parent || '/')
+  ON CONFLICT DO NOTHING;
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'task id % is taken, or does not name a child of this run', v_task USING ERRCODE = 'LH003';
+  END IF;
+  INSERT INTO child_tasks (task_id, parent_run_id) VALUES (v_task, p_parent);
+  PERFORM write_audit('run ' || p_parent, 'create', v_task,
+                      add_derived_run_v2(p_parent, v_task, p_child -> 'input', NULL, v_queue, p_at), NULL, '', NULL);
+END $$;
+
+-- adopt_child moves a child to p_parent from a run that p_parent resumes. Only the live run of the
+-- parent's task can move it, and the caller has locked that run.
+CREATE OR REPLACE FUNCTION leasehold.adopt_child(p_parent uuid, p_task text, p_resume boolean, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF NOT is_child_of(p_task, p_parent) THEN
+    RAISE EXCEPTION 'task % is not a child of a run that this one resumes', p_task USING ERRCODE = 'LH003';
+  END IF;
+  PERFORM move_child(p_task, p_parent, p_resume, p_at);
+END $$;
+
+-- is_child_of reports whether p_task is a child of p_run, or of a run that p_run resumes.
+CREATE OR REPLACE FUNCTION leasehold.is_child_of(p_task text, p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM run_ancestry(p_run) a WHERE a.run_id = (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_task));
+END $$;
+
+-- move_child makes p_parent the parent of p_task. With p_resume, a child that ended without success
+-- is resumed too, under the conditions of retry_task. It keeps its unreceived signals, because no
+-- operator is there to ask for them.
+CREATE OR REPLACE FUNCTION leasehold.move_child(p_task text, p_parent uuid, p_resume boolean, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_run uuid;
+  v_old agent_runs;
+  v_new uuid;
+BEGIN
+  SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
+  -- A child that is still live after this lock ends after our commit, and reports to its new parent.
+  PERFORM FROM worker_leases l WHERE l.run_id = v_run FOR NO KEY UPDATE;
+  UPDATE child_tasks c SET parent_run_id = p_parent WHERE c.task_id = p_task;
+  SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_run;
+  IF p_resume AND v_old.status IN ('failed','cancelled') AND compensation_refusal(v_run, false) IS NULL AND open_operations_of(p_task) = '{}' THEN
+    v_new := add_derived_run_v2(p_parent, p_task, v_old.input, v_run, v_old.queue, p_at);
+    PERFORM keep_signals(v_run, v_new);
+    PERFORM adopt_inherited(v_run, v_new, p_at);
+    PERFORM write_audit('run ' || p_parent, 'retry', p_task, v_new, NULL, 'its parent was retried',
+                        jsonb_build_object('previous_run_id', v_run, 'fresh', false, 'repeat_effects', false, 'keep_signals', true));
+  ELSIF NOT task_is_live(p_task) THEN
+    INSERT INTO child_updates (task_id, kind) VALUES (p_task, 'ended');
+  END IF;
+END $$;
+
+-- Every terminal transition deletes the run's lease, so this trigger sees them all. An 'ended'
+-- update with an ended_run_id announces the end of that compensation run in the child's family.
+CREATE OR REPLACE FUNCTION leasehold.queue_child_updates() RETURNS trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  INSERT INTO child_updates (task_id, kind, ended_run_id)
+  SELECT u.* FROM gone g
+  CROSS JOIN LATERAL (SELECT x.task_id, x.status FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (
+    SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
+    UNION ALL
+    SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
+    WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a)) AND task_is_live(c.task_id)
+    UNION ALL
+    SELECT e.child, 'ended', g.run_id FROM parent_edges(run_task((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id))) e
+    WHERE starts_with(r.task_id, 'compensate/') AND r.status = 'succeeded'
+    OFFSET 0) u;
+  RETURN NULL;
+END $$;
+CREATE OR REPLACE TRIGGER worker_leases_children AFTER DELETE ON leasehold.worker_leases REFERENCING OLD TABLE AS gone
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.queue_child_updates();
+
+-- child_update_targets returns the live run that each update changes, or null if it is obsolete.
+-- kind: ended | compensated | cancel.
+CREATE OR REPLACE FUNCTION leasehold.child_update_targets(p_ids bigint[])
+RETURNS TABLE (update_id bigint, kind text, task_id text, child_run_id uuid, created_at timestamptz, target uuid)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT u.update_id, k.kind, u.task_id, t.active_run_id, u.created_at, (SELECT l.run_id FROM worker_leases l WHERE l.run_id = CASE
+      WHEN k.kind = 'ended' AND NOT task_is_live(u.task_id) THEN c.parent_run_id
+      -- A run does not adopt a child whose outcome it replays, but may wait for its compensation.
+      WHEN k.kind = 'compensated' THEN (SELECT p.active_run_id FROM agent_tasks p WHERE p.task_id = run_task(c.parent_run_id))
+      WHEN k.kind = 'cancel' AND (u.ended_run_id IS NULL OR c.parent_run_id IN (SELECT a.run_id FROM run_ancestry(u.ended_run_id) a))
+        THEN t.active_run_id END)
+    FROM child_updates u
+    CROSS JOIN LATERAL (SELECT CASE WHEN u.kind = 'ended' AND u.ended_run_id IS NOT NULL THEN 'compensated' ELSE u.kind END) k(kind)
+    CROSS JOIN LATERAL (SELECT x.parent_run_id FROM child_tasks x WHERE x.task_id = u.task_id OFFSET 0) c
+    CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = u.task_id OFFSET 0) t
+    WHERE u.update_id = ANY (p_ids);
+END $$;
+
+-- holds_back reports whether an update must wait for a cancellation below its child. Otherwise the
+-- effects that the parent reads would depend on which of the two the relay applied first.
+CREATE OR REPLACE FUNCTION leasehold.holds_back(p_kind text, p_task text, p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF p_kind = 'cancel' OR (p_kind = 'ended' AND (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) = 'succeeded') THEN
+    RETURN false;
+  END IF;
+  RETURN cancel_pending(p_task);
+END $$;
+
+-- relay_child_updates_v2 applies up to 100 updates after p_after, and skips those whose target is
+-- locked or that are held back. last is null if there were none. parents are the runs that have
+-- something new to read.
+CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v2(p_after bigint) RETURNS TABLE (last bigint, skipped integer, parents uuid[])
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$
+DECLARE
+  v_ids         bigint[];
+  v_locked      uuid[];
+  v_cancelled   uuid[];
+  v_ended       text[];
+  v_compensated text[];
+BEGIN
+  v_ids := ARRAY(SELECT u.update_id FROM child_updates u WHERE u.update_id > p_after ORDER BY u.update_id LIMIT 100 FOR UPDATE SKIP LOCKED);
+  IF v_ids = '{}' THEN
+    RETURN QUERY SELECT NULL::bigint, 0, NULL::uuid[];
+    RETURN;
+  END IF;
+  v_locked := ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.run_id = ANY (ARRAY(SELECT t.target FROM child_update_targets(v_ids) t))
+                    ORDER BY l.run_id FOR NO KEY UPDATE SKIP LOCKED);
+  v_locked := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.run_id = ANY (v_locked) ORDER BY r.run_id FOR NO KEY UPDATE SKIP LOCKED);
+  PERFORM enter_gate(false);
+
+  -- The targets are read again: they may have changed before they were locked.
+  WITH applied AS (
+    DELETE FROM child_updates u USING child_update_targets(v_ids) t
+    WHERE u.update_id = ANY (ARRAY[t.update_id])
+      AND (t.target IS NULL OR (t.target = ANY (v_locked) AND NOT holds_back(t.kind, t.task_id, t.child_run_id)))
+    RETURNING t.*
+  ), delivered AS (
+    INSERT INTO run_events (run_id, task_id, name, child_run_id, created_at)
+    SELECT a.target, (SELECT r.task_id FROM agent_runs r WHERE r.run_id = a.target), a.task_id, a.child_run_id, a.created_at
+    FROM applied a WHERE a.kind = 'ended' AND a.target IS NOT NULL
+    RETURNING name
+  )
+  SELECT cardinality(v_ids) - count(*), array_agg(DISTINCT a.target) FILTER (WHERE a.kind = 'cancel' AND a.target IS NOT NULL),
+         array_agg(DISTINCT a.target) FILTER (WHERE a.kind <> 'cancel' AND a.target IS NOT NULL),
+         ARRAY(SELECT d.name FROM delivered d), array_agg('compensated/' || a.task_id) FILTER (WHERE a.kind <> 'cancel')
+  INTO skipped, v_cancelled, parents, v_ended, v_compensated FROM applied a;
+  v_compensated := ARRAY(
+    SELECT k.name FROM run_waits w
+    CROSS JOIN LATERAL (SELECT x.name FROM unnest(w.operations) AS x(name) WHERE x.name = ANY (v_compensated) OFFSET 0) k
+    WHERE w.run_id = ANY (parents) AND child_compensated(w.run_id, k.name));
+
+  -- Operations, then queue rows and waits in run order, as in every other call.
+  PERFORM cancel_prepared(v_cancelled, clock_timestamp());
+  PERFORM wake_runs(v_locked, v_ended || v_compensated);
+  PERFORM cancel_run(c.id, gen_random_uuid(), 'parent run', 'cancelled with or by its parent') FROM unnest(v_cancelled) AS c(id);
+  last := v_ids[cardinality(v_ids)];
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates_v2 TO leasehold_worker, leasehold_reconciler, leasehold_operator;

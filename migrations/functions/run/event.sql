@@ -1,0 +1,63 @@
+-- Journal entries of kind 'event'. commit_runs has locked the run and checked its lease, and applies
+-- what the entry says in the transaction that journals it.
+
+CREATE OR REPLACE FUNCTION leasehold.apply_event(p_run uuid, p_payload jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF p_payload ? 'received' THEN
+    UPDATE run_events e SET received = true
+    -- IS DISTINCT FROM keeps the plan on the primary key.
+    WHERE e.event_id = (p_payload #>> '{received,event_id}')::bigint AND (e.run_id, e.received) IS NOT DISTINCT FROM (p_run, false);
+    IF NOT FOUND THEN
+      RAISE EXCEPTION 'the run has no such unreceived event' USING ERRCODE = 'LH003';
+    END IF;
+  ELSIF p_payload -> 'child' ? 'adopt' THEN
+    PERFORM adopt_child(p_run, p_payload #>> '{child,task_id}', p_payload -> 'child' ? 'resume', p_at);
+  ELSIF p_payload ? 'child' THEN
+    PERFORM start_child(p_run, p_payload -> 'child', p_at);
+  ELSIF p_payload ? 'cancel' THEN
+    -- An operation that a dispatcher claims first no longer matches once its lock is free.
+    WITH cancelled AS (
+      UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
+      WHERE o.run_id = p_run AND o.step_id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_payload #> '{cancel,steps}')))
+        AND o.status IS NOT DISTINCT FROM 'prepared'
+      RETURNING o.operation_id, o.revision
+    )
+    INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, evidence, created_at)
+    SELECT c.operation_id, c.revision, 'cancel', 'prepared', 'cancelled', '{"by": "workflow"}', p_at FROM cancelled c;
+    INSERT INTO child_updates (task_id, kind)
+    SELECT c.task_id, 'cancel' FROM child_tasks c WHERE c.task_id = p_payload #>> '{cancel,child}' AND c.parent_run_id = p_run;
+  END IF;
+END $$;
+
+-- read_events_v2 returns the oldest unreceived event of each name, under the run's live lease. For a
+-- child, data is its result or its failure, and effects are those of its family unless it succeeded.
+-- The event 'compensated/<child>' is not stored: it exists while child_compensated holds.
+CREATE OR REPLACE FUNCTION leasehold.read_events_v2(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
+RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_held uuid[] := held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]);
+BEGIN
+  RETURN QUERY
+    SELECT e.event_id, e.name, coalesce(e.data, c.result, c.failure, 'null'), coalesce(e.sender, ''), coalesce(c.status, ''), e.created_at,
+           CASE WHEN c.status <> 'succeeded' THEN family_effects(e.name) END
+    FROM unnest(p_names) AS n(name)
+    CROSS JOIN LATERAL (SELECT * FROM run_events x WHERE x.run_id = v_held[1] AND x.name = n.name AND NOT x.received
+                        ORDER BY x.event_id LIMIT 1) e
+    LEFT JOIN LATERAL (SELECT x.status, x.result, x.failure FROM agent_runs x WHERE x.run_id = e.child_run_id
+                       UNION ALL SELECT x.status, x.result, x.failure FROM archived_runs x WHERE x.run_id = e.child_run_id
+                       LIMIT 1) c ON true
+    UNION ALL
+    SELECT 0, n.name, 'null', '', '', clock_timestamp(), NULL FROM unnest(p_names) AS n(name)
+    WHERE starts_with(n.name, 'compensated/') AND child_compensated(v_held[1], n.name);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_events_v2 TO leasehold_worker;
+CREATE OR REPLACE TRIGGER run_events_identity
+  BEFORE UPDATE OF event_id, task_id, name, data, sender, to_task, child_run_id, created_at ON leasehold.run_events
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an event''s content never changes');
+CREATE OR REPLACE TRIGGER run_events_once BEFORE UPDATE OF run_id, received ON leasehold.run_events
+  FOR EACH ROW WHEN (old.received) EXECUTE FUNCTION leasehold.refuse_illegal('an event is received once');

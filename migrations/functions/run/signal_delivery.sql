@@ -1,0 +1,147 @@
+-- Delivery of the signals that applications send with signal_task.
+--
+-- An application's transaction must not lock a run, so it only adds a row to pending_signals. A
+-- later transaction locks the run, moves the row to run_events and ends the run's wait, as
+-- send_signal does. Every poll of the queue and every sweep delivers what has been committed.
+-- A call that depends on the order or the time of a run's signals delivers that run's first.
+
+-- stamp_pending_signal gives a signal the time and the position of its commit. A signal then beats
+-- a timeout if it was committed before the deadline, whenever it was sent or delivered.
+CREATE OR REPLACE FUNCTION leasehold.stamp_pending_signal() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  -- By ctid: at SERIALIZABLE, reading an index would conflict with every other sender.
+  UPDATE pending_signals p SET signal_id = DEFAULT, created_at = clock_timestamp() WHERE p.ctid = NEW.ctid;
+  RETURN NULL;
+END $$;
+
+-- A constraint trigger has no OR REPLACE.
+DO $$
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = 'leasehold.pending_signals'::regclass
+                   AND t.tgname = 'pending_signals_commit' AND t.tgenabled IN ('O', 'A')) THEN
+    DROP TRIGGER IF EXISTS pending_signals_commit ON leasehold.pending_signals;
+    CREATE CONSTRAINT TRIGGER pending_signals_commit AFTER INSERT ON leasehold.pending_signals
+      DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION leasehold.stamp_pending_signal();
+  END IF;
+END $$;
+CREATE OR REPLACE TRIGGER pending_signals_untruncated BEFORE TRUNCATE ON leasehold.pending_signals
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+
+-- last_continuation follows p_run through continue-as-new. It does not follow a retry.
+CREATE OR REPLACE FUNCTION leasehold.last_continuation(p_run uuid, p_task text) RETURNS uuid
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_next uuid;
+BEGIN
+  LOOP
+    v_next := derived_run_id(p_run, p_task);
+    IF NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = v_next UNION ALL SELECT FROM archived_runs a WHERE a.run_id = v_next) THEN
+      RETURN p_run;
+    END IF;
+    p_run := v_next;
+  END LOOP;
+END $$;
+
+-- drain_pending_signals delivers the pending signals of p_run, in order, up to the id p_through or
+-- all of them. The caller has locked the run and entered the gate. A run that has ended gets its
+-- signals too, so that they are reported as unreceived. It returns whether there were any.
+CREATE OR REPLACE FUNCTION leasehold.drain_pending_signals(
+  p_run uuid, p_task text, p_through bigint DEFAULT 9223372036854775807
+) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_id      bigint;
+  v_signal  pending_signals;
+  v_earlier jsonb;
+  v_names   text[] := '{}';
+BEGIN
+  FOR v_id IN
+    SELECT p.signal_id FROM pending_signals p
+    WHERE p.task_id = p_task AND p.signal_id <= p_through AND last_continuation(p.run_id, p_task) = p_run ORDER BY p.signal_id
+  LOOP
+    DELETE FROM pending_signals p WHERE p.signal_id = v_id RETURNING p.* INTO STRICT v_signal;
+    v_earlier := keyed_signal(p_task, p_run, v_signal.name, v_signal.key);
+    CONTINUE WHEN v_earlier = v_signal.data;
+    -- A concurrent sender has used the key for other data, and this one has committed and cannot be
+    -- refused. Its signal is kept under a name that no workflow can receive, so that it is reported.
+    INSERT INTO run_events (run_id, task_id, name, key, data, sender, to_task, created_at)
+    VALUES (p_run, p_task, v_signal.name || CASE WHEN v_earlier IS NULL THEN '' ELSE ' (key conflict)' END,
+            v_signal.key, v_signal.data, v_signal.sender, v_earlier IS NULL, v_signal.created_at);
+    IF v_earlier IS NULL THEN
+      v_names := v_names || v_signal.name;
+    END IF;
+  END LOOP;
+  -- Without a wait, deliver_signals may not hold the queue row that wake_runs locks.
+  IF v_names <> '{}' AND EXISTS (SELECT FROM run_waits w WHERE w.run_id = p_run) THEN
+    PERFORM wake_runs(ARRAY[p_run], v_names);
+  END IF;
+  RETURN v_id IS NOT NULL;
+END $$;
+
+-- try_lock_mailbox takes the locks that drain_pending_signals needs, without waiting for any.
+CREATE OR REPLACE FUNCTION leasehold.try_lock_mailbox(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    -- The task may have been archived while the sender's transaction was open.
+    PERFORM FROM archived_runs a WHERE a.run_id = p_run FOR NO KEY UPDATE SKIP LOCKED;
+    RETURN FOUND;
+  END IF;
+  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND AND EXISTS (SELECT FROM run_queue q WHERE q.run_id = p_run) THEN
+    RETURN false;
+  END IF;
+  PERFORM FROM run_waits w WHERE w.run_id = p_run FOR UPDATE SKIP LOCKED;
+  RETURN FOUND OR NOT EXISTS (SELECT FROM run_waits w WHERE w.run_id = p_run);
+END $$;
+
+-- deliver_signals delivers the oldest pending signals, about 100 or 1 MiB, and returns their runs.
+-- It skips runs that are locked.
+CREATE OR REPLACE FUNCTION leasehold.deliver_signals() RETURNS SETOF uuid
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_signal record;
+  v_run    uuid;
+  v_runs   uuid[] := '{}';
+  v_bytes  bigint := 0;
+BEGIN
+  FOR v_signal IN
+    SELECT p.signal_id, p.task_id, p.run_id, pg_column_size(p.data) AS bytes FROM pending_signals p ORDER BY p.signal_id LIMIT 1000
+  LOOP
+    v_run := last_continuation(v_signal.run_id, v_signal.task_id);
+    CONTINUE WHEN NOT try_lock_mailbox(v_run);
+    PERFORM enter_gate(false);
+    CONTINUE WHEN NOT drain_pending_signals(v_run, v_signal.task_id, v_signal.signal_id);
+    v_runs := v_runs || v_run;
+    v_bytes := v_bytes + v_signal.bytes;
+    EXIT WHEN cardinality(v_runs) = 100 OR v_bytes >= 1 << 20;
+  END LOOP;
+  RETURN QUERY SELECT DISTINCT unnest(v_runs);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.deliver_signals TO leasehold_worker, leasehold_reconciler;
+
+-- deliver_signals_to delivers all pending signals of a run, and waits for its lock if there are any.
+-- A worker calls it before read_events, whose reply may be too large to send with a lock held.
+CREATE OR REPLACE FUNCTION leasehold.deliver_signals_to(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$
+DECLARE
+  v_task text := (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_run);
+BEGIN
+  IF NOT EXISTS (SELECT FROM pending_signals p WHERE p.task_id = v_task) THEN
+    RETURN false;
+  END IF;
+  PERFORM FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM enter_gate(false);
+  RETURN drain_pending_signals(p_run, v_task);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.deliver_signals_to TO leasehold_worker;
