@@ -231,6 +231,10 @@ GRANT SELECT ON leasehold.schema_version TO PUBLIC`
 // old set or the new one.
 func (r run) functions(ctx context.Context, schemaVersion int64) error {
 	return r.transaction(ctx, func(conn *pgx.Conn) error {
+		// A function may call one that a later file creates.
+		if _, err := conn.Exec(ctx, "SET LOCAL check_function_bodies = off"); err != nil {
+			return fmt.Errorf("allow forward references: %w", err)
+		}
 		if err := asOwner(ctx, conn, r.want.functions...); err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ type source struct {
 	schema   fs.FS
 	versions []version // ascending, never empty
 	roles    script
-	// functions are in file-name order: a file may use what an earlier one creates.
+	// functions are in the order of their paths.
 	functions []script
 	// triggers are the trigger statements of the function files, applied after all functions.
 	triggers []script
@@ -61,11 +61,9 @@ func readSource(r release) (source, error) {
 	}
 	slices.SortFunc(s.versions, func(a, b version) int { return int(a.number - b.number) })
 
-	names, err = fs.Glob(fsys, "functions/*.sql")
-	if err != nil {
+	if names, err = functionFiles(fsys); err != nil {
 		return s, fmt.Errorf("list functions: %w", err)
 	}
-	slices.Sort(names)
 	hash := sha256.New()
 	fmt.Fprintf(hash, "protocol %d %d\n", s.protocol, s.minimum)
 	fmt.Fprintf(hash, "%s %d\n%s", s.roles.name, len(s.roles.text), s.roles.text)
@@ -76,10 +74,21 @@ func readSource(r release) (source, error) {
 		}
 		functions, triggers := splitTriggers(file)
 		s.functions, s.triggers = append(s.functions, functions), append(s.triggers, triggers...)
-		fmt.Fprintf(hash, "%s %d\n%s", path.Base(name), len(file.text), file.text)
+		fmt.Fprintf(hash, "%s %d\n%s", name, len(file.text), file.text)
 	}
 	s.digest = hex.EncodeToString(hash.Sum(nil))
 	return s, nil
+}
+
+// functionFiles lists the SQL files below functions/, in lexical order.
+func functionFiles(fsys fs.FS) (names []string, err error) {
+	err = fs.WalkDir(fsys, "functions", func(name string, _ fs.DirEntry, err error) error {
+		if path.Ext(name) == ".sql" {
+			names = append(names, name)
+		}
+		return err
+	})
+	return names, err
 }
 
 func readScript(fsys fs.FS, name string) (script, error) {

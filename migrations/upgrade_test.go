@@ -21,6 +21,8 @@ func nextRelease(t *testing.T, name, sql string) fstest.MapFS {
 	if err != nil {
 		t.Fatal(err)
 	}
+	nested, _ := fs.Glob(os.DirFS("."), "functions/*/*.sql") // the pattern is valid
+	names = append(names, nested...)
 	all := fstest.MapFS{name: text(sql)}
 	for _, name := range append(names, "roles.sql") {
 		content, err := os.ReadFile(name)

@@ -20,8 +20,13 @@ var unpinned = map[string]string{
 	"lane_of":              "inlined into the insert of operations; reads no table",
 	"run_may_become":       "inlined into the trigger's expression; reads no table",
 	"operation_may_become": "inlined into the trigger's expression; reads no table",
-	"acts_twice":           "inlined into the trigger's expression; reads no table",
-	"mark":                 "inlined; reads no table",
+	"may_duplicate":        "inlined into the trigger's expression; reads no table",
+	"fence":                "inlined; reads no table",
+	"lease_is_held":        "inlined; reads no table",
+	"lease_is_free":        "inlined; reads no table",
+	"entry_action":         "inlined; reads no table",
+	"lock_wait_ms":         "inlined; reads no table",
+	"operation_id_of":      "inlined; reads no table",
 	"lock_intent":          "inlined; reads no table",
 	"lacks_intent":         "inlined; reads no table",
 	"first_journal_format": "inlined; reads no table",
@@ -178,7 +183,7 @@ func TestEveryRuleOfHygieneNamesItsPlantedFunction(t *testing.T) {
 		"becoming":  {head + `PERFORM set_config('role', 'postgres', true);` + tail, "changes who or where it is"},
 		"replica":   {head + `SET LOCAL session_replication_role = replica;` + tail, "changes who or where it is"},
 		// One of the unpinned names, which reads a table that a caller could shadow.
-		"acts_twice": {`CREATE OR REPLACE FUNCTION leasehold.%[1]s(p_capabilities jsonb) RETURNS boolean LANGUAGE sql AS 'SELECT EXISTS (SELECT FROM agent_runs)'`, "names agent_runs without its schema"},
+		"may_duplicate": {`CREATE OR REPLACE FUNCTION leasehold.%[1]s(p_capabilities jsonb) RETURNS boolean LANGUAGE sql AS 'SELECT EXISTS (SELECT FROM agent_runs)'`, "names agent_runs without its schema"},
 	} {
 		tx, err := b.probe.Begin(b.ctx)
 		if err != nil {

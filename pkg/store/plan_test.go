@@ -181,7 +181,7 @@ func TestNoSearchConditionReadsTheClockForEveryRow(t *testing.T) {
 	for _, f := range b.column(`SELECT p.proname || ': ' || l FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace,
 	    regexp_split_to_table(p.prosrc, '\n') l WHERE n.nspname = 'leasehold'
 	    AND l ~ '(expires_at|dispatch_until|available_at|next_attempt_at)\s*[<>]=?\s*clock_timestamp' AND p.proname NOT IN
-	      ('held_runs', 'claim_operations_v2')`) {
+	      ('held_runs')`) {
 		t.Error(f)
 	}
 }

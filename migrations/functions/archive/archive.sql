@@ -110,15 +110,8 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off SET lock_timeout = '1s' AS $$
 #variable_conflict use_column
 DECLARE
-  v_at    timestamptz;
   v_page  uuid[];
-  v_next  uuid;
   v_tasks text[];
-  v_undo  text[];
-  v_runs  uuid[];
-  v_ops   text[];
-  v_moved bigint := 0;
-  v_count bigint;
 BEGIN
   v_page := ARRAY(
     SELECT p.run_id FROM (
@@ -127,12 +120,12 @@ BEGIN
             WHERE r.run_id > coalesce(p_after, '00000000-0000-0000-0000-000000000000')
             ORDER BY r.run_id LIMIT least(p_limit, 100)) x) p
     WHERE p.so_far - p.revision < 5000 ORDER BY p.run_id);
-  v_next := v_page[cardinality(v_page)];
+  next := v_page[cardinality(v_page)];
   -- Later runs are even newer. A derived id is older than its run, so the id's time counts too.
-  IF v_next IS NULL OR (SELECT least(r.created_at, to_timestamp(('x' || left(replace(r.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0))
+  IF next IS NULL OR (SELECT least(r.created_at, to_timestamp(('x' || left(replace(r.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0))
                         FROM agent_runs r WHERE r.run_id = v_page[1])
        > now() - (SELECT min(a.ms) FROM unnest(p_age_ms) AS a(ms) WHERE a.ms > 0) * interval '1 millisecond' THEN
-    v_next := NULL;
+    next := NULL;
   END IF;
   v_tasks := ARRAY(
     SELECT DISTINCT r.task_id FROM unnest(v_page) AS i(id)
@@ -140,13 +133,35 @@ BEGIN
     WHERE r.finished_at <= now() - retention_of(r.tenant_id, r.workflow, r.queue, p_tenant, p_workflow, p_queue, p_age_ms)
       -- A task that keeps continuing as new has many old runs, which are not worth locking.
       AND NOT task_is_live(r.task_id));
+  v_tasks := lock_archivable(v_tasks, p_tenant, p_workflow, p_queue, p_age_ms);
+  tasks := cardinality(v_tasks);
+  runs := 0;
+  entries := 0;
+  IF tasks > 0 THEN
+    SELECT m.runs, m.entries INTO runs, entries FROM move_to_archive(v_tasks, clock_timestamp()) m;
+    PERFORM write_audit(p_actor, 'archive', NULL, NULL, NULL, 'their retention is over', jsonb_build_object('tasks', to_jsonb(v_tasks)));
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.archive_tasks TO leasehold_reconciler, leasehold_operator;
 
+-- lock_archivable returns those of p_tasks that can be archived, with their compensation tasks. It
+-- locks all their rows.
+CREATE OR REPLACE FUNCTION leasehold.lock_archivable(p_tasks text[], p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[])
+RETURNS text[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_at    timestamptz;
+  v_tasks text[];
+  v_undo  text[];
+  v_runs  uuid[];
+  v_ops   text[];
+BEGIN
   -- The usual lock order: tasks, runs, operations.
-  v_tasks := ARRAY(SELECT t.task_id FROM agent_tasks t WHERE t.task_id = ANY (v_tasks) AND t.compensates IS NULL
+  v_tasks := ARRAY(SELECT t.task_id FROM agent_tasks t WHERE t.task_id = ANY (p_tasks) AND t.compensates IS NULL
                    ORDER BY t.task_id FOR NO KEY UPDATE SKIP LOCKED);
   IF cardinality(v_tasks) = 0 THEN
-    RETURN QUERY SELECT v_next, 0, 0, 0::bigint;
-    RETURN;
+    RETURN v_tasks;
   END IF;
   PERFORM enter_gate(false);
   v_undo := ARRAY(SELECT u.task_id FROM agent_tasks u
@@ -170,33 +185,28 @@ BEGIN
                       WHERE x.task_id = ANY (archive_family(t.id)) AND NOT x.run_id = ANY (v_runs))
       AND NOT EXISTS (SELECT FROM agent_runs x JOIN tool_operations o ON o.run_id = x.run_id
                       WHERE x.task_id = ANY (archive_family(t.id)) AND NOT o.operation_id = ANY (v_ops)));
-  IF cardinality(v_tasks) = 0 THEN
-    RETURN QUERY SELECT v_next, 0, 0, 0::bigint;
-    RETURN;
-  END IF;
-  v_tasks := ARRAY(SELECT f.id FROM unnest(v_tasks) AS t(id) CROSS JOIN LATERAL unnest(archive_family(t.id)) AS f(id));
-  v_runs := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.task_id = ANY (v_tasks));
-  v_ops := ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.run_id = ANY (v_runs));
+  RETURN ARRAY(SELECT f.id FROM unnest(v_tasks) AS t(id) CROSS JOIN LATERAL unnest(archive_family(t.id)) AS f(id));
+END $$;
 
+-- move_to_archive moves the rows of locked tasks. entries counts all moved rows.
+CREATE OR REPLACE FUNCTION leasehold.move_to_archive(p_tasks text[], p_at timestamptz, OUT runs integer, OUT entries bigint)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_runs uuid[] := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.task_id = ANY (p_tasks));
+  v_ops  text[] := ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.run_id = ANY (v_runs));
+BEGIN
+  runs := cardinality(v_runs);
   -- Copy first: the trigger refuse_unarchived allows a delete only if this transaction has archived
   -- an identical row.
-  INSERT INTO archived_runs SELECT r.* FROM agent_runs r WHERE r.run_id = ANY (v_runs);
-  INSERT INTO archived_run_journal SELECT j.* FROM run_journal j WHERE j.run_id = ANY (v_runs);
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  v_moved := v_moved + v_count;
-  INSERT INTO archived_lease_journal SELECT l.* FROM lease_journal l WHERE l.run_id = ANY (v_runs);
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  v_moved := v_moved + v_count;
-  INSERT INTO archived_run_events SELECT e.* FROM run_events e WHERE e.task_id = ANY (v_tasks);
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  v_moved := v_moved + v_count;
-  INSERT INTO archived_operations SELECT o.* FROM tool_operations o WHERE o.operation_id = ANY (v_ops);
-  INSERT INTO archived_operation_journal SELECT e.* FROM operation_journal e WHERE e.operation_id = ANY (v_ops);
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  v_moved := v_moved + v_count;
-  INSERT INTO archived_operation_desk SELECT d.* FROM operation_desk d WHERE d.operation_id = ANY (v_ops);
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  v_moved := v_moved + v_count + cardinality(v_runs) + cardinality(v_ops);
+  WITH a AS (INSERT INTO archived_runs SELECT * FROM agent_runs x WHERE x.run_id = ANY (v_runs) RETURNING 1),
+       b AS (INSERT INTO archived_run_journal SELECT * FROM run_journal x WHERE x.run_id = ANY (v_runs) RETURNING 1),
+       c AS (INSERT INTO archived_lease_journal SELECT * FROM lease_journal x WHERE x.run_id = ANY (v_runs) RETURNING 1),
+       d AS (INSERT INTO archived_run_events SELECT * FROM run_events x WHERE x.task_id = ANY (p_tasks) RETURNING 1),
+       e AS (INSERT INTO archived_operations SELECT * FROM tool_operations x WHERE x.operation_id = ANY (v_ops) RETURNING 1),
+       f AS (INSERT INTO archived_operation_journal SELECT * FROM operation_journal x WHERE x.operation_id = ANY (v_ops) RETURNING 1),
+       g AS (INSERT INTO archived_operation_desk SELECT * FROM operation_desk x WHERE x.operation_id = ANY (v_ops) RETURNING 1)
+  SELECT count(*) INTO entries
+  FROM (TABLE a UNION ALL TABLE b UNION ALL TABLE c UNION ALL TABLE d UNION ALL TABLE e UNION ALL TABLE f UNION ALL TABLE g) copied;
 
   DELETE FROM operation_desk d WHERE d.operation_id = ANY (v_ops);
   -- Evidence that arrived after the copy stays, because recording evidence does not wait for the
@@ -205,18 +215,14 @@ BEGIN
   WHERE a.operation_id = ANY (v_ops)
     AND e.operation_id = a.operation_id AND e.revision = a.revision AND e.entry = a.entry;
   DELETE FROM tool_operations o WHERE o.operation_id = ANY (v_ops);
-  DELETE FROM run_events e WHERE e.task_id = ANY (v_tasks);
+  DELETE FROM run_events e WHERE e.task_id = ANY (p_tasks);
   DELETE FROM lease_journal l WHERE l.run_id = ANY (v_runs);
   DELETE FROM run_journal j WHERE j.run_id = ANY (v_runs);
   DELETE FROM agent_runs r WHERE r.run_id = ANY (v_runs);
 
   INSERT INTO archived_tasks (task_id, archived_at, digest, digest_version)
-  SELECT t.id, v_at, archive_digest(t.id), archive_digest_version() FROM unnest(v_tasks) AS t(id) ORDER BY t.id;
-  PERFORM write_audit(p_actor, 'archive', NULL, NULL, NULL, 'their retention is over',
-                      jsonb_build_object('tasks', to_jsonb(v_tasks)));
-  RETURN QUERY SELECT v_next, cardinality(v_tasks), cardinality(v_runs), v_moved;
+  SELECT t.id, p_at, archive_digest(t.id), archive_digest_version() FROM unnest(p_tasks) AS t(id) ORDER BY t.id;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.archive_tasks TO leasehold_reconciler, leasehold_operator;
 
 -- find_operation returns a live or archived operation. Archived columns are matched by name; a JSON
 -- null in them reads as NULL.

@@ -28,3 +28,8 @@ LANGUAGE sql VOLATILE AS $$
       6, (get_byte(uuid_send(gen_random_uuid()), 6) & 15) | 112),
     'hex')::pg_catalog.uuid
 $$;
+
+-- lock_wait_ms is how long a call may wait for a row lock. Only a call with one item waits: a batch
+-- would delay its other items, and could deadlock.
+CREATE OR REPLACE FUNCTION leasehold.lock_wait_ms(p_items integer, p_lock_timeout_ms integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_items = 1 AND p_lock_timeout_ms > 0 THEN p_lock_timeout_ms ELSE 0 END $$;

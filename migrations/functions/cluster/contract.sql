@@ -63,9 +63,7 @@ BEGIN
   IF v_why IS NOT NULL THEN
     RAISE EXCEPTION 'the database gate is closed: %', v_why USING ERRCODE = 'LH001';
   END IF;
-  IF current_setting('synchronous_commit') IN ('off', 'local') THEN
-    PERFORM set_config('synchronous_commit', 'on', true);
-  END IF;
+  PERFORM commit_durably();
   IF p_durability = 'synchronous' AND EXISTS (SELECT FROM database_gate g WHERE g.durability <> 'synchronous') THEN
     UPDATE database_gate g SET durability = 'synchronous', updated_at = clock_timestamp();
     PERFORM write_audit('contract', 'durability', NULL, NULL, NULL, 'a reconciler is configured so',

@@ -71,12 +71,12 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET lock_timeout = '10s' AS $$
 #variable_conflict use_column
 DECLARE
-  g        database_gate;
-  v_at     timestamptz;
-  v_top    bigint;
-  v_doubts bigint;
-  v_raised bigint;
-  v_held   bigint := 0;
+  g         database_gate;
+  v_at      timestamptz;
+  v_top     bigint;
+  v_unknown bigint;
+  v_raised  bigint;
+  v_held    bigint := 0;
 BEGIN
   PERFORM require_reason(p_reason);
   IF pg_is_in_recovery() THEN
@@ -96,59 +96,12 @@ BEGIN
   v_at := clock_timestamp();
   v_top := greatest(p_top_epoch, (SELECT b.top_epoch FROM contract_beat b), 0);
 
-  WITH old AS (
-    SELECT o.operation_id, o.dispatch_owner, o.dispatch_until, o.revision
-    FROM tool_operations o WHERE o.status = 'dispatching'
-  ), doubted AS (
-    UPDATE tool_operations o
-    SET status = 'unknown', dispatch_owner = NULL, dispatch_until = NULL, revision = o.revision + 1,
-        updated_at = v_at, unknown_since = v_at, next_attempt_at = v_at
-    FROM old WHERE o.operation_id = ANY (ARRAY[old.operation_id])
-    RETURNING o.operation_id, o.revision, old.dispatch_owner, old.dispatch_until, old.revision AS claim_revision
-  )
-  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
-                                 basis, trusted, evidence, created_at)
-  SELECT d.operation_id, d.revision, 'expire', 'dispatching', 'unknown', d.dispatch_owner, d.claim_revision,
-         'unknown', true, jsonb_build_object('dispatch_until', d.dispatch_until, 'failover', p_next), v_at
-  FROM doubted d;
-  GET DIAGNOSTICS v_doubts = ROW_COUNT;
-
-  -- Before the raise: afterwards nobody owns anything.
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
-  FROM agent_runs r JOIN worker_leases l USING (run_id) WHERE l.owner IS NOT NULL ORDER BY r.run_id
-  ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
-  WITH old AS (
-    SELECT l.run_id, l.owner, l.expires_at FROM worker_leases l
-  ), raised AS (
-    UPDATE worker_leases l
-    SET epoch = greatest(l.epoch, v_top) + 1, owner = NULL, expires_at = v_at, updated_at = v_at
-    FROM old WHERE l.run_id = ANY (ARRAY[old.run_id])
-    RETURNING l.run_id, l.epoch, old.owner, old.expires_at
-  )
-  INSERT INTO lease_journal (run_id, epoch, kind, owner, worker, previous_owner, previous_expires_at, created_at)
-  SELECT x.run_id, x.epoch, 'raise', 'failover ' || p_next, '', x.owner,
-         CASE WHEN x.owner IS NOT NULL THEN x.expires_at END, v_at
-  FROM raised x;
-  GET DIAGNOSTICS v_raised = ROW_COUNT;
-
+  -- The result of any claim may have been lost.
+  SELECT count(*) INTO v_unknown FROM abandon_claims(
+    ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.status = 'dispatching'), 'infinity', jsonb_build_object('failover', p_next), v_at);
+  v_raised := raise_epochs(v_top, p_next, v_at);
   IF p_lost THEN
-    -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
-    UPDATE schedules s SET handled_until = greatest(s.handled_until, v_at);
-    INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
-    SELECT r.task_id, p_next, v_at FROM agent_runs r WHERE r.status IN ('pending','running')
-    ON CONFLICT (task_id) DO UPDATE SET incarnation = p_next, created_at = v_at;
-    WITH held AS (
-      UPDATE tool_operations o SET hold = 'failover', approved_until = NULL
-      -- A waiting repeat gets this hold with its turn.
-      WHERE o.status = 'prepared' AND may_duplicate(o.capabilities) AND o.hold IS DISTINCT FROM 'repeat'
-      RETURNING o.operation_id, o.revision
-    )
-    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-    SELECT h.operation_id, h.revision, nextval('operation_evidence_seq'), 'hold', 'prepared',
-           jsonb_build_object('failover', p_next), v_at
-    FROM held h;
-    GET DIAGNOSTICS v_held = ROW_COUNT;
+    v_held := hold_lost_history(p_next, v_at);
   END IF;
 
   UPDATE contract_beat b
@@ -159,10 +112,60 @@ BEGIN
       system_identifier = live_system(),
       timeline = live_timeline();
   PERFORM write_audit(p_actor, 'failover', NULL, NULL, NULL, p_reason, jsonb_build_object(
-    'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_doubts, 'raised', v_raised, 'held', v_held));
-  RETURN QUERY SELECT 'ok', p_next, v_doubts, v_raised, v_held;
+    'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_unknown, 'raised', v_raised, 'held', v_held));
+  RETURN QUERY SELECT 'ok', p_next, v_unknown, v_raised, v_held;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
+
+-- raise_epochs revokes every lease and raises its epoch above p_top_epoch, so that the fence also
+-- rejects an owner from the lost history. It returns the number of leases.
+CREATE OR REPLACE FUNCTION leasehold.raise_epochs(p_top_epoch bigint, p_incarnation bigint, p_at timestamptz) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_count bigint;
+BEGIN
+  PERFORM requeue_runs(ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner IS NOT NULL), p_at);
+  WITH old AS (
+    SELECT l.run_id, l.owner, l.expires_at FROM worker_leases l
+  ), raised AS (
+    UPDATE worker_leases l
+    SET epoch = greatest(l.epoch, p_top_epoch) + 1, owner = NULL, expires_at = p_at, updated_at = p_at
+    FROM old WHERE l.run_id = ANY (ARRAY[old.run_id])
+    RETURNING l.run_id, l.epoch, old.owner, old.expires_at
+  )
+  INSERT INTO lease_journal (run_id, epoch, kind, owner, worker, previous_owner, previous_expires_at, created_at)
+  SELECT x.run_id, x.epoch, 'raise', 'failover ' || p_incarnation, '', x.owner,
+         CASE WHEN x.owner IS NOT NULL THEN x.expires_at END, p_at
+  FROM raised x;
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  RETURN v_count;
+END $$;
+
+-- hold_lost_history holds the operations that a lost commit may already have sent and whose tools
+-- cannot deduplicate, including those that the live tasks register later. It returns how many it held.
+CREATE OR REPLACE FUNCTION leasehold.hold_lost_history(p_incarnation bigint, p_at timestamptz) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_count bigint;
+BEGIN
+  -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
+  UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
+  INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
+  SELECT r.task_id, p_incarnation, p_at FROM agent_runs r WHERE r.status IN ('pending','running')
+  ON CONFLICT (task_id) DO UPDATE SET incarnation = p_incarnation, created_at = p_at;
+  WITH held AS (
+    UPDATE tool_operations o SET hold = 'failover', approved_until = NULL
+    -- A waiting repeat gets this hold with its turn.
+    WHERE o.status = 'prepared' AND may_duplicate(o.capabilities) AND o.hold IS DISTINCT FROM 'repeat'
+    RETURNING o.operation_id, o.revision
+  )
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  SELECT h.operation_id, h.revision, nextval('operation_evidence_seq'), 'hold', 'prepared',
+         jsonb_build_object('failover', p_incarnation), p_at
+  FROM held h;
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  RETURN v_count;
+END $$;
 
 -- release_failover_holds releases the held operations of one tool, after an operator has checked
 -- the remote's history. An empty p_tool releases all tools, and stops holding new operations of the

@@ -29,7 +29,7 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.commit_barrier() RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  PERFORM set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') IN ('off', 'local');
+  PERFORM commit_durably();
   IF 'wal' = ANY (disabled_features()) THEN
     -- A row lock is logged, and this mode does not conflict with a heartbeat.
     PERFORM FROM contract_beat FOR KEY SHARE;

@@ -23,9 +23,8 @@ BEGIN
     RAISE EXCEPTION 'leasehold functions run at read committed, not %', current_setting('transaction_isolation')
       USING ERRCODE = 'LH002';
   END IF;
-  -- The client may have weakened this setting. A SET clause would be undone before the commit.
   IF current_setting('synchronous_commit') IN ('off', 'local') THEN
-    PERFORM pg_catalog.set_config('synchronous_commit', 'on', true);
+    PERFORM leasehold.commit_durably();
   END IF;
   SELECT g.state, g.reason, g.durability,
          g.timeline = leasehold.live_timeline()

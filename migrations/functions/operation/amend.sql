@@ -2,19 +2,6 @@
 -- request is a new operation. The step's earlier operations must be final, or are cancelled unsent
 -- in the same commit.
 
--- open_versions lists the open operations of earlier versions of the given steps.
-CREATE OR REPLACE FUNCTION leasehold.open_versions(
-  p_run uuid[], p_item integer[], p_step text[], p_version integer[]
-) RETURNS text[]
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-  SELECT coalesce(array_agg(t.operation_id ORDER BY t.operation_id), '{}')
-  FROM unnest(p_item, p_step, p_version) AS o(item, step_id, version)
-  JOIN tool_operations t ON t.run_id = p_run[o.item] AND t.step_id = o.step_id AND t.effect_version < o.version
-  WHERE t.status IN ('prepared','dispatching','unknown')
-$$;
-
 -- supersede cancels prepared operations and records the version that replaces each. The caller
 -- holds their locks.
 CREATE OR REPLACE FUNCTION leasehold.supersede(p_ids text[], p_versions integer[], p_why jsonb, p_at timestamptz) RETURNS void
@@ -43,82 +30,60 @@ CREATE OR REPLACE FUNCTION leasehold.amend_operation(
 ) RETURNS TABLE (outcome text, status text, operation_id text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
-#variable_conflict use_column
 DECLARE
-  v_at      timestamptz;
-  v_op      tool_operations;
-  v_run     agent_runs;
-  v_version integer;
-  v_new     text;
-  v_intent  operation_intents;
+  v_op tool_operations;
 BEGIN
   PERFORM require_reason(p_reason);
   -- The run's lock excludes its commits and its end. They must not see the step without an
   -- operation, or miss the new one.
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  PERFORM FROM worker_leases l WHERE l.run_id = v_op.run_id FOR NO KEY UPDATE;
-  PERFORM FROM agent_runs r WHERE r.run_id = v_op.run_id FOR NO KEY UPDATE;
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM pg_current_xact_id();  -- there may be no row to lock
-  PERFORM enter_gate(false);
-  v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  SELECT * INTO v_run FROM agent_runs r WHERE r.run_id = v_op.run_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', NULL::text, NULL::text;
-    RETURN;
+  PERFORM lock_run(o.run_id) FROM tool_operations o WHERE o.operation_id = p_id;
+  v_op := lock_operation(p_id, false);
+  status := v_op.status;
+  operation_id := v_op.operation_id;
+  outcome := decision_outcome(v_op, v_op.request_digest IS DISTINCT FROM p_digest);
+  IF v_op.status IN ('dispatching','unknown') THEN
+    outcome := 'not_allowed';
+  ELSIF outcome = 'ok' THEN
+    IF p_new_digest = v_op.request_digest THEN
+      RAISE EXCEPTION 'request is unchanged' USING ERRCODE = 'LH003';
+    ELSIF v_op.capabilities ? 'resource_key' AND resource_of(v_op.capabilities, p_body) IS NULL THEN
+      RAISE EXCEPTION 'request lacks the field % of resource_key', v_op.capabilities ->> 'resource_key' USING ERRCODE = 'LH003';
+    ELSIF lacks_intent(v_op.capabilities, p_body) THEN
+      RAISE EXCEPTION '%', coalesce('request lacks the field ' || (v_op.capabilities ->> 'intent_key') || ' of intent_key',
+        'request has a value that was encrypted for another purpose than once_within') USING ERRCODE = 'LH003';
+    END IF;
+    operation_id := replace_operation(v_op, p_body, p_new_digest, jsonb_build_object('actor', p_actor, 'reason', p_reason));
+    PERFORM write_audit(p_actor, 'amend', run_task(v_op.run_id), v_op.run_id, operation_id, p_reason,
+                        jsonb_build_object('amends', p_id, 'from_digest', p_digest, 'digest', p_new_digest));
   END IF;
-  IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-    RETURN QUERY SELECT 'terminal', v_op.status, p_id;
-    RETURN;
-  END IF;
-  IF v_op.status <> 'prepared' THEN
-    RETURN QUERY SELECT 'not_allowed', v_op.status, p_id;
-    RETURN;
-  END IF;
-  IF v_op.request_digest IS DISTINCT FROM p_digest THEN
-    RETURN QUERY SELECT 'conflict', v_op.status, p_id;
-    RETURN;
-  END IF;
-  IF p_new_digest = v_op.request_digest THEN
-    RAISE EXCEPTION 'request is unchanged' USING ERRCODE = 'LH003';
-  END IF;
-  IF v_op.capabilities ? 'resource_key' AND resource_of(v_op.capabilities, p_body) IS NULL THEN
-    RAISE EXCEPTION 'request lacks the field % of resource_key', v_op.capabilities ->> 'resource_key' USING ERRCODE = 'LH003';
-  END IF;
-  IF lacks_intent(v_op.capabilities, p_body) THEN
-    RAISE EXCEPTION '%', coalesce('request lacks the field ' || (v_op.capabilities ->> 'intent_key') || ' of intent_key',
-      'request has a value that was encrypted for another purpose than once_within') USING ERRCODE = 'LH003';
-  END IF;
-  SELECT * INTO v_intent FROM operation_intents i WHERE i.operation_id = p_id;
-
-  SELECT max(o.effect_version) + 1 INTO v_version
-  FROM tool_operations o WHERE o.run_id = v_op.run_id AND o.step_id = v_op.step_id;
-  v_new := v_run.tenant_id || '/' || v_op.run_id::text || '/' || v_op.step_id || '/' || v_version::text;
-  PERFORM supersede(ARRAY[p_id], ARRAY[v_version], jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at);
-  INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body,
-                               status, capabilities, registered_incarnation, registered_epoch, hold, resource_key,
-                               intent_key, created_at, updated_at, lane)
-  -- The epoch must not be lower than that of any operation that the run has sent since.
-  VALUES (v_new, v_op.run_id, v_op.step_id, v_version, v_op.tool_name, p_new_digest, p_body, 'prepared',
-          v_op.capabilities, (SELECT g.incarnation FROM database_gate g),
-          (SELECT greatest(l.epoch, v_op.registered_epoch) FROM worker_leases l WHERE l.run_id = v_op.run_id),
-          CASE WHEN 'approval' IN (v_op.hold, v_intent.hold) OR v_op.approved_until IS NOT NULL
-                    OR (v_op.capabilities ->> 'approval')::boolean THEN 'approval' END,
-          CASE WHEN v_op.capabilities ? 'resource_key' THEN resource_of(v_op.capabilities, p_body) END,
-          CASE WHEN v_op.capabilities ? 'intent_key' THEN value_at_pointer(v_op.capabilities ->> 'intent_key', p_body) END,
-          v_at, v_at, lane_of(v_run.priority, v_run.tenant_id));
-  IF v_op.capabilities ? 'intent_key' THEN
-    PERFORM hold_duplicate_intents(ARRAY[v_new], v_at);
-  END IF;
-  IF v_intent.operation_id IS NOT NULL THEN
-    PERFORM register_intents(ARRAY[v_new], '{1}', ARRAY[jsonb_build_object('calls', jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
-      'operation_id', v_new, 'follows', v_intent.follows, 'compensate', nullif(v_intent.compensable, false)))))], v_at);
-  END IF;
-  UPDATE run_waits w SET operations = array_replace(w.operations, p_id, v_new)
-  WHERE w.run_id = v_op.run_id AND p_id = ANY (w.operations);
-  PERFORM write_audit(p_actor, 'amend', v_run.task_id, v_op.run_id, v_new, p_reason,
-                      jsonb_build_object('amends', p_id, 'from_digest', p_digest, 'digest', p_new_digest));
-  RETURN QUERY SELECT 'ok', 'prepared', v_new;
+  RETURN NEXT;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.amend_operation TO leasehold_operator;
+
+-- replace_operation cancels a prepared operation, registers p_body as the step's next effect
+-- version, and returns its id. The caller holds the locks of the run and the operation.
+CREATE OR REPLACE FUNCTION leasehold.replace_operation(p leasehold.tool_operations, p_body jsonb, p_digest text, p_why jsonb) RETURNS text
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+DECLARE
+  v_at     timestamptz := clock_timestamp();
+  v_intent operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = p.operation_id);
+  v_new    new_operation;
+BEGIN
+  SELECT 1, operation_id_of(r.tenant_id, p.run_id, p.step_id, v.next), p.step_id, v.next, p.tool_name, p_digest, p_body, p.capabilities,
+         CASE WHEN 'approval' IN (p.hold, v_intent.hold) OR p.approved_until IS NOT NULL THEN 'approval' END, p.run_id,
+         -- The epoch must not be lower than that of any operation that the run has sent since.
+         greatest(l.epoch, p.registered_epoch), lane_of(r.priority, r.tenant_id)
+  INTO v_new
+  FROM agent_runs r JOIN worker_leases l USING (run_id),
+       (SELECT max(o.effect_version) + 1 FROM tool_operations o WHERE o.run_id = p.run_id AND o.step_id = p.step_id) AS v(next)
+  WHERE r.run_id = p.run_id;
+  PERFORM supersede(ARRAY[p.operation_id], ARRAY[v_new.effect_version], p_why, v_at);
+  PERFORM write_plans(ARRAY[v_new], ARRAY[jsonb_build_object('calls', jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
+    'operation_id', v_new.operation_id, 'follows', v_intent.follows,
+    'compensate', nullif(v_intent.compensable, false), 'undoes', nullif(v_intent.undoes, false)))))], v_at);
+  UPDATE run_waits w SET operations = array_replace(w.operations, p.operation_id, v_new.operation_id)
+  WHERE w.run_id = p.run_id AND p.operation_id = ANY (w.operations);
+  RETURN v_new.operation_id;
+END $$;

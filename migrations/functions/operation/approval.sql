@@ -26,7 +26,7 @@ BEGIN
   IF p_approve AND (p_valid_ms <= 0 OR p_valid_ms > 30 * 86400000::bigint) THEN
     RAISE EXCEPTION 'approval duration must be positive and at most 30 days, not % ms', p_valid_ms USING ERRCODE = 'LH003';
   END IF;
-  v_op := lock_for_decision(p_id);
+  v_op := lock_operation(p_id, false);
   v_at := clock_timestamp();
   v_outcome := decision_outcome(v_op, v_op.request_digest IS DISTINCT FROM p_digest);
   IF v_outcome <> 'ok' THEN

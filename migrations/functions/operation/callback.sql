@@ -30,9 +30,7 @@ BEGIN
     RAISE EXCEPTION 'message must be given' USING ERRCODE = 'LH003';
   END IF;
   -- The tool does not repeat a message that was acknowledged.
-  IF current_setting('synchronous_commit') IN ('off', 'local') THEN
-    PERFORM set_config('synchronous_commit', 'on', true);
-  END IF;
+  PERFORM commit_durably();
   PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
   v_at := clock_timestamp();
   SELECT * INTO v_op FROM find_operation(p_id);

@@ -36,12 +36,12 @@ CREATE OR REPLACE FUNCTION leasehold.same_person(p_one text, p_other text) RETUR
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT coalesce(lower(btrim(p_one)) = lower(btrim(p_other)), true) $$;
 
--- lock_for_decision locks an operation, enters the gate, and only then reads the row (null if missing).
-CREATE OR REPLACE FUNCTION leasehold.lock_for_decision(p_id text) RETURNS leasehold.tool_operations
+-- lock_operation locks an operation, enters the gate, and only then reads the row (null if missing).
+CREATE OR REPLACE FUNCTION leasehold.lock_operation(p_id text, p_dispatch boolean) RETURNS leasehold.tool_operations
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
   PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(false);
+  PERFORM enter_gate(p_dispatch);
   RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
 END $$;
 

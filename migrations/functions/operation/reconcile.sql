@@ -100,12 +100,8 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_doubts TO leasehold_reconciler;
 
--- resolve_operations ends doubts in facts, or puts them back with a delay and
--- what was learnt. A conclusion "it does not exist" is checked here against the
--- tool's snapshot: absence must be declared proof, the settle window over and
--- no sender alive. A rejection must cover every attempt. A read-only operation
--- needs no evidence to fail once its run has ended.
--- What cannot be concluded is 'not_allowed' and stays unknown.
+-- resolve_operations resolves unknown operations, or reschedules them with new evidence. A verdict
+-- that the evidence does not support is 'not_allowed', and the operation stays unknown.
 -- outcome: ok | claim_lost | not_allowed | busy | missing.
 CREATE OR REPLACE FUNCTION leasehold.resolve_operations(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
@@ -117,12 +113,11 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
 DECLARE
-  v_at       timestamptz;
-  v_locked   text[];
-  v_outcome  text[];
-  v_revision bigint[];
-  v_ok       integer[];
-  v_final    integer[];
+  v_at        timestamptz;
+  v_results   operation_result[];
+  v_locked    text[];
+  v_outcomes  text[];
+  v_revisions bigint[];
 BEGIN
   IF EXISTS (SELECT FROM unnest(p_status, p_resolved_by) AS s(v, b)
              WHERE s.v NOT IN ('succeeded','failed_final','unknown')
@@ -130,108 +125,105 @@ BEGIN
     RAISE EXCEPTION 'status must be succeeded or failed_final with resolved_by response, query, retry, late_response, callback or cancel, or unknown'
       USING ERRCODE = 'LH003';
   END IF;
-  v_locked := lock_operations(p_id, p_lock_timeout_ms);
+  v_results := operation_results(p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result, p_basis, p_evidence,
+                                 p_attention, p_next_ms, p_resolved_by);
+  v_locked := lock_operations(p_id, lock_wait_ms(cardinality(p_id), p_lock_timeout_ms));
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-
-  SELECT array_agg(x.outcome ORDER BY x.i), array_agg(x.revision ORDER BY x.i)
-  INTO v_outcome, v_revision
-  FROM (
-    SELECT q.i, coalesce(o.revision, 0) AS revision,
-      CASE
-        WHEN j.operation_id IS NOT NULL THEN 'repeat'
-        WHEN o.operation_id IS NULL THEN 'missing'
-        WHEN NOT q.id = ANY (v_locked) THEN 'busy'
-        WHEN o.status <> 'unknown' OR o.reconcile_owner IS DISTINCT FROM q.owner OR o.revision <> q.revision
-             OR o.request_digest <> q.digest
-             OR row_number() OVER (PARTITION BY q.id ORDER BY q.i) > 1 THEN 'claim_lost'
-        WHEN q.status = 'failed_final'
-          AND NOT (o.capabilities @> '{"read_only":true}' AND r.status NOT IN ('pending','running'))
-          AND NOT (CASE q.basis
-            WHEN 'rejected' THEN rejection_covers_all(o, q.resolved_by, p_evidence[q.i], v_at)
-            WHEN 'absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)
-                               AND absence_proven_at(o) <= v_at
-            WHEN 'not_sent' THEN none_executed(q.id) AND r.status NOT IN ('pending','running')
-            WHEN 'not_executed' THEN none_executed(q.id) AND r.status NOT IN ('pending','running')
-            ELSE false END) THEN 'not_allowed'
-        WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN 'not_allowed'
-        -- "It failed" is not a reconciler's to say then.
-        WHEN q.status = 'failed_final' AND seen_succeeded(q.id) THEN 'not_allowed'
-        -- The answer to a cancellation is one only for the holder of its grant.
-        WHEN q.resolved_by = 'cancel' AND q.status <> 'unknown' AND NOT EXISTS (
-            SELECT FROM operation_journal c
-            WHERE c.operation_id = q.id AND c.revision = o.revision AND c.entry = 0 AND c.kind = 'ask_cancel' OFFSET 0) THEN 'not_allowed'
-        -- Once that was asked for, what was heard before or is seen meanwhile may
-        -- be gone in a moment.
-        WHEN q.status = 'succeeded' AND q.resolved_by <> 'cancel' AND cancel_requested(q.id)
-             AND (q.resolved_by <> 'query' OR in_flight_until(o) > v_at) THEN 'not_allowed'
-        WHEN q.resolved_by = 'late_response' AND q.status <> 'unknown' AND NOT EXISTS (
-            SELECT FROM operation_journal e
-            WHERE e.operation_id = q.id AND e.entry > 0 AND e.trusted AND e.to_status = q.status OFFSET 0) THEN 'not_allowed'
-        WHEN q.resolved_by = 'callback' AND q.status <> 'unknown' AND NOT called_back(q.id, q.status) THEN 'not_allowed'
-        ELSE 'ok'
-      END AS outcome
-    FROM unnest(p_id, p_owner, p_revision, p_digest, p_call, p_status, p_basis, p_resolved_by) WITH ORDINALITY
-           AS q(id, owner, revision, digest, call_id, status, basis, resolved_by, i)
-    LEFT JOIN tool_operations o ON o.operation_id = q.id
-    LEFT JOIN agent_runs r ON r.run_id = o.run_id
-    -- A refused resolution is kept as evidence under its call id too: only an
-    -- accepted one is recognised.
-    LEFT JOIN operation_journal j ON j.operation_id = q.id AND j.call_id = q.call_id AND j.revision >= q.revision
-      AND (j.entry = 0 OR j.kind = 'query')
-  ) x;
-
-  v_ok := ARRAY(SELECT o.i FROM unnest(v_outcome) WITH ORDINALITY AS o(outcome, i) WHERE o.outcome = 'ok');
-  v_final := ARRAY(SELECT k.i FROM unnest(v_ok) AS k(i) WHERE p_status[k.i] <> 'unknown');
-  IF cardinality(v_ok) > 0 THEN
-    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
-                                   basis, trusted, evidence, call_id, created_at)
-    SELECT p_id[k.i],
-           CASE p_status[k.i] WHEN 'unknown' THEN p_revision[k.i] ELSE p_revision[k.i] + 1 END,
-           CASE p_status[k.i] WHEN 'unknown' THEN nextval('operation_evidence_seq') ELSE 0 END,
-           CASE p_status[k.i] WHEN 'unknown' THEN 'query' ELSE 'resolve' END,
-           'unknown', p_status[k.i], p_owner[k.i], p_revision[k.i],
-           p_basis[k.i], p_basis[k.i] IS NOT NULL, p_evidence[k.i], p_call[k.i], v_at
-    FROM unnest(v_ok) AS k(i);
-
-    UPDATE tool_operations o
-    SET status = p_status[k.i],
-        revision = CASE p_status[k.i] WHEN 'unknown' THEN o.revision ELSE o.revision + 1 END,
-        updated_at = CASE p_status[k.i] WHEN 'unknown' THEN o.updated_at ELSE v_at END,
-        remote_id = coalesce(p_remote_id[k.i], o.remote_id),
-        result = CASE p_status[k.i] WHEN 'unknown' THEN NULL ELSE coalesce(p_result[k.i], 'null') END,
-        resolved_by = CASE p_status[k.i] WHEN 'unknown' THEN NULL ELSE p_resolved_by[k.i] END,
-        reconcile_owner = NULL, reconcile_until = NULL,
-        attention = CASE p_status[k.i] WHEN 'unknown' THEN p_attention[k.i] END,
-        -- Attention with a time: a person is told, and the machine goes on.
-        next_attempt_at = CASE WHEN p_status[k.i] = 'unknown' AND (p_attention[k.i] IS NULL OR p_next_ms[k.i] > 0)
-                               THEN v_at + greatest(p_next_ms[k.i], 1) * interval '1 millisecond' END
-    FROM unnest(v_ok) AS k(i) WHERE o.operation_id = ANY (ARRAY[p_id[k.i]]);
-
-    -- Evidence that arrived since the previous round may not have been read yet, so
-    -- it skips the backoff. Older evidence does not.
-    UPDATE tool_operations o SET next_attempt_at = v_at
-    FROM unnest(v_ok) AS k(i)
-    WHERE o.operation_id = ANY (ARRAY[p_id[k.i]]) AND p_status[k.i] = 'unknown' AND EXISTS (
-      SELECT FROM operation_journal e
-      WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.kind = 'evidence' AND e.trusted
-        AND e.to_status IN ('succeeded','failed_final')
-        AND NOT EXISTS (
-          SELECT FROM operation_journal b
-          WHERE b.operation_id = o.operation_id AND b.kind = 'query' AND b.entry > e.entry
-            AND b.call_id <> p_call[k.i] OFFSET 0) OFFSET 0);
-
-    PERFORM wake_waiters(ARRAY(SELECT p_id[k.i] FROM unnest(v_final) AS k(i)));
-  END IF;
-
-  IF v_outcome && ARRAY['claim_lost','missing'] THEN
-    PERFORM keep_late_results(v_outcome, p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result,
-                              p_basis, p_evidence, v_locked, v_at);
-  END IF;
-
+  SELECT c.outcomes, c.revisions INTO v_outcomes, v_revisions FROM check_resolutions(v_results, v_locked, v_at) c;
+  PERFORM write_resolutions(ARRAY(SELECT r FROM unnest(v_results) r WHERE v_outcomes[r.item] = 'ok'), v_at);
+  PERFORM keep_late_results(v_results, v_outcomes, v_locked, v_at);
   RETURN QUERY
     SELECT o.i::integer, CASE o.outcome WHEN 'repeat' THEN 'ok' ELSE o.outcome END,
            CASE WHEN o.outcome = 'ok' AND p_status[o.i] <> 'unknown' THEN o.revision + 1 ELSE o.revision END
-    FROM unnest(v_outcome, v_revision) WITH ORDINALITY AS o(outcome, revision, i);
+    FROM unnest(v_outcomes, v_revisions) WITH ORDINALITY AS o(outcome, revision, i);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.resolve_operations TO leasehold_reconciler;
+
+-- check_resolutions is check_results for a reconciler.
+CREATE OR REPLACE FUNCTION leasehold.check_resolutions(
+  p_results leasehold.operation_result[], p_locked text[], p_at timestamptz, OUT outcomes text[], OUT revisions bigint[]
+)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  SELECT array_agg(x.outcome ORDER BY x.item), array_agg(x.revision ORDER BY x.item) INTO outcomes, revisions
+  FROM (
+    SELECT q.item, coalesce(o.revision, 0) AS revision,
+      CASE
+        -- A refused resolution is stored as evidence under its call id too, and does not count.
+        WHEN EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = q.operation_id AND j.call_id = q.call_id
+                       AND j.revision >= q.revision AND (j.entry = 0 OR j.kind = 'query') OFFSET 0) THEN 'repeat'
+        WHEN o.operation_id IS NULL THEN 'missing'
+        WHEN q.operation_id <> ALL (p_locked) THEN 'busy'
+        WHEN o.status <> 'unknown' OR o.reconcile_owner IS DISTINCT FROM q.owner OR o.revision <> q.revision
+             OR o.request_digest <> q.digest OR row_number() OVER (PARTITION BY q.operation_id ORDER BY q.item) > 1 THEN 'claim_lost'
+        WHEN q.status <> 'unknown' AND NOT verdict_is_proven(o, q, p_at) THEN 'not_allowed'
+        ELSE 'ok'
+      END AS outcome
+    FROM unnest(p_results) q LEFT JOIN tool_operations o ON o.operation_id = ANY (ARRAY[q.operation_id])) x;
+END $$;
+
+-- verdict_is_proven reports whether the evidence supports a final status for an unknown operation.
+-- This is invariant 4: without positive evidence, the operation stays unknown.
+CREATE OR REPLACE FUNCTION leasehold.verdict_is_proven(o leasehold.tool_operations, q leasehold.operation_result, p_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_ended boolean := (SELECT r.status NOT IN ('pending','running') FROM agent_runs r WHERE r.run_id = o.run_id);
+BEGIN
+  RETURN CASE
+    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false
+    -- A read-only operation of an ended run needs no evidence to fail.
+    WHEN q.status = 'failed_final' AND NOT (o.capabilities @> '{"read_only":true}' AND v_ended) AND NOT CASE
+      WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
+      WHEN q.basis = 'absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false) AND absence_proven_at(o) <= p_at
+      WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_ended
+      ELSE false END THEN false
+    WHEN q.status = 'failed_final' AND seen_succeeded(o.operation_id) THEN false
+    -- After a cancellation request, an effect that was seen earlier or meanwhile may disappear.
+    WHEN q.status = 'succeeded' AND q.resolved_by <> 'cancel' AND cancel_requested(o.operation_id)
+      AND (q.resolved_by <> 'query' OR in_flight_until(o) > p_at) THEN false
+    -- The response to a cancellation counts only under its grant.
+    WHEN q.resolved_by = 'cancel' THEN EXISTS (
+      SELECT FROM operation_journal c
+      WHERE c.operation_id = o.operation_id AND c.revision = o.revision AND c.entry = 0 AND c.kind = 'ask_cancel')
+    WHEN q.resolved_by = 'late_response' THEN EXISTS (
+      SELECT FROM operation_journal e WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.trusted AND e.to_status = q.status)
+    WHEN q.resolved_by = 'callback' THEN called_back(o.operation_id, q.status)
+    ELSE true END;
+END $$;
+
+-- write_resolutions ends the reservations of checked results, and wakes the runs of final ones.
+CREATE OR REPLACE FUNCTION leasehold.write_resolutions(p_results leasehold.operation_result[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
+                                 basis, trusted, evidence, call_id, created_at)
+  SELECT r.operation_id, CASE r.status WHEN 'unknown' THEN r.revision ELSE r.revision + 1 END,
+         CASE r.status WHEN 'unknown' THEN nextval('operation_evidence_seq') ELSE 0 END,
+         CASE r.status WHEN 'unknown' THEN 'query' ELSE 'resolve' END,
+         'unknown', r.status, r.owner, r.revision, r.basis, r.basis IS NOT NULL, r.evidence, r.call_id, p_at
+  FROM unnest(p_results) r;
+  UPDATE tool_operations o
+  SET status = r.status,
+      revision = CASE r.status WHEN 'unknown' THEN o.revision ELSE o.revision + 1 END,
+      updated_at = CASE r.status WHEN 'unknown' THEN o.updated_at ELSE p_at END,
+      remote_id = coalesce(r.remote_id, o.remote_id),
+      result = CASE r.status WHEN 'unknown' THEN NULL ELSE coalesce(r.result, 'null') END,
+      resolved_by = CASE r.status WHEN 'unknown' THEN NULL ELSE r.resolved_by END,
+      reconcile_owner = NULL, reconcile_until = NULL,
+      attention = CASE r.status WHEN 'unknown' THEN r.attention END,
+      next_attempt_at = CASE
+        WHEN r.status <> 'unknown' THEN NULL
+        -- Evidence that arrived since the previous round may not have been read yet, so it skips the backoff.
+        WHEN EXISTS (
+          SELECT FROM operation_journal e
+          WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.kind = 'evidence' AND e.trusted
+            AND e.to_status IN ('succeeded','failed_final')
+            AND NOT EXISTS (SELECT FROM operation_journal b WHERE b.operation_id = o.operation_id AND b.kind = 'query'
+                              AND b.entry > e.entry AND b.call_id <> r.call_id OFFSET 0) OFFSET 0) THEN p_at
+        -- With both attention and a delay, reconciliation continues during the manual review.
+        WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + greatest(r.next_ms, 1) * interval '1 millisecond' END
+  FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
+  PERFORM wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));
+END $$;

@@ -12,6 +12,11 @@ CREATE OR REPLACE FUNCTION leasehold.lock_intent(p_tenant text, p_tool text, p_i
 LANGUAGE sql VOLATILE AS
 $$ SELECT pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended(p_tenant || '/' || p_tool || ' ' || p_intent, 1)) $$;
 
+-- had_turn reports whether an operation has taken a turn, and so may have been sent.
+CREATE OR REPLACE FUNCTION leasehold.had_turn(p_id text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS
+$$ SELECT coalesce((SELECT i.turn > 0 FROM operation_intents i WHERE i.operation_id = p_id), false) $$;
+
 -- register_intents adds the operations with once_within that this transaction has inserted at p_at.
 -- p_plans[p_items[i]] is the journal entry that registered p_ids[i].
 CREATE OR REPLACE FUNCTION leasehold.register_intents(p_ids text[], p_items integer[], p_plans jsonb[], p_at timestamptz) RETURNS void
@@ -27,7 +32,8 @@ BEGIN
   v_new := ARRAY(
     SELECT ROW(n.id, n.tenant, n.tool_name, n.intent,
                CASE WHEN n.rank > 1 OR n.i > v_max_locks THEN NULL WHEN lock_intent(n.tenant, n.tool_name, n.intent) THEN 1 END,
-               NULL, n.call ->> 'follows', false, coalesce(n.call ? 'compensate', false), n.hold, p_at)::operation_intents
+               NULL, n.call ->> 'follows', false, coalesce(n.call ? 'compensate', false), n.hold, p_at,
+               coalesce(n.call ? 'undoes', false))::operation_intents
     FROM (
       SELECT q.id, q.i, o.*, row_number() OVER (PARTITION BY o.tenant, o.tool_name, o.intent ORDER BY q.i) AS rank,
              jsonb_path_query_first(p_plans[q.item], '$.calls[*] ? (@.operation_id == $id)', jsonb_build_object('id', q.id)) AS call
@@ -38,11 +44,11 @@ BEGIN
       WHERE q.i = array_position(p_ids, q.id)) n);
 
   WITH added AS (
-    INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, follows, repeat_allowed, compensable, hold, created_at)
+    INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, follows, repeat_allowed, compensable, hold, created_at, undoes)
     SELECT n.operation_id, n.tenant_id, n.tool_name, n.intent,
            CASE WHEN h.turn IS NULL THEN n.turn WHEN h.replaced THEN h.turn + 1 END,
            CASE WHEN h.replaced THEN h.follows WHEN h.turn IS NOT NULL OR n.turn IS NULL THEN n.follows END,
-           false, n.compensable, n.hold, p_at
+           false, n.compensable, n.hold, p_at, n.undoes
     FROM unnest(v_new) n LEFT JOIN LATERAL (
       -- A new effect version takes the place of the unsent holder that it replaces. It needs no lock,
       -- because other transactions still see that holder as open.
@@ -133,7 +139,7 @@ DECLARE
 BEGIN
   SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
   -- A compensation does not wait for a compensation, which may be its own.
-  IF v_holder.state = 'open' OR (v_holder.state = 'undoing' AND p_op.step_id NOT LIKE '%.undo'
+  IF v_holder.state = 'open' OR (v_holder.state = 'undoing' AND NOT p.undoes
       AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p_op.run_id)) IS NULL) THEN
     RETURN NULL;
   END IF;
@@ -256,7 +262,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, leasehold_auditor;
 CREATE OR REPLACE TRIGGER operation_intents_identity
-  BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at ON leasehold.operation_intents
+  BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
 CREATE OR REPLACE TRIGGER operation_intents_decided BEFORE DELETE OR UPDATE OF turn, repeats, follows ON leasehold.operation_intents
   FOR EACH ROW WHEN (old.turn IS NOT NULL OR old.repeats IS NOT NULL)

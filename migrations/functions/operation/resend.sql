@@ -1,148 +1,99 @@
 -- Grants: a reconciler may resend an unknown operation, or ask its tool to cancel it, only under a
 -- journaled grant with its own owner and deadline. The operation stays unknown.
 
--- grant_cancel journals that the tool is asked to give an unknown operation up,
--- with its own owner and deadline. The operation stays unknown, and nothing that
--- was heard before proves any more that the effect exists: whoever is asked may
--- take it back in a moment. outcome: ok | claim_lost | not_allowed | missing.
-CREATE OR REPLACE FUNCTION leasehold.grant_cancel(
-  p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint
-) RETURNS TABLE (outcome text, revision bigint, why text)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET lock_timeout = '2s' AS $$
-#variable_conflict use_column
+-- resend_refusal decides whether an unknown operation may be sent again under a grant that lasts
+-- p_ttl. It returns why not, or null. The first matching row counts. The reconciler chooses its
+-- action with tools.Converge, and this table has the last word.
+CREATE OR REPLACE FUNCTION leasehold.resend_refusal(p leasehold.tool_operations, p_ttl interval, p_at timestamptz) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_ttl interval := checked_ttl(p_ttl_ms, 'cancellation ttl');
-  v_at  timestamptz;
-  v_op  tool_operations;
-  v_why text;
+  v_run_live  boolean := (SELECT r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > p_at)
+                          FROM agent_runs r WHERE r.run_id = p.run_id);
+  v_read_only boolean := p.capabilities @> '{"read_only":true}';
+  -- Null unless an operator has authorised this resend.
+  v_operator_accepts_duplicate boolean := resend_authorized(p.operation_id, p.revision);
 BEGIN
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(true);
-  v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', 0::bigint, 'no such operation';
-    RETURN;
-  END IF;
-  IF v_op.revision = p_revision + 1 AND EXISTS (
-       SELECT FROM operation_journal j WHERE j.operation_id = p_id AND j.revision = v_op.revision
-         AND j.entry = 0 AND j.call_id = p_call) THEN
-    RETURN QUERY SELECT 'ok', v_op.revision, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.status <> 'unknown' OR v_op.reconcile_owner IS DISTINCT FROM p_owner
-     OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
-    RETURN QUERY SELECT 'claim_lost', v_op.revision, NULL::text;
-    RETURN;
-  END IF;
-
-  v_why := CASE
-    WHEN v_op.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel'
-      THEN 'the tool did not declare that it is asked to give operations up'
-    WHEN EXISTS (SELECT FROM agent_runs r WHERE r.run_id = v_op.run_id AND r.status IN ('pending','running'))
-      THEN 'the run is live and wants the effect'
-    -- A request that comes after its own cancellation would be executed.
-    WHEN in_flight_until(v_op) > v_at
-      THEN 'an earlier sender may still be alive'
-    WHEN seen_succeeded(p_id)
-      THEN 'the effect is known to exist'
-    WHEN EXISTS (SELECT FROM tool_state s WHERE s.tool_name = v_op.tool_name AND s.paused_until > v_at)
-      THEN 'the tool is paused'
+  RETURN CASE
+    WHEN NOT v_run_live AND v_operator_accepts_duplicate IS NULL AND p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'complete'
+      THEN 'the run is not live: a query or a person decides'
+    WHEN in_flight_until(p) > p_at AND NOT v_read_only THEN 'an earlier sender may still be alive'
+    WHEN called_back(p.operation_id, 'succeeded') THEN 'the tool has called back that it is done'
+    WHEN tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
+    WHEN p.settled_at IS NOT NULL THEN 'a person has settled it'
+    WHEN none_executed(p.operation_id) THEN NULL
+    WHEN last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
+    WHEN v_operator_accepts_duplicate THEN NULL
+    WHEN may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
+    WHEN NOT deduplicates_at(p, p_at + p_ttl) THEN 'the tool may have forgotten the key'
   END;
-  IF v_why IS NOT NULL THEN
-    RETURN QUERY SELECT 'not_allowed', v_op.revision, v_why;
-    RETURN;
-  END IF;
-
-  UPDATE tool_operations o
-  SET revision = o.revision + 1, last_send_until = extend_send_window(o, v_at + v_ttl),
-      reconcile_until = v_at + v_ttl, next_attempt_at = v_at + v_ttl, updated_at = v_at
-  WHERE o.operation_id = p_id;
-  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
-                                 basis, trusted, call_id, created_at)
-  VALUES (p_id, v_op.revision + 1, 'ask_cancel', 'unknown', 'unknown', p_owner, v_op.revision + 1, 'unknown', true,
-          p_call, v_at);
-  RETURN QUERY SELECT 'ok', v_op.revision + 1, NULL::text;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.grant_cancel TO leasehold_reconciler;
 
--- grant_resend journals the permission to send an unknown operation once more,
--- under its own id, with its own owner and deadline. The operation stays
--- unknown. outcome: ok | claim_lost | not_allowed | missing.
+-- cancel_refusal returns why the tool cannot be asked to cancel an unknown operation, or null.
+CREATE OR REPLACE FUNCTION leasehold.cancel_refusal(p leasehold.tool_operations, p_at timestamptz) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel' THEN 'the tool did not declare that it is asked to give operations up'
+    WHEN EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND r.status IN ('pending','running'))
+      THEN 'the run is live and wants the effect'
+    -- A request that arrived after its own cancellation would be executed.
+    WHEN in_flight_until(p) > p_at THEN 'an earlier sender may still be alive'
+    WHEN seen_succeeded(p.operation_id) THEN 'the effect is known to exist'
+    WHEN tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
+  END;
+END $$;
+
+-- grant_request journals a grant of p_kind, 'resend' or 'ask_cancel', for the reconciler that has
+-- reserved the operation. Repeating a call id returns the earlier grant.
+-- outcome: ok | claim_lost | not_allowed (see why) | missing.
+CREATE OR REPLACE FUNCTION leasehold.grant_request(p_kind text, p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl interval)
+RETURNS TABLE (outcome text, revision bigint, attempts integer, why text)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op tool_operations := lock_operation(p_id, true);
+  v_at timestamptz := clock_timestamp();
+BEGIN
+  IF v_op.operation_id IS NULL THEN
+    outcome := 'missing';
+    why := 'no such operation';
+  ELSIF v_op.revision = p_revision + 1 AND EXISTS (
+      SELECT FROM operation_journal j WHERE j.operation_id = p_id AND j.revision = v_op.revision AND j.entry = 0 AND j.call_id = p_call) THEN
+    outcome := 'ok';
+  ELSIF v_op.status <> 'unknown' OR v_op.reconcile_owner IS DISTINCT FROM p_owner
+      OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
+    outcome := 'claim_lost';
+  ELSE
+    why := CASE p_kind WHEN 'resend' THEN resend_refusal(v_op, p_ttl, v_at) ELSE cancel_refusal(v_op, v_at) END;
+    outcome := CASE WHEN why IS NULL THEN 'ok' ELSE 'not_allowed' END;
+    IF why IS NULL THEN
+      UPDATE tool_operations o
+      SET revision = o.revision + 1, attempts = o.attempts + (p_kind = 'resend')::integer, updated_at = v_at,
+          last_send_until = extend_send_window(o, v_at + p_ttl), reconcile_until = v_at + p_ttl, next_attempt_at = v_at + p_ttl
+      WHERE o.operation_id = p_id RETURNING o.revision, o.attempts INTO v_op.revision, v_op.attempts;
+      INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
+                                     basis, trusted, call_id, created_at)
+      VALUES (p_id, v_op.revision, p_kind, 'unknown', 'unknown', p_owner, v_op.revision, 'unknown', true, p_call, v_at);
+    END IF;
+  END IF;
+  RETURN QUERY SELECT outcome, coalesce(v_op.revision, 0), coalesce(v_op.attempts, 0), why;
+END $$;
+
+-- grant_resend allows one more send of an unknown operation, under its own id.
 CREATE OR REPLACE FUNCTION leasehold.grant_resend(
   p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint
 ) RETURNS TABLE (outcome text, revision bigint, attempts integer, why text)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET lock_timeout = '2s' AS $$
-#variable_conflict use_column
-DECLARE
-  v_ttl   interval := checked_ttl(p_ttl_ms, 're-send ttl');
-  v_at    timestamptz;
-  v_op    tool_operations;
-  v_live  boolean;
-  v_basis text;
-  v_why   text;
-  v_class text;
-  v_word  boolean;  -- a person's: null is none, true accepts a second effect
-BEGIN
-  PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
-  PERFORM enter_gate(true);
-  v_at := clock_timestamp();
-  SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = p_id;
-  IF v_op.operation_id IS NULL THEN
-    RETURN QUERY SELECT 'missing', 0::bigint, 0, 'no such operation';
-    RETURN;
-  END IF;
-  IF v_op.revision = p_revision + 1 AND EXISTS (
-       SELECT FROM operation_journal j WHERE j.operation_id = p_id AND j.revision = v_op.revision
-         AND j.entry = 0 AND j.call_id = p_call) THEN
-    RETURN QUERY SELECT 'ok', v_op.revision, v_op.attempts, NULL::text;
-    RETURN;
-  END IF;
-  IF v_op.status <> 'unknown' OR v_op.reconcile_owner IS DISTINCT FROM p_owner
-     OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
-    RETURN QUERY SELECT 'claim_lost', v_op.revision, v_op.attempts, NULL::text;
-    RETURN;
-  END IF;
-
-  SELECT r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > v_at)
-  INTO v_live FROM agent_runs r WHERE r.run_id = v_op.run_id;
-  v_basis := last_basis(p_id);
-  v_class := v_op.capabilities ->> 'class';
-  v_word := resend_authorized(p_id, v_op.revision);
-  v_why := CASE
-    WHEN NOT v_live AND v_word IS NULL AND coalesce(v_op.capabilities ->> 'on_cancel', 'person') <> 'complete'
-      THEN 'the run is not live: a query or a person decides'
-    WHEN in_flight_until(v_op) > v_at AND NOT v_op.capabilities @> '{"read_only":true}'
-      THEN 'an earlier sender may still be alive'
-    WHEN called_back(p_id, 'succeeded')
-      THEN 'the tool has called back that it is done'
-    WHEN EXISTS (SELECT FROM tool_state s WHERE s.tool_name = v_op.tool_name AND s.paused_until > v_at)
-      THEN 'the tool is paused'
-    WHEN v_op.settled_at IS NOT NULL THEN 'a person has settled it'
-    WHEN none_executed(p_id) THEN NULL
-    WHEN v_basis = 'key_conflict' THEN 'the key is in use for another intent'
-    WHEN v_word THEN NULL
-    WHEN v_class NOT IN ('idempotency_key','deterministic_id')
-         AND NOT coalesce((v_op.capabilities ->> 'read_only')::boolean, false)
-      THEN 'the tool cannot recognise a repeated request'
-    WHEN resend_until(v_op) IS NULL OR resend_until(v_op) <= v_at + v_ttl
-      THEN 'the tool may have forgotten the key'
-  END;
-  IF v_why IS NOT NULL THEN
-    RETURN QUERY SELECT 'not_allowed', v_op.revision, v_op.attempts, v_why;
-    RETURN;
-  END IF;
-
-  UPDATE tool_operations o
-  SET revision = o.revision + 1, attempts = o.attempts + 1, last_send_until = extend_send_window(o, v_at + v_ttl),
-      reconcile_until = v_at + v_ttl, next_attempt_at = v_at + v_ttl, updated_at = v_at
-  WHERE o.operation_id = p_id;
-  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
-                                 basis, trusted, call_id, created_at)
-  VALUES (p_id, v_op.revision + 1, 'resend', 'unknown', 'unknown', p_owner, v_op.revision + 1, 'unknown', true,
-          p_call, v_at);
-  RETURN QUERY SELECT 'ok', v_op.revision + 1, v_op.attempts + 1, NULL::text;
-END $$;
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '2s' AS $$
+  SELECT * FROM grant_request('resend', p_id, p_owner, p_revision, p_call, checked_ttl(p_ttl_ms, 're-send ttl'))
+$$;
 GRANT EXECUTE ON FUNCTION leasehold.grant_resend TO leasehold_reconciler;
+
+-- grant_cancel allows a request to cancel an unknown operation of an ended run (on_cancel: cancel).
+-- From then on, earlier evidence no longer proves that the effect exists.
+CREATE OR REPLACE FUNCTION leasehold.grant_cancel(
+  p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint
+) RETURNS TABLE (outcome text, revision bigint, why text)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '2s' AS $$
+  SELECT g.outcome, g.revision, g.why
+  FROM grant_request('ask_cancel', p_id, p_owner, p_revision, p_call, checked_ttl(p_ttl_ms, 'cancellation ttl')) g
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.grant_cancel TO leasehold_reconciler;

@@ -29,7 +29,7 @@ DECLARE
   v_outcome text;
 BEGIN
   PERFORM require_reason(p_reason);
-  v_op := lock_for_decision(p_id);
+  v_op := lock_operation(p_id, false);
   v_at := clock_timestamp();
   v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
   IF v_outcome <> 'ok' THEN
@@ -88,7 +88,7 @@ BEGIN
   IF (coalesce(p_by, '') = '') = (coalesce(p_external, '') = '') THEN
     RAISE EXCEPTION 'exactly one of the compensating operation and an external reference must be given' USING ERRCODE = 'LH003';
   END IF;
-  v_op := lock_for_decision(p_id);
+  v_op := lock_operation(p_id, false);
   v_at := clock_timestamp();
   v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
   IF v_outcome <> 'ok' THEN
@@ -216,7 +216,7 @@ BEGIN
     RAISE EXCEPTION 'status must be succeeded or failed_final, got %', p_status USING ERRCODE = 'LH003';
   END IF;
   PERFORM require_reason(p_reason);
-  v_op := lock_for_decision(p_id);
+  v_op := lock_operation(p_id, false);
   v_at := clock_timestamp();
   v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
   IF v_outcome <> 'ok' THEN

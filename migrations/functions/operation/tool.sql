@@ -1,5 +1,8 @@
 -- Pausing a tool. A pause changes no operation, and calls in flight continue.
 
+CREATE OR REPLACE FUNCTION leasehold.tool_is_paused(p_tool text, p_at timestamptz) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT EXISTS (SELECT FROM tool_state s WHERE s.tool_name = p_tool AND s.paused_until > p_at) $$;
+
 -- hold_tool pauses a tool for all dispatchers and reconcilers. It replaces any earlier pause, even
 -- a longer one.
 CREATE OR REPLACE FUNCTION leasehold.hold_tool(p_tool text, p_ms bigint, p_actor text, p_reason text) RETURNS timestamptz

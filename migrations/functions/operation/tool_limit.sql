@@ -66,6 +66,20 @@ BEGIN
   room := greatest(room, 0);
 END $$;
 
+-- try_fleet_room is fleet_room for a claim, which does not wait for the tool's lock.
+CREATE OR REPLACE FUNCTION leasehold.try_fleet_room(
+  p_tool text, p_slots integer, p_rate double precision, p_burst integer, OUT room integer, OUT limited_by text, OUT retry_ms bigint
+)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF pg_try_advisory_xact_lock(fleet_lock_key(p_tool)) THEN
+    SELECT f.* INTO room, limited_by, retry_ms FROM fleet_room(p_tool, p_slots, p_rate, p_burst, false) f;
+  ELSE
+    room := 0;
+    retry_ms := 10;
+  END IF;
+END $$;
+
 -- spend_tokens takes tokens from the bucket. The caller holds the tool's lock.
 CREATE OR REPLACE FUNCTION leasehold.spend_tokens(p_tool text, p_calls integer, p_rate double precision, p_burst integer)
 RETURNS void

@@ -1,117 +1,11 @@
--- Leases: one row serializes the terms of one run.
+-- Acquiring leases. Each acquisition has a new owner and raises the run's epoch by one.
+
+-- acquire_runs_v2 takes one run from the queue for each owner, and waits for no lock. It skips
+-- paused queues, and runs whose journal format is newer than p_format. With p_repeat, after a lost
+-- response, it first returns the leases that these owners already hold.
 --
--- The rule of this file, and of every protected write: LOCK first, take the
--- clock in a LATER statement, compare, then write ts + ttl. "UPDATE … WHERE
--- expires_at > clock_timestamp()" evaluates the clock before it waits for the
--- row: behind a transaction that only locked the row it revives a lease that
--- expired during the wait, and a takeover that waited is born expired.
-
--- About the settings on the functions, here and in the other files: plans are generic
--- and pinned to index access, since a plan made while a table was small is kept for the
--- session's life. Ruling out sequential scans inflates the planner's costs past the
--- threshold of the JIT compiler, which would then compile for half a second with the row
--- locks held: it is off.
---
--- A row that belongs to an item is joined by "= ANY (ARRAY[item.id])", not by
--- "= item.id", and looked for by "EXISTS (… OFFSET 0)". They mean the same without, but
--- of a table that was nearly empty when the planner last saw it, it prefers to read all
--- for each item, if it may: an equality lets it come by the order of an index, a
--- condition that implies a partial index's (owner = … is never null) by that one, and an
--- EXISTS becomes a join. 20,000 leases of a dead fleet were then taken over at a tenth of
--- the speed, until the next ANALYZE.
-
--- take_leases is the common part of both ways to acquire: a new term for each lease.
--- The caller holds the locks of the lease and run rows, has entered the gate, and gives
--- the leases as they are, pairwise with their new owners. Without p_new no run is pending;
--- without p_spent none has used up its attempts or its time, for which it is failed here.
--- A fresh run comes with its input, which is all there is to read of it, unless that is
--- large: a client that does not read must not keep the locks.
-CREATE OR REPLACE FUNCTION leasehold.take_leases(
-  p_lease leasehold.worker_leases[], p_owner text[], p_new boolean, p_spent boolean,
-  p_ttl interval, p_worker text, p_at timestamptz
-) RETURNS TABLE (
-  run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
-  status text, revision bigint, attempts integer, deadline timestamptz,
-  takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz
-)
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-#variable_conflict use_column
-DECLARE
-  v_dead uuid[] := '{}';
-BEGIN
-  IF p_spent THEN
-    v_dead := ARRAY(SELECT r.run_id FROM agent_runs r
-                    WHERE r.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o))
-                      AND (r.attempts >= r.max_attempts OR r.deadline <= p_at));
-  END IF;
-  -- Only a run that gave its lease up can wait for something.
-  IF EXISTS (SELECT FROM unnest(p_lease) AS o WHERE o.owner IS NULL AND o.epoch > 0) THEN
-    DELETE FROM run_waits w WHERE w.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o));
-  END IF;
-
-  -- All in one statement: each one costs as much as several runs do.
-  RETURN QUERY
-  WITH taken AS (
-    UPDATE worker_leases l
-    SET owner = o.new_owner, epoch = l.epoch + 1, expires_at = p_at + p_ttl, updated_at = p_at
-    FROM unnest(p_owner, p_lease) AS o(new_owner)
-    WHERE l.run_id = ANY (ARRAY[o.run_id])
-    RETURNING l.run_id, l.owner, l.epoch, o.owner AS old_owner,
-              CASE WHEN o.owner IS NOT NULL THEN o.expires_at END AS old_expires_at
-  ), terms AS (
-    INSERT INTO lease_journal (run_id, epoch, owner, worker, previous_owner, previous_expires_at, created_at)
-    SELECT t.run_id, t.epoch, t.owner, p_worker, t.old_owner, t.old_expires_at, p_at FROM taken t
-  ), starts AS (
-    -- A pending run is started by the acquisition itself, under its own lease. This
-    -- sees the runs as they were before the statement.
-    INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)
-    SELECT t.run_id, r.revision + 1, 'start', t.owner, t.epoch, gen_random_uuid(), p_at
-    FROM taken t
-    CROSS JOIN LATERAL (SELECT x.revision, x.status FROM agent_runs x WHERE x.run_id = t.run_id OFFSET 0) r
-    WHERE p_new AND r.status = 'pending'
-  ), dequeued AS (
-    DELETE FROM run_queue q USING taken t WHERE q.run_id = ANY (ARRAY[t.run_id])
-  ), ran AS (
-    -- The attempt is charged now, not when something fails: work that kills its
-    -- process never comes to report it.
-    UPDATE agent_runs r
-    SET attempts = CASE WHEN r.run_id = ANY (v_dead) THEN r.attempts ELSE r.attempts + 1 END,
-        revision = CASE WHEN r.status = 'pending' THEN r.revision + 1 ELSE r.revision END,
-        status = 'running',
-        updated_at = p_at
-    FROM taken t WHERE r.run_id = ANY (ARRAY[t.run_id])
-    RETURNING t.*, r.task_id, r.tenant_id, r.workflow, r.queue, r.status, r.revision, r.attempts, r.deadline,
-              r.revision = 1 AND r.resumed_from IS NULL AS fresh, r.input, r.created_at
-  )
-  SELECT r.run_id, r.owner, r.epoch, r.task_id, r.tenant_id, r.workflow, r.queue, r.status, r.revision, r.attempts,
-         r.deadline, r.old_owner IS NOT NULL, coalesce(milliseconds(p_at - r.old_expires_at), 0), NULL::text,
-         r.fresh,
-         CASE WHEN r.fresh AND pg_column_size(r.input) <= 40000 / cardinality(p_lease)
-                   AND pg_column_compression(r.input) IS NULL  -- or it may be a hundred times as long
-              THEN r.input END,
-         r.created_at, p_at
-  FROM ran r WHERE r.run_id <> ALL (v_dead);
-
-  IF cardinality(v_dead) > 0 THEN
-    PERFORM fail_exhausted(v_dead, p_at);
-    RETURN QUERY SELECT a.* FROM acquired_runs(v_dead) a;
-  END IF;
-END $$;
-
--- acquire_runs takes runs from the queue, one for each given owner: by priority, then started
--- runs before new ones, then the oldest, across all given workflows and queues. Nothing
--- waits: rows that somebody else holds are skipped. Any idle worker also makes
--- due timers ready here. A queue that a person has paused is left out, once for the
--- whole call: its runs stay where they are. p_repeat asks again after a lost reply:
--- leases that these owners already hold are returned as they are. A run whose journal
--- format is newer than the caller's stays in the queue.
--- outcome: ok | busy (the queue offered it, and somebody holds its lease or its rows) |
--- missing (it has no lease: it had ended). Of the latter two only the run is told.
--- A row with the outcome admitted asks the caller to notify workers. If it has a run, that run
--- has got a signal.
+-- outcome: ok | busy (the run is locked or has an owner) | missing (it has ended) | admitted.
+-- 'admitted' asks the caller to notify workers; if the row has a run, that run has got a signal.
 -- keyed says that the run has a concurrency slot.
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v2(
   p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer
@@ -127,51 +21,95 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
 DECLARE
-  v_ttl    interval := checked_ttl(p_ttl_ms, 'lease ttl');
-  v_want   integer := least(cardinality(p_owner), 100);
-  v_found  uuid[] := '{}';
-  v_runs   uuid[];
-  v_locked worker_leases[];
-  v_free   worker_leases[];
-  v_new    boolean;
-  v_spent  boolean;
-  v_at     timestamptz;
-  v_depth  bigint := v_want;
+  v_ttl     interval := checked_ttl(p_ttl_ms, 'lease ttl');
+  v_runs    uuid[];
+  v_locked  worker_leases[];
+  v_free    worker_leases[];
+  v_pending boolean;
+  v_limited boolean;
+  v_at      timestamptz;
 BEGIN
   IF p_repeat THEN
-    v_runs := ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL);
-    RETURN QUERY SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0) FROM acquired_runs(v_runs) a;
-    IF cardinality(v_runs) > 0 THEN
+    RETURN QUERY SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0)
+    FROM describe_leases(ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL)) a;
+    IF FOUND THEN
       RETURN;
     END IF;
   END IF;
+  v_runs := refresh_queue();
+  IF cardinality(v_runs) > 0 THEN
+    RETURN QUERY SELECT 'admitted', a.*, false FROM unnest(v_runs) AS n(id), not_acquired(n.id, NULL, NULL) a;
+  END IF;
+  v_runs := lock_queue_heads(p_workflows, p_queues, least(cardinality(p_owner), 100), p_worker, p_format);
+  IF cardinality(v_runs) = 0 THEN
+    RETURN;
+  END IF;
 
-  -- Two looks, which cost less than what they mostly spare.
-  -- The first one goes by its index: an EXISTS may walk all that is ready.
-  IF (SELECT d.available_at FROM run_queue d WHERE NOT d.ready ORDER BY d.available_at LIMIT 1) <= now() THEN
+  SELECT coalesce(array_agg(h.lease), '{}'), bool_or(h.pending), bool_or(h.limited) INTO v_locked, v_pending, v_limited
+  FROM unnest(v_runs) AS f(id)
+  CROSS JOIN LATERAL (
+    SELECT l AS lease, r.status = 'pending' AS pending, r.attempts >= r.max_attempts OR r.deadline IS NOT NULL AS limited
+    FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
+    WHERE l.run_id = f.id AND r.journal_format <= p_format OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  -- An owner acquires only once, so it cannot take over its own expired lease.
+  v_free := ARRAY(SELECT l FROM unnest(v_locked) AS l WHERE lease_is_free(l, v_at) AND (l.owner = ANY (p_owner)) IS NOT TRUE);
+
+  IF cardinality(v_free) < cardinality(v_runs) THEN
+    RETURN QUERY SELECT s.outcome, a.*, false FROM skip_queued_runs(v_runs, v_locked, v_free) s, not_acquired(s.run_id, NULL, NULL) a;
+  END IF;
+  RETURN QUERY
+    SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0)
+    FROM start_leases(v_free, p_owner[1:cardinality(v_free)], v_pending, v_limited, v_ttl, p_worker, v_at) a;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker;
+
+-- refresh_queue makes due timers ready, admits runs to their concurrency slots and delivers pending
+-- signals. It returns a null element if it admitted runs, and each run that got a signal.
+CREATE OR REPLACE FUNCTION leasehold.refresh_queue() RETURNS uuid[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_due  record;
+  v_runs uuid[] := '{}';
+BEGIN
+  -- Each probe reads one index entry. An EXISTS could scan all ready runs.
+  SELECT (SELECT d.available_at FROM run_queue d WHERE NOT d.ready ORDER BY d.available_at LIMIT 1) <= now() AS timers,
+         (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() AS slots,
+         (SELECT p.signal_id FROM pending_signals p ORDER BY p.signal_id LIMIT 1) IS NOT NULL AS signals
+  INTO v_due;
+  IF v_due.timers THEN
     UPDATE run_queue q SET ready = true
     WHERE q.run_id = ANY (ARRAY(
       SELECT d.run_id FROM run_queue d WHERE NOT d.ready AND d.available_at <= now()
       ORDER BY d.available_at LIMIT 500 FOR UPDATE SKIP LOCKED));
   END IF;
-  IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() THEN
-    IF admit_runs() THEN
-      SELECT 'admitted', false, 0, false, false INTO outcome, takeover, since_expiry_ms, fresh, keyed;
-      RETURN NEXT;
-    END IF;
+  IF v_due.slots THEN
+    v_runs := CASE WHEN admit_runs() THEN '{NULL}' ELSE '{}' END;
   END IF;
-  IF (SELECT p.signal_id FROM pending_signals p ORDER BY p.signal_id LIMIT 1) IS NOT NULL THEN
-    SELECT 'admitted', false, 0, false, false INTO outcome, takeover, since_expiry_ms, fresh, keyed;
-    FOR run_id IN SELECT deliver_signals() LOOP
-      RETURN NEXT;
-    END LOOP;
+  IF v_due.signals THEN
+    v_runs := v_runs || ARRAY(SELECT deliver_signals());
   END IF;
+  RETURN v_runs;
+END $$;
+
+-- lock_queue_heads locks the queue rows of up to p_limit ready runs, across all given workflows and
+-- queues: by priority, then started runs before new ones, then oldest first.
+--
+-- The heads of the queues are merged without a lock, and then locked in that order. Locking each
+-- head would hide rows that this call does not take from other workers. If too many are taken or
+-- reserved, the merge is repeated with longer heads.
+CREATE OR REPLACE FUNCTION leasehold.lock_queue_heads(p_workflows text[], p_queues text[], p_limit integer, p_worker text, p_format integer)
+RETURNS uuid[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_found uuid[] := '{}';
+  v_runs  uuid[];
+  v_depth bigint := p_limit;
+BEGIN
   IF EXISTS (SELECT FROM queue_pauses) THEN
     p_queues := unpaused(p_queues);
   END IF;
-  -- The heads of all queues are merged without a lock, and then locked in that order. Locking
-  -- each head would hide rows that this call does not take from other workers. If too many are
-  -- taken or reserved, the merge is repeated with longer heads.
   LOOP
     v_runs := ARRAY(
       SELECT h.run_id
@@ -187,67 +125,167 @@ BEGIN
         SELECT q.run_id FROM run_queue q
         WHERE q.run_id = c.id
           AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > p_format OFFSET 0)
-          -- CASE keeps the planner from the partial index, which has no key for this.
+          -- CASE keeps the planner from the partial index, which is not keyed by run.
           AND CASE WHEN NOT q.ready THEN false
                    WHEN q.run_created_at IS NULL OR q.available_at < now() - interval '1 second' THEN true
                    -- For a second, a woken run is reserved for the worker that has cached its execution.
                    ELSE (SELECT j.kind = 'park' AND j.payload ->> 'cached_by' <> p_worker FROM run_journal j
                          WHERE j.run_id = q.run_id ORDER BY j.revision DESC LIMIT 1) IS NOT TRUE END
         OFFSET 0 FOR UPDATE SKIP LOCKED) k
-      WHERE c.id <> ALL (v_found) LIMIT v_want - cardinality(v_found));
-    EXIT WHEN cardinality(v_found) >= v_want OR cardinality(v_runs) < v_depth;
+      WHERE c.id <> ALL (v_found) LIMIT p_limit - cardinality(v_found));
+    EXIT WHEN cardinality(v_found) >= p_limit OR cardinality(v_runs) < v_depth;
     v_depth := v_depth * 4;
   END LOOP;
-  IF cardinality(v_found) = 0 THEN
-    RETURN;
-  END IF;
-
-  -- Lease, then run, as everywhere. What a locking read returns is the row as it is
-  -- under the lock, not as it was before.
-  SELECT coalesce(array_agg(h.lease), '{}'), bool_or(h.pending), bool_or(h.spent) INTO v_locked, v_new, v_spent
-  FROM unnest(v_found) AS f(id)
-  CROSS JOIN LATERAL (
-    SELECT l AS lease, r.status = 'pending' AS pending, r.attempts >= r.max_attempts OR r.deadline IS NOT NULL AS spent
-    FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
-    WHERE l.run_id = f.id AND r.journal_format <= p_format OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
-  PERFORM enter_gate(false);
-  v_at := clock_timestamp();
-
-  v_free := ARRAY(
-    SELECT l FROM unnest(v_locked) AS l
-    -- An owner acquires once.
-    WHERE l.owner IS NULL OR (l.expires_at <= v_at AND l.owner NOT IN (SELECT o.id FROM unnest(p_owner) AS o(id))));
-  IF cardinality(v_free) < cardinality(v_found) THEN
-    v_runs := ARRAY(SELECT l.run_id FROM unnest(v_free) AS l);
-    RETURN QUERY
-      SELECT CASE WHEN l.run_id IS NULL THEN 'missing' ELSE 'busy' END,
-        f.id, NULL::text, NULL::bigint, NULL::text, NULL::text, NULL::text, NULL::text,
-        NULL::text, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,
-        NULL::jsonb, NULL::timestamptz, NULL::timestamptz, false
-      FROM unnest(v_found) AS f(id)
-      LEFT JOIN LATERAL (SELECT x.run_id FROM worker_leases x WHERE x.run_id = f.id OFFSET 0) l ON true
-      WHERE f.id <> ALL (v_runs);
-    -- A queue row whose run is finished or well owned is left over from a race
-    -- (a wake-up that crossed a takeover): what it announced has happened.
-    DELETE FROM run_queue q
-    WHERE q.run_id = ANY (v_found) AND NOT q.run_id = ANY (v_runs)
-      AND (q.run_id = ANY (ARRAY(SELECT l.run_id FROM unnest(v_locked) AS l))
-           OR NOT EXISTS (SELECT FROM worker_leases l WHERE l.run_id = q.run_id OFFSET 0));
-  END IF;
-  RETURN QUERY
-    SELECT 'ok', t.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = t.run_id OFFSET 0)
-    FROM take_leases(v_free, p_owner[1:cardinality(v_free)], v_new, v_spent, v_ttl, p_worker, v_at) t;
+  RETURN v_found;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker;
 
--- acquired_runs describes runs that are taken already. A run that was failed as
--- exhausted has no lease row any more; its term is in lease_journal.
-CREATE OR REPLACE FUNCTION leasehold.acquired_runs(p_run uuid[]) RETURNS TABLE (
+-- skip_queued_runs returns the runs of p_runs whose leases are not in p_free. It deletes the queue
+-- rows of those that have ended or have a live owner. Such a row is left by a wake-up that raced with
+-- a takeover.
+CREATE OR REPLACE FUNCTION leasehold.skip_queued_runs(p_runs uuid[], p_locked leasehold.worker_leases[], p_free leasehold.worker_leases[])
+RETURNS TABLE (run_id uuid, outcome text)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  FOR run_id IN SELECT unnest(p_runs) EXCEPT SELECT l.run_id FROM unnest(p_free) l LOOP
+    outcome := CASE WHEN EXISTS (SELECT FROM worker_leases l WHERE l.run_id = skip_queued_runs.run_id) THEN 'busy' ELSE 'missing' END;
+    DELETE FROM run_queue q
+    WHERE q.run_id = skip_queued_runs.run_id AND (outcome = 'missing' OR q.run_id IN (SELECT l.run_id FROM unnest(p_locked) l));
+    RETURN NEXT;
+  END LOOP;
+END $$;
+
+-- acquire_lease_v2 takes the lease of one run, queued or not, and waits for up to p_lock_timeout_ms.
+-- outcome: ok | held | lease_lost | missing | terminal | paused | exhausted.
+CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
+  p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer
+) RETURNS TABLE (
+  outcome text, lock_wait_us bigint,
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
   status text, revision bigint, attempts integer, deadline timestamptz,
   takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
   input jsonb, created_at timestamptz, read_at timestamptz
 )
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_ttl     interval := checked_ttl(p_ttl_ms, 'lease ttl');
+  v_began   timestamptz := clock_timestamp();
+  v_at      timestamptz;
+  v_wait    bigint;
+  v_lease   worker_leases;
+  v_run     record;
+  v_refusal text;
+BEGIN
+  PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
+  PERFORM lock_run(p_run);
+  v_at := clock_timestamp();
+  v_wait := extract(epoch FROM v_at - v_began) * 1000000;
+  PERFORM enter_gate(false);
+  SELECT * INTO v_lease FROM worker_leases l WHERE l.run_id = p_run;
+  SELECT r.status, r.queue, r.journal_format INTO v_run FROM agent_runs r WHERE r.run_id = p_run;
+
+  IF lease_is_held(v_lease, p_owner, v_lease.epoch, v_at) THEN  -- the first response was lost
+    RETURN QUERY SELECT 'ok', v_wait, a.* FROM describe_leases(ARRAY[p_run]) a;
+    RETURN;
+  END IF;
+  v_refusal := CASE
+    WHEN v_run.status IS NULL THEN 'missing'
+    WHEN v_lease.run_id IS NULL THEN 'terminal'
+    -- An owner acquires only once. Another worker may have held the run since its lease ended.
+    WHEN EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner) THEN 'lease_lost'
+    WHEN NOT lease_is_free(v_lease, v_at) THEN 'held'
+    WHEN v_run.journal_format > p_format OR (SELECT s.state FROM run_slots s WHERE s.run_id = p_run) <> 'admitted' THEN 'held'
+    WHEN unpaused(ARRAY[v_run.queue]) = '{}' THEN 'paused' END;
+  IF v_refusal IS NOT NULL THEN
+    RETURN QUERY SELECT v_refusal, v_wait, a.*
+    FROM not_acquired(p_run, v_lease.epoch, CASE v_refusal WHEN 'terminal' THEN v_run.status END) a;
+    RETURN;
+  END IF;
+  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- before its wait row, as in wake_runs
+  RETURN QUERY
+    SELECT CASE WHEN a.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, a.*
+    FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, v_at) a;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
+
+-- start_leases gives each free lease its new owner and the next epoch, and fails the runs that have
+-- no attempts or time left. The caller holds the locks of the leases and runs, and has entered the
+-- gate. It passes p_pending unless no run is pending, and p_limited unless none can be exhausted.
+--
+-- A fresh run comes with its input if that is small, which saves the worker a read.
+CREATE OR REPLACE FUNCTION leasehold.start_leases(
+  p_lease leasehold.worker_leases[], p_owner text[], p_pending boolean, p_limited boolean,
+  p_ttl interval, p_worker text, p_at timestamptz
+) RETURNS SETOF leasehold.acquired_run
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_exhausted uuid[] := '{}';
+BEGIN
+  IF p_limited THEN
+    v_exhausted := ARRAY(SELECT r.run_id FROM agent_runs r
+                         WHERE r.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o))
+                           AND (r.attempts >= r.max_attempts OR r.deadline <= p_at));
+  END IF;
+  -- Only a run that released its lease can have a wait.
+  IF EXISTS (SELECT FROM unnest(p_lease) AS o WHERE o.owner IS NULL AND o.epoch > 0) THEN
+    DELETE FROM run_waits w WHERE w.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o));
+  END IF;
+
+  -- One statement, because each further one costs as much as several runs.
+  RETURN QUERY
+  WITH taken AS (
+    UPDATE worker_leases l
+    SET owner = o.new_owner, epoch = l.epoch + 1, expires_at = p_at + p_ttl, updated_at = p_at
+    FROM unnest(p_owner, p_lease) AS o(new_owner)
+    WHERE l.run_id = ANY (ARRAY[o.run_id])
+    RETURNING l.run_id, l.owner, l.epoch, o.owner AS old_owner,
+              CASE WHEN o.owner IS NOT NULL THEN o.expires_at END AS old_expires_at
+  ), journaled AS (
+    INSERT INTO lease_journal (run_id, epoch, owner, worker, previous_owner, previous_expires_at, created_at)
+    SELECT t.run_id, t.epoch, t.owner, p_worker, t.old_owner, t.old_expires_at, p_at FROM taken t
+  ), first_entries AS (
+    -- The acquisition starts a pending run. This part sees the runs as they were before the statement.
+    INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)
+    SELECT t.run_id, r.revision + 1, 'start', t.owner, t.epoch, gen_random_uuid(), p_at
+    FROM taken t
+    CROSS JOIN LATERAL (SELECT x.revision, x.status FROM agent_runs x WHERE x.run_id = t.run_id OFFSET 0) r
+    WHERE p_pending AND r.status = 'pending'
+  ), dequeued AS (
+    DELETE FROM run_queue q USING taken t WHERE q.run_id = ANY (ARRAY[t.run_id])
+  ), started AS (
+    -- The attempt is counted now, because work that crashes its process never reports a failure.
+    UPDATE agent_runs r
+    SET attempts = CASE WHEN r.run_id = ANY (v_exhausted) THEN r.attempts ELSE r.attempts + 1 END,
+        revision = CASE WHEN r.status = 'pending' THEN r.revision + 1 ELSE r.revision END,
+        status = 'running',
+        updated_at = p_at
+    FROM taken t WHERE r.run_id = ANY (ARRAY[t.run_id])
+    RETURNING t.*, r.task_id, r.tenant_id, r.workflow, r.queue, r.status, r.revision, r.attempts, r.deadline,
+              r.revision = 1 AND r.resumed_from IS NULL AS fresh, r.input, r.created_at
+  )
+  SELECT r.run_id, r.owner, r.epoch, r.task_id, r.tenant_id, r.workflow, r.queue, r.status, r.revision, r.attempts,
+         r.deadline, r.old_owner IS NOT NULL, coalesce(milliseconds(p_at - r.old_expires_at), 0), NULL::text,
+         r.fresh,
+         CASE WHEN r.fresh AND pg_column_size(r.input) <= 40000 / cardinality(p_lease)
+                   AND pg_column_compression(r.input) IS NULL  -- a compressed value may be 100 times larger
+              THEN r.input END,
+         r.created_at, p_at
+  FROM started r WHERE r.run_id <> ALL (v_exhausted);
+
+  IF cardinality(v_exhausted) > 0 THEN
+    PERFORM fail_exhausted(v_exhausted, p_at);
+    RETURN QUERY SELECT a.* FROM describe_leases(v_exhausted) a;
+  END IF;
+END $$;
+
+-- describe_leases returns the newest acquisition of each run. It reads lease_journal, because a run
+-- that was failed as exhausted has no lease row.
+CREATE OR REPLACE FUNCTION leasehold.describe_leases(p_run uuid[]) RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
@@ -265,75 +303,12 @@ BEGIN
     CROSS JOIN LATERAL (SELECT * FROM lease_journal x WHERE x.run_id = r.run_id ORDER BY x.epoch DESC LIMIT 1) j;
 END $$;
 
--- acquire_lease takes the lease of one run, queued or not, waiting for its row
--- at most p_lock_timeout_ms.
--- outcome: ok | held (also: reserved for workers of a newer journal format, or not admitted for
--- its concurrency key) | lease_lost | missing | terminal | paused | exhausted.
-CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
-  p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer
-) RETURNS TABLE (
-  outcome text, lock_wait_us bigint,
-  run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
-  status text, revision bigint, attempts integer, deadline timestamptz,
-  takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz
-)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-#variable_conflict use_column
+-- not_acquired is the row of a run that the caller did not get.
+CREATE OR REPLACE FUNCTION leasehold.not_acquired(p_run uuid, p_epoch bigint, p_status text) RETURNS leasehold.acquired_run
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_ttl    interval := checked_ttl(p_ttl_ms, 'lease ttl');
-  v_began  timestamptz := clock_timestamp();
-  v_at     timestamptz;
-  v_lease  worker_leases;
-  v_over   boolean;
-  v_status text;
-  v_wait   bigint;
+  v acquired_run;
 BEGIN
-  PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
-  PERFORM FROM worker_leases l WHERE l.run_id = p_run FOR NO KEY UPDATE;
-  PERFORM FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
-  v_at := clock_timestamp();
-  v_wait := extract(epoch FROM v_at - v_began) * 1000000;
-  PERFORM enter_gate(false);
-
-  SELECT * INTO v_lease FROM worker_leases l WHERE l.run_id = p_run;
-  IF v_lease.run_id IS NULL THEN
-    SELECT r.status INTO v_status FROM agent_runs r WHERE r.run_id = p_run;
-    RETURN QUERY SELECT CASE WHEN v_status IS NULL THEN 'missing' ELSE 'terminal' END, v_wait,
-      p_run, NULL::text, NULL::bigint, NULL::text, NULL::text, NULL::text, NULL::text,
-      v_status, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,
-      NULL::jsonb, NULL::timestamptz, NULL::timestamptz;
-    RETURN;
-  END IF;
-  -- The same owner again: the reply to the first call was lost.
-  IF v_lease.owner = p_owner AND v_lease.expires_at > v_at THEN
-    RETURN QUERY SELECT 'ok', v_wait, a.* FROM acquired_runs(ARRAY[p_run]) a;
-    RETURN;
-  END IF;
-  -- An owner acquires once: its lease is over, and may have been another's since. Another
-  -- term needs another owner.
-  v_over := EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner);
-  IF (SELECT r.journal_format FROM agent_runs r WHERE r.run_id = p_run) > p_format
-     OR (SELECT s.state FROM run_slots s WHERE s.run_id = p_run) <> 'admitted'
-     OR v_over OR (v_lease.owner IS NOT NULL AND v_lease.expires_at > v_at) THEN
-    RETURN QUERY SELECT CASE WHEN v_over THEN 'lease_lost' ELSE 'held' END, v_wait,
-      p_run, NULL::text, v_lease.epoch, NULL::text, NULL::text, NULL::text, NULL::text,
-      NULL::text, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,
-      NULL::jsonb, NULL::timestamptz, NULL::timestamptz;
-    RETURN;
-  END IF;
-  IF cardinality(unpaused(ARRAY(SELECT r.queue FROM agent_runs r WHERE r.run_id = p_run))) = 0 THEN
-    RETURN QUERY SELECT 'paused', v_wait,
-      p_run, NULL::text, v_lease.epoch, NULL::text, NULL::text, NULL::text, NULL::text,
-      NULL::text, NULL::bigint, NULL::integer, NULL::timestamptz, false, 0::bigint, NULL::text, false,
-      NULL::jsonb, NULL::timestamptz, NULL::timestamptz;
-    RETURN;
-  END IF;
-  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- before the wait, as in wake_waiters
-  RETURN QUERY
-    SELECT CASE WHEN t.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, t.*
-    FROM take_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, v_at) t;
+  SELECT p_run, p_epoch, p_status, false, 0, false INTO v.run_id, v.epoch, v.status, v.takeover, v.since_expiry_ms, v.fresh;
+  RETURN v;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;

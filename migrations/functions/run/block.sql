@@ -7,7 +7,7 @@ CREATE OR REPLACE FUNCTION leasehold.last_entry(p_run uuid) RETURNS TABLE (kind 
 LANGUAGE sql STABLE STRICT ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
   SELECT j.kind, CASE WHEN j.kind IN ('park','retry') THEN j.payload END FROM run_journal j
-  WHERE j.run_id = p_run AND (j.kind, j.step_id) IS DISTINCT FROM ('checkpoint', 'repeated')
+  WHERE j.run_id = p_run AND entry_action(j.kind, j.step_id) <> 'repeated_checkpoint'
   ORDER BY j.revision DESC LIMIT 1
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.last_entry TO leasehold_operator, leasehold_auditor;

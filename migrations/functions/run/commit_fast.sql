@@ -1,10 +1,8 @@
--- The write that nearly all writes are while a worker is not busy: one step or
--- checkpoint of one run, alone in its call, with nothing in its way. It costs less
--- than half of commit_runs, which is written for many and called for one.
---
--- It knows one outcome, the write. Everything else (a locked row, a lost lease, a
--- repeated call) it leaves untouched and answers false; the caller then asks
--- commit_runs, with the same call id. So every verdict is given in one place.
+-- Fast paths of commit_runs, for the writes that a run makes most. They use the same fence, and make
+-- all their writes or none. On false or an error, the caller repeats the call ids with commit_runs,
+-- which is the only function that explains a refusal.
+
+-- commit_step makes one step or checkpoint.
 CREATE OR REPLACE FUNCTION leasehold.commit_step(
   p_run uuid, p_owner text, p_epoch bigint, p_expected bigint, p_call uuid,
   p_kind text, p_step text, p_payload jsonb, p_ttl_ms bigint
@@ -12,23 +10,19 @@ CREATE OR REPLACE FUNCTION leasehold.commit_step(
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
 DECLARE
-  v_held record;
-  v_at   timestamptz;
+  v_run locked_run;
+  v_at  timestamptz;
 BEGIN
   IF (p_kind IN ('step','checkpoint') AND coalesce(p_ttl_ms, 1) BETWEEN 1 AND 3600000) IS NOT TRUE THEN
     RETURN false;
   END IF;
-  -- Lease, then run, as everywhere. What a locking read returns is the row as it
-  -- is under the lock, not as it was before.
-  SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision INTO v_held
+  SELECT l, r.status, r.revision INTO v_run
   FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
   WHERE l.run_id = p_run
   FOR NO KEY UPDATE OF l, r SKIP LOCKED;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-  -- A call that was committed before has moved the revision past p_expected.
-  IF (v_held.owner = p_owner AND v_held.epoch = p_epoch AND v_held.expires_at > v_at
-      AND v_held.status = 'running' AND v_held.revision = p_expected) IS NOT TRUE THEN
+  IF fence(v_run, p_owner, p_epoch, p_expected, p_kind, v_at) <> 'ok' THEN
     RETURN false;
   END IF;
 
@@ -49,13 +43,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.commit_step TO leasehold_worker;
 
--- commit_steps is the same for many: steps, checkpoints, plans and completions of
--- different runs, with nothing in the way of any. It writes all of them or none, and
--- knows no refusal either. What it leaves (false), or fails at (an intent that is in it
--- twice), the caller brings to commit_runs with the same call ids. What needs more
--- than a look at lease and run goes there at once: a step whose effect is registered
--- already, in whatever version, a run that resumes another, tools that act on one thing
--- at a time, intent_key without once_within, approvals.
+-- commit_steps makes steps, checkpoints, plans and completions of different runs. It declines whatever
+-- needs more checks: a resumed run, a step that already has an operation, and tools with resource_key,
+-- approval, or intent_key without once_within.
 CREATE OR REPLACE FUNCTION leasehold.commit_steps(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_expected bigint[], p_call uuid[],
   p_kind text[], p_step text[], p_payload jsonb[], p_ttl_ms bigint[],
@@ -66,53 +56,43 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 DECLARE
-  v_held   bigint;
-  v_until  timestamptz;
-  v_tenant text[];
-  v_rank   integer[];  -- each run's priority
+  v_runs   locked_run[];
   v_at     timestamptz;
-  v_ending uuid[] := '{}';
+  v_ending uuid[];
   v_slow   boolean;
   v_once   integer[];  -- the items that call a tool with once_within
 BEGIN
-  SELECT count(*), min(least(h.expires_at, h.deadline)), array_agg(h.tenant_id ORDER BY q.i),
-         array_agg(h.priority ORDER BY q.i)
-  INTO v_held, v_until, v_tenant, v_rank
-  FROM unnest(p_run, p_owner, p_epoch, p_expected, p_kind, p_ttl_ms) WITH ORDINALITY
-         AS q(run_id, owner, epoch, expected, kind, ttl_ms, i)
-  -- OFFSET 0: by key, each in a query of its own. Otherwise the planner may look for
-  -- one run among all that are running.
-  CROSS JOIN LATERAL (
-    SELECT l.owner, l.epoch, l.expires_at, r.status, r.revision, r.resumed_from, r.tenant_id, r.priority, r.deadline
-    FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
-    WHERE l.run_id = q.run_id OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h
-  WHERE h.owner = q.owner AND h.epoch = q.epoch AND h.status = 'running' AND h.revision = q.expected
-    AND h.resumed_from IS NULL AND q.kind IN ('step','checkpoint','plan','complete') AND coalesce(q.ttl_ms, 1) BETWEEN 1 AND 3600000;
+  IF (cardinality(p_run) <= 100 AND p_kind <@ '{step,checkpoint,plan,complete}') IS NOT TRUE
+     OR 1 > ANY (p_ttl_ms) OR 3600000 < ANY (p_ttl_ms) THEN
+    RETURN false;
+  END IF;
+  v_runs := try_lock_runs(p_run);
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-  IF (v_held = cardinality(p_run) AND v_held <= 100 AND v_until > v_at) IS NOT TRUE THEN
-    RETURN false;
-  END IF;
-
-  SELECT bool_or(
-           o.id IS DISTINCT FROM v_tenant[o.item] || '/' || p_run[o.item]::text || '/' || o.step_id || '/1'
-           OR p_kind[o.item] <> 'plan' OR o.capabilities ?| '{resource_key,approval}'
-           OR CASE WHEN o.capabilities ? 'once_within_ms' THEN lacks_intent(o.capabilities, p_op_body[o.i]) ELSE o.capabilities ? 'intent_key' END
-           -- OFFSET 0: by key, whatever the planner thinks of the table's size.
-           OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0)),
-         array_agg(o.item) FILTER (WHERE o.capabilities ? 'once_within_ms')
-  INTO v_slow, v_once
-  FROM unnest(p_op_item, p_op_id, p_op_step, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, capabilities, i);
-  IF v_slow THEN
-    RETURN false;
-  END IF;
-  IF 'complete' = ANY (p_kind) THEN
-    v_ending := ARRAY(SELECT q.run_id FROM unnest(p_run, p_kind) AS q(run_id, kind) WHERE q.kind = 'complete');
-    IF EXISTS (SELECT FROM unnest(v_ending) AS e(run_id)
-               CROSS JOIN LATERAL (SELECT x.status FROM tool_operations x WHERE x.run_id = e.run_id OFFSET 0) o
-               WHERE o.status IN ('prepared','dispatching','unknown')) THEN
+  FOR i IN 1 .. cardinality(p_run) LOOP
+    IF fence(v_runs[i], p_owner[i], p_epoch[i], p_expected[i], p_kind[i], v_at) <> 'ok'
+       OR v_runs[i].deadline <= v_at OR v_runs[i].resumed_from IS NOT NULL THEN
       RETURN false;
     END IF;
+  END LOOP;
+  IF cardinality(p_op_id) > 0 THEN
+    SELECT bool_or(
+             o.id IS DISTINCT FROM operation_id_of(v_runs[o.item].tenant_id, p_run[o.item], o.step_id, 1)
+             OR p_kind[o.item] <> 'plan' OR o.capabilities ?| '{resource_key,approval}'
+             OR CASE WHEN o.capabilities ? 'once_within_ms' THEN lacks_intent(o.capabilities, p_op_body[o.i]) ELSE o.capabilities ? 'intent_key' END
+             OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0)),
+           array_agg(o.item) FILTER (WHERE o.capabilities ? 'once_within_ms')
+    INTO v_slow, v_once
+    FROM unnest(p_op_item, p_op_id, p_op_step, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, capabilities, i);
+  END IF;
+  IF 'complete' = ANY (p_kind) AND v_slow IS NOT TRUE THEN
+    SELECT array_agg(q.run_id), bool_or(EXISTS (
+             SELECT FROM (SELECT x.status FROM tool_operations x WHERE x.run_id = q.run_id OFFSET 0) o
+             WHERE o.status IN ('prepared','dispatching','unknown')))
+    INTO v_ending, v_slow FROM unnest(p_run, p_kind) AS q(run_id, kind) WHERE q.kind = 'complete';
+  END IF;
+  IF v_slow THEN
+    RETURN false;
   END IF;
 
   INSERT INTO run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at)
@@ -140,17 +120,15 @@ BEGIN
                                  intent_key)
     SELECT o.id, p_run[o.item], o.step_id, 1, o.tool, o.digest, o.body,
            'prepared', o.capabilities, g.incarnation, p_epoch[o.item], o.hold, v_at, v_at,
-           lane_of(v_rank[o.item], v_tenant[o.item]), value_at_pointer(o.capabilities ->> 'intent_key', o.body)
+           lane_of(v_runs[o.item].priority, v_runs[o.item].tenant_id), value_at_pointer(o.capabilities ->> 'intent_key', o.body)
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_digest, p_op_body, p_op_capabilities, p_op_hold)
            AS o(item, id, step_id, tool, digest, body, capabilities, hold), database_gate g;
     IF v_once IS NOT NULL THEN
       PERFORM register_intents(p_op_id, p_op_item, p_payload, v_at);
     END IF;
   END IF;
-  IF cardinality(v_ending) > 0 THEN
-    DELETE FROM worker_leases l WHERE l.run_id = ANY (v_ending);
-    DELETE FROM run_waits w WHERE w.run_id = ANY (v_ending);
-    DELETE FROM run_queue q WHERE q.run_id = ANY (v_ending);
+  IF v_ending IS NOT NULL THEN
+    PERFORM retire_runs(v_ending);
   END IF;
   RETURN true;
 END $$;

@@ -96,9 +96,9 @@ BEGIN
   SELECT (array_agg(r.line) FILTER (WHERE r.run_id = p_run))[1], array_agg(r.line) INTO v_own, v_lines
   FROM task_runs(v_task) r
   WHERE r.run_id = p_run
-     OR (p_run = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = v_task) AND r.status = 'succeeded' AND 'continue-as-new' = coalesce(
-           (SELECT j.step_id FROM run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1),
-           (SELECT j.step_id FROM archived_run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1)));
+     OR (p_run = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = v_task) AND r.status = 'succeeded' AND 'continue' = coalesce(
+           (SELECT entry_action(j.kind, j.step_id) FROM run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1),
+           (SELECT entry_action(j.kind, j.step_id) FROM archived_run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1)));
   RETURN QUERY
     SELECT c.task_id, c.line = v_own, o.operation_id, o.step_id, o.tool_name, o.status, c.call, c.undone_by, c.place
     FROM registered_compensations(v_task, v_lines, p_through) c CROSS JOIN LATERAL find_operation(c.operation_id) o

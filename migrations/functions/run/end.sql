@@ -1,5 +1,45 @@
 -- Ending a run: by its worker, by an operator, or because it has no attempts or time left.
 
+-- check_ends refuses to complete a run with open operations. A failure cancels the prepared ones, so
+-- it is 'busy' while a dispatcher is claiming one. p_locked are the operations that the caller has locked.
+CREATE OR REPLACE FUNCTION leasehold.check_ends(p_writes leasehold.run_write[], p_locked text[]) RETURNS leasehold.refusal[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT ROW(w.item, CASE w.kind WHEN 'complete' THEN 'open_operations' ELSE 'busy' END)::refusal FROM unnest(p_writes) w
+    WHERE w.kind IN ('complete','fail') AND EXISTS (
+      SELECT FROM tool_operations o
+      WHERE o.run_id = w.run_id AND CASE w.kind WHEN 'complete' THEN o.status IN ('prepared','dispatching','unknown')
+                                                ELSE o.status = 'prepared' AND o.operation_id <> ALL (p_locked) END OFFSET 0));
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.write_completions(p_writes leasehold.run_write[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF p_writes[1].action = 'continue' THEN  -- always alone in its call
+    PERFORM continue_as_new(p_writes[1].run_id, p_writes[1].payload -> 'continued_with', p_at);
+  END IF;
+  PERFORM retire_runs(ARRAY(SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'complete'));
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.write_failures(p_writes leasehold.run_write[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_runs uuid[] := ARRAY(SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'fail');
+BEGIN
+  PERFORM compensate_runs(v_runs, p_at);
+  PERFORM retire_runs(v_runs);
+END $$;
+
+-- retire_runs deletes the leases, waits and queue rows of runs that their workers have ended.
+CREATE OR REPLACE FUNCTION leasehold.retire_runs(p_runs uuid[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  DELETE FROM worker_leases l WHERE l.run_id = ANY (p_runs);
+  DELETE FROM run_waits w WHERE w.run_id = ANY (p_runs);
+  DELETE FROM run_queue q WHERE q.run_id = ANY (p_runs);
+END $$;
+
 -- fail_exhausted fails runs without attempts or time left, under the leases that the caller has
 -- just taken.
 CREATE OR REPLACE FUNCTION leasehold.fail_exhausted(p_run uuid[], p_at timestamptz) RETURNS void
@@ -64,9 +104,9 @@ BEGIN
   END IF;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-  v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE l.owner IS NULL OR l.expires_at <= v_at);
-  PERFORM FROM take_leases(v_leases, ARRAY(SELECT gen_random_uuid()::text FROM unnest(v_leases)), true, true,
-                           interval '1 second', 'deadline sweep', v_at);
+  v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE lease_is_free(l, v_at));
+  PERFORM FROM start_leases(v_leases, ARRAY(SELECT gen_random_uuid()::text FROM unnest(v_leases)), true, true,
+                            interval '1 second', 'deadline sweep', v_at);
 END $$;
 
 -- cancel_prepared cancels the prepared operations of runs that are about to end. The caller must
@@ -103,8 +143,7 @@ DECLARE
   v_at  timestamptz;
   v_run agent_runs;
 BEGIN
-  PERFORM FROM worker_leases l WHERE l.run_id = p_run FOR NO KEY UPDATE;
-  PERFORM FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
+  PERFORM lock_run(p_run);
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
   SELECT * INTO v_run FROM agent_runs r WHERE r.run_id = p_run;

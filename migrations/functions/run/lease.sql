@@ -1,16 +1,13 @@
--- Renewals: an owner says in time that it is still there. The rule of lease.sql holds
--- here, too: lock first, judge by a clock that is read later.
+-- Renewal, release and expiry of leases.
 
--- renew_without_lock renews a batch whose leases all have more than a second left, by one
--- UPDATE without a lock before it, which costs a third of a renewal's log and time.
--- It reads the clock before it may wait for a row, like the textbook's, and revives
--- nothing all the same: it waits for a row 1 ms at most, and is undone if a second
--- has passed by its end, so what it has renewed was alive when it was written. False:
--- not all of them were renewed, and those that were may be renewed again.
+-- renew_without_lock is the fast path for a batch whose leases all have more than a second left. It
+-- returns whether it renewed all of them; renewing some of them again is harmless.
 --
--- Load-bearing: the new expiry is counted from a clock read for each row. It is read
--- anew for a row that a commit has renewed during the wait, whose lease must not
--- become shorter than the commit's worker was told.
+-- It reads the clock before it may wait for a row, and still cannot revive a lease: it waits for at
+-- most 1 ms, and rolls back if a second has passed.
+--
+-- The new expiry must use a clock read for each row. PostgreSQL reads it again for a row that a
+-- commit renewed during the wait, so that lease never becomes shorter than its worker was told.
 CREATE OR REPLACE FUNCTION leasehold.renew_without_lock(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ttl interval
 ) RETURNS boolean
@@ -21,7 +18,6 @@ DECLARE
   v_at      timestamptz;
   v_n       integer;
 BEGIN
-  -- Nothing is locked yet: take the transaction id before the gate is read.
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
   PERFORM set_config('lock_timeout', '1', true);
@@ -30,8 +26,7 @@ BEGIN
     UPDATE worker_leases l
     SET expires_at = clock_timestamp() + p_ttl, updated_at = clock_timestamp()
     FROM unnest(p_run, p_owner, p_epoch) AS q(run_id, owner, epoch)
-    WHERE l.run_id = ANY (ARRAY[q.run_id]) AND coalesce(l.owner, '') = q.owner AND l.epoch = q.epoch
-      AND l.expires_at > v_at + c_left;
+    WHERE l.run_id = ANY (ARRAY[q.run_id]) AND lease_is_held(l, q.owner, q.epoch, v_at + c_left);
     GET DIAGNOSTICS v_n = ROW_COUNT;
     IF clock_timestamp() > v_at + c_left THEN
       RAISE lock_not_available;
@@ -43,11 +38,9 @@ BEGIN
   RETURN v_n = cardinality(p_run);
 END $$;
 
--- renew_leases extends leases that are held and live. Batched it skips locked
--- rows ('busy': unconfirmed, renewed singly next), since a batch that waits for
--- one slow commit makes every other lease in it wait too. A single renewal
--- (p_lock_timeout_ms > 0) waits for its row, then judges by the clock after the
--- wait: an expired lease is never revived.
+-- renew_leases extends leases that their owners still hold. A batch skips locked rows ('busy'), so
+-- that one slow commit does not delay the other leases. The caller renews those one at a time, with
+-- p_lock_timeout_ms.
 -- outcome: ok | lease_lost | busy | terminal | missing.
 CREATE OR REPLACE FUNCTION leasehold.renew_leases(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ttl_ms bigint, p_lock_timeout_ms integer
@@ -83,9 +76,9 @@ BEGIN
   WITH renewed AS (
     UPDATE worker_leases l SET expires_at = v_at + v_ttl, updated_at = v_at
     FROM unnest(p_run, p_owner, p_epoch) WITH ORDINALITY AS q(run_id, owner, epoch, i)
-    -- To look for each of 300 in a list of 300 costs more than the update.
+    -- Searching the locked ids for each of 300 leases would cost more than the update.
     WHERE l.run_id = ANY (ARRAY[q.run_id]) AND (v_all OR q.run_id = ANY (v_locked))
-      AND coalesce(l.owner, '') = q.owner AND l.epoch = q.epoch AND l.expires_at > v_at
+      AND lease_is_held(l, q.owner, q.epoch, v_at)
     RETURNING q.i
   )
   SELECT coalesce(array_agg(r.i), '{}') INTO v_ok FROM renewed r;
@@ -152,9 +145,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.clamp_leases TO leasehold_reconciler;
 
--- release_leases hands runs back: owner cleared, epoch kept (it is never
--- zeroed), the attempt returned, the run queued again.
--- outcome: ok | lease_lost | busy (the row is locked: try again).
+-- release_leases returns runs to the queue, with the attempt that they were charged. The epoch stays.
+-- outcome: ok | lease_lost | busy (the row is locked; try again).
 CREATE OR REPLACE FUNCTION leasehold.release_leases(
   p_run uuid[], p_owner text[], p_epoch bigint[]
 ) RETURNS TABLE (item integer, outcome text)
@@ -179,17 +171,14 @@ BEGIN
     UPDATE worker_leases l SET owner = NULL, expires_at = v_at, updated_at = v_at
     FROM unnest(p_run, p_owner, p_epoch) WITH ORDINALITY AS q(run_id, owner, epoch, i)
     WHERE l.run_id = ANY (ARRAY[q.run_id]) AND q.run_id = ANY (v_locked)
-      AND coalesce(l.owner, '') = q.owner AND l.epoch = q.epoch AND l.expires_at > v_at
+      AND lease_is_held(l, q.owner, q.epoch, v_at)
     RETURNING l.run_id, q.i
   )
   SELECT coalesce(array_agg(r.run_id), '{}'), coalesce(array_agg(r.i), '{}') INTO v_ok, v_items FROM released r;
 
   UPDATE agent_runs r SET attempts = greatest(r.attempts - 1, 0), updated_at = v_at
   WHERE r.run_id = ANY (v_ok);
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
-  FROM agent_runs r WHERE r.run_id = ANY (v_ok) ORDER BY r.run_id
-  ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
+  PERFORM requeue_runs(v_ok, v_at);
 
   RETURN QUERY
     SELECT q.i::integer, CASE
@@ -200,9 +189,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_leases TO leasehold_worker;
 
--- first_expiry is when the first of all leases runs out, or ran out; null: there is none.
--- It reads them in the order in which they lie. By an index that is ten times as much
--- work, for an answer that is mostly "not yet"; and none may hold what a renewal changes.
+-- first_expiry returns the earliest expiry of an owned lease, or null. A sequential scan is ten
+-- times cheaper than fetching each lease by key, and expires_at cannot have an index, because
+-- renewals must stay heap-only.
 CREATE OR REPLACE FUNCTION leasehold.first_expiry() RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = on SET enable_indexscan = off SET enable_bitmapscan = off AS $$
@@ -210,15 +199,12 @@ BEGIN
   RETURN (SELECT min(l.expires_at) FROM worker_leases l WHERE l.owner IS NOT NULL);
 END $$;
 
--- requeue_expired puts runs whose lease ran out back into the queue. The lease row is
--- left as it is: whoever acquires the run takes it over and bumps the epoch. The search
--- uses now(), for statistics and an index; the verdict uses the clock after the lock.
+-- requeue_expired returns runs with expired leases to the queue. The lease stays as it is until the
+-- next acquisition raises its epoch. As the periodic sweep of workers and reconcilers, it also fails
+-- overdue runs.
 --
--- It is the periodic sweep of workers and reconcilers, so it also fails overdue runs.
---
--- It looks at the runs that follow p_after in the order of their ids. A caller with
--- many goes on where its last call ended: each from the beginning would read again all
--- that was taken over since (460 ms for 1,000 of 300,000).
+-- It reads the runs after p_after in id order, and a caller continues from its last page. Starting
+-- again would read all runs that have been taken over since (460 ms for 1,000 of 300,000).
 CREATE OR REPLACE FUNCTION leasehold.requeue_expired(p_limit integer, p_after uuid) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, since_expiry_ms bigint
 )
@@ -235,7 +221,7 @@ BEGIN
   IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() - interval '5 seconds' THEN
     PERFORM admit_runs();
   END IF;
-  -- Who goes on has just found some.
+  -- Skip this check when continuing a previous page.
   IF p_after = '00000000-0000-0000-0000-000000000000' AND (first_expiry() <= now()) IS NOT TRUE THEN
     RETURN;
   END IF;
@@ -250,12 +236,7 @@ BEGIN
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
   v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE l.expires_at <= v_at);
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT l.run_id, r.workflow, r.queue, r.priority, v_at, true, r.created_at
-  FROM unnest(v_leases) AS l
-  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority, x.created_at FROM agent_runs x WHERE x.run_id = l.run_id OFFSET 0) r
-  ORDER BY l.run_id
-  ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, v_at), ready = true;
+  PERFORM requeue_runs(ARRAY(SELECT l.run_id FROM unnest(v_leases) AS l), v_at);
   RETURN QUERY
     SELECT l.run_id, l.owner, l.epoch, milliseconds(v_at - l.expires_at) FROM unnest(v_leases) AS l;
 END $$;

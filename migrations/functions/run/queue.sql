@@ -1,6 +1,19 @@
 -- The run queue. No run is acquired from a paused queue. A run that has a lease goes on until it
 -- ends, parks or loses the lease.
 
+-- requeue_runs makes runs that have started ready at p_at. It locks queue rows in run order.
+CREATE OR REPLACE FUNCTION leasehold.requeue_runs(p_runs uuid[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+BEGIN
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT i.id, r.workflow, r.queue, r.priority, p_at, true, r.created_at FROM unnest(p_runs) AS i(id)
+  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority, x.created_at FROM agent_runs x WHERE x.run_id = i.id OFFSET 0) r
+  ORDER BY i.id
+  ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, p_at), ready = true;
+END $$;
+
 -- unpaused returns the given queues that are not paused, in order. It takes no lock, so an
 -- acquisition that began before a pause committed may still take a run.
 CREATE OR REPLACE FUNCTION leasehold.unpaused(p_queues text[]) RETURNS text[]

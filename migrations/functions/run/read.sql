@@ -1,18 +1,6 @@
 -- A worker's reads. Each returns rows only for runs whose lease the caller holds. They take no
 -- locks, so their responses may be large.
 
--- held_runs returns those of the given runs whose lease the caller holds.
-CREATE OR REPLACE FUNCTION leasehold.held_runs(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS uuid[]
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
-SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
-BEGIN
-  RETURN ARRAY(
-    SELECT q.run_id FROM unnest(p_run, p_owner, p_epoch) AS q(run_id, owner, epoch)
-    CROSS JOIN LATERAL (SELECT * FROM worker_leases x WHERE x.run_id = q.run_id OFFSET 0) l
-    WHERE l.owner = q.owner AND l.epoch = q.epoch AND l.expires_at > clock_timestamp());
-END $$;
-
 CREATE OR REPLACE FUNCTION leasehold.read_runs_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, status text, revision bigint, attempts integer,
   input jsonb, checkpoint jsonb, read_at timestamptz, created_at timestamptz,
@@ -120,8 +108,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
               WHEN j.evidence ?& '{actor,amended_version}' THEN jsonb_build_object('amended_request', (
                 SELECT n.request_body FROM tool_operations n
                 WHERE n.run_id = o.run_id AND n.step_id = o.step_id AND n.effect_version = o.amended_version))
-              WHEN o.status = 'cancelled' AND o.capabilities ? 'once_within_ms' THEN jsonb_build_object('waited', NOT EXISTS (
-                SELECT FROM operation_intents i WHERE i.operation_id = p_id AND (i.turn > 0) IS TRUE)) END
+              WHEN o.status = 'cancelled' AND o.capabilities ? 'once_within_ms' THEN jsonb_build_object('waited', NOT had_turn(p_id)) END
   FROM tool_operations o JOIN operation_journal j ON j.operation_id = p_id AND j.revision = o.revision AND j.entry = 0
   WHERE o.operation_id = p_id
 $$;

@@ -39,16 +39,14 @@ BEGIN
     SELECT count(*) FROM unnest(w.operations) AS a(id) WHERE a.id = ANY (p_keys)))
   WHERE w.run_id = ANY (v_runs);
 
-  WITH over AS (
+  WITH ended AS (
     DELETE FROM run_waits w WHERE w.run_id = ANY (v_runs) AND w.remaining <= 0 RETURNING w.run_id
   )
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, clock_timestamp(), true, r.created_at
-  FROM over CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = over.run_id OFFSET 0) r
-  ORDER BY r.run_id
-  ON CONFLICT (run_id) DO UPDATE
-    SET available_at = least(q.available_at, excluded.available_at), ready = true;
-  RETURN FOUND;
+  SELECT array_agg(e.run_id) INTO v_runs FROM ended e;
+  IF v_runs IS NOT NULL THEN
+    PERFORM requeue_runs(v_runs, clock_timestamp());
+  END IF;
+  RETURN v_runs IS NOT NULL;
 END $$;
 
 -- open_keys returns the operations and events that a park must still wait for. It is empty if the
@@ -65,4 +63,60 @@ BEGIN
           SELECT w.id, EXISTS (SELECT FROM run_events e WHERE e.run_id = p_run AND e.name = w.id AND NOT e.received OFFSET 0)
                        OR (starts_with(w.id, 'compensated/') AND child_compensated(p_run, w.id))
           FROM jsonb_array_elements_text(p_park -> 'events') AS w(id) OFFSET 0) AS k(id, done));
+END $$;
+
+-- open_waits returns the open keys of each park that waits for more than a time.
+CREATE OR REPLACE FUNCTION leasehold.open_waits(p_writes leasehold.run_write[]) RETURNS leasehold.open_wait[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(SELECT ROW(w.item, open_keys(w.run_id, w.awaits, w.payload))::open_wait FROM unnest(p_writes) w
+               WHERE w.kind = 'park' AND (w.awaits IS NOT NULL OR w.payload ? 'events'));
+END $$;
+
+-- check_parks refuses parks that are invalid, or whose wait is already over ('ready'). p_locked are
+-- the operations that the caller has locked.
+CREATE OR REPLACE FUNCTION leasehold.check_parks(p_writes leasehold.run_write[], p_waits leasehold.open_wait[], p_locked text[])
+RETURNS leasehold.refusal[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT c::refusal FROM (
+      SELECT w.item, CASE
+        WHEN w.kind <> 'park' OR EXISTS (
+          SELECT FROM unnest(w.awaits) AS a(id)
+          WHERE (SELECT o.run_id FROM tool_operations o WHERE o.operation_id = a.id) IS DISTINCT FROM w.run_id) THEN 'invalid'
+        WHEN NOT w.awaits <@ p_locked THEN 'busy'
+        WHEN ROW(w.item, '{}')::open_wait = ANY (p_waits) THEN 'ready'
+        -- Nothing would ever wake this run.
+        WHEN w.awaits IS NULL AND w.delay_ms IS NULL AND (w.payload ? 'events') IS NOT TRUE THEN 'invalid' END AS outcome
+      FROM unnest(p_writes) w WHERE w.kind = 'park' OR w.awaits IS NOT NULL OFFSET 0) c
+    WHERE c.outcome IS NOT NULL);
+END $$;
+
+-- write_parks records what parked runs wait for.
+CREATE OR REPLACE FUNCTION leasehold.write_parks(p_writes leasehold.run_write[], p_waits leasehold.open_wait[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO run_blocks (run_id) SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'park' AND w.payload ? 'blocked'
+  ON CONFLICT DO NOTHING;
+  INSERT INTO run_waits (run_id, operations, remaining, questions, created_at)
+  SELECT w.run_id, k.keys, CASE WHEN w.payload ? 'any' THEN 1 ELSE cardinality(k.keys) END, w.payload -> 'questions', p_at
+  FROM unnest(p_writes) w JOIN unnest(p_waits) k ON k.item = w.item ORDER BY w.run_id;
+END $$;
+
+-- write_handbacks releases the leases of parked and retried runs. Each is queued for the end of its
+-- delay or for its deadline, whichever comes first.
+CREATE OR REPLACE FUNCTION leasehold.write_handbacks(p_writes leasehold.run_write[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  UPDATE worker_leases l SET owner = NULL, expires_at = p_at, updated_at = p_at
+  FROM unnest(p_writes) w WHERE l.run_id = ANY (ARRAY[w.run_id]) AND w.kind IN ('park','retry');
+  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT w.run_id, r.workflow, r.queue, (w.run).priority, t.due, t.due <= p_at, r.created_at
+  FROM unnest(p_writes) w
+  CROSS JOIN LATERAL (SELECT least(p_at + w.delay_ms * interval '1 millisecond', (w.run).deadline)) AS t(due)
+  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.created_at FROM agent_runs x WHERE x.run_id = w.run_id OFFSET 0) r
+  WHERE w.kind IN ('park','retry') AND t.due IS NOT NULL
+  ORDER BY w.run_id
+  ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, excluded.available_at), ready = q.ready OR excluded.ready;
 END $$;

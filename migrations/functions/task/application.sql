@@ -36,7 +36,7 @@ BEGIN
   IF g.durability = 'synchronous' AND current_setting('synchronous_standby_names') = '' THEN
     RAISE EXCEPTION 'synchronous durability is unavailable: %', standby_problem() USING ERRCODE = 'LH001';
   END IF;
-  PERFORM set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') IN ('off', 'local');
+  PERFORM commit_durably();
 END $$;
 
 -- enter_gate_as_application admits an application's transaction at any isolation level.

@@ -98,7 +98,6 @@ BEGIN
   IF p_lock_timeout_ms > 0 THEN
     PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
   END IF;
-  -- Nothing is locked yet: take the transaction id before the gate is read.
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
   RETURN QUERY SELECT * FROM insert_tasks(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,

@@ -101,7 +101,6 @@ BEGIN
         UNION ALL SELECT NULL, NULL, NULL, NULL WHERE f.status IN ('pending','running') OFFSET 0) o
       -- Only a live run has prepared operations.
       WHERE o.operation_id IS NULL OR (o.status NOT IN ('failed_final','cancelled') AND NOT o.capabilities @> '{"read_only":true}')
-        OR (o.capabilities ? 'once_within_ms' AND NOT EXISTS (
-          SELECT FROM operation_intents i WHERE i.operation_id = o.operation_id AND (i.turn > 0) IS TRUE OFFSET 0))
+        OR (o.capabilities ? 'once_within_ms' AND NOT had_turn(o.operation_id))
       ORDER BY 1, 2 LIMIT 100) e);
 END $$;

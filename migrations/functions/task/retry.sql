@@ -85,10 +85,47 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     WHERE f.status NOT IN ('pending','running') AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
 $$;
 
--- retry_task_v2 gives a task a new run, once its active run is final and none of
--- its earlier operations is in doubt. By default the new run resumes: finished
--- steps return their stored results under their old operation ids. Fresh starts
--- from nothing, and would cause the succeeded effects again.
+-- retry_refusal returns why a task whose active run is p_run cannot be retried, or no row. The
+-- caller holds the locks of the task and the run.
+CREATE OR REPLACE FUNCTION leasehold.retry_refusal(p_task text, p_run uuid, p_fresh boolean, p_repeat_effects boolean)
+RETURNS TABLE (outcome text, run_id uuid, effects text[])
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+#variable_conflict use_column
+BEGIN
+  run_id := p_run;
+  IF EXISTS (SELECT FROM archived_tasks a WHERE a.task_id = p_task) THEN
+    outcome := 'archived';  -- replay and the checks below read only the live tables
+  ELSIF (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) NOT IN ('succeeded','failed','cancelled') THEN
+    outcome := 'run_live';
+  -- Before the next check: a descendant that is cancelled after it could leave a call in flight,
+  -- and would then not be resumed. No run is named, because the task's own run has ended.
+  ELSIF cancel_pending(p_task) THEN
+    outcome := 'run_live';
+    run_id := NULL;
+  ELSE
+    effects := nullif(open_operations_of(p_task), '{}');
+    outcome := CASE WHEN effects IS NOT NULL THEN 'open_operations' ELSE compensation_refusal(p_run, p_fresh) END;
+  END IF;
+  IF outcome IS NULL AND NOT p_repeat_effects THEN
+    SELECT p.outcome, ARRAY[p.parent] INTO outcome, effects FROM parent_refusal(p_task) p;
+    IF NOT FOUND AND p_fresh THEN
+      effects := ARRAY(
+        SELECT o.operation_id FROM agent_runs r JOIN tool_operations o USING (run_id)
+        WHERE r.task_id = p_task AND o.status = 'succeeded'
+        UNION ALL  -- a fresh run starts its children again
+        SELECT c.task_id FROM agent_runs r JOIN child_tasks c ON c.parent_run_id = r.run_id WHERE r.task_id = p_task
+        ORDER BY 1 LIMIT 100);
+      outcome := CASE WHEN cardinality(effects) > 0 THEN 'effects_exist' END;
+    END IF;
+  END IF;
+  IF outcome IS NOT NULL THEN
+    RETURN NEXT;
+  END IF;
+END $$;
+
+-- retry_task_v2 gives a task a new run, once its active run has ended and none of its operations is
+-- open. By default the run resumes: finished steps return their stored results under their old
+-- operation ids. A fresh run starts with an empty journal, and would repeat the succeeded effects.
 -- outcome: ok | missing | run_live | open_operations | effects_exist
 --        | compensating | compensated | archived, or one of parent_refusal, with the ancestor in effects.
 CREATE OR REPLACE FUNCTION leasehold.retry_task_v2(
@@ -98,70 +135,28 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET lock_timeout = '5s' AS $$
 #variable_conflict use_column
 DECLARE
-  v_at      timestamptz;
-  v_task    agent_tasks;
-  v_old     agent_runs;
-  v_new     uuid := new_run_id();
-  v_effects text[];
+  v_at     timestamptz;
+  v_active uuid;
+  v_old    agent_runs;
+  v_new    uuid := new_run_id();
 BEGIN
-  SELECT * INTO v_task FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
-  IF v_task.task_id IS NULL THEN
+  SELECT t.active_run_id INTO v_active FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
     RETURN QUERY SELECT 'missing', NULL::uuid, NULL::text[];
     RETURN;
   END IF;
-  PERFORM FROM worker_leases l WHERE l.run_id = v_task.active_run_id FOR NO KEY UPDATE;
-  PERFORM FROM agent_runs r WHERE r.run_id = v_task.active_run_id FOR NO KEY UPDATE;
+  PERFORM lock_run(v_active);
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-  SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_task.active_run_id;
-  IF EXISTS (SELECT FROM archived_tasks a WHERE a.task_id = p_task) THEN
-    -- The journal that it would resume, and the effects that it would repeat, are
-    -- not where they are looked for.
-    RETURN QUERY SELECT 'archived', v_task.active_run_id, NULL::text[];
+  RETURN QUERY SELECT * FROM retry_refusal(p_task, v_active, p_fresh, p_repeat_effects);
+  IF FOUND THEN
     RETURN;
-  END IF;
-  IF v_old.status NOT IN ('succeeded','failed','cancelled') THEN
-    RETURN QUERY SELECT 'run_live', v_old.run_id, NULL::text[];
-    RETURN;
-  END IF;
-  -- Before the next check: a descendant that is cancelled after it could leave a call in flight,
-  -- and would then not be resumed. No run is named, because the task's own run has ended.
-  IF cancel_pending(p_task) THEN
-    RETURN QUERY SELECT 'run_live', NULL::uuid, NULL::text[];
-    RETURN;
-  END IF;
-  v_effects := open_operations_of(p_task);
-  IF cardinality(v_effects) > 0 THEN
-    RETURN QUERY SELECT 'open_operations', v_old.run_id, v_effects;
-    RETURN;
-  END IF;
-  PERFORM drain_pending_signals(v_old.run_id, p_task);  -- before its unreceived signals are read or changed
-  IF compensation_refusal(v_old.run_id, p_fresh) IS NOT NULL THEN
-    RETURN QUERY SELECT compensation_refusal(v_old.run_id, p_fresh), v_old.run_id, NULL::text[];
-    RETURN;
-  END IF;
-  IF NOT p_repeat_effects THEN
-    RETURN QUERY SELECT p.outcome, v_old.run_id, ARRAY[p.parent] FROM parent_refusal(p_task) p;
-    IF FOUND THEN
-      RETURN;
-    END IF;
-  END IF;
-  IF p_fresh AND NOT p_repeat_effects THEN
-    v_effects := ARRAY(
-      SELECT o.operation_id FROM agent_runs r JOIN tool_operations o USING (run_id)
-      WHERE r.task_id = p_task AND o.status = 'succeeded'
-      UNION ALL  -- a fresh run starts its children again
-      SELECT c.task_id FROM agent_runs r JOIN child_tasks c ON c.parent_run_id = r.run_id WHERE r.task_id = p_task
-      ORDER BY 1 LIMIT 100);
-    IF cardinality(v_effects) > 0 THEN
-      RETURN QUERY SELECT 'effects_exist', v_old.run_id, v_effects;
-      RETURN;
-    END IF;
-  END IF;
-  IF p_repeat_effects AND coalesce(p_reason, '') = '' THEN
+  ELSIF p_repeat_effects AND coalesce(p_reason, '') = '' THEN
     RAISE EXCEPTION 'reason must be given to repeat effects' USING ERRCODE = 'LH003';
   END IF;
 
+  SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_active;
+  PERFORM drain_pending_signals(v_active, p_task);  -- before its unreceived signals are read or changed
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           resumed_from, created_at, updated_at, journal_format)
   VALUES (v_new, p_task, 'pending', v_old.tenant_id, v_old.workflow, v_old.queue, v_old.priority, v_old.input,
