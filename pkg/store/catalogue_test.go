@@ -70,7 +70,7 @@ func TestNoRoleCanWriteAnyTable(t *testing.T) {
 	}
 }
 
-func TestAWorkerADispatcherAndACallbackReadNoTable(t *testing.T) {
+func TestRuntimeRolesCannotReadTables(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, role := range []string{"worker", "dispatcher", "reconciler", "callback", "submitter"} {
@@ -110,8 +110,8 @@ var withoutLease = map[string]string{
 	"cancel_run":                "operator; only a run that is not final, audited",
 	"acknowledge_contradiction": "operator; writes the audit log only, where a contradiction is",
 	"judge_approval":            "operator; only an operation that waits for approval, with the digest that was seen, audited",
-	"assign_operation":          "operator; only what waits for a person, at the revision and assignee that were seen; changes no operation, audited",
-	"snooze_operation":          "operator; only what waits for a person, at the revision that was seen; changes no operation, audited",
+	"assign_operation":          "operator; only an inbox item, at the revision and assignee that were seen; changes no operation, audited",
+	"snooze_operation":          "operator; only an inbox item, at the revision that was seen; changes no operation, audited",
 	"decide_operation":          "operator; only an unknown operation at the revision that was seen, audited",
 	"decide_repeats":            "decides only operations that wait for their intent, by the ledger's own facts",
 	"allow_repeat":              "operator; only the succeeded holder of an intent, once, audited; sends nothing itself",
@@ -119,7 +119,7 @@ var withoutLease = map[string]string{
 	"amend_operation":           "operator; only a prepared operation of a live run, with the digest that was seen, audited",
 	"authorize_resend":          "operator; only an unknown operation at the revision that was seen, audited; sends nothing itself",
 	"settle_operation":          "operator; only an unknown operation at the revision that was seen, audited; changes no status",
-	"query_doubts":              "operator; brings doubts forward that nobody has in hand; changes no status",
+	"query_doubts":              "operator; reschedules unreserved unknown operations; changes no status",
 	"acquire_runs_v2":           "as acquire_runs",
 	"acquire_lease_v2":          "as acquire_lease",
 	"continue_run":              "operator; only the mismatch that was seen, audited",
@@ -165,7 +165,7 @@ var withoutLease = map[string]string{
 	"due_schedules":             "reads expressions, and no template",
 	"advance_schedule":          "only the stored template of a due schedule, once for a time that has passed",
 	"fleet_sessions":            "reads who is connected",
-	"take_doubts":               "gives a doubt: only of due unknown operations; changes no status",
+	"take_doubts":               "reserves only due unknown operations; changes no status",
 	"read_doubts":               "reconcile owner",
 	"grant_resend":              "reconcile owner, revision, and the tool's capability snapshot",
 	"grant_cancel":              "reconcile owner, revision, and the tool's capability snapshot",
@@ -176,7 +176,7 @@ var withoutLease = map[string]string{
 	"ready_runs":                "reads counts",
 	"expired_but_locked":        "reads a count",
 	"clamp_leases":              "shortens leases that are dated in the future, to the length that they were given; audited",
-	"archive_tasks":             "moves what has ended in a fact and is older than the rules that it is given say; a row is gone only with its copy, audited",
+	"archive_tasks":             "moves only final work past its retention; deletes only copied rows, audited",
 	"archive_digest":            "reads one digest",
 	"archive_rows":              "reads the rows of one archived task",
 	"why_kept":                  "reads why a task is not archived",
@@ -184,7 +184,7 @@ var withoutLease = map[string]string{
 	"receive_callback":          "appends evidence; changes no status, and trusts it only about the tool, run and digest that the message names",
 }
 
-func TestEveryFunctionOfAnApplicationRoleTakesALeaseOrNamesItsGuard(t *testing.T) {
+func TestGrantedFunctionsTakeALeaseOrListTheirGuard(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	callable := b.column(`SELECT DISTINCT p.proname || '(' || pg_get_function_arguments(p.oid) || ')'
@@ -215,30 +215,30 @@ func TestEveryFunctionOfAnApplicationRoleTakesALeaseOrNamesItsGuard(t *testing.T
 	}
 }
 
-// withoutGate names the functions that write whatever the gate says, and why.
+// withoutGate lists the functions that write even if the gate is closed, and why.
 var withoutGate = map[string]string{
 	"set_schedule_paused":  "drops a backlog before the gate opens, and creates no task",
 	"set_gate":             "is the gate's switch",
 	"close_gate":           "is the gate's switch",
-	"mark_drained":         "notes what came of closing it",
-	"set_durability":       "is asked by the gate: without a standby nobody could take the promise back",
-	"acknowledge_failover": "opens it, and until its commit nobody else writes",
-	"reopen_after_restart": "opens it for the server that it was",
+	"mark_drained":         "records the result of closing it",
+	"set_durability":       "must work without a standby, or synchronous durability could not be turned off",
+	"acknowledge_failover": "opens it, and no other write passes before its commit",
+	"reopen_after_restart": "opens it for the same server",
 	"supersede_gate":       "closes it",
 	"beat_contract":        "goes on while an operator has closed it, so that a switchover ends with a beat; compares the server itself",
-	"record_evidence":      "an answer came, whatever the gate says: the remote will not repeat it",
-	"receive_callback":     "an answer came, whatever the gate says: the remote will not repeat it",
-	"pause_tool":           "belongs to an answer that came: the tool asked to be left alone",
-	"hold_tool":            "what is not to begin when the gate opens is paused before",
-	"release_tool":         "takes back what hold_tool did, and begins nothing past the gate",
-	"pause_queue":          "what is not to begin when the gate opens is paused before",
-	"resume_queue":         "takes back what pause_queue did, and begins nothing past the gate",
+	"record_evidence":      "the remote will not repeat its response",
+	"receive_callback":     "the remote will not repeat its callback",
+	"pause_tool":           "records a Retry-After or a refused connection",
+	"hold_tool":            "lets an operator pause a tool before opening the gate",
+	"release_tool":         "undoes hold_tool, and starts no work",
+	"pause_queue":          "lets an operator pause a queue before opening the gate",
+	"resume_queue":         "undoes pause_queue, and starts no work",
 }
 
-// forgettable names the functions whose writes a crash may undo after they were
-// acknowledged, for a login that has turned synchronous_commit off, and why.
-var forgettable = map[string]string{
-	"mark_drained": "forgotten, a switchover is called one that may have lost something",
+// mayBeLost lists the functions whose acknowledged writes a crash may undo if the login has turned
+// synchronous_commit off, and why that is safe.
+var mayBeLost = map[string]string{
+	"mark_drained": "without it, a switchover is only treated as possibly lossy",
 	"pause_tool":   "a tool that still cannot be reached is paused again by the next call",
 }
 
@@ -248,7 +248,7 @@ var (
 	call    = regexp.MustCompile(`\b([a-z_]+)\s*\(`)
 )
 
-// reaches reports whether a function, or one that it calls, has what is looked for.
+// reaches reports whether the code of a function, or of one that it calls, satisfies has.
 func reaches(all map[string]function, name string, has func(code string) bool, seen map[string]bool) bool {
 	f, ok := all[name]
 	if !ok || seen[name] {
@@ -266,7 +266,7 @@ func reaches(all map[string]function, name string, has func(code string) bool, s
 	})
 }
 
-func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
+func TestWritingFunctionsEnterTheGateAndCommitDurably(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	all := map[string]function{}
@@ -291,7 +291,7 @@ func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
 			exempt map[string]string
 		}{
 			{"enters the gate", has(name, contains("enter_gate(")), withoutGate},
-			{"commits durably", has(name, contains("set_config('synchronous_commit', 'on', true)")), forgettable},
+			{"commits durably", has(name, contains("set_config('synchronous_commit', 'on', true)")), mayBeLost},
 		} {
 			switch _, exempt := rule.exempt[name]; {
 			case writes && !rule.kept && !exempt:
@@ -304,7 +304,7 @@ func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
 	if writers < 30 {
 		t.Errorf("only %d functions write", writers)
 	}
-	for _, list := range []map[string]string{withoutGate, forgettable} {
+	for _, list := range []map[string]string{withoutGate, mayBeLost} {
 		for name := range list {
 			if _, ok := all[name]; !ok {
 				t.Errorf("%s is listed and does not exist", name)
@@ -314,14 +314,14 @@ func TestEveryFunctionThatWritesEntersTheGateOrNamesWhyNot(t *testing.T) {
 }
 
 // leaseFunctions are called with stale leases by
-// TestAStaleLeaseChangesNoRowThroughAnyFunction.
+// TestStaleLeaseChangesNoRow.
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3",
 }
 
-func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
+func TestStaleLeaseChangesNoRow(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	run := b.task(func(n *store.NewTask) { n.TraceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" })
@@ -406,6 +406,21 @@ func TestAStaleLeaseChangesNoRowThroughAnyFunction(t *testing.T) {
 	}
 }
 
+// A second copy of the lease check would escape the tests and mutants of the first.
+func TestOnlyTheFenceComparesEpochs(t *testing.T) {
+	t.Parallel()
+	comparison := regexp.MustCompile(`\.epoch\s*(=|<>|IS DISTINCT FROM)`)
+	var found []string
+	for _, f := range setup(t).functions() {
+		if comparison.MatchString(f.Source) && !strings.Contains(f.Source, "TG_OP") {
+			found = append(found, f.Name)
+		}
+	}
+	if !slices.Equal(found, []string{"lease_is_held"}) {
+		t.Errorf("these functions compare epochs: %v", found)
+	}
+}
+
 func keys[V any](m map[string]V) []string {
 	out := make([]string, 0, len(m))
 	for k := range m {
@@ -414,7 +429,7 @@ func keys[V any](m map[string]V) []string {
 	return out
 }
 
-func TestTheDatabaseKnowsTheSameStatesAndTransitions(t *testing.T) {
+func TestSQLTransitionTablesMatchProtocol(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, from := range protocol.RunStatuses() {
@@ -431,7 +446,7 @@ func TestTheDatabaseKnowsTheSameStatesAndTransitions(t *testing.T) {
 			}
 		}
 	}
-	// And no other state: what is born and what becomes is all that there is.
+	// No transition leads to a state that the protocol lacks.
 	if got := b.text(`SELECT (bool_or(leasehold.run_may_become(f, 'other')) OR bool_or(leasehold.operation_may_become(f, 'other')))::text
 	  FROM unnest($1::text[]) AS f`, append(texts(protocol.RunStatuses()), texts(protocol.OperationStatuses())...)); got != "false" {
 		t.Errorf("a state that the protocol does not know can be reached: %s", got)
@@ -446,9 +461,9 @@ func texts[T ~string](in []T) []string {
 	return out
 }
 
-// An index on names in a collation of the operating system is in the wrong order once
-// its library changes: what is there is not found, and comes a second time.
-func TestNoIndexDependsOnTheOrderOfTheOperatingSystem(t *testing.T) {
+// An index in an operating system's collation breaks when that library changes: it misses existing
+// keys, and allows duplicates.
+func TestTextIndexesUseCCollation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	indexes := b.column(`

@@ -17,15 +17,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// explained keeps the plan, with what was really read, of every statement that
-// runs on its store's one connection, those inside functions included.
+// explained collects the EXPLAIN ANALYZE output of every statement on a store's single connection,
+// including those inside functions.
 type explained struct {
 	mu    sync.Mutex // guards plans
 	plans []string
 }
 
-// open opens a store whose statements are explained; it is a superuser's, who may
-// load auto_explain and call every function.
+// open returns a store whose statements are explained. It connects as a superuser, to load
+// auto_explain and call every function.
 func (e *explained) open(b *bundle) *store.Store {
 	return b.open("superuser", func(c *store.Config) {
 		c.MaxConns = 1
@@ -61,23 +61,21 @@ var (
 	loops      = regexp.MustCompile(`loops=(\d+)`)
 )
 
-// A plan made while tables are empty is kept for the session's life. Conditions
-// such as status = 'prepared' fit partial indexes, so claims began with all that
-// was prepared and all that was live, and a result compared its call with the
-// whole journal: 26 ms for 80 results, where 1 ms is enough.
-func TestPlansMadeOnEmptyTablesLookRowsUpByKey(t *testing.T) {
+// A session keeps the plans that it made on empty tables. Such a plan can start from a partial
+// index, or compare each result with the whole journal: 26 ms for 80 results instead of 1 ms.
+func TestPlansFromEmptyTablesUsePrimaryKeys(t *testing.T) {
 	t.Parallel()
 	analyze := func(b *bundle) { b.asSuperuser("VACUUM ANALYZE") }
 	t.Run("never analyzed", func(t *testing.T) { t.Parallel(); looksUpByKey(t, func(*bundle) {}) })
-	// A ledger that was seen empty, and has a page by now, seems as good as empty.
+	// A table that was analyzed while empty still looks empty after its first page.
 	t.Run("analyzed while empty", func(t *testing.T) { t.Parallel(); looksUpByKey(t, analyze) })
-	// Of one page all is read at less cost than by an index.
+	// A table of one page is cheaper to scan than to read by index.
 	t.Run("analyzed with a few rows", func(t *testing.T) {
 		t.Parallel()
 		looksUpByKey(t, func(b *bundle) { b.round(1, 3); analyze(b) })
 	})
-	// Of a queue in which all rows are dead, an index is read whole for each lease that ran
-	// out, since that is thought to be one: there is nothing to fetch but a key.
+	// If all queue rows are dead, the planner expects one row and scans the whole index for each
+	// expired lease.
 	t.Run("analyzed while all was taken", func(t *testing.T) {
 		t.Parallel()
 		looksUpByKey(t, func(b *bundle) { b.queue(100); b.takeRuns(100); b.asSuperuser("ANALYZE") })
@@ -92,8 +90,8 @@ func looksUpByKey(t *testing.T, before func(*bundle)) {
 	const crowd, batch = 200, 50
 	before(b)
 
-	// One round on almost empty tables, which makes the plans; then a crowd; then what
-	// is looked at.
+	// The first round makes the plans on almost empty tables. The tables are then filled, and a
+	// second round is checked.
 	first := b.round(1, 3)
 	b.doubt(first)
 	b.sweep(first)
@@ -112,13 +110,13 @@ func looksUpByKey(t *testing.T, before func(*bundle)) {
 	runs := b.round(batch, 1)
 	b.doubt(runs)
 	e.read(t, batch)
-	// The sweeps walk all leases that are held, once.
+	// The sweeps read each held lease once.
 	e.reset()
 	b.sweep(runs)
 	e.read(t, 2*crowd)
 }
 
-// read fails the test for each statement that looked at more than so many rows.
+// read fails the test for each statement that read too many rows.
 func (e *explained) read(t *testing.T, most int) {
 	t.Helper()
 	e.mu.Lock()
@@ -186,8 +184,8 @@ func (b *bundle) takeRuns(n int) []*held {
 	return list
 }
 
-// round takes n runs through one step with an operation, each kind of call in one
-// batch; fresh of them are created for it. It returns those that go on.
+// round creates fresh tasks, and takes n runs through a step with an operation, with one batch for
+// each kind of call. It returns the runs that are still live.
 func (b *bundle) round(n, fresh int) []*held {
 	b.t.Helper()
 	b.queue(fresh)
@@ -197,7 +195,7 @@ func (b *bundle) round(n, fresh int) []*held {
 		w.StepID, w.Operations = op.StepID, []store.NewOperation{op}
 	})
 	together(ended, store.WriteComplete, func(_ *held, w *store.Write) { w.Payload = []byte(`1`) })
-	// These had nothing in their way, and so did not come to the function that judges.
+	// Those writes took the fast path. These go through commit_runs.
 	plans, ends := make([]store.Write, n), make([]store.Write, n)
 	for i := range n {
 		plans[i], ends[i] = runs[i].next(store.WritePlan), judged[i].next(store.WriteComplete)
@@ -209,7 +207,7 @@ func (b *bundle) round(n, fresh int) []*held {
 	}
 	leases, begun := make([]protocol.Lease, n), make([]store.Acquired, n)
 	for i, h := range runs {
-		h.revision++ // by what was judged
+		h.revision++ // the plan that commit_runs made
 		leases[i], begun[i].Lease = h.lease, h.lease
 	}
 	if _, err := b.worker.RenewLeases(b.ctx, leases, ttl); err != nil {
@@ -232,7 +230,7 @@ func (b *bundle) round(n, fresh int) []*held {
 	return runs
 }
 
-// doubt takes one more operation of each run through a claim that nobody answers for.
+// doubt takes one more operation of each run through an expired claim and its resolution.
 func (b *bundle) doubt(runs []*held) {
 	b.t.Helper()
 	together(runs, store.WritePlan, func(h *held, w *store.Write) {
@@ -265,8 +263,7 @@ func (b *bundle) doubt(runs []*held) {
 	}
 }
 
-// sweep lets the leases run out, goes through the reconciler's sweeps, and brings the
-// leases back.
+// sweep expires the runs' leases, runs the reconciler's sweeps, and restores the leases.
 func (b *bundle) sweep(runs []*held) {
 	b.t.Helper()
 	ids := make([]string, len(runs))
@@ -298,7 +295,7 @@ func (b *bundle) sweep(runs []*held) {
 		`UPDATE leasehold.worker_leases SET expires_at = now() + interval '10 minutes' WHERE `+these)
 }
 
-// together makes one write of each run at a time, so that they share their calls.
+// together makes one write for each run concurrently, so that the writes are batched.
 func together(runs []*held, kind store.WriteKind, change func(*held, *store.Write)) {
 	var all sync.WaitGroup
 	for _, h := range runs {

@@ -13,13 +13,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Each test here is a plan that PostgreSQL once chose and that made a call 2 to
-// 20,000 times slower than it has to be. They look at what the functions really
-// read (pg_stat counters inside one transaction, and EXPLAIN of the same
-// statements), never at time.
+// Each test here rules out a query plan that made a call 2 to 20,000 times slower. They check row
+// counters and EXPLAIN output, never elapsed time.
 
-// reads returns how many rows of a table sequential scans, and how many index
-// scans, f caused in one transaction of role.
+// reads returns how many rows of a table f read by sequential scan, and how many index scans it
+// made. f runs in one transaction of role.
 func (b *bundle) reads(role, table string, f func(tx pgx.Tx)) (seqRows, indexScans int64) {
 	b.t.Helper()
 	tx, err := b.db.Pool(b.t, role).Begin(b.ctx)
@@ -41,8 +39,8 @@ func (b *bundle) reads(role, table string, f func(tx pgx.Tx)) (seqRows, indexSca
 	return seq1 - seq0, index1 - index0
 }
 
-// crowd fills the tables with n finished operations of one finished run and
-// live ones beside it, unanalysed: the state in which a planner guesses.
+// crowd adds n cancelled operations and returns a running run. It does not analyze the tables, so
+// the planner has to guess.
 func (b *bundle) crowd(n int) *held {
 	b.t.Helper()
 	old := b.running()
@@ -55,7 +53,7 @@ func (b *bundle) crowd(n int) *held {
 	return b.running()
 }
 
-func TestAResultWriteDoesNotWalkTheTable(t *testing.T) {
+func TestResultWriteUsesIndexes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := b.crowd(3000)
@@ -88,7 +86,7 @@ func TestAResultWriteDoesNotWalkTheTable(t *testing.T) {
 	}
 }
 
-func TestACommitOfManyRunsDoesNotWalkTheTables(t *testing.T) {
+func TestBatchCommitUsesIndexes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(1000)
@@ -146,7 +144,7 @@ func (b *bundle) explained(sql string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestAClaimReadsItsPartialIndexInOrderAndNeverSorts(t *testing.T) {
+func TestClaimsReadPartialIndexesWithoutSorting(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(1000)
@@ -172,12 +170,11 @@ func TestAClaimReadsItsPartialIndexInOrderAndNeverSorts(t *testing.T) {
 	}
 }
 
-func TestNoSearchConditionReadsTheClockForEveryRow(t *testing.T) {
+func TestSearchesDoNotUseClockTimestamp(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	// clock_timestamp() is volatile: as a bound it rules every index out
-	// (2,168 ms against 0.09 ms). A search uses now(); the verdict after the
-	// lock uses the clock.
+	// clock_timestamp() is volatile, so it cannot bound an index scan (2,168 ms against 0.09 ms).
+	// Searches use now(), and the check after the lock uses the clock.
 	for _, f := range b.column(`SELECT p.proname || ': ' || l FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace,
 	    regexp_split_to_table(p.prosrc, '\n') l WHERE n.nspname = 'leasehold'
 	    AND l ~ '(expires_at|dispatch_until|available_at|next_attempt_at)\s*[<>]=?\s*clock_timestamp' AND p.proname NOT IN
@@ -186,7 +183,7 @@ func TestNoSearchConditionReadsTheClockForEveryRow(t *testing.T) {
 	}
 }
 
-func TestARenewalTouchesNoIndex(t *testing.T) {
+func TestRenewalsAreHeapOnly(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	leases := make([]protocol.Lease, 0, 50)
@@ -207,9 +204,8 @@ func TestARenewalTouchesNoIndex(t *testing.T) {
 	    WHERE relname = 'worker_leases' AND schemaname = 'leasehold'`).Scan(&updates, &hot); err != nil {
 		t.Fatal(err)
 	}
-	// Taking a lease is not heap-only (owner is in a partial index), and so few
-	// rows in one page overflow it now and then; with an index on what changes,
-	// no renewal at all would be heap-only.
+	// An acquisition is not heap-only, because owner is in a partial index, and the page sometimes
+	// overflows. With an index on a renewed column, no update would be heap-only.
 	if hot < updates/2 {
 		t.Fatalf("%d of %d updates were not heap-only", updates-hot, updates)
 	}
@@ -220,9 +216,9 @@ func TestARenewalTouchesNoIndex(t *testing.T) {
 	}
 }
 
-// Of 300,000 live leases, each fetched by its key, a look that finds none took 0.6 s. An
-// idle reconciler looks once a second, and every worker sweeps now and then.
-func TestWhileNoLeaseHasRunOutTheSweepsFetchNoneByItsKey(t *testing.T) {
+// Fetching 300,000 live leases by key took 0.6 s. An idle reconciler polls once a second, and
+// workers sweep too.
+func TestIdleSweepScansLeasesSequentially(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for range 20 {
@@ -244,7 +240,7 @@ func TestWhileNoLeaseHasRunOutTheSweepsFetchNoneByItsKey(t *testing.T) {
 	}
 }
 
-func TestAMassTakeoverWalksTheKey(t *testing.T) {
+func TestMassTakeoverReadsLeasesInKeyOrder(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	plan := b.explained(`SELECT run_id FROM worker_leases l WHERE owner IS NOT NULL AND expires_at <= now()

@@ -10,12 +10,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// dynamic names the functions that may put SQL together and run it, and why no
-// caller's text gets into it.
+// dynamic lists the functions that may execute dynamic SQL, and why no caller's text can reach it.
 var dynamic = map[string]string{}
 
-// unpinned names the functions that have no search path of their own, and why. None
-// of them runs as the owner by itself, and each names its tables with their schema.
+// unpinned lists the functions without a search_path setting, and why. None is SECURITY DEFINER,
+// and each qualifies its tables.
 var unpinned = map[string]string{
 	"lane_of":              "inlined into the insert of operations; reads no table",
 	"run_may_become":       "inlined into the trigger's expression; reads no table",
@@ -52,8 +51,7 @@ var unpinned = map[string]string{
 	"contract_beat_forward": "fires twice a second", "failover_tasks_forward": "a guard like the others",
 }
 
-// everyFunctionSQL is what the rules look at: all functions of the schema, and
-// what its owner has anywhere else.
+// everyFunctionSQL lists the schema's functions, and those that its owner has in other schemas.
 const everyFunctionSQL = `
   SELECT n.nspname AS schema, p.proname AS name, p.oid::regprocedure::text AS signature, pg_get_userbyid(p.proowner)::text AS owner,
     l.lanname::text AS language, p.prosecdef AS definer, p.provolatile::text AS volatility, p.prosrc AS source,
@@ -132,7 +130,7 @@ func (b *bundle) functions() []function {
 	return list
 }
 
-func TestNoFunctionCanBeTurnedAgainstItsOwner(t *testing.T) {
+func TestFunctionsCannotEscalatePrivileges(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	all := b.functions()
@@ -158,8 +156,8 @@ func TestNoFunctionCanBeTurnedAgainstItsOwner(t *testing.T) {
 	}
 }
 
-// A function that somebody adds cannot escape the rules.
-func TestEveryRuleOfHygieneNamesItsPlantedFunction(t *testing.T) {
+// Each rule must catch a function that breaks it, or the test above could pass vacuously.
+func TestFunctionRulesCatchPlantedViolations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const (

@@ -20,10 +20,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// commit_step and commit_steps make writes that have nothing in their way. Here they
-// are held against commit_runs, which judges: they write the same, or nothing.
+// These tests compare the fast paths commit_step and commit_steps with commit_runs. A fast path
+// writes the same rows, or none.
 
-// next is a write of the run that has nothing in its way.
+// next returns a valid next write of the run.
 func (h *held) next(kind store.WriteKind) store.Write {
 	h.b.t.Helper()
 	w := store.Write{
@@ -36,14 +36,14 @@ func (h *held) next(kind store.WriteKind) store.Write {
 	return w
 }
 
-// plainKinds are those that a short way knows.
-var plainKinds = []store.WriteKind{store.WriteStep, store.WriteCheckpoint, store.WritePlan, store.WriteComplete}
+// fastKinds are the kinds of write that have a fast path.
+var fastKinds = []store.WriteKind{store.WriteStep, store.WriteCheckpoint, store.WritePlan, store.WriteComplete}
 
 func isLone(w store.Write) bool {
 	return (w.Kind == store.WriteStep || w.Kind == store.WriteCheckpoint) && len(w.Operations) == 0
 }
 
-// ledger is every row that a write of these runs may touch.
+// ledger returns every row that a write of these runs may change.
 func (b *bundle) ledger(runs ...*held) []string {
 	b.t.Helper()
 	ids := make([]string, len(runs))
@@ -62,7 +62,7 @@ func (b *bundle) ledger(runs ...*held) []string {
 	return rows
 }
 
-// changes are the rows that are new, or are not any more what they were.
+// changes returns the rows of is that are not in was.
 func changes(was, is []string) string {
 	return strings.Join(slices.DeleteFunc(is, func(row string) bool { return slices.Contains(was, row) }), "\n")
 }
@@ -73,7 +73,7 @@ var (
 	anyTask = regexp.MustCompile(`"task-\d+"`)
 )
 
-// written is the ledger without what differs between two runs that were written alike.
+// written returns the run's rows, without the ids and times that differ between equivalent runs.
 func (h *held) written(w store.Write) string {
 	h.b.t.Helper()
 	now := h.b.text(`SELECT to_jsonb(updated_at) #>> '{}' FROM leasehold.agent_runs WHERE run_id = $1`, h.lease.RunID.String())
@@ -87,7 +87,7 @@ func (h *held) written(w store.Write) string {
 	return strings.Join(rows, "\n")
 }
 
-func TestAShortWayWritesWhatTheLongOneWrites(t *testing.T) {
+func TestFastPathsWriteTheSameRowsAsCommitRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	type pair struct {
@@ -95,7 +95,7 @@ func TestAShortWayWritesWhatTheLongOneWrites(t *testing.T) {
 		w store.Write
 	}
 	world := func() (pairs []pair) {
-		for _, kind := range plainKinds {
+		for _, kind := range fastKinds {
 			for _, more := range []bool{false, true} {
 				h := b.running()
 				h.plan("old", "pay", keyed)
@@ -115,8 +115,7 @@ func TestAShortWayWritesWhatTheLongOneWrites(t *testing.T) {
 		return pairs
 	}
 	long, short, alone := world(), world(), world()
-	// All that a write may have to change or to leave: a count of attempts, the end of
-	// a wait, a place in the queue.
+	// Add state that a write must either change or keep: attempts, a wait and a queue row.
 	b.plant(spot{}, `UPDATE leasehold.agent_runs SET attempts = 3`,
 		`UPDATE leasehold.tool_operations SET status = 'cancelled', revision = 1`,
 		`INSERT INTO leasehold.run_waits SELECT run_id, '{x}', 1, created_at FROM leasehold.agent_runs`,
@@ -152,53 +151,54 @@ func TestAShortWayWritesWhatTheLongOneWrites(t *testing.T) {
 	}
 }
 
-// spoiled is something in the way of a write.
-type spoiled struct {
+// obstacle is a condition under which a fast path must not write.
+type obstacle struct {
 	name string
-	// kinds that it is tried with; nil: one of each that is judged in its own way.
+	// kinds are the writes to try. Nil means step, plan and complete.
 	kinds []store.WriteKind
 	spoil func(h *held, w *store.Write)
-	// want is what the long way says.
+	// want is the error from commit_runs.
 	want error
-	// fails: the database refuses the rows, and not the short way.
+	// fails means that a constraint or trigger rejects the fast path's rows.
 	fails bool
 }
 
-func inTheWayOfAll() []spoiled {
-	return []spoiled{
+func commonObstacles() []obstacle {
+	return []obstacle{
+		{name: "a missing run", want: protocol.ErrNotFound, spoil: func(_ *held, w *store.Write) { w.Lease.RunID[0]++ }},
 		{name: "another owner", want: protocol.ErrLeaseLost, spoil: func(_ *held, w *store.Write) { w.Lease.Owner = protocol.NewOwner() }},
 		{name: "an old epoch", want: protocol.ErrLeaseLost, spoil: func(_ *held, w *store.Write) { w.Lease.Epoch-- }},
 		{name: "a later epoch", want: protocol.ErrLeaseLost, spoil: func(_ *held, w *store.Write) { w.Lease.Epoch++ }},
-		{name: "an old state", want: protocol.ErrConflict, spoil: func(_ *held, w *store.Write) { w.Expected-- }},
-		{name: "a later state", want: protocol.ErrConflict, spoil: func(_ *held, w *store.Write) { w.Expected++ }},
-		{name: "a lease's end", want: protocol.ErrLeaseLost, spoil: func(h *held, _ *store.Write) {
+		{name: "an old revision", want: protocol.ErrConflict, spoil: func(_ *held, w *store.Write) { w.Expected-- }},
+		{name: "a later revision", want: protocol.ErrConflict, spoil: func(_ *held, w *store.Write) { w.Expected++ }},
+		{name: "an expired lease", want: protocol.ErrLeaseLost, spoil: func(h *held, _ *store.Write) {
 			h.plant(`UPDATE leasehold.worker_leases SET expires_at = clock_timestamp()`)
 		}},
 		{name: "not started", want: protocol.ErrNotRunning, spoil: func(h *held, _ *store.Write) {
 			h.plant(`UPDATE leasehold.agent_runs SET status = 'pending'`)
 		}},
-		{name: "an end", want: protocol.ErrTerminal, spoil: func(h *held, _ *store.Write) {
+		{name: "a finished run", want: protocol.ErrTerminal, spoil: func(h *held, _ *store.Write) {
 			h.plant(`UPDATE leasehold.agent_runs SET status = 'cancelled'`)
 		}},
-		{name: "its own answer", spoil: func(h *held, w *store.Write) {
+		{name: "a repeated call", spoil: func(h *held, w *store.Write) {
 			if r := h.b.worker.Commit(h.b.ctx, *w); r.Err != nil {
 				h.b.t.Fatal(r.Err)
 			}
 		}},
-		{name: "no time", want: protocol.ErrInvalid, spoil: func(_ *held, w *store.Write) { w.TTL = 0 }},
-		{name: "too much time", want: protocol.ErrInvalid, spoil: func(_ *held, w *store.Write) { w.TTL = 2 * time.Hour }},
+		{name: "a zero TTL", want: protocol.ErrInvalid, spoil: func(_ *held, w *store.Write) { w.TTL = 0 }},
+		{name: "a TTL over the limit", want: protocol.ErrInvalid, spoil: func(_ *held, w *store.Write) { w.TTL = 2 * time.Hour }},
 		{name: "another kind", spoil: func(_ *held, w *store.Write) { w.Kind, w.Operations = store.WriteFail, nil }},
 	}
 }
 
-func inTheWayOfAPlan() []spoiled {
+func planObstacles() []obstacle {
 	plan := []store.WriteKind{store.WritePlan}
 	tool := func(capabilities, body string) func(*held, *store.Write) {
 		return func(h *held, w *store.Write) {
 			w.Operations = []store.NewOperation{h.operation("s", "pay", capabilities, body)}
 		}
 	}
-	return []spoiled{
+	return []obstacle{
 		{name: "an operation of another run", kinds: plan, want: protocol.ErrInvalid, spoil: func(h *held, w *store.Write) {
 			w.Operations[0].ID = h.b.running().operation("s", "pay", keyed, `{}`).ID
 		}},
@@ -214,8 +214,8 @@ func inTheWayOfAPlan() []spoiled {
 			}
 			w.Expected = h.revision
 		}},
-		{name: "one real thing", kinds: plan, spoil: tool(oneByAccount, `{"account":"a"}`)},
-		{name: "no real thing", kinds: plan, want: protocol.ErrInvalid, spoil: tool(oneByAccount, `{}`)},
+		{name: "a resource key", kinds: plan, spoil: tool(oneByAccount, `{"account":"a"}`)},
+		{name: "a missing resource", kinds: plan, want: protocol.ErrInvalid, spoil: tool(oneByAccount, `{}`)},
 		{name: "an intent by name", kinds: plan, spoil: tool(byInvoice, `{"invoice":"i"}`)},
 		{name: "an approval", kinds: plan, spoil: tool(approved, `{}`)},
 		{name: "the same intent before", kinds: plan, spoil: func(h *held, w *store.Write) {
@@ -255,17 +255,17 @@ func inTheWayOfAPlan() []spoiled {
 	}
 }
 
-// plant changes rows of the run past the triggers.
+// plant changes the run's rows with the triggers disabled.
 func (h *held) plant(sql string) {
 	h.b.t.Helper()
 	h.b.plant(spot{run: h.lease.RunID.String()}, sql+` WHERE run_id = @run`)
 }
 
-func TestWhatIsNotPlainlyInOrderIsLeftToTheLongWay(t *testing.T) {
+func TestFastPathsDeclineIrregularWrites(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	before, after := b.running(), b.running()
-	for _, c := range slices.Concat(inTheWayOfAll(), inTheWayOfAPlan()) {
+	for _, c := range slices.Concat(commonObstacles(), planObstacles()) {
 		kinds := c.kinds
 		if kinds == nil {
 			kinds = []store.WriteKind{store.WriteStep, store.WritePlan, store.WriteComplete}
@@ -287,7 +287,7 @@ func TestWhatIsNotPlainlyInOrderIsLeftToTheLongWay(t *testing.T) {
 				}
 			}
 			if is := b.ledger(before, h, after); !slices.Equal(is, was) {
-				t.Fatalf("%s: a short way wrote\n%s", what, changes(was, is))
+				t.Fatalf("%s: a fast path wrote\n%s", what, changes(was, is))
 			}
 
 			for i, r := range b.worker.Flush(all...) {
@@ -301,14 +301,14 @@ func TestWhatIsNotPlainlyInOrderIsLeftToTheLongWay(t *testing.T) {
 			}
 			before.revision++
 			after.revision++
-			if wrote := changes(was, b.ledger(h)); (wrote == "") != (c.want != nil || c.name == "its own answer") {
-				t.Errorf("%s: the long way wrote %q", what, wrote)
+			if wrote := changes(was, b.ledger(h)); (wrote == "") != (c.want != nil || c.name == "a repeated call") {
+				t.Errorf("%s: commit_runs wrote %q", what, wrote)
 			}
 		}
 	}
 }
 
-func TestAShortWayWaitsForNoRowHoldsAHundredWritesAndPassesTheGate(t *testing.T) {
+func TestFastPathsRespectLocksBatchLimitAndGate(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	free, h := b.running(), b.running()
@@ -350,25 +350,25 @@ func TestAShortWayWaitsForNoRowHoldsAHundredWritesAndPassesTheGate(t *testing.T)
 	}
 }
 
-// deaf ends when the answer to a long request comes: what was asked for is done, and
-// nobody is told.
-type deaf struct {
+// lossyConn closes when the response to a long request arrives, so the request commits without the
+// client knowing.
+type lossyConn struct {
 	net.Conn
-	left   *atomic.Int32 // answers that are still to be lost, on whichever connection
-	then   func()        // happens before the caller knows; may be nil
+	left   *atomic.Int32 // responses still to lose, shared by all connections
+	then   func()        // if set, runs before the caller sees the error
 	doomed atomic.Bool
 }
 
 const longRequest = 3000
 
-func (c *deaf) Write(p []byte) (int, error) {
+func (c *lossyConn) Write(p []byte) (int, error) {
 	if len(p) > longRequest && c.left.Add(-1) >= 0 {
 		c.doomed.Store(true)
 	}
 	return c.Conn.Write(p)
 }
 
-func (c *deaf) Read(p []byte) (int, error) {
+func (c *lossyConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 && c.doomed.Load() {
 		if c.then != nil {
@@ -379,25 +379,24 @@ func (c *deaf) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// far opens a worker's store that loses answers.
-func (b *bundle) far(left *atomic.Int32, then func()) *store.Store {
+// lossyWorker opens a worker's store that loses responses.
+func (b *bundle) lossyWorker(left *atomic.Int32, then func()) *store.Store {
 	b.t.Helper()
 	return b.open("worker", func(c *store.Config) {
 		c.BeforeConnect = func(_ context.Context, cc *pgx.ConnConfig) error {
 			dial := cc.DialFunc
 			cc.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 				conn, err := dial(ctx, network, address)
-				return &deaf{Conn: conn, left: left, then: then}, err
+				return &lossyConn{Conn: conn, left: left, then: then}, err
 			}
 			return nil
 		}
 	})
 }
 
-// What was asked for is done, the answer is lost, and the next attempt finds a locked
-// row or a closed gate before it finds what the first has done. That was taken for "nothing
-// was written".
-func TestARefusalAfterALostAnswerSaysNothing(t *testing.T) {
+// The first attempt commits and loses its response. The second finds a locked row or a closed gate,
+// which does not prove that nothing was written.
+func TestRefusalAfterLostResponseIsUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for name, block := range map[string]func() (undo func()){
@@ -411,10 +410,10 @@ func TestARefusalAfterALostAnswerSaysNothing(t *testing.T) {
 			left atomic.Int32
 			undo func()
 		)
-		far := b.far(&left, func() { undo = block() })
+		lossy := b.lossyWorker(&left, func() { undo = block() })
 		run := b.task(nil)
 		left.Store(1)
-		_, err := far.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, strings.Repeat("x", longRequest))
+		_, err := lossy.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, strings.Repeat("x", longRequest))
 		undo()
 		if !errors.Is(err, protocol.ErrOutcomeUnknown) || b.text(`SELECT epoch::text FROM leasehold.worker_leases WHERE run_id = $1`, run.String()) != "1" {
 			t.Errorf("an acquisition, then %s: %v", name, err)
@@ -422,16 +421,16 @@ func TestARefusalAfterALostAnswerSaysNothing(t *testing.T) {
 	}
 }
 
-func TestPlainWritesWhoseAnswerWasLostAreMadeOnce(t *testing.T) {
+func TestFastPathWriteWithLostResponseAppliesOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var left atomic.Int32
-	far := b.far(&left, nil)
+	lossy := b.lossyWorker(&left, nil)
 	var (
 		runs   []*held
 		writes []store.Write
 	)
-	for _, kind := range plainKinds {
+	for _, kind := range fastKinds {
 		h := b.running()
 		w := h.next(kind)
 		w.Payload = json.RawMessage(`"` + strings.Repeat("x", longRequest) + `"`)
@@ -439,7 +438,7 @@ func TestPlainWritesWhoseAnswerWasLostAreMadeOnce(t *testing.T) {
 	}
 	for _, batch := range [][]store.Write{writes[:1], writes[1:]} {
 		left.Store(1)
-		for i, r := range far.Flush(batch...) {
+		for i, r := range lossy.Flush(batch...) {
 			if r.Err != nil || r.Revision != batch[i].Expected+1 {
 				t.Errorf("%s: %+v", batch[i].Kind, r)
 			}
