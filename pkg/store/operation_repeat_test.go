@@ -302,6 +302,16 @@ func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
 	}
 }
 
+func TestOnlyARealUndoSkipsTheWaitForACompensation(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	first := b.refunded(`"compensate": {"tool": "refund", "request": {"invoice": 1}}`)
+	first.refund(first.operation("own", "undo", keyed, `{}`), `"undoes": "refund"`)
+	h := b.running()
+	h.refund(h.operation("named.undo", "refund", oncePerInvoice, `{"invoice":1}`), "").wantWaiting(first)
+	first.refund(first.operation("refund.undo", "refund", oncePerInvoice, `{"invoice":1}`), `"undoes": "refund"`).wantStopped(first)
+}
+
 func TestCompensationWithItsOriginalsIntentDoesNotWaitForItself(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// result is what one run of go test said.
+// result is the outcome of one run of go test.
 type result struct {
 	passed, failed map[string]bool // top-level tests by package and name
-	// broken says why the tests proved nothing: they did not compile, or
-	// PostgreSQL refused the SQL.
+	// broken says why the run proves nothing: the code did not compile, or PostgreSQL rejected the
+	// SQL.
 	broken string
 	output string
 }
@@ -27,12 +27,11 @@ type event struct {
 	Action, Package, ImportPath, Test, Output string
 }
 
-// testLimit bounds one mutant: some make their test wait for what never comes.
-// A timeout counts as a kill, so the unchanged tests of a package must pass within the same limit.
+// testLimit bounds one mutant, because some make their test hang. A timeout counts as a kill, so
+// the unchanged tests of a package must pass within the same limit.
 const testLimit = 3 * time.Minute
 
-// goTest runs tests by name. The race detector stays off: the tests that kill
-// do so by what the database says.
+// goTest runs tests by name, without the race detector, which no kill needs.
 func goTest(ctx context.Context, dir string, tests ...test) (result, error) {
 	var pkgs, names []string
 	for _, t := range tests {
@@ -67,7 +66,7 @@ func readEvents(out []byte, stderr string) result {
 	for line := range bytes.Lines(out) {
 		var e event
 		if json.Unmarshal(line, &e) != nil {
-			text.Write(line) // go test itself, on something it could not begin
+			text.Write(line) // an error of go test itself
 			continue
 		}
 		text.WriteString(e.Output)
@@ -89,9 +88,8 @@ func readEvents(out []byte, stderr string) result {
 	return r
 }
 
-// notSQL matches what PostgreSQL says of text that is no statement, of names
-// that do not exist and of values of the wrong type. A test that fails for it
-// says nothing about the guard.
+// notSQL matches syntax errors, undefined names and type errors. A test that fails with one says
+// nothing about the guard.
 var notSQL = regexp.MustCompile(`ERROR: [^\n]*\(SQLSTATE 42(601|703|883|P01|P02|804|702|P08|P13)\)`)
 
 func refusedSQL(output string) string {

@@ -1,34 +1,29 @@
 package main
 
-const repeatSQL = "migrations/functions/repeat.sql"
-
 // identity lists the guards of invariant 3: one business intent keeps one operation_id, across retry,
 // replay and takeover.
 func identity() []mutant {
 	return []mutant{
 		{
 			"plan: intent", "an operation id is registered for a different request",
-			[]edit{{file: runSQL, in: function("commit_runs"), old: "t.operation_id <> o.id OR t.tool_name <> o.tool OR t.request_digest <> o.digest", new: "false"}},
-			store("TestAnIntentIsRegisteredOnceAndNeverAsAnother"),
+			[]edit{{file: registerSQL, in: function("check_known_step"), old: "(t.operation_id, t.tool_name, t.request_digest) <> (p.operation_id, p.tool_name, p.request_digest)", new: "false"}},
+			store("TestPlanIsIdempotentAndRejectsAChangedIntent"),
 		},
 		{
 			"plan: identity", "an operation has the id of another run or tenant",
 			[]edit{
-				{
-					file: runSQL, in: function("commit_runs"),
-					old: "o.id IS DISTINCT FROM r.tenant_id || '/' || r.run_id::text || '/' || o.step_id || '/' || o.version::text\n       OR ",
-				},
+				{file: registerSQL, in: function("check_plans"), old: "OR o.operation_id IS DISTINCT FROM", through: "\n"},
 				anyOperationID(),
 			},
-			store("TestAnIntentIsRegisteredOnceAndNeverAsAnother"),
+			store("TestPlanIsIdempotentAndRejectsAChangedIntent"),
 		},
 		{
 			"step batch: identity", "the batch fast path accepts the operation id of another run or tenant",
 			[]edit{
-				{file: stepSQL, in: function("commit_steps"), old: "o.id IS DISTINCT FROM v_tenant[o.item] || '/' || p_run[o.item]::text || '/' || o.step_id || '/1'\n           OR "},
+				{file: fastSQL, in: function("commit_steps"), old: "o.id IS DISTINCT FROM", through: " OR "},
 				anyOperationID(),
 			},
-			store("TestWhatIsNotPlainlyInOrderIsLeftToTheLongWay"),
+			store("TestFastPathsDeclineIrregularWrites"),
 		},
 		{
 			"repeat: stop", "a repeat of a succeeded intent is sent",
@@ -43,42 +38,42 @@ func identity() []mutant {
 		{
 			"repeat: one successor", "a retried deliberate repeat is sent again",
 			[]edit{{file: repeatSQL, old: "v_holder.operation_id = p.follows", new: "p.follows IS NOT NULL"}},
-			store("TestOperationHasOneSuccessor"),
+			store("TestOperationAllowsOnlyOneDeliberateRepeat"),
 		},
 		{
 			"repeat: rejected successor", "a rejected deliberate repeat frees an intent whose effect exists",
 			[]edit{{file: repeatSQL, old: "h.operation_id = v_turn.follows", new: "false"}},
-			store("TestOperationHasOneSuccessor"),
+			store("TestOperationAllowsOnlyOneDeliberateRepeat"),
 		},
 		{
 			"plan: resumed effect", "a resumed run registers an effect that an earlier run completed",
-			[]edit{{file: runSQL, in: function("commit_runs"), old: "WHERE t.status = 'succeeded';", new: "WHERE false;"}},
-			store("TestAResumedRunCannotPlanAgainWhatAnEarlierRunHasDone"),
+			[]edit{{file: registerSQL, in: function("check_known_step"), old: "e.status = 'succeeded'", new: "false"}},
+			store("TestResumedRunCannotRepeatASucceededOperation"),
 		},
 		{
 			"plan: open earlier version", "a new effect version is registered while an earlier one may have taken effect",
-			[]edit{{file: runSQL, old: "      WHERE t.status IN ('dispatching','unknown');\n      v_outcome := mark(v_outcome, v_bad, 'open_operations');", new: "      WHERE false;"}},
-			store("TestALaterVersionIsRefusedWhileAnEarlierOneIsOnItsWayOrInDoubt"),
+			[]edit{{file: registerSQL, in: function("check_known_step"), old: "t.status IN ('dispatching','unknown'))", new: "false)"}},
+			store("TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown"),
 		},
 		{
 			"retry: open operations", "a task is retried while one of its operations is open",
-			[]edit{{file: taskSQL, in: function("open_operations_of"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
-			store("TestRetryResumesByDefaultAndRepeatsEffectsOnlyWhenTold"),
+			[]edit{{file: retrySQL, in: function("open_operations_of"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
+			store("TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects"),
 		},
 		{
 			"retry: effects", "a fresh retry repeats completed effects without permission",
-			[]edit{{file: taskSQL, in: function("retry_task_v2"), old: "IF p_fresh AND NOT p_repeat_effects THEN", new: "IF false THEN"}},
-			store("TestRetryResumesByDefaultAndRepeatsEffectsOnlyWhenTold"),
+			[]edit{{file: retrySQL, in: function("retry_refusal"), old: "IF NOT FOUND AND p_fresh THEN", new: "IF false THEN"}},
+			store("TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects"),
 		},
 		{
 			"send: digest", "a request is sent that differs from the registered one",
 			[]edit{{file: "pkg/internal/sending/request.go", old: "if digest != op.Digest {", new: "if digest == \"\" {"}},
-			test{"./pkg/dispatcher", "TestAnOperationWhoseRequestWasAlteredIsNotSent"},
+			test{"./pkg/dispatcher", "TestAlteredRequestIsNotSent"},
 		},
 		{
 			"failover: repeated plan", "a step lost in a failover sends its effect again",
 			[]edit{trigger("tool_operations_failover")},
-			failover("TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost"),
+			failover("TestLossyPromotionHoldsOperationsOfNonIdempotentTools"),
 		},
 	}
 }

@@ -5,12 +5,10 @@
 //	make mutants
 //	make mutants ONLY='renew|replay'
 //
-// A mutant is killed only if the named test itself fails. One that does not
-// compile, whose SQL PostgreSQL refuses, or whose pattern is not found exactly
-// once is an error of this table and not a kill.
+// A mutant is killed only if the named test fails. It is broken if it does not compile, if
+// PostgreSQL rejects its SQL, or if its pattern does not match exactly once.
 //
-// It promises nothing about guards that are not in its table, and nothing about
-// two guards removed together, unless a mutant says so.
+// The command says nothing about guards that are not in its table.
 package main
 
 import (
@@ -88,7 +86,7 @@ func choose(only string) ([]mutant, error) {
 	return chosen, nil
 }
 
-// checkPatterns finds a table that is out of date before any time is spent.
+// checkPatterns reports outdated patterns before any test runs.
 func checkPatterns(dir string, chosen []mutant) error {
 	var all error
 	for _, m := range chosen {

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// mutant is one guard taken away.
+// mutant removes one guard.
 type mutant struct {
 	name string
-	// removes says what the system does no longer.
+	// removes describes the fault that the mutant introduces.
 	removes string
 	edits   []edit
 	by      test
@@ -19,15 +19,14 @@ type mutant struct {
 // edit is one change of one file.
 type edit struct {
 	file string
-	// in is the beginning of the function that holds old, in SQL or Go; empty:
-	// old is looked for in the whole file. It must be there exactly once.
+	// in is the start of the SQL or Go function that contains old, and must occur exactly once. If
+	// it is empty, the whole file is searched.
 	in string
-	// old must be there exactly once.
+	// old must occur exactly once.
 	old string
-	// through, if given, is where the replaced text ends: the first one after
-	// old, included.
+	// through, if set, extends the replaced text to the end of its first occurrence after old.
 	through string
-	// new takes old's place.
+	// new replaces old.
 	new string
 }
 

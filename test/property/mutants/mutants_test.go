@@ -10,9 +10,8 @@ import (
 
 const root = "../../.."
 
-// A pattern that matches no longer is found here, and not by who next types
-// make mutants.
-func TestEveryMutantAppliesToTheTreeAsItIs(t *testing.T) {
+// This finds an outdated pattern without running make mutants.
+func TestEveryMutantApplies(t *testing.T) {
 	t.Parallel()
 	seen := make(map[string]bool)
 	for _, m := range table() {
@@ -70,7 +69,7 @@ func TestListPrintsEveryMutantWithItsTest(t *testing.T) {
 	}
 }
 
-func TestAnEditThatDoesNotMatchExactlyOnceIsRefused(t *testing.T) {
+func TestEditMustMatchExactlyOnce(t *testing.T) {
 	t.Parallel()
 	const text = "FUNCTION a(\n  x;\nEND $$;\nFUNCTION b(\n  x; y;\nEND $$;\n"
 	for _, c := range []struct {
@@ -96,7 +95,7 @@ func TestAnEditThatDoesNotMatchExactlyOnceIsRefused(t *testing.T) {
 	}
 }
 
-func TestOnlyAFailureOfTheNamedTestIsAKill(t *testing.T) {
+func TestOnlyTheNamedTestKills(t *testing.T) {
 	t.Parallel()
 	by := test{"./pkg/a", "TestX"}
 	const pkg = `"Package":"github.com/leasehold/leasehold/pkg/a"`
@@ -131,7 +130,7 @@ func TestOnlyAFailureOfTheNamedTestIsAKill(t *testing.T) {
 	}
 }
 
-func TestNamesStandInATable(t *testing.T) {
+func TestMutantNamesFitAMarkdownTable(t *testing.T) {
 	t.Parallel()
 	cell := regexp.MustCompile(`[|\n]`)
 	for _, m := range table() {

@@ -4,50 +4,43 @@ package main
 func ordering() []mutant {
 	return []mutant{
 		{
-			"write: revision", "two writes with the same expected revision are both accepted",
-			[]edit{
-				{file: runSQL, in: function("commit_runs"), old: "        WHEN r.revision IS DISTINCT FROM q.expected THEN 'conflict'\n"},
-				{file: runSQL, in: function("commit_runs"), old: "SELECT p_run[k.i], p_expected[k.i] + 1,", new: "SELECT p_run[k.i], v_revision[k.i] + 1,"},
-			},
-			store("TestOfTwoWritesWithOneExpectedRevisionExactlyOneWins"),
+			"fence: revision", "two writes with the same expected revision are both accepted",
+			[]edit{{file: fenceSQL, old: "    WHEN (p_run.revision = p_expected) IS NOT TRUE THEN 'conflict'\n"}},
+			store("TestExactlyOneWriteWinsPerRevision"),
 		},
 		{
 			"single step: revision", "the single-step fast path accepts a stale revision",
-			[]edit{
-				{file: stepSQL, in: function("commit_step"), old: " AND v_held.revision = p_expected"},
-				{file: stepSQL, in: function("commit_step"), old: "VALUES (p_run, p_expected + 1,", new: "VALUES (p_run, v_held.revision + 1,"},
-				{file: stepSQL, in: function("commit_step"), old: "SET revision   = p_expected + 1,", new: "SET revision   = v_held.revision + 1,"},
-			},
-			store("TestOfTwoWritesWithOneExpectedRevisionExactlyOneWins"),
+			[]edit{{file: fastSQL, in: function("commit_step"), old: "  v_at := clock_timestamp();", new: "  v_at := clock_timestamp();\n  p_expected := v_run.revision;"}},
+			store("TestExactlyOneWriteWinsPerRevision"),
 		},
 		{
 			"step batch: revision", "the batch fast path accepts a stale revision",
-			[]edit{{file: stepSQL, in: function("commit_steps"), old: " AND h.revision = q.expected"}},
-			store("TestWhatIsNotPlainlyInOrderIsLeftToTheLongWay"),
+			[]edit{{file: fastSQL, in: function("commit_steps"), old: "p_expected[i], p_kind[i]", new: "v_runs[i].revision, p_kind[i]"}},
+			store("TestFastPathsDeclineIrregularWrites"),
 		},
 		{
 			"write: repeated call", "a committed write is refused when it is repeated after a lost response",
-			[]edit{{file: runSQL, in: function("commit_runs"), old: "WHEN j.run_id IS NOT NULL THEN 'repeat'"}},
-			store("TestAWriteRepeatedWithItsCallIDIsRecognisedAndNotAppliedTwice"),
+			[]edit{{file: commitSQL, in: function("explain_refusal"), old: "j.call_id = p_call", new: "false"}},
+			store("TestWriteIsIdempotentByCallID"),
 		},
 		{
 			"result: revision", "the result of an earlier attempt counts for a later one",
-			[]edit{{file: operationSQL, in: function("complete_operations"), old: " AND o.revision = q.revision"}},
-			store("TestAResultCountsOnlyWithItsClaimsOwnerRevisionAndDigest"),
+			[]edit{{file: resultSQL, in: function("check_results"), old: " AND o.revision = q.revision"}},
+			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"success batch: revision", "the success of an earlier attempt counts for a later one",
-			[]edit{{file: operationSQL, in: function("complete_plainly"), old: " AND o.revision = q.revision"}},
-			store("TestAResultCountsOnlyWithItsClaimsOwnerRevisionAndDigest"),
+			[]edit{{file: resultSQL, in: function("complete_successes"), old: " AND o.revision = q.revision"}},
+			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"resolution: revision", "the response to an earlier query resolves a later attempt",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: " OR o.revision <> q.revision"}},
-			store("TestADoubtIsInTheHandsOfWhoTookItUp"),
+			[]edit{{file: reconcileSQL, in: function("check_resolutions"), old: " OR o.revision <> q.revision"}},
+			store("TestResendAndResolveRequireTheReconcilersClaim"),
 		},
 		{
 			"cache: stale execution", "a cached execution continues although another worker has advanced its run",
-			[]edit{{file: "pkg/worker/cache.go", old: " || a.Revision != entry.revision || a.Lease.Epoch != entry.parker.lease.Epoch+1"}},
+			[]edit{{file: "pkg/worker/cache.go", old: " || a.Revision != entry.revision || a.Lease.Epoch != entry.lease.Epoch+1"}},
 			test{"./pkg/worker", "TestCachedExecutionIsDroppedAfterAnotherWorkerAdvancedTheRun"},
 		},
 	}

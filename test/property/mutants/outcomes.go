@@ -7,92 +7,89 @@ func outcomes() []mutant {
 		{
 			"send: timeout", "a request that timed out is recorded as rejected",
 			[]edit{{file: "pkg/tools/httptool/adapter.go", old: `Unknown, Detail: "sent,`, new: `Rejected, Detail: "sent,`}},
-			test{"./pkg/tools/httptool", "TestAnAnswerThatDoesNotComeIsUnknown"},
+			test{"./pkg/tools/httptool", "TestMissingResponseIsUnknown"},
 		},
 		{
 			"claim: journaled", "an attempt is sent without a journal entry",
-			[]edit{{file: claimSQL, in: function("claim_operations_v2"), old: "AS f(id, revision);\n", new: "AS f(id, revision) WHERE false;\n"}},
-			store("TestAResultCountsOnlyWithItsClaimsOwnerRevisionAndDigest"),
+			[]edit{{file: claimSQL, in: function("start_claims"), old: "AS f(id, revision);\n", new: "AS f(id, revision) WHERE false;\n"}},
+			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"claim: expiry", "an operation that may have been sent becomes prepared again",
 			[]edit{
 				{
-					file: operationSQL, in: function("expire_claims"), old: "SET status = 'unknown', dispatch_owner = NULL",
+					file: resultSQL, in: function("abandon_claims"), old: "SET status = 'unknown', dispatch_owner = NULL",
 					new: "SET status = 'prepared', dispatch_owner = NULL",
 				},
 				trigger("tool_operations_transition"),
 			},
-			store("TestADoubtIsConvergedOnlyByEvidence"),
+			store("TestLateResponseIsEvidenceUntilAReconcilerResolves"),
 		},
 		{
 			"result: late \"not sent\"", "\"not sent\" is accepted after the claim has expired",
-			[]edit{{
-				file: operationSQL, in: function("complete_operations"), old: "CASE WHEN p_basis[k.i] IN ('not_sent','not_executed') AND o.dispatch_until <= v_at\n" +
-					"                THEN 'unknown' ELSE p_basis[k.i] END",
-				new: "p_basis[k.i]",
-			}},
-			store("TestALateNotSentProvesNothing"),
+			[]edit{{file: resultSQL, in: function("write_results"), old: "o.dispatch_until <= p_at", new: "false"}},
+			store("TestNotSentAfterClaimExpiryCountsAsUnknown"),
 		},
 		{
 			"evidence: digest", "evidence about another request is trusted",
-			[]edit{{file: operationSQL, in: function("keep_evidence"), old: "o.request_digest IS NOT DISTINCT FROM q.digest AND "}},
+			[]edit{{file: evidenceSQL, in: function("store_evidence"), old: "o.request_digest IS NOT DISTINCT FROM q.digest AND "}},
 			store("TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest"),
 		},
 		{
 			"resend: class", "an unknown operation is sent again to a tool that cannot deduplicate",
-			[]edit{{file: doubtSQL, in: function("grant_resend"), old: "WHEN v_class NOT IN ('idempotency_key','deterministic_id')\n         AND", new: "WHEN false AND"}, {
-				file: doubtSQL, in: function("grant_resend"), old: "WHEN resend_until(v_op) IS NULL OR", new: "WHEN v_class = 'idempotency_key' AND resend_until(v_op) IS NULL OR",
-			}},
-			store("TestAResendIsGrantedOnlyWhereTheToolCanRecogniseIt"),
+			[]edit{{file: resendSQL, in: function("resend_refusal"), old: "WHEN may_duplicate(p.capabilities) THEN", new: "WHEN may_duplicate(p.capabilities) THEN NULL WHEN false THEN"}},
+			store("TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect"),
 		},
 		{
 			"resend: refusal", "the refusal of a second attempt also settles the first",
 			[]edit{{
-				file: doubtSQL, in: function("none_executed"), old: "  SELECT NOT EXISTS (\n", through: "IN ('not_sent','not_executed')))\n",
+				file: attemptSQL, in: function("none_executed"), old: "  SELECT NOT EXISTS (\n", through: "IN ('not_sent','not_executed')))\n",
 				new: "  SELECT last_basis(p_operation) IN ('not_sent','not_executed')\n",
 			}},
-			store("TestARefusedSecondAttemptSaysNothingAboutTheFirst"),
+			store("TestUnexecutedResendDoesNotResolveTheFirstAttempt"),
 		},
 		{
 			"absence: declared proof", "\"not found\" fails an operation of a tool whose queries lag",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)", new: "true"}},
-			store("TestNotFoundConcludesOnlyWhereAbsenceIsProofAndNobodyCanBeSending"),
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)", new: "true"}},
+			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{
 			"absence: settled", "\"not found\" fails an operation that may still take effect",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "\n                               AND settled_at(o) <= v_at"}},
-			store("TestNotFoundConcludesOnlyWhereAbsenceIsProofAndNobodyCanBeSending"),
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: " AND absence_proven_at(o) <= p_at"}},
+			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{
 			"rejection: every attempt", "a rejected resend fails an operation whose first attempt took effect",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "rejection_covers_all(o, q.resolved_by, p_evidence[q.i], v_at)", new: "true"}},
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "rejection_covers_all(o, q.resolved_by, q.evidence, p_at)", new: "true"}},
 			test{"./test/property/verdict", "TestVerdictsMatchRemoteEffects"},
 		},
 		{
 			"resolution: success", "an unknown operation succeeds without evidence",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "        WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN 'not_allowed'\n"}},
-			store("TestADoubtIsConcludedOnlyByAFact"),
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false\n"}},
+			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
 			"resolution: failure", "an unknown operation fails without evidence",
-			[]edit{{file: doubtSQL, in: function("resolve_operations"), old: "            ELSE false END) THEN 'not_allowed'", new: "            ELSE true END) THEN 'not_allowed'"}},
-			store("TestADoubtIsConcludedOnlyByAFact"),
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "ELSE false END THEN false", new: "ELSE true END THEN false"}},
+			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
 			"complete: open operations", "a run succeeds while one of its operations is open",
-			[]edit{{file: runSQL, in: function("commit_runs"), old: "WHERE q.kind = 'complete' AND o.status IN ('prepared','dispatching','unknown');", new: "WHERE false;"}, trigger("agent_runs_end")},
+			[]edit{
+				{file: endSQL, in: function("check_ends"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"},
+				trigger("agent_runs_end"),
+			},
 			store("TestARunGoesFromTheQueueThroughAnOperationToSucceeded"),
 		},
 		{
 			"commit: lost response", "a lost commit response is treated as \"not committed\"",
-			[]edit{{file: "pkg/store/call.go", in: "func judge(", old: "\tif !errors.As(err, &pg) {\n\t\treturn doubt\n", new: "\tif !errors.As(err, &pg) {\n\t\treturn refused\n"}},
-			store("FuzzJudge"),
+			[]edit{{file: "pkg/store/call.go", in: "func classify(", old: "\tif !errors.As(err, &pg) {\n\t\treturn classUnknown\n", new: "\tif !errors.As(err, &pg) {\n\t\treturn classRefused\n"}},
+			store("FuzzClassify"),
 		},
 		{
 			"send: sealed", "a request is sent after it was reported as not sent",
 			[]edit{{file: "pkg/tools/sendonce/gate.go", in: "func (g *gate) pass() error", old: "if g.sealed != nil {", new: "if g.sealed != nil && g.begun {"}},
-			test{"./pkg/tools/sendonce", "TestASealedGateLetsNothingOut"},
+			test{"./pkg/tools/sendonce", "TestSealedGateRefusesWrites"},
 		},
 	}
 }

@@ -10,7 +10,7 @@ func replay() []mutant {
 		{
 			"replay: step result", "a finished step is executed again",
 			[]edit{{file: dir + "do.go", old: "done.Do != nil", new: "false"}},
-			unit("TestAFinishedStepReturnsItsStoredResultAndIsNeverExecutedAgain"),
+			unit("TestFinishedStepReplaysWithoutExecuting"),
 		},
 		{
 			"replay: same bytes", "a result is formatted differently on replay",
@@ -40,12 +40,12 @@ func replay() []mutant {
 		{
 			"replay: sleep", "a sleep starts again after a takeover",
 			[]edit{{file: dir + "sleep.go", old: "done.Sleep != nil", new: "false"}},
-			unit("TestASleepThatIsOverIsNotSleptAgain"),
+			unit("TestFinishedSleepIsNotRepeated"),
 		},
 		{
 			"replay: changed request", "a changed request gets the result of the recorded one",
 			[]edit{{file: dir + "mismatch.go", old: "|| op.Digest != in.Digest"}},
-			unit("TestAStepThatComesBackWithAnotherIntentIsRefusedLoudly"),
+			unit("TestChangedIntentIsMismatch"),
 		},
 		{
 			"replay: renamed step", "a renamed step sends its request again",
@@ -59,7 +59,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: retry resumes", "a task retry starts with an empty journal",
-			[]edit{{file: taskSQL, old: "NULL ELSE v_old.run_id", new: "NULL ELSE NULL::uuid"}},
+			[]edit{{file: retrySQL, old: "NULL ELSE v_old.run_id", new: "NULL ELSE NULL::uuid"}},
 			system("TestRetryRepeatsOnlyTheFuturesThatFailed"),
 		},
 		{

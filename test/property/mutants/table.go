@@ -3,17 +3,24 @@ package main
 import "slices"
 
 const (
-	claimSQL     = "migrations/functions/operation_claim.sql"
-	doubtSQL     = "migrations/functions/doubt.sql"
-	failoverSQL  = "migrations/functions/failover.sql"
-	gateSQL      = "migrations/functions/gate.sql"
-	guardSQL     = "migrations/functions/guard.sql"
-	leaseSQL     = "migrations/functions/lease.sql"
-	operationSQL = "migrations/functions/operation.sql"
-	renewalSQL   = "migrations/functions/renewal.sql"
-	runSQL       = "migrations/functions/run.sql"
-	stepSQL      = "migrations/functions/step.sql"
-	taskSQL      = "migrations/functions/task.sql"
+	acquireSQL   = "migrations/functions/run/acquire.sql"
+	attemptSQL   = "migrations/functions/operation/attempt.sql"
+	claimSQL     = "migrations/functions/operation/claim.sql"
+	commitSQL    = "migrations/functions/run/commit.sql"
+	endSQL       = "migrations/functions/run/end.sql"
+	evidenceSQL  = "migrations/functions/operation/evidence.sql"
+	failoverSQL  = "migrations/functions/cluster/failover.sql"
+	fastSQL      = "migrations/functions/run/commit_fast.sql"
+	fenceSQL     = "migrations/functions/run/fence.sql"
+	gateSQL      = "migrations/functions/cluster/gate.sql"
+	guardSQL     = "migrations/functions/guard/transition.sql"
+	leaseSQL     = "migrations/functions/run/lease.sql"
+	reconcileSQL = "migrations/functions/operation/reconcile.sql"
+	registerSQL  = "migrations/functions/operation/register.sql"
+	repeatSQL    = "migrations/functions/operation/repeat.sql"
+	resendSQL    = "migrations/functions/operation/resend.sql"
+	resultSQL    = "migrations/functions/operation/result.sql"
+	retrySQL     = "migrations/functions/task/retry.sql"
 	schemaSQL    = "migrations/schema/0001_create_ledger.sql"
 )
 
@@ -28,7 +35,7 @@ func failover(name string) test { return test{"./test/e2e/failover", name} }
 // function returns the text that begins a SQL function, for edit.in.
 func function(name string) string { return "FUNCTION leasehold." + name + "(" }
 
-// trigger removes a trigger of guard.sql.
+// trigger removes a trigger of guard/transition.sql.
 func trigger(name string) edit {
 	return edit{file: guardSQL, old: "CREATE OR REPLACE TRIGGER " + name + " ", through: ";\n"}
 }

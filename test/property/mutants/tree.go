@@ -11,14 +11,14 @@ import (
 	"path/filepath"
 )
 
-// tree is a copy that may be broken.
+// tree is a copy of the checkout that mutants may change.
 type tree struct {
 	dir    string
 	remove func()
 }
 
-// copyTree copies what git knows of the checkout, and what it would add. The
-// build cache and the modules stay shared: only this module is compiled anew.
+// copyTree copies the tracked and unignored files. The build cache and the module cache stay
+// shared.
 func copyTree(ctx context.Context, root string) (tree, error) {
 	list := exec.CommandContext(ctx, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	list.Dir = root
@@ -67,7 +67,7 @@ func copyFile(from, to, name string) error {
 	return os.WriteFile(target, raw, info.Mode().Perm())
 }
 
-// with changes files, calls do and puts them back.
+// with writes files, calls do, and restores them.
 func with(dir string, files map[string]string, do func() error) (err error) {
 	for name, text := range files {
 		path := filepath.Join(dir, filepath.FromSlash(name))

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// baseline proves that the killing tests pass where nothing is broken: only
-// then does a failure say something.
+// baseline checks that the killing tests pass without a mutant, so that a failure is the mutant's.
 func baseline(ctx context.Context, dir string, chosen []mutant) error {
 	byPackage := make(map[string][]test)
 	var pkgs []string
@@ -97,7 +96,7 @@ func (r result) verdict(by test) verdict {
 	case r.failed[by.key()]:
 		return killed
 	case strings.Contains(r.output, "panic: test timed out"):
-		// What it waited for never came. go test names no test then.
+		// The mutant made the test hang. go test names no test in that case.
 		return killed
 	case r.passed[by.key()]:
 		return survived
@@ -105,7 +104,7 @@ func (r result) verdict(by test) verdict {
 	return broken
 }
 
-// tail is the end of an output, where the reason stands.
+// tail returns the end of an output, which has the reason of a failure.
 func tail(s string) string {
 	const most = 3000
 	if len(s) > most {
