@@ -49,9 +49,9 @@ func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
 		ops[step] = lab.OpID(runs[step], step)
 	}
 	w.Start("worker")
-	victim := w.Start("dispatcher", lab.Named("victim"), lab.Knowing("unknown"))
+	victim := w.Start("dispatcher", lab.Named("victim"), lab.OnlyTools("unknown"))
 	// Stopped in mid-request, with a claim that outlasts the experiment.
-	stopped := w.Start("dispatcher", lab.Named("dispatcher"), lab.Knowing("dispatching"), lab.Set("dispatcher.claim_ttl", "30s"))
+	stopped := w.Start("dispatcher", lab.Named("dispatcher"), lab.OnlyTools("dispatching"), lab.Set("dispatcher.claim_ttl", "30s"))
 	w.UntilOp(ops["prepared"], protocol.OperationPrepared)
 	w.Until("two effects are there", func() bool {
 		return f.Effects(ops["unknown"]) == 1 && f.Effects(ops["dispatching"]) == 1
@@ -123,7 +123,7 @@ func TestFACancelThatRacesTheClaimIsNeverFollowedByASend(t *testing.T) {
 		slots <- struct{}{}
 		work.Go(func() {
 			defer func() { <-slots }()
-			h := w.ByHand(worker, run, time.Minute)
+			h := w.AcquireRun(worker, run, time.Minute)
 			ids := h.Plan("pay", lab.Keyed(), "pay")
 			timer := time.NewTimer(time.Duration(rand.IntN(40)) * time.Millisecond)
 			<-timer.C

@@ -71,17 +71,17 @@ func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 		"evidence on the old operation only, 401 without a right signature; every row of the new run is byte-equal")
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassNone, nil)
-	w.CallsBack("pay", callbackSecret)
+	w.EnableCallbacks("pay", callbackSecret)
 	worker, dispatcher := w.Open("worker", nil), w.Open("dispatcher", nil)
 	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "nobody's"})
 	unkeyed := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
-	w.ByHand(worker, old, time.Minute).Plan("pay", unkeyed, "pay")
+	w.AcquireRun(worker, old, time.Minute).Plan("pay", unkeyed, "pay")
 	claim := w.Claim(dispatcher, "pay", 1, 200*time.Millisecond)[0]
-	rec := w.Start("reconciler", w.Receiving()).Ready()
+	rec := w.Start("reconciler", w.WithCallbacks()).Ready()
 	op := claim.Claim.OperationID
 	w.Until("the doubt needs a person", func() bool { return w.Op(op).Attention != "" })
 	next := replace(t, w, old, op)
-	h := w.ByHand(worker, next, time.Minute)
+	h := w.AcquireRun(worker, next, time.Minute)
 	h.Plan("pay", unkeyed, "pay")
 	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run's own request is on its way
 	p := postman{t, w, rec.Callbacks()}
@@ -167,13 +167,13 @@ func TestGACallbackEndsTheDoubtThatItsRunWaitsFor(t *testing.T) {
 		"the operation ends by the callback, once; the run goes on and succeeds; nothing is sent twice")
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassNone, nil)
-	w.CallsBack("pay", callbackSecret)
+	w.EnableCallbacks("pay", callbackSecret)
 	held := make(chan struct{})
 	defer close(held)
 	f.Change(func(f *lab.Tool) { f.Committed = func(a *lab.Arrival) { a.Wait(held) } })
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "pay", Tool: "pay"})})
 	op := lab.OpID(run, "pay")
-	rec := w.Start("reconciler", w.Receiving()).Ready()
+	rec := w.Start("reconciler", w.WithCallbacks()).Ready()
 	w.Start("worker")
 	dispatcher := w.Start("dispatcher")
 	w.Until("the request is with the remote", func() bool { return f.Effects(op) == 1 })

@@ -22,7 +22,7 @@ func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 	worker, dispatcher := w.Open("worker", nil), w.Open("dispatcher", nil)
 	reconciler := w.Open("reconciler", nil)
 	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "nobody's"})
-	w.ByHand(worker, old, time.Minute).Plan("pay", lab.Keyed(), "pay")
+	w.AcquireRun(worker, old, time.Minute).Plan("pay", lab.Keyed(), "pay")
 	claim := w.Claim(dispatcher, "pay", 1, 200*time.Millisecond)[0]
 	w.Until("the claim is over", func() bool {
 		if _, err := reconciler.ExpireClaims(w.Ctx, 10); err != nil {
@@ -31,7 +31,7 @@ func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 		return w.Op(claim.Claim.OperationID).Status == "unknown"
 	})
 	next := replace(t, w, old, claim.Claim.OperationID)
-	h := w.ByHand(worker, next, time.Minute)
+	h := w.AcquireRun(worker, next, time.Minute)
 	h.Plan("pay", lab.Keyed(), "pay")
 	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run's own request is on its way
 

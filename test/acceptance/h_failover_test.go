@@ -178,7 +178,7 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 	})
 	// A client that remembers what it was told.
 	own := s.w.Submit(store.NewTask{Workflow: "nobody's"})
-	h := s.w.ByHand(s.w.Open("worker", nil), own, time.Minute)
+	h := s.w.AcquireRun(s.w.Open("worker", nil), own, time.Minute)
 	s.load()
 	var (
 		work  sync.WaitGroup

@@ -98,7 +98,7 @@ func (r *replica) start(db *database) {
 	if program == "worker" {
 		program = "errands"
 	}
-	p := r.world.Start(program, lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.By(r.clock),
+	p := r.world.Start(program, lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.WithClock(r.clock),
 		lab.Set("log.level", "info"), lab.Set("database.connect_timeout", "2s"), lab.Env(fmt.Sprint("CHAOS_RELEASE=", r.release.Load()%2)))
 	// It may give up while the database is away, as in a cluster, where it is
 	// started again.

@@ -113,9 +113,9 @@ func TestReleasedWorkflowGuideChargesAndRefunds(t *testing.T) {
 		guide.AddTool(name, tool, tools.ClassOperationQuery, nil)
 		stock.AddTool(name, tool, tools.ClassOperationQuery, nil)
 	}
-	guide.Start("workflows", lab.Patient())
-	stock.Start("dispatcher", lab.Patient())
-	stock.Start("reconciler", lab.Patient())
+	guide.Start("workflows", lab.LongLeases())
+	stock.Start("dispatcher", lab.LongLeases())
+	stock.Start("reconciler", lab.LongLeases())
 	run := stock.Submit(store.NewTask{Workflow: "order", Input: []byte(`{"Items": 2}`)})
 	charge := lab.OpID(run, "charge")
 	stock.UntilOp(charge, protocol.OperationSucceeded)

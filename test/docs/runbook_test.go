@@ -175,7 +175,7 @@ func TestTheRunbookOfAnUnplannedFailoverIsFollowed(t *testing.T) {
 	db := pgtest.NewPrivate(t, pgtest.Replicated())
 	r := newRoom(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	lost := lab.OpID(r.works("before"), "lost")
-	r.f.Know(lost, nil)
+	r.f.AddEffect(lost, nil)
 	r.audited(r.follow("Unplanned failover"), lost)
 	r.works("after")
 }
@@ -245,7 +245,7 @@ func TestTheRunbookOfAClockJumpIsFollowed(t *testing.T) {
 	if err := clock.Ahead(20 * time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	gone := r.w.ByHand(r.w.Open("worker", nil), r.w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
+	gone := r.w.AcquireRun(r.w.Open("worker", nil), r.w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
 	if err := clock.Ahead(0); err != nil {
 		t.Fatal(err)
 	}

@@ -8,14 +8,13 @@ import (
 	"syscall"
 )
 
-// childAttributes makes the kernel end the programs of a test binary that was
-// killed (a timeout) and could not stop them.
+// childAttributes makes the kernel kill a child when its parent dies, for example when a test
+// binary times out before its cleanups run.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// stopped reports whether every thread of a process has stopped, as far as one
-// can see.
+// stopped reports whether /proc shows every thread of a process as stopped.
 func stopped(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	if err != nil || len(threads) == 0 {
@@ -24,9 +23,10 @@ func stopped(pid int) bool {
 	for _, name := range threads {
 		stat, err := os.ReadFile(name)
 		if err != nil {
-			continue // the thread has ended
+			continue // the thread has exited
 		}
-		// The name in parentheses may hold anything; the state follows it.
+		// The state follows the command name, which is in parentheses and may contain any
+		// character.
 		_, rest, _ := bytes.Cut(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" "))
 		if len(rest) == 0 || rest[0] != 'T' {
 			return false

@@ -2,12 +2,11 @@ package lab
 
 import "time"
 
-// LeaseWatch has every lease that was written since it began, with what was
-// left of it by the database's clock at that moment.
+// LeaseWatch records every lease update, with the time that the lease had left by the database
+// clock.
 type LeaseWatch struct{ w *World }
 
-// WatchLeases begins to keep a record of every lease written. It is kept by a
-// trigger in the writer's own transaction, so nothing is missed.
+// WatchLeases starts recording lease updates. It uses a trigger, so it misses none.
 func (w *World) WatchLeases() LeaseWatch {
 	w.T.Helper()
 	w.Exec(`
@@ -26,8 +25,8 @@ func (w *World) WatchLeases() LeaseWatch {
 
 func (l LeaseWatch) Written() int64 { return l.w.Number(`SELECT count(*) FROM watch.lease`) }
 
-// Outside counts the leases that were not for ttl, give or take.
-func (l LeaseWatch) Outside(ttl, give time.Duration) int64 {
+// Outside counts the leases whose length differed from ttl by more than tolerance.
+func (l LeaseWatch) Outside(ttl, tolerance time.Duration) int64 {
 	return l.w.Number(`SELECT count(*) FROM watch.lease WHERE abs(extract(epoch FROM remaining) - $1) > $2`,
-		ttl.Seconds(), give.Seconds())
+		ttl.Seconds(), tolerance.Seconds())
 }

@@ -17,19 +17,19 @@ import (
 	"time"
 )
 
-// clientVariable holds a process's name. Tools send it as the header X-Client,
-// so that a Tool knows who called.
+// clientVariable holds the name of a process. HTTP tools send it in the X-Client header, so that a
+// Tool can record the caller.
 const clientVariable = "LAB_CLIENT"
 
 // Process is one started program.
 type Process struct {
 	w *World
-	// Name is how it appears in failures and to tools.
+	// Name identifies the process in failure messages and in requests to tools.
 	Name string
 	cmd  *exec.Cmd
 
-	exited chan struct{} // closed when it has been waited for
-	ended  bool          // the test has asked for its end; guarded by mu
+	exited       chan struct{} // closed after cmd.Wait returns
+	exitExpected bool          // the test expects the process to exit; guarded by mu
 
 	mu    sync.Mutex
 	lines []string
@@ -42,29 +42,26 @@ type startOptions struct {
 	only []string
 	args []string
 	env  []string
-	// before are arguments that come before all others.
+	// before holds the arguments that precede the flags.
 	before []string
-	// clock: the program is one with an adjustable clock.
+	// clock selects the build with an adjustable clock.
 	clock bool
 }
 
 type Option func(*startOptions)
 
-// Named is how the process appears in failures and to tools; by default the
-// program's name.
+// Named sets [Process.Name]. The default is the name of the program.
 func Named(name string) Option { return func(o *startOptions) { o.name = name } }
 
-// Through has the process reach the database by another connection string: one
-// of [Proxy.Through].
+// Through sets the connection string of the process, usually to one from [Proxy.Through].
 func Through(dsn string) Option { return func(o *startOptions) { o.dsn = dsn } }
 
-// Knowing gives the process only these of the world's tools.
-func Knowing(tools ...string) Option {
+// OnlyTools limits the configuration of the process to the named tools.
+func OnlyTools(tools ...string) Option {
 	return func(o *startOptions) { o.only = append([]string{}, tools...) }
 }
 
-// As starts a program that can be any of the three processes, such as leasehold,
-// as this one.
+// As selects the role of a program that contains all three, such as leasehold.
 func (w *World) As(role string) Option {
 	return func(o *startOptions) {
 		o.role, o.name, o.dsn = role, role, w.DB.DSN(role)
@@ -77,9 +74,8 @@ func Set(key, value string) Option {
 	return func(o *startOptions) { o.args = append(o.args, "--set", key+"="+value) }
 }
 
-// Patient is for a case in which no lease and no claim is to expire: however
-// long the machine stands still, what was begun under one ends under it.
-func Patient() Option {
+// LongLeases sets leases and claims to a minute, so that a stalled machine does not expire them.
+func LongLeases() Option {
 	return func(o *startOptions) {
 		for _, setting := range []string{
 			"worker.lease_ttl=60s", "worker.heartbeat_interval=5s", "worker.heartbeat_timeout=4s",
@@ -91,13 +87,13 @@ func Patient() Option {
 	}
 }
 
-// WithFile gives the process this configuration file and not the world's; "" none.
+// WithFile replaces the world's configuration file. An empty name selects no file.
 func WithFile(name string) Option {
 	return func(o *startOptions) { o.args = append(o.args, "--config="+name) }
 }
 
-// Receiving gives a reconciler a port for callbacks; see [Process.Callbacks].
-func (w *World) Receiving() Option {
+// WithCallbacks makes a reconciler listen for callbacks. See [Process.Callbacks].
+func (w *World) WithCallbacks() Option {
 	return func(o *startOptions) {
 		o.args = append(o.args, "--set", "reconciler.callbacks.listen=127.0.0.1:0")
 		o.env = append(o.env, "LEASEHOLD_DATABASE_ROLES_CALLBACK_DSN="+w.DB.DSN("callback"))
@@ -109,14 +105,14 @@ func Env(assignment string) Option {
 	return func(o *startOptions) { o.env = append(o.env, assignment) }
 }
 
-// Start starts a program with the world's configuration, logged in as its role:
-// worker, dispatcher or reconciler; any other program is a worker. It returns at
-// once; see [Process.Ready]. The process is killed when the test ends.
+// Start starts a program with the world's configuration and the login of its role. Any program
+// other than dispatcher and reconciler logs in as a worker. Start does not wait for
+// [Process.Ready]. The process is killed when the test ends.
 func (w *World) Start(prog string, options ...Option) *Process {
 	w.T.Helper()
 	role := prog
 	if !slices.Contains(stock[:], prog) {
-		role = "worker" // one with workflows of the test's
+		role = "worker" // a worker with the test's workflows
 	}
 	o := startOptions{role: role, name: prog, dsn: w.DB.DSN(role)}
 	for _, option := range slices.Concat(w.common, options) {
@@ -127,8 +123,8 @@ func (w *World) Start(prog string, options ...Option) *Process {
 	return w.launch(o.name, w.program(prog, o.clock), args, environ)
 }
 
-// StartOther starts one of [Programs.Extra] that has nothing of Leasehold, such
-// as a service that tools call. Ready, Address, Get and Metric are not for it.
+// StartOther starts a program that is not a Leasehold role, such as a remote service. Ready,
+// Address, Get and Metric do not work for it.
 func (w *World) StartOther(prog string, args ...string) *Process {
 	w.T.Helper()
 	return w.launch(prog, w.Program(prog), args, nil)
@@ -139,7 +135,7 @@ func (w *World) launch(name, path string, args, environ []string) *Process {
 	// No context: the process outlives the call, and the test signals it itself.
 	cmd := exec.Command(path, args...) //nolint:noctx // see above
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(outsideEnvironment(), environ...)
+	cmd.Env = append(cleanEnvironment(), environ...)
 	out, in, err := os.Pipe()
 	if err != nil {
 		w.T.Fatal(err)
@@ -155,7 +151,7 @@ func (w *World) launch(name, path string, args, environ []string) *Process {
 	return p
 }
 
-// read keeps the log until the process has ended, and then waits for it.
+// read collects the output of the process until it exits, and then reaps it.
 func (p *Process) read(out *os.File) {
 	defer out.Close()
 	for in := bufio.NewReader(out); ; {
@@ -169,7 +165,7 @@ func (p *Process) read(out *os.File) {
 			break
 		}
 	}
-	_ = p.cmd.Wait() // its state says how it ended
+	_ = p.cmd.Wait() // ProcessState has the exit status
 	close(p.exited)
 }
 
@@ -178,10 +174,10 @@ func (p *Process) cleanup() {
 	select {
 	case <-p.exited:
 		p.mu.Lock()
-		told := p.ended
+		expected := p.exitExpected
 		p.mu.Unlock()
-		if !told {
-			t.Errorf("%s ended by itself: %v", p.Name, p.cmd.ProcessState)
+		if !expected {
+			t.Errorf("%s exited by itself: %v", p.Name, p.cmd.ProcessState)
 		}
 	default:
 		p.Kill()
@@ -197,10 +193,10 @@ func (p *Process) cleanup() {
 	}
 }
 
-// PID is the process's number.
+// PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Signal sends a signal; to a process that is gone, none.
+// Signal sends a signal. It does nothing if the process has exited.
 func (p *Process) Signal(s syscall.Signal) {
 	p.w.T.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -208,16 +204,16 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-func (p *Process) tell() {
+func (p *Process) expectExit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ended = true
+	p.exitExpected = true
 }
 
-// Kill is kill -9: it returns when the process is gone.
+// Kill sends SIGKILL and waits until the process has exited.
 func (p *Process) Kill() {
 	p.w.T.Helper()
-	p.tell()
+	p.expectExit()
 	p.Signal(syscall.SIGKILL)
 	p.Wait()
 }
@@ -225,28 +221,27 @@ func (p *Process) Kill() {
 // Terminate sends SIGTERM and returns at once; see [Process.Wait].
 func (p *Process) Terminate() {
 	p.w.T.Helper()
-	p.tell()
+	p.expectExit()
 	p.Signal(syscall.SIGTERM)
 }
 
-// MayEnd says that the process is expected to end by itself.
-func (p *Process) MayEnd() *Process { p.tell(); return p }
+// MayEnd allows the process to exit by itself without failing the test.
+func (p *Process) MayEnd() *Process { p.expectExit(); return p }
 
-// Freeze stops the process between two instructions; Thaw lets it go on. It
-// returns when all of its threads stand still: the signal alone is only a wish,
-// and a thread that runs meanwhile can do what it must not.
+// Freeze sends SIGSTOP and waits until every thread has stopped. The signal is asynchronous, and a
+// thread that is still running could do what the test means to prevent.
 func (p *Process) Freeze() {
 	p.w.T.Helper()
-	p.w.Until(p.Name+" stands still", func() bool {
-		p.Signal(syscall.SIGSTOP) // again, in case somebody thaws it just now
+	p.w.Until(p.Name+" has stopped", func() bool {
+		p.Signal(syscall.SIGSTOP) // repeated, because another goroutine may call Thaw
 		return p.Gone() || stopped(p.PID())
 	})
 }
 
-// Thaw lets a frozen process go on.
+// Thaw resumes a frozen process.
 func (p *Process) Thaw() { p.w.T.Helper(); p.Signal(syscall.SIGCONT) }
 
-// Wait returns the exit code once the process is gone; -1 after a signal.
+// Wait waits for the process to exit and returns its exit code, or -1 if a signal ended it.
 func (p *Process) Wait() int {
 	p.w.T.Helper()
 	select {
@@ -258,7 +253,7 @@ func (p *Process) Wait() int {
 	}
 }
 
-// Gone reports whether the process has ended.
+// Gone reports whether the process has exited.
 func (p *Process) Gone() bool {
 	select {
 	case <-p.exited:
@@ -268,7 +263,7 @@ func (p *Process) Gone() bool {
 	}
 }
 
-// Log is what the process has written so far, by lines.
+// Log returns the lines that the process has written so far.
 func (p *Process) Log() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -287,7 +282,7 @@ func (p *Process) Records(message string) []map[string]any {
 	return out
 }
 
-// Count returns how many lines of the log hold all the words.
+// Count returns the number of log lines that contain all the words.
 func (p *Process) Count(words ...string) int {
 	n := 0
 	for _, line := range p.Log() {
@@ -302,23 +297,23 @@ func (p *Process) Count(words ...string) int {
 	return n
 }
 
-// Address is where its probes and metrics are.
+// Address returns the address of the process's probes and metrics.
 func (p *Process) Address() string {
 	p.w.T.Helper()
 	var at string
-	p.w.Until(p.Name+" has said where it listens", func() bool {
+	p.w.Until(p.Name+" logs its address", func() bool {
 		for _, r := range p.Records("process started") {
 			at, _ = r["listen"].(string)
 		}
 		if at == "" && p.Gone() {
-			p.w.T.Fatalf("%s ended: %v", p.Name, p.cmd.ProcessState)
+			p.w.T.Fatalf("%s exited: %v", p.Name, p.cmd.ProcessState)
 		}
 		return at != ""
 	})
 	return at
 }
 
-// Callbacks is where its tools call back.
+// Callbacks returns the URL at which the process receives callbacks.
 func (p *Process) Callbacks() string {
 	p.w.T.Helper()
 	var at string
@@ -331,10 +326,10 @@ func (p *Process) Callbacks() string {
 	return "http://" + at
 }
 
-// Get fetches a page of its admin server: status and body.
+// Get fetches a path from the admin server, and returns the status and body.
 func (p *Process) Get(path string) (int, string) { return p.GetAs(path, "") }
 
-// GetAs does so in a format, by the name that Accept has for it.
+// GetAs is like Get, but sends format in the Accept header.
 func (p *Process) GetAs(path, format string) (int, string) {
 	p.w.T.Helper()
 	ctx, cancel := context.WithTimeout(p.w.Ctx, Limit)
@@ -359,7 +354,7 @@ func (p *Process) GetAs(path, format string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// Ready waits until its role works.
+// Ready waits until the role has started and the readiness probe succeeds.
 func (p *Process) Ready() *Process {
 	p.w.T.Helper()
 	p.w.Until(p.Name+" is ready", func() bool {
@@ -369,8 +364,7 @@ func (p *Process) Ready() *Process {
 	return p
 }
 
-// Metric is the value of one series, such as `name{label="x"}`; 0 if it is not
-// there.
+// Metric returns the value of a series such as `name{label="x"}`, or 0 if it does not exist.
 func (p *Process) Metric(series string) float64 {
 	p.w.T.Helper()
 	_, body := p.Get("/metrics")

@@ -14,8 +14,8 @@ import (
 	"syscall"
 )
 
-// Programs builds programs of this module, each when it is first asked for. They
-// have the race detector if the asking program has it and they are not Fast.
+// Programs builds the programs of this module on first use. They are built with the race detector
+// if the caller was, unless Fast is set.
 type Programs struct {
 	// Dir is where the programs go; Root is the module's folder. By default all test
 	// packages share a folder below bin, where `go build` links only what is out of date.
@@ -23,15 +23,14 @@ type Programs struct {
 	// Extra names more programs by the folder of their package below Root, such
 	// as "./test/acceptance/internal/scripted". It may lie in a module of its own.
 	Extra []string
-	// Fast builds them as they are deployed: the race detector makes them ten
-	// times slower.
+	// Fast disables the race detector, which makes the programs ten times slower.
 	Fast bool
 
-	mu   sync.Mutex // guards done, and lets one build go on at a time
+	mu   sync.Mutex // guards done, and serializes builds
 	done map[string]error
 }
 
-// stock is built together, since nearly everybody needs all three.
+// stock lists the three roles. They are built together, because most tests need all of them.
 var stock = [...]string{"worker", "dispatcher", "reconciler"}
 
 func stockFolders() (folders []string) {
@@ -64,7 +63,7 @@ func (p *Programs) build(ctx context.Context, name string) error {
 	dir := p.Root
 	for _, folder := range p.Extra {
 		if path.Base(folder) == name {
-			dir = filepath.Join(p.Root, folder) // its module may be another
+			dir = filepath.Join(p.Root, folder) // the folder may be in another module
 			folders = []string{"."}
 		}
 	}
@@ -79,9 +78,9 @@ func (p *Programs) build(ctx context.Context, name string) error {
 	defer lock.Close()
 	to += string(filepath.Separator)
 	if len(names) == 1 {
-		to += name // a module's own name may be another
+		to += name // the default name would come from the module path
 	}
-	// Linking is most of it, and debug information is most of linking.
+	// Linking dominates the build, and debug information dominates linking.
 	_, err = goCommand(ctx, dir, raceDetector && !p.Fast, "build", append([]string{"-ldflags=-w", "-o", to}, folders...)...)
 	if err != nil {
 		err = fmt.Errorf("build %v: %w", names, err)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Proxy is a network path that can fail: it delays, resets, or swallows without
-// a FIN.
+// Proxy is a TCP proxy that can delay traffic, reset connections, or hold traffic without sending a
+// FIN.
 type Proxy struct {
 	listener net.Listener
 	work     sync.WaitGroup
@@ -20,26 +20,26 @@ type Proxy struct {
 	upstream string
 	links    map[*link]struct{}
 	open     chan struct{} // closed while traffic passes
-	mute     bool          // only the server's words are held
-	held     int           // bytes that a client has said and that are held
+	mute     bool          // only the server's data is held
+	held     int           // bytes from clients that are being held
 	pause    time.Duration
-	cuts     int // replies to be cut off
-	cutAbove int // only those to requests of more bytes
-	cut      int // have been
+	cuts     int // replies still to cut
+	cutAbove int // minimum request size for a cut
+	cut      int // replies cut so far
 	closed   bool
 }
 
 // link is one connection through the Proxy.
 type link struct {
 	client, server *net.TCPConn
-	// hello is the beginning of what the client said: for PostgreSQL the
-	// startup message, with user, database and application_name.
+	// hello holds the first bytes from the client. For PostgreSQL that is the startup message, with
+	// user, database and application_name.
 	hello []byte
-	// doomed: it is cut off when the server answers.
-	doomed bool
+	// cutOnReply resets the connection when the server next sends data.
+	cutOnReply bool
 }
 
-// NewProxy makes a path to an address or to the host of a URL.
+// NewProxy starts a proxy to an address, or to the host of a URL.
 func NewProxy(t T, target string) *Proxy {
 	t.Helper()
 	if u, err := url.Parse(target); err == nil && u.Host != "" {
@@ -58,8 +58,7 @@ func NewProxy(t T, target string) *Proxy {
 	return p
 }
 
-// Through returns a URL (a connection string, too) that leads through the
-// Proxy.
+// Through rewrites a URL or connection string to use the proxy.
 func (p *Proxy) Through(target string) string {
 	u, err := url.Parse(target)
 	if err != nil {
@@ -69,12 +68,12 @@ func (p *Proxy) Through(target string) string {
 	return u.String()
 }
 
-// BlackHole swallows everything from now on, in both directions, FINs included,
-// also on new connections. Restore delivers what was held, as TCP would.
+// BlackHole holds all traffic in both directions, including FINs and new connections. Restore
+// delivers the held data, as TCP would.
 func (p *Proxy) BlackHole() { p.stop(false) }
 
-// Mute holds what the server says; the client is heard. What it asks for is
-// done, and it does not learn that.
+// Mute holds only the server's data. The server executes the client's requests, but the client gets
+// no replies.
 func (p *Proxy) Mute() { p.stop(true) }
 
 func (p *Proxy) stop(mute bool) {
@@ -88,7 +87,7 @@ func (p *Proxy) stop(mute bool) {
 	}
 }
 
-// Restore lets everything pass again, what was held first.
+// Restore delivers the held data and lets traffic pass again.
 func (p *Proxy) Restore() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,8 +98,8 @@ func (p *Proxy) Restore() {
 	}
 }
 
-// Redirect has new connections lead somewhere else, as a database's endpoint
-// does after a failover. See Reset for the old ones.
+// Redirect sends new connections to another target, as a database endpoint does after a failover.
+// Use Reset to end the existing ones.
 func (p *Proxy) Redirect(target string) {
 	if u, err := url.Parse(target); err == nil && u.Host != "" {
 		target = u.Host
@@ -110,24 +109,23 @@ func (p *Proxy) Redirect(target string) {
 	p.upstream = target
 }
 
-// Held is how many bytes of clients wait in the black hole: more than none says
-// that somebody has sent something.
+// Held returns the number of bytes that clients have sent into the black hole.
 func (p *Proxy) Held() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.held
 }
 
-// Delay holds everything up for d.
+// Delay delays all traffic by d.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pause = d
 }
 
-// CutReplies has the next n connections cut off that carry a request of more
-// than a number of bytes, each at the moment when the answer comes: what was
-// asked for is done, and nobody is told. It returns how many were cut before.
+// CutReplies resets the next n connections that carry a request larger than above bytes. Each is
+// reset when the reply arrives, so the request is executed but not acknowledged. CutReplies returns
+// the number of replies cut so far.
 func (p *Proxy) CutReplies(n, above int) (before int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,29 +133,29 @@ func (p *Proxy) CutReplies(n, above int) (before int) {
 	return p.cut
 }
 
-// doom marks a connection whose answer is to be cut off.
-func (p *Proxy) doom(l *link, said int) {
+// markForCut marks a connection for a cut if its request is large enough.
+func (p *Proxy) markForCut(l *link, sent int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cuts > 0 && said > p.cutAbove && !l.doomed {
+	if p.cuts > 0 && sent > p.cutAbove && !l.cutOnReply {
 		p.cuts--
-		l.doomed = true
+		l.cutOnReply = true
 	}
 }
 
-// cutOff breaks a connection that is doomed, and reports whether it was.
+// cutOff resets a marked connection, and reports whether it did.
 func (p *Proxy) cutOff(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.doomed {
+	if l.cutOnReply {
 		p.cut++
 		l.abort()
 	}
-	return l.doomed
+	return l.cutOnReply
 }
 
-// Reset breaks the connections that match (all if match is nil), with an RST,
-// and returns how many.
+// Reset sends an RST on the connections that match, or on all if match is nil. It returns their
+// number.
 func (p *Proxy) Reset(match func(hello []byte) bool) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -229,7 +227,7 @@ func (p *Proxy) serve(client *net.TCPConn) {
 	_ = l.server.Close()
 }
 
-// copy moves bytes of the client, or of the server, until the source ends.
+// copy forwards one direction of a connection until the source closes.
 func (p *Proxy) copy(to, from *net.TCPConn, l *link, client bool) {
 	buffer := make([]byte, 32<<10)
 	for {
@@ -238,8 +236,8 @@ func (p *Proxy) copy(to, from *net.TCPConn, l *link, client bool) {
 		p.pass(client)
 		if n > 0 {
 			if client {
-				p.greet(l, buffer[:n])
-				p.doom(l, n)
+				p.recordHello(l, buffer[:n])
+				p.markForCut(l, n)
 			} else if p.cutOff(l) {
 				return
 			}
@@ -260,16 +258,16 @@ func (p *Proxy) copy(to, from *net.TCPConn, l *link, client bool) {
 	}
 }
 
-// greet keeps the beginning of what a client says.
-func (p *Proxy) greet(l *link, said []byte) {
+// recordHello keeps the first bytes from a client.
+func (p *Proxy) recordHello(l *link, sent []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(l.hello) < 1024 {
-		l.hello = append(l.hello, said...)
+		l.hello = append(l.hello, sent...)
 	}
 }
 
-// hold counts what a client has said while nothing passes.
+// hold counts the bytes that a client sends into the black hole.
 func (p *Proxy) hold(n int, client bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -282,7 +280,7 @@ func (p *Proxy) hold(n int, client bool) {
 	}
 }
 
-// pass returns when traffic may go on: the client's, or the server's.
+// pass blocks until traffic from the client, or from the server, may pass.
 func (p *Proxy) pass(client bool) {
 	p.mu.Lock()
 	open, pause, mute := p.open, p.pause, p.mute

@@ -11,16 +11,15 @@ import (
 
 // ServerClock is the wall clock of a PostgreSQL server, which a test can step.
 //
-// The server asks the C library for the time, so a library that is loaded before
-// it answers: the true time and an offset that both sides have mapped. Monotonic
-// clocks are as they were, as on a machine whose clock is set.
+// PostgreSQL gets the time from the C library, so a preloaded library can add an offset, which it
+// reads from a memory-mapped file. Monotonic clocks are unaffected, as when a machine's clock is
+// set.
 type ServerClock struct {
 	library string
 	offset  *os.File
 }
 
-// NewServerClock builds the library with the C compiler (`cc`). dir must be
-// reachable for the server's user.
+// NewServerClock builds the library with the C compiler (`cc`).
 func NewServerClock(t T, dir string) *ServerClock {
 	t.Helper()
 	source := filepath.Join(dir, "clock.c")
@@ -36,7 +35,7 @@ func NewServerClock(t T, dir string) *ServerClock {
 	if err := os.WriteFile(name, make([]byte, 8), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The server's user reads them; its umask is not ours.
+	// The server may run as another user, and the umask may have removed its read permission.
 	for _, file := range []string{c.library, name} {
 		if err := os.Chmod(file, 0o644); err != nil {
 			t.Fatal(err)
@@ -49,12 +48,12 @@ func NewServerClock(t T, dir string) *ServerClock {
 	return c
 }
 
-// Env is what the server's environment must have.
+// Env returns the environment variables that the server needs.
 func (c *ServerClock) Env() []string {
 	return []string{"LD_PRELOAD=" + c.library, "LAB_SERVER_CLOCK=" + c.offset.Name()}
 }
 
-// Ahead steps the clock: that much ahead of the true time, or behind it.
+// Ahead sets the clock to the real time plus d, which may be negative.
 func (c *ServerClock) Ahead(d time.Duration) error {
 	b := binary.NativeEndian.AppendUint64(nil, uint64(d.Microseconds()))
 	if _, err := c.offset.WriteAt(b, 0); err != nil {
@@ -63,8 +62,8 @@ func (c *ServerClock) Ahead(d time.Duration) error {
 	return nil
 }
 
-// serverClockSource falls back on the true time where the file cannot be mapped:
-// a program that the server starts may have another user's rights.
+// serverClockSource uses the real time if it cannot map the file, because a program that the server
+// starts may run as another user.
 const serverClockSource = `
 #define _GNU_SOURCE
 #include <dlfcn.h>

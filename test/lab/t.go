@@ -2,7 +2,7 @@ package lab
 
 import "context"
 
-// T is what the lab needs of a testing.TB. A program brings its own.
+// T is the part of testing.TB that the harness uses.
 type T interface {
 	Helper()
 	Cleanup(func())
@@ -10,15 +10,15 @@ type T interface {
 	TempDir() string
 	Failed() bool
 	Logf(format string, args ...any)
-	// Errorf reports a failure and goes on; Fatalf ends the test.
+	// Errorf records a failure and continues. Fatalf also ends the calling goroutine.
 	Errorf(format string, args ...any)
 	Fatalf(format string, args ...any)
 	Fatal(args ...any)
 }
 
-// Database is where a world's processes connect; a *pgtest.DB is one.
+// Database provides connection strings. *pgtest.DB implements it.
 type Database interface {
-	// DSN is a connection string for a role: worker, dispatcher, reconciler,
-	// operator, callback, auditor, or superuser.
+	// DSN returns the connection string of a role: worker, dispatcher, reconciler, operator,
+	// callback, auditor or superuser.
 	DSN(role string) string
 }

@@ -12,12 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Tool is somebody else's service: a real HTTP server with a ledger of its
-// own. POST /effects causes an effect, GET /effects looks one up; both know the
-// operation by the header X-Operation-Id.
+// Tool is a remote HTTP service with its own ledger. POST /effects causes an effect, and GET
+// /effects looks one up. Both identify the operation by the X-Operation-Id header.
 //
-// By default it is plain: every arrival commits. The fields that alter it are
-// set in [Tool.Change], also before anything is started.
+// By default every request commits an effect. Set the fields that change this only inside
+// [Tool.Change].
 type Tool struct {
 	URL string
 
@@ -25,50 +24,49 @@ type Tool struct {
 	closing chan struct{}
 
 	mu sync.Mutex // guards all below
-	// Dedup: an operation id that was seen commits no second effect and gets
-	// the first answer.
+	// Dedup makes a repeated operation id return the first response without a second effect.
 	Dedup bool
-	// Lag is how long after its commit a look-up does not see an effect.
+	// Lag is how long a committed effect stays invisible to queries.
 	Lag time.Duration
-	// Arrived runs before the effect, Committed after it and before the answer;
-	// both may block, see [Arrival.Wait]. nil: nothing special.
+	// Arrived runs before the effect. Committed runs between the effect and the response. Both are
+	// optional and may block; see [Arrival.Wait].
 	Arrived   func(*Arrival)
 	Committed func(*Arrival)
-	// Reply makes the answer; nil: {"id":"r-OPERATION","state":"done"}.
+	// Reply builds the response. The default is {"id":"r-OPERATION","state":"done"}.
 	Reply func(*Arrival) json.RawMessage
-	// Lookup may answer a query itself and return true.
+	// Lookup can handle a query in place of the default. It returns true if it did.
 	Lookup func(http.ResponseWriter, protocol.OperationID) bool
 
-	ops    map[protocol.OperationID]*effectLedger
-	log    []Arrival
-	flying int
-	most   int
+	ops      map[protocol.OperationID]*effectLedger
+	log      []Arrival
+	inFlight int
+	peak     int
 }
 
 type effectLedger struct {
 	arrivals, effects, queries int
-	since                      time.Time // of the first commit
-	answer                     json.RawMessage
+	since                      time.Time // time of the first commit
+	response                   json.RawMessage
 }
 
 // Arrival is one request for an effect.
 type Arrival struct {
 	Op     protocol.OperationID
-	Step   string // of the run, from the operation's id
+	Step   string // parsed from Op
 	Run    string
 	Client string // the process that sent it
-	// TraceParent is the header of that name.
+	// TraceParent is the traceparent header.
 	TraceParent string
 	Body        json.RawMessage
 	At          time.Time
-	N           int // how many of this operation have arrived, with this one
-	// Gone is closed when the client has given up, or was answered.
+	N           int // 1 for the operation's first request, 2 for its second, and so on
+	// Gone is closed when the client disconnects or the response is sent.
 	Gone <-chan struct{}
 
 	tool *Tool
 }
 
-// NewTool starts a service; it ends with the test.
+// NewTool starts a service that stops when the test ends.
 func NewTool(t T) *Tool {
 	t.Helper()
 	f := &Tool{ops: map[protocol.OperationID]*effectLedger{}, closing: make(chan struct{})}
@@ -85,18 +83,17 @@ func NewTool(t T) *Tool {
 	return f
 }
 
-// Change alters the service while it runs.
+// Change calls do with the service locked.
 func (f *Tool) Change(do func(f *Tool)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	do(f)
 }
 
-// Drop ends the request without an answer: the client sees its connection go.
+// Drop closes the connection without a response.
 func (a *Arrival) Drop() { panic(http.ErrAbortHandler) }
 
-// Wait blocks until c is closed, whether or not the client is still there: a
-// real service does not notice either.
+// Wait blocks until c is closed. Like a real service, it does not notice if the client disconnects.
 func (a *Arrival) Wait(c <-chan struct{}) {
 	select {
 	case <-c:
@@ -128,7 +125,7 @@ func (f *Tool) ledger(id protocol.OperationID) *effectLedger {
 func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		return // nothing has arrived that could be acted on
+		return // an incomplete request has no effect
 	}
 	op := protocol.OperationID(r.Header.Get("X-Operation-Id"))
 	parts, err := protocol.ParseOperationID(op)
@@ -145,14 +142,14 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 	l.arrivals++
 	a.N = l.arrivals
 	f.log = append(f.log, *a)
-	f.flying++
-	f.most = max(f.most, f.flying)
+	f.inFlight++
+	f.peak = max(f.peak, f.inFlight)
 	arrived := f.Arrived
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.flying--
+		f.inFlight--
 	}()
 
 	if arrived != nil {
@@ -161,18 +158,18 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	reply := f.Reply
 	f.mu.Unlock()
-	answer := json.RawMessage(fmt.Sprintf(`{"id":"r-%s","state":"done"}`, a.Op))
+	response := json.RawMessage(fmt.Sprintf(`{"id":"r-%s","state":"done"}`, a.Op))
 	if reply != nil {
-		answer = reply(a)
+		response = reply(a)
 	}
 	f.mu.Lock()
 	if !f.Dedup || l.effects == 0 {
 		if l.effects == 0 {
-			l.since, l.answer = time.Now(), answer
+			l.since, l.response = time.Now(), response
 		}
 		l.effects++
 	} else {
-		answer = l.answer
+		response = l.response
 	}
 	committed := f.Committed
 	f.mu.Unlock()
@@ -180,7 +177,7 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 		committed(a)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(answer)
+	_, _ = w.Write(response)
 }
 
 func (f *Tool) find(w http.ResponseWriter, r *http.Request) {
@@ -189,7 +186,7 @@ func (f *Tool) find(w http.ResponseWriter, r *http.Request) {
 	l := f.ledger(id)
 	l.queries++
 	known := l.effects > 0 && time.Since(l.since) >= f.Lag
-	answer, lookup := l.answer, f.Lookup
+	response, lookup := l.response, f.Lookup
 	f.mu.Unlock()
 	if lookup != nil && lookup(w, id) {
 		return
@@ -197,9 +194,9 @@ func (f *Tool) find(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if !known {
 		w.WriteHeader(http.StatusNotFound)
-		answer = json.RawMessage(`{"error":"no such effect"}`)
+		response = json.RawMessage(`{"error":"no such effect"}`)
 	}
-	_, _ = w.Write(answer)
+	_, _ = w.Write(response)
 }
 
 func (f *Tool) get(id protocol.OperationID) effectLedger {
@@ -211,35 +208,35 @@ func (f *Tool) get(id protocol.OperationID) effectLedger {
 	return effectLedger{}
 }
 
-// Arrivals is how many requests for the operation's effect came.
+// Arrivals returns the number of requests for the operation's effect.
 func (f *Tool) Arrivals(id protocol.OperationID) int { return f.get(id).arrivals }
 
-// Effects is how many effects the operation has.
+// Effects returns the number of effects that the operation caused.
 func (f *Tool) Effects(id protocol.OperationID) int { return f.get(id).effects }
 
-// Queries is how often the operation was looked up.
+// Queries returns the number of queries for the operation.
 func (f *Tool) Queries(id protocol.OperationID) int { return f.get(id).queries }
 
-// All is every arrival so far, in order.
+// All returns every request so far, in order of arrival.
 func (f *Tool) All() []Arrival {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]Arrival(nil), f.log...)
 }
 
-// Peak is how many requests for effects were there at once.
+// Peak returns the highest number of concurrent requests for effects.
 func (f *Tool) Peak() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.most
+	return f.peak
 }
 
-// Know has the service know of an effect that nobody has asked for.
-func (f *Tool) Know(id protocol.OperationID, answer json.RawMessage) {
+// AddEffect records an effect without a request.
+func (f *Tool) AddEffect(id protocol.OperationID, response json.RawMessage) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l := f.ledger(id)
-	l.effects, l.answer = 1, answer
+	l.effects, l.response = 1, response
 }
 
 // Duplicates lists the operations that have more than one effect.
@@ -248,7 +245,7 @@ func (f *Tool) Duplicates() []protocol.OperationID { return f.withEffects(2) }
 // Operations lists the operations that have an effect.
 func (f *Tool) Operations() []protocol.OperationID { return f.withEffects(1) }
 
-// withEffects lists the operations that have at least so many effects.
+// withEffects lists the operations that have at least the given number of effects.
 func (f *Tool) withEffects(least int) []protocol.OperationID {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,12 +14,10 @@ import (
 
 // WallClock is the wall clock of some processes, which a test can set.
 //
-// A container cannot set its clock, a time namespace shifts only the monotonic
-// ones, and a preloaded library is not asked: Go reads the time in the kernel's
-// own page. So these processes are the stock programs, linked with a standard
-// library whose time.Now adds to the wall clock, and only to that, what a file
-// says that both sides have mapped. The monotonic clock, timers and deadlines
-// are as they were, as on a machine whose clock is set.
+// A container cannot set its clock, a time namespace shifts only monotonic clocks, and Go bypasses
+// preloaded libraries by reading the time from the vDSO. So the programs are linked with a patched
+// package time, whose Now adds an offset from a memory-mapped file. The monotonic clock, timers and
+// deadlines are unaffected, as when a machine's clock is set.
 type WallClock struct {
 	t    T
 	file *os.File
@@ -28,21 +26,20 @@ type WallClock struct {
 // wallClockVariable names the file for a program with an adjustable clock.
 const wallClockVariable = "LAB_WALL_CLOCK"
 
-// NewWallClock is a clock that shows the true time.
+// NewWallClock returns a clock that is set to the real time.
 func NewWallClock(w *World) *WallClock {
 	w.T.Helper()
 	file, err := os.CreateTemp(w.dir, "wall-clock-")
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	w.T.Cleanup(func() { _ = file.Close() }) // nothing was buffered
+	w.T.Cleanup(func() { _ = file.Close() }) // writes are unbuffered
 	c := &WallClock{t: w.T, file: file}
 	c.Ahead(0)
 	return c
 }
 
-// Ahead sets the clock: that much ahead of the true time, or behind it, in whole
-// seconds.
+// Ahead sets the clock to the real time plus d, truncated to seconds. d may be negative.
 func (c *WallClock) Ahead(d time.Duration) {
 	c.t.Helper()
 	b := binary.NativeEndian.AppendUint64(nil, uint64(int64(d/time.Second)))
@@ -51,16 +48,15 @@ func (c *WallClock) Ahead(d time.Duration) {
 	}
 }
 
-// By has a program go by a clock.
-func By(c *WallClock) Option {
+// WithClock makes a process use c as its wall clock.
+func WithClock(c *WallClock) Option {
 	return func(o *startOptions) {
 		o.clock = true
 		o.env = append(o.env, wallClockVariable+"="+c.file.Name())
 	}
 }
 
-// clockDir is where the programs with an adjustable clock go, below
-// Programs.Dir.
+// clockDir is the subfolder of Programs.Dir for programs with an adjustable clock.
 const clockDir = "adjustable-clock"
 
 // adjustable returns the path of a program with an adjustable clock.

@@ -19,20 +19,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Limit bounds every wait. It is long because the machine may be busy; a case
-// that has a bound of its own checks that with elapsed times of the database.
+// Limit bounds every wait. It is long because the machine may be busy. A test that needs a tighter
+// bound checks it against database timestamps.
 const Limit = 2 * time.Minute
 
-// What BaseSettings says of leases.
+// The lease settings in BaseSettings.
 const (
 	LeaseTTL          = 5 * time.Second
 	HeartbeatInterval = time.Second
 )
 
-// BaseSettings is every process's configuration: times short enough that an
-// expiry can be waited for, and long enough that a machine which stands still
-// for a second or two expires nothing by itself. Change them for one process
-// with the option Set, or make them long with Patient.
+// BaseSettings is the default configuration of every process. Leases and claims are short enough
+// for a test to wait until they expire, and long enough to survive a stall of a second or two.
+// Override them for one process with [Set] or [LongLeases].
 const BaseSettings = `
 worker:
   slots: 20
@@ -61,26 +60,26 @@ http: {listen: "127.0.0.1:0"}
 log: {level: debug}
 `
 
-// World is one database, the tools that its processes know, and eyes on both.
+// World is a database and a tool configuration, with methods to start processes and inspect rows.
 type World struct {
 	T T
 	// Ctx ends with the test.
 	Ctx context.Context
 	DB  Database
-	// Probe sees everything, as a superuser.
+	// Probe is a superuser's connection pool.
 	Probe *pgxpool.Pool
-	// Operator creates, retries and cancels, as the operator's role.
+	// Operator is a store with the operator's role.
 	Operator *store.Store
 
 	programs *Programs
 	tools    []toolEntry
 	models   []map[string]string
-	common   []Option // of every process that is started
+	common   []Option // applied to every process
 	tasks    atomic.Int64
 	dir      string
 }
 
-// NewWorld looks at a database through the programs that are to work on it.
+// NewWorld connects to db. It starts no processes.
 func NewWorld(t T, db Database, programs *Programs) *World {
 	t.Helper()
 	w := &World{T: t, Ctx: t.Context(), DB: db, programs: programs, dir: t.TempDir()}
@@ -96,7 +95,7 @@ func (w *World) pool(role string) *pgxpool.Pool {
 		w.T.Fatalf("read connection string: %v", err)
 	}
 	config.MaxConns = 16
-	// A server that is replaced may be back before a connection counts as idle.
+	// A replaced server can be back before the pool would ping an idle connection.
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return true }
 	pool, err := pgxpool.NewWithConfig(w.Ctx, config)
 	if err != nil {
@@ -106,7 +105,7 @@ func (w *World) pool(role string) *pgxpool.Pool {
 	return pool
 }
 
-// Program is the path of a program, built if need be.
+// Program returns the path of a program, and builds it if necessary.
 func (w *World) Program(name string) string {
 	w.T.Helper()
 	return w.program(name, false)
@@ -125,7 +124,7 @@ func (w *World) program(name string, adjustableClock bool) string {
 	return path
 }
 
-// Open opens a store of this test process's own for a role.
+// Open opens a store with the login of a role.
 func (w *World) Open(role string, change func(*store.Config)) *store.Store {
 	w.T.Helper()
 	cfg := store.Config{DSN: w.DB.DSN(role), AppName: "test " + role}
@@ -178,8 +177,7 @@ func (w *World) File(content string) string {
 	return filepath.Clean(file.Name())
 }
 
-// Step is a step of a plan. Steps of one plan that need nothing are sent
-// side by side.
+// Step is a step of a plan. Steps without dependencies are sent concurrently.
 type Step struct {
 	ID      string   `json:"id"`
 	Tool    string   `json:"tool"`
@@ -187,7 +185,7 @@ type Step struct {
 	Needs   []string `json:"needs,omitempty"`
 }
 
-// Plan is the input of a run of the workflow "plan".
+// Plan returns the input for the "plan" workflow.
 func Plan(steps ...Step) json.RawMessage {
 	for i := range steps {
 		if steps[i].Request == nil {
@@ -201,7 +199,7 @@ func Plan(steps ...Step) json.RawMessage {
 	return b
 }
 
-// Chain is a plan of n calls one after another: steps s1 to sN.
+// Chain returns a plan of n sequential calls, with step ids s1 to sN.
 func Chain(tool string, n int) json.RawMessage {
 	var steps []Step
 	for i := range n {
@@ -254,7 +252,7 @@ func (w *World) ActiveRun(task protocol.TaskID) protocol.RunID {
 	return run
 }
 
-// OpID is the operation of a step of a run.
+// OpID returns the operation id of a run's step.
 func OpID(run protocol.RunID, step string) protocol.OperationID {
 	id, err := protocol.NewOperationID("default", run, protocol.StepID(step), 1)
 	if err != nil {
@@ -263,16 +261,16 @@ func OpID(run protocol.RunID, step string) protocol.OperationID {
 	return id
 }
 
-// RunRow is a run with its lease as the database has it.
+// RunRow is the stored state of a run and its lease.
 type RunRow struct {
 	Status   string
 	Revision int64
 	Attempts int
 	Failure  string
-	Epoch    int64  // of the newest term ever
-	Owner    string // of the live lease; "" if there is none
+	Epoch    int64  // the highest epoch ever granted
+	Owner    string // owner of the unexpired lease, if any
 	Queued   bool
-	Left     time.Duration // of the lease, by the database's clock
+	Left     time.Duration // time until the lease expires, by the database clock
 }
 
 func (w *World) Run(id protocol.RunID) RunRow {
@@ -291,14 +289,13 @@ func (w *World) Run(id protocol.RunID) RunRow {
 		WHERE r.run_id = $1`, id.String()).
 		Scan(&r.Status, &r.Revision, &r.Attempts, &r.Failure, &r.Epoch, &r.Owner, &r.Queued, &left)
 	if err != nil {
-		w.T.Fatalf("look at run: %v", err)
+		w.T.Fatalf("read run: %v", err)
 	}
 	r.Left = time.Duration(left * float64(time.Second))
 	return r
 }
 
-// OpRow is an operation as the database has it; the zero value if it is not
-// there.
+// OpRow is the stored state of an operation. It is zero if the operation does not exist.
 type OpRow struct {
 	Status     string
 	Revision   int64
@@ -307,7 +304,7 @@ type OpRow struct {
 	Result     string
 	ResolvedBy string
 	Attention  string
-	Owner      string // of the claim
+	Owner      string // owner of the claim
 }
 
 func (w *World) Op(id protocol.OperationID) OpRow {
@@ -319,12 +316,12 @@ func (w *World) Op(id protocol.OperationID) OpRow {
 		FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)).
 		Scan(&r.Status, &r.Revision, &r.Attempts, &r.RemoteID, &r.Result, &r.ResolvedBy, &r.Attention, &r.Owner)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
-		w.T.Fatalf("look at operation: %v", err)
+		w.T.Fatalf("read operation: %v", err)
 	}
 	return r
 }
 
-// Text reads one value as text; "null" if it is.
+// Text runs a query that returns one text value. It returns "null" for NULL.
 func (w *World) Text(sql string, args ...any) string {
 	w.T.Helper()
 	var s *string
@@ -337,7 +334,7 @@ func (w *World) Text(sql string, args ...any) string {
 	return *s
 }
 
-// Number reads one bigint.
+// Number runs a query that returns one bigint.
 func (w *World) Number(sql string, args ...any) int64 {
 	w.T.Helper()
 	var n int64
@@ -347,7 +344,7 @@ func (w *World) Number(sql string, args ...any) int64 {
 	return n
 }
 
-// Exec changes the database from outside.
+// Exec runs SQL as the superuser.
 func (w *World) Exec(sql string, args ...any) {
 	w.T.Helper()
 	if _, err := w.Probe.Exec(w.Ctx, sql, args...); err != nil {
@@ -363,7 +360,7 @@ func (w *World) Hold(sql string, args ...any) (release func()) {
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	// After a commit it says that the transaction is over, which is no news.
+	// After a commit, Rollback only reports that the transaction is closed.
 	w.T.Cleanup(func() { _ = tx.Rollback(context.Background()) })
 	if _, err := tx.Exec(w.Ctx, sql, args...); err != nil {
 		w.T.Fatalf("hold %s: %v", sql, err)
@@ -383,7 +380,7 @@ func (w *World) Begin(role string) pgx.Tx {
 	if err != nil {
 		w.T.Fatalf("connect as %s: %v", role, err)
 	}
-	w.T.Cleanup(func() { _ = conn.Close(context.Background()) }) // its backend may have been ended
+	w.T.Cleanup(func() { _ = conn.Close(context.Background()) }) // the backend may have been terminated
 	tx, err := conn.Begin(w.Ctx)
 	if err != nil {
 		w.T.Fatal(err)
@@ -398,8 +395,8 @@ func (w *World) Until(what string, met func() bool) {
 	w.Within(Limit, 10*time.Millisecond, what, met)
 }
 
-// Within is Until with a limit of the caller's, and a pause between two looks:
-// under load each look is load too.
+// Within is like Until, with the given limit and polling interval. Load tests poll less often,
+// because polling adds load.
 func (w *World) Within(limit, pause time.Duration, what string, met func() bool) {
 	w.T.Helper()
 	tick := time.NewTicker(pause)
@@ -408,7 +405,7 @@ func (w *World) Within(limit, pause time.Duration, what string, met func() bool)
 		select {
 		case <-tick.C:
 		case <-out:
-			w.T.Fatalf("waited %s in vain: %s", limit, what)
+			w.T.Fatalf("timed out after %s waiting until %s", limit, what)
 		}
 	}
 }
@@ -429,8 +426,8 @@ func (w *World) UntilOp(id protocol.OperationID, status protocol.OperationStatus
 	return r
 }
 
-// Terms lists the terms of a run, oldest first, as "epoch owner".
-func (w *World) Terms(id protocol.RunID) []string {
+// Leases lists the leases that a run has had, oldest first, as "epoch owner".
+func (w *World) Leases(id protocol.RunID) []string {
 	w.T.Helper()
 	rows, err := w.Probe.Query(w.Ctx,
 		`SELECT epoch || ' ' || owner FROM leasehold.lease_journal WHERE run_id = $1 ORDER BY epoch`, id.String())

@@ -57,14 +57,14 @@ tools:
 }
 
 func (s *scene) start(role string) *lab.Process {
-	return s.Start(role, lab.WithFile(s.config), lab.Patient(), lab.Set("worker.park_after", "50ms"))
+	return s.Start(role, lab.WithFile(s.config), lab.LongLeases(), lab.Set("worker.park_after", "50ms"))
 }
 
-func (s *scene) cli(args ...string) lab.Answer {
+func (s *scene) cli(args ...string) lab.CommandResult {
 	return s.Leasehold(s.AsOperator(), append([]string{"--config", s.config}, args...)...)
 }
 
-func (s *scene) create(members string) lab.Answer {
+func (s *scene) create(members string) lab.CommandResult {
 	return s.cli("task", "create", "-f", s.File("task_id: refund\nworkflow: agent\ninput: {model: main, prompt: Refund order 4711, "+members+"}\n"))
 }
 

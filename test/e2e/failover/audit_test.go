@@ -64,7 +64,7 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 		},
 	})
 
-	h := w.ByHand(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
 	ids := map[string]protocol.OperationID{}
 	for _, step := range []string{"done", "doubt", "done-and-held", "held"} {
 		ids[step] = h.Plan("debit", lab.Keyed(), step)[0]
@@ -97,7 +97,7 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 	ids["lost over http"] = lab.OpID(h.Lease.RunID, "lost-over-http")
 	listed.Store(&[]string{string(ids["done"]), "by hand", string(ids["lost over http"])})
 
-	audit := func(since string) (map[protocol.OperationID]string, lab.Answer) {
+	audit := func(since string) (map[protocol.OperationID]string, lab.CommandResult) {
 		a := w.Leasehold(append(w.AsOperator(), "LAB_CLIENT=audit"), "failover", "audit", "-o", "json", "--since", since, "--config", w.ConfigFile())
 		var list []struct {
 			Tool, Verdict string

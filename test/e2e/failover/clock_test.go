@@ -52,7 +52,7 @@ func TestALeaseDoesNotLastLongerBecauseTheServersClockWasSetBack(t *testing.T) {
 		return reconciler.Metric(`leasehold_database_clock_steps_total{direction="forward"}`) > 0
 	})
 	run := w.Submit(store.NewTask{Workflow: "nobody's"})
-	gone := w.ByHand(w.Open("worker", nil), run, ttl)
+	gone := w.AcquireRun(w.Open("worker", nil), run, ttl)
 	set(t, clock, 0)
 	// Not only when the reconciler looks for such leases without a reason, each 30 s.
 	w.Within(10*time.Second, 50*time.Millisecond, "the lease is as long as it was given for", func() bool {
@@ -88,11 +88,11 @@ func TestWorkGoesOnWhenTheServersClockIsSetForward(t *testing.T) {
 	runs := w.SubmitAll(store.NewTask{Input: lab.Chain("key", 3)}, store.NewTask{Input: lab.Chain("key", 3)})
 	w.Until("work is under way", func() bool { return len(f.All()) >= 2 })
 	// An owner that is alive, and whose lease has not run out by any other clock.
-	early := w.ByHand(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
+	early := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
 	w.Until("the reconciler has read that clock", func() bool { return reconciler.Metric("leasehold_ledger_measured_timestamp_seconds") > 0 })
 	set(t, clock, 90*time.Second)
 	w.Until("its lease has ended early, and the run is there to be taken over", func() bool { return w.Run(early.Lease.RunID).Queued })
-	next := w.ByHand(w.Open("worker", nil), early.Lease.RunID, time.Minute)
+	next := w.AcquireRun(w.Open("worker", nil), early.Lease.RunID, time.Minute)
 	if next.Lease.Epoch != early.Lease.Epoch+1 {
 		t.Errorf("epoch %d after %d", next.Lease.Epoch, early.Lease.Epoch)
 	}

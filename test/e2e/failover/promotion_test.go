@@ -100,7 +100,7 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 	stop := s.keep(primary, nil)
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{TaskID: "live", Workflow: "nobody's"})
-	old := w.ByHand(w.Open("worker", nil), run, patience)
+	old := w.AcquireRun(w.Open("worker", nil), run, patience)
 	promise := map[string]tools.Capabilities{"none": {Class: tools.ClassNone}, "ask": lab.Queryable(), "key": lab.Keyed()}
 	// Prepared on both servers, and sent on the old one only.
 	for tool, c := range promise {
@@ -115,7 +115,7 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 		if err := worker.ReleaseLease(t.Context(), old.Lease); err != nil {
 			t.Fatal(err)
 		}
-		old = w.ByHand(worker, run, patience)
+		old = w.AcquireRun(worker, run, patience)
 	}
 	old.Plan("none", promise["none"], "late")
 	sent := w.Claim(w.Open("dispatcher", nil), "none", 5, patience)
@@ -131,10 +131,10 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 		t.Errorf("the old primary was not there any more, and the test says nothing: %v", r.Err)
 	}
 	// The old owner, on the new primary: refused, by number too.
-	if r := after.Holding(after.Open("worker", nil), old.Lease, old.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
+	if r := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("a write under a lease of the life before: %v", r.Err)
 	}
-	next := after.ByHand(after.Open("worker", nil), run, patience)
+	next := after.AcquireRun(after.Open("worker", nil), run, patience)
 	if next.Lease.Epoch <= old.Lease.Epoch {
 		t.Errorf("epoch %d after %d: not raised", next.Lease.Epoch, old.Lease.Epoch)
 	}

@@ -57,14 +57,14 @@ func TestARecoveryToAPointInTimeIsClosedUntilSomebodyLooked(t *testing.T) {
 	w := lab.NewWorld(t, original, &programs)
 	run := w.Submit(store.NewTask{TaskID: "before-the-point", Workflow: "nobody's"})
 	worker := w.Open("worker", nil)
-	old := w.ByHand(worker, run, patience)
+	old := w.AcquireRun(worker, run, patience)
 	old.Plan("t", lab.Keyed(), "early")
 	s.sql(original.cluster, `SELECT pg_create_restore_point('before the mistake')`)
 	for range 3 { // terms that nobody will know of
 		if err := worker.ReleaseLease(t.Context(), old.Lease); err != nil {
 			t.Fatal(err)
 		}
-		old = w.ByHand(worker, run, patience)
+		old = w.AcquireRun(worker, run, patience)
 	}
 	if got := w.Claim(w.Open("dispatcher", nil), "t", 5, time.Minute); len(got) != 1 {
 		t.Fatalf("sent after the point: %v", got)
@@ -112,11 +112,11 @@ func TestARecoveryToAPointInTimeIsClosedUntilSomebodyLooked(t *testing.T) {
 		t.Errorf("the tasks are %s", n)
 	}
 	// The epochs that were given out after the point are not given out again.
-	next := after.ByHand(after.Open("worker", nil), run, patience)
+	next := after.AcquireRun(after.Open("worker", nil), run, patience)
 	if next.Lease.Epoch <= old.Lease.Epoch {
 		t.Errorf("epoch %d after %d: not raised", next.Lease.Epoch, old.Lease.Epoch)
 	}
-	if r := after.Holding(after.Open("worker", nil), old.Lease, old.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
+	if r := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("a write under a lease of the lost time: %v", r.Err)
 	}
 	// The same operation, again, at a tool that recognises it.
@@ -164,7 +164,7 @@ func TestATermThatOnlyTheLostPrimaryHadIsNobodysAfterwards(t *testing.T) {
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{TaskID: "haunted", Workflow: "nobody's"})
 	worker := w.Open("worker", nil)
-	before := w.ByHand(worker, run, patience)
+	before := w.AcquireRun(worker, run, patience)
 	if err := worker.ReleaseLease(t.Context(), before.Lease); err != nil {
 		t.Fatal(err)
 	}
@@ -205,12 +205,12 @@ func TestATermThatOnlyTheLostPrimaryHadIsNobodysAfterwards(t *testing.T) {
 	if a := s.command(after, standby, "failover", "durability", "asynchronous", "--reason", "alone for now"); a.Code != 0 {
 		t.Fatalf("durability: %+v", a)
 	}
-	next := after.ByHand(after.Open("worker", nil), run, patience)
+	next := after.AcquireRun(after.Open("worker", nil), run, patience)
 	if next.Lease.Epoch <= before.Lease.Epoch+1 || next.Lease.Owner == ghost {
 		t.Errorf("epoch %d of %s: the ghost had %d", next.Lease.Epoch, next.Lease.Owner, before.Lease.Epoch+1)
 	}
 	lost := protocol.Lease{RunID: run, Owner: ghost, Epoch: before.Lease.Epoch + 1}
-	if r := after.Holding(after.Open("worker", nil), lost, next.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
+	if r := after.WithLease(after.Open("worker", nil), lost, next.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("the ghost's write: %v", r.Err)
 	}
 	if r := next.Write(store.WriteCheckpoint, nil); r.Err != nil {

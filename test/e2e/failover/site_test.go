@@ -214,7 +214,7 @@ func (s *site) task(st *store.Store, id string) (protocol.RunID, error) {
 }
 
 // command runs the operator's tool on a database, with the witness.
-func (s *site) command(w *lab.World, db lab.Database, args ...string) lab.Answer {
+func (s *site) command(w *lab.World, db lab.Database, args ...string) lab.CommandResult {
 	s.t.Helper()
 	return w.Leasehold([]string{
 		"LEASEHOLD_DATABASE_DSN=" + db.DSN("operator"), "LEASEHOLD_CONTRACT_WITNESS_FILE=" + s.file,

@@ -24,7 +24,7 @@ import (
 // claimable makes a run with n prepared operations, and returns what claims one.
 func (s *site) claimable(w *lab.World, n int) func() ([]store.ClaimedOperation, error) {
 	s.t.Helper()
-	h := w.ByHand(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
 	for i := range n {
 		h.Plan("t", lab.Keyed(), "s"+string(rune('a'+i)))
 	}

@@ -39,7 +39,7 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{Workflow: "unserved"})
-	old := w.ByHand(w.Open("worker", nil), run, patience)
+	old := w.AcquireRun(w.Open("worker", nil), run, patience)
 	once := tools.Capabilities{Class: tools.ClassNone}
 	stop := s.keep(primary, nil)
 	s.more(2)
@@ -54,7 +54,7 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	if answer, err := s.open(standby, "reconciler").ReopenAfterRestart(t.Context(), water(t, s)); answer != store.ReopenPromoted || err != nil {
 		t.Fatalf("the promoted server is %q, %v", answer, err)
 	}
-	stale := after.Holding(after.Open("worker", nil), old.Lease, old.Revision, patience)
+	stale := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, patience)
 	if r := stale.Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrGateClosed) {
 		t.Errorf("a write before the acknowledgement: %v", r.Err)
 	}
@@ -65,7 +65,7 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	if r := stale.Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("a write under the old lease: %v", r.Err)
 	}
-	if again := after.ByHand(after.Open("worker", nil), run, patience).Plan("mail", once, "lost"); again[0] != sent[0] {
+	if again := after.AcquireRun(after.Open("worker", nil), run, patience).Plan("mail", once, "lost"); again[0] != sent[0] {
 		t.Errorf("the lost step has operation %s, and had %s", again[0], sent[0])
 	}
 	if got := after.Claim(after.Open("dispatcher", nil), "mail", 1, patience); len(got) != 0 {

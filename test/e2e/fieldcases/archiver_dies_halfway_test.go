@@ -24,7 +24,7 @@ func TestAReconcilerKilledWhileItArchivesLosesNoRowAndMovesNoneTwice(t *testing.
 	const n = 20
 	for range n {
 		run := w.Submit(store.NewTask{Workflow: "by-hand"})
-		w.ByHand(worker, run, time.Minute).Plan("pay", lab.Queryable(), "a", "b")
+		w.AcquireRun(worker, run, time.Minute).Plan("pay", lab.Queryable(), "a", "b")
 		if err := operator.CancelRun(w.Ctx, run, store.Actor{Name: "test"}); err != nil {
 			t.Fatal(err)
 		}

@@ -111,7 +111,7 @@ func newStorm(w *world) *storm {
 	}
 	s.runs = make([]stormRun, len(tasks))
 	for i, run := range w.SubmitAll(tasks...) {
-		h := w.ByHand(worker, run, stormTTL)
+		h := w.AcquireRun(worker, run, stormTTL)
 		h.Plan("pay", lab.Keyed(), "s0")
 		s.runs[i].lease, s.runs[i].revision, s.runs[i].accepted = h.Lease, h.Revision, int64(h.Revision)
 	}
@@ -197,7 +197,7 @@ func (s *storm) plan(ctx context.Context, st *store.Store) {
 				return
 			}
 			r.steps++
-			h := s.w.Holding(st, r.lease, r.revision, stormTTL)
+			h := s.w.WithLease(st, r.lease, r.revision, stormTTL)
 			wr := store.Write{
 				Lease: r.lease, Expected: r.revision, Call: protocol.NewCallID(), Kind: store.WritePlan,
 				StepID: protocol.StepID(fmt.Sprintf("s%d", r.steps)), TTL: stormTTL,

@@ -132,7 +132,7 @@ func TestACancelThatComesTooLateSaysSoAndChangesNothing(t *testing.T) {
 			AND usename LIKE '%'||$1 AND wait_event_type = 'Lock'`, role) > 0
 	}
 	w.Until("the worker completes the run", func() bool { return waiting("worker") })
-	told := make(chan lab.Answer, 1)
+	told := make(chan lab.CommandResult, 1)
 	go func() { told <- w.Cancel(run) }()
 	w.Until("the cancel waits for the run", func() bool { return waiting("operator") })
 	release()
@@ -209,7 +209,7 @@ func TestACancelAndAnEndOfTheSameInstantAgreeOnOneOutcome(t *testing.T) {
 // and compares what both were told with the row. It returns the outcome.
 func (w *world) race(worker *store.Store, kind store.WriteKind) (string, error) {
 	run := w.Submit(store.NewTask{Workflow: "by-hand"})
-	h := w.ByHand(worker, run, time.Minute)
+	h := w.AcquireRun(worker, run, time.Minute)
 	var (
 		both   sync.WaitGroup
 		ended  store.WriteResult

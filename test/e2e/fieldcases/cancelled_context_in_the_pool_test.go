@@ -27,7 +27,7 @@ func TestADeadlineThatEndsDuringAWriteLeavesNothingOpenInThePool(t *testing.T) {
 	small := func(c *store.Config) { c.MaxConns = 2 }
 	st := w.Open("worker", small)
 	dispatcher := w.Open("dispatcher", small)
-	h := w.ByHand(st, w.Submit(store.NewTask{Workflow: "by-hand"}), ttl)
+	h := w.AcquireRun(st, w.Submit(store.NewTask{Workflow: "by-hand"}), ttl)
 	h.Plan("pay", lab.Keyed(), "p1", "p2", "p3")
 	other := w.Submit(store.NewTask{Workflow: "by-hand"}) // whose takeover waits, too
 

@@ -64,7 +64,7 @@ func (w *world) prepareCrowd(tool string, c tools.Capabilities) {
 		}
 		taken += len(got)
 		for _, a := range got {
-			h := w.Holding(worker, a.Lease, a.Revision, time.Hour)
+			h := w.WithLease(worker, a.Lease, a.Revision, time.Hour)
 			op := h.Intent("step", tool, c, `{"amount":1}`)
 			work.Go(func() {
 				r := h.Write(store.WritePlan, func(wr *store.Write) {
@@ -94,7 +94,7 @@ func TestAClaimTakesNoMoreOperationsThanItHasSlotsFor(t *testing.T) {
 	total := 0
 	for _, slots := range []int{1, 5} {
 		// All of its slots are in use, and stay so: there is no second claim.
-		d := w.Start("dispatcher", lab.Named(fmt.Sprintf("dispatcher-%d", slots)), lab.Set("dispatcher.slots", fmt.Sprint(slots)), lab.Patient())
+		d := w.Start("dispatcher", lab.Named(fmt.Sprintf("dispatcher-%d", slots)), lab.Set("dispatcher.slots", fmt.Sprint(slots)), lab.LongLeases())
 		total += slots
 		w.Until("what was claimed is being sent", func() bool { return len(f.All()) >= total })
 		d.Freeze()
@@ -127,7 +127,7 @@ func TestAWorkerTakesNoMoreRunsThanItHasSlotsFor(t *testing.T) {
 	total := int64(0)
 	for _, slots := range []int{1, 5} {
 		// Nobody dispatches, so the runs keep their slots.
-		p := w.Start("worker", lab.Named(fmt.Sprintf("worker-%d", slots)), lab.Set("worker.slots", fmt.Sprint(slots)), lab.Patient())
+		p := w.Start("worker", lab.Named(fmt.Sprintf("worker-%d", slots)), lab.Set("worker.slots", fmt.Sprint(slots)), lab.LongLeases())
 		total += int64(slots)
 		planned := `SELECT count(*) FROM leasehold.tool_operations`
 		w.Until("the runs taken have planned", func() bool { return w.Number(planned) >= total })

@@ -44,7 +44,7 @@ func newBeatScene(t *testing.T, w *world, options ...lab.Option) *beatScene {
 	s.AddTool("pay", s.pay, tools.ClassOperationQuery, nil)
 	// A tool that no dispatcher has until the test starts one.
 	s.AddTool("later", s.pay, tools.ClassOperationQuery, nil)
-	s.Start("dispatcher", lab.Knowing("pay"), lab.Patient())
+	s.Start("dispatcher", lab.OnlyTools("pay"), lab.LongLeases())
 	s.worker = s.Start("labworker", append([]lab.Option{
 		lab.Set("worker.slots", "60"), lab.Set("worker.park_after", "2s"),
 		lab.Set("worker.lease_ttl", heartbeatTTL.String()), lab.Set("worker.heartbeat_interval", "700ms"),
@@ -195,7 +195,7 @@ func TestHeartbeatsGoOnWhileTheWholePoolWaits(t *testing.T) {
 			}
 			n := lapsed()
 			release()
-			s.Start("dispatcher", lab.Named("late-dispatcher"), lab.Patient())
+			s.Start("dispatcher", lab.Named("late-dispatcher"), lab.LongLeases())
 			s.unharmed(n)
 			for _, run := range blocked {
 				s.UntilRun(run, protocol.RunSucceeded)

@@ -96,7 +96,7 @@ func TestAPodWhoseClockIsAheadTakesNothingThatIsOwned(t *testing.T) {
 	s.UntilOp(lab.OpID(run, "s"), protocol.OperationDispatching)
 	s.clock.Ahead(10 * time.Minute)
 	// A may take the run, if it thinks that it may: it serves B's queue, too.
-	a := s.pod("a", lab.By(s.clock), lab.Set("worker.queues", "a,b")).Ready()
+	a := s.pod("a", lab.WithClock(s.clock), lab.Set("worker.queues", "a,b")).Ready()
 	s.UntilRun(run, protocol.RunSucceeded)
 	s.calm(run, a, b)
 	if n := s.tool.Arrivals(lab.OpID(run, "s")); n != 1 {
@@ -139,8 +139,8 @@ func TestASetWallClockNeitherEndsNorLengthensALease(t *testing.T) {
 	const lease, interval, busy = lab.LeaseTTL, lab.HeartbeatInterval, 5 * time.Second
 	s := newClockScene(t)
 	net := lab.NewProxy(t, s.DB.DSN("worker"))
-	s.helpers("a", lab.By(s.clock))
-	a := s.Start("worker", lab.By(s.clock), lab.Named("a-worker"), lab.Through(net.Through(s.DB.DSN("worker"))))
+	s.helpers("a", lab.WithClock(s.clock))
+	a := s.Start("worker", lab.WithClock(s.clock), lab.Named("a-worker"), lab.Through(net.Through(s.DB.DSN("worker"))))
 	run := s.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"})})
 	s.UntilOp(lab.OpID(run, "s"), protocol.OperationDispatching)
 	for _, to := range []time.Duration{time.Hour, -time.Hour} {

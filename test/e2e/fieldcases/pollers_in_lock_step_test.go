@@ -152,7 +152,7 @@ func TestADoubtOfManyRoundsIsStillLeftAloneBetweenTwoLooks(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	h := w.ByHand(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
 	op := h.Plan("pay", lab.Queryable(), "s")[0]
 	w.Claim(w.Open("dispatcher", nil), "pay", 1, time.Millisecond)
 	reconciler := w.Open("reconciler", nil)

@@ -132,7 +132,7 @@ func TestAFrozenProcessWithTheSameHostNameAsItsSuccessorWritesNothing(t *testing
 			t.Errorf("%s: %d arrivals, %d effects", step, f.Arrivals(id), f.Effects(id))
 		}
 	}
-	if terms := w.Terms(run); len(terms) != 2 || slices.Contains(terms, "2 "+old) {
+	if terms := w.Leases(run); len(terms) != 2 || slices.Contains(terms, "2 "+old) {
 		t.Errorf("terms: %v", terms)
 	}
 }

@@ -34,7 +34,7 @@ func newSweepScene(t *testing.T) *sweepScene {
 	s := &sweepScene{world: newWorld(t), tool: lab.NewTool(t)}
 	s.AddTool("pay", s.tool, tools.ClassOperationQuery, nil)
 	worker, dispatcher := s.Open("worker", nil), s.Open("dispatcher", nil)
-	h := s.ByHand(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
+	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
 	h.Plan("pay", lab.Queryable(), "a", "b", "c", "d", "e")
 	s.claims = s.Claim(dispatcher, "pay", 5, time.Second)
 	if len(s.claims) != 5 {
@@ -52,7 +52,7 @@ func (s *sweepScene) expired() int64 {
 func (s *sweepScene) anotherSweep() {
 	s.t.Helper()
 	worker, dispatcher := s.Open("worker", nil), s.Open("dispatcher", nil)
-	h := s.ByHand(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
+	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
 	op := h.Plan("pay", lab.Queryable(), "sentinel")[0]
 	s.Claim(dispatcher, "pay", 1, time.Millisecond)
 	s.UntilOp(op, protocol.OperationUnknown)
@@ -154,7 +154,7 @@ func TestASweepDoesNotQueueARunThatWasTakenOverAfterItLooked(t *testing.T) {
 	worker := w.Open("worker", nil)
 	var runs []protocol.RunID
 	for range 5 {
-		h := w.ByHand(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 200*time.Millisecond)
+		h := w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 200*time.Millisecond)
 		runs = append(runs, h.Lease.RunID)
 	}
 	w.Until("the leases have run out", func() bool {
@@ -178,7 +178,7 @@ func TestASweepDoesNotQueueARunThatWasTakenOverAfterItLooked(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A sixth run shows that one more sweep has gone by.
-	w.ByHand(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), time.Millisecond)
+	w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), time.Millisecond)
 	w.Until("another sweep", func() bool { return queued() == 5 })
 	if r := w.Run(runs[0]); r.Queued || r.Epoch != epoch || r.Owner != owner {
 		t.Errorf("run: %+v, want epoch %d of %s", r, epoch, owner)

@@ -96,7 +96,7 @@ func TestNoTransactionIsOpenWhileACallIsUnderWay(t *testing.T) {
 type traffic struct {
 	w                  *world
 	worker, dispatcher *store.Store
-	hand               *lab.Hand
+	hand               *lab.ManualRun
 
 	mu     sync.Mutex // guards the rest
 	done   int
@@ -106,7 +106,7 @@ type traffic struct {
 func newTraffic(w *world) *traffic {
 	w.t.Helper()
 	q := &traffic{w: w, worker: w.Open("worker", nil), dispatcher: w.Open("dispatcher", nil)}
-	q.hand = w.ByHand(q.worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 10*time.Minute)
+	q.hand = w.AcquireRun(q.worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 10*time.Minute)
 	return q
 }
 

@@ -25,7 +25,7 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 	w, x, y := newWorld(t), lab.NewTool(t), lab.NewTool(t)
 	w.AddTool("x", x, tools.ClassOperationQuery, nil)
 	w.AddTool("y", y, tools.ClassOperationQuery, nil)
-	h := w.ByHand(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
 	known := h.Plan("x", lab.Queryable(), "x1", "x2", "x3", "x4", "x5")
 	stale := h.Plan("y", lab.Queryable(), "stale")[0]
 	w.Claim(w.Open("dispatcher", nil), "y", 1, time.Millisecond)
@@ -33,9 +33,9 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 	// A run whose workflow A has not.
 	foreign := w.Submit(store.NewTask{Workflow: "linger", Input: json.RawMessage(fmt.Sprintf(`{"file":%q}`, t.TempDir()))})
 
-	w.Start("worker", lab.Named("a-worker"), lab.Knowing("x"))
-	w.Start("dispatcher", lab.Named("a-dispatcher"), lab.Knowing("x"))
-	reconciler := w.Start("reconciler", lab.Named("a-reconciler"), lab.Knowing("x"))
+	w.Start("worker", lab.Named("a-worker"), lab.OnlyTools("x"))
+	w.Start("dispatcher", lab.Named("a-dispatcher"), lab.OnlyTools("x"))
+	reconciler := w.Start("reconciler", lab.Named("a-reconciler"), lab.OnlyTools("x"))
 	for _, op := range known {
 		w.UntilOp(op, protocol.OperationSucceeded)
 	}
@@ -91,7 +91,7 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 		t.Errorf("the doubt: %+v, %d arrivals", row, y.Arrivals(stale))
 	}
 	// Now the remote knows of it after all.
-	y.Know(stale, json.RawMessage(fmt.Sprintf(`{"id":"r-%s"}`, stale)))
+	y.AddEffect(stale, json.RawMessage(fmt.Sprintf(`{"id":"r-%s"}`, stale)))
 	if row := w.UntilOp(stale, protocol.OperationSucceeded); row.ResolvedBy != "query" || !strings.HasPrefix(row.RemoteID, "r-") {
 		t.Errorf("the doubt ended as %+v", row)
 	}
@@ -106,7 +106,7 @@ func TestARunWhoseToolAWorkerDoesNotKnowWaitsForOneThatDoes(t *testing.T) {
 	t.Parallel()
 	w, y := newWorld(t), lab.NewTool(t)
 	w.AddTool("y", y, tools.ClassOperationQuery, nil)
-	a := w.Start("worker", lab.Named("a-worker"), lab.Knowing(), lab.Set("worker.retry_base", "50ms"), lab.Set("worker.retry_cap", "50ms"))
+	a := w.Start("worker", lab.Named("a-worker"), lab.OnlyTools(), lab.Set("worker.retry_base", "50ms"), lab.Set("worker.retry_cap", "50ms"))
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "y"}), MaxAttempts: 3})
 	a.Ready()
 	w.Until("A has met the run several times", func() bool { return w.Run(run).Epoch > 3 || w.Run(run).Status == "failed" })

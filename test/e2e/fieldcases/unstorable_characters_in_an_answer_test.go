@@ -55,8 +55,8 @@ func TestAnAnswerThatTheDatabaseCannotHoldIsKeptAndHarmsNobody(t *testing.T) {
 	for i := range neighbours {
 		steps = append(steps, lab.Step{ID: fmt.Sprintf("n%d", i), Tool: "fetch"})
 	}
-	w.Start("worker", lab.Patient())
-	w.Start("dispatcher", lab.Patient())
+	w.Start("worker", lab.LongLeases())
+	w.Start("dispatcher", lab.LongLeases())
 	run := w.Submit(store.NewTask{Input: lab.Plan(steps...)})
 	w.UntilRun(run, protocol.RunSucceeded)
 
@@ -102,8 +102,8 @@ func TestARequestMadeOfUnstorableCharactersFailsItsRunWithAReason(t *testing.T) 
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("fetch", f, tools.ClassOperationQuery, nil)
 	f.Change(func(f *lab.Tool) { f.Reply = func(*lab.Arrival) json.RawMessage { return json.RawMessage(unstorable) } })
-	w.Start("worker", lab.Patient())
-	w.Start("dispatcher", lab.Patient())
+	w.Start("worker", lab.LongLeases())
+	w.Start("dispatcher", lab.LongLeases())
 	run := w.Submit(store.NewTask{Input: lab.Plan(
 		lab.Step{ID: "bad", Tool: "fetch"},
 		lab.Step{ID: "use", Tool: "fetch", Request: json.RawMessage(`{"word":{"$ref":"steps.bad#/word"}}`)},

@@ -61,7 +61,7 @@ func session(t *testing.T, dsn, statements string) *pgx.Conn {
 	return conn
 }
 
-func (s server) leasehold(t *testing.T, role string, args ...string) lab.Answer {
+func (s server) leasehold(t *testing.T, role string, args ...string) lab.CommandResult {
 	t.Helper()
 	return programs.Run(t, t.TempDir(), []string{"LEASEHOLD_DATABASE_DSN=" + s.DSN(role), "PASSWORD=" + s.Password()}, "leasehold", args...)
 }

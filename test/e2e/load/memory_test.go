@@ -26,7 +26,7 @@ const memoryCap = 512 << 20
 // counts unused thread stacks, so the number of threads must not depend on the machine.
 func startCapped(t *testing.T, w *lab.World, role string, options ...lab.Option) *lab.Process {
 	t.Helper()
-	p := w.Start(role, append(options, lab.Patient(), lab.Env("GOMAXPROCS=2"))...)
+	p := w.Start(role, append(options, lab.LongLeases(), lab.Env("GOMAXPROCS=2"))...)
 	if err := unix.Prlimit(p.PID(), unix.RLIMIT_DATA, &unix.Rlimit{Cur: memoryCap, Max: memoryCap}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -117,7 +117,7 @@ func TestAgentSurvivesAStopAfterEveryWrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newAgentScene(t)
-			reference := s.worker(lab.Set("worker.queues", "undisturbed"), lab.Patient())
+			reference := s.worker(lab.Set("worker.queues", "undisturbed"), lab.LongLeases())
 			runs := map[string]protocol.RunID{"undisturbed": s.submit("undisturbed")}
 			writes := int(s.UntilRun(runs["undisturbed"], protocol.RunSucceeded).Revision)
 			reference.Kill()
@@ -153,7 +153,7 @@ func (s *agentScene) stopAfterWrites(first, last int, freeze bool) map[string]pr
 		}
 		release()
 	}
-	survivor := s.worker(lab.Named("survivor"), lab.Set("worker.queues", strings.Join(slices.Collect(maps.Keys(runs)), ",")), lab.Patient())
+	survivor := s.worker(lab.Named("survivor"), lab.Set("worker.queues", strings.Join(slices.Collect(maps.Keys(runs)), ",")), lab.LongLeases())
 	for _, run := range runs {
 		s.UntilRun(run, protocol.RunSucceeded)
 	}

@@ -26,7 +26,7 @@ func TestAgentSpansFollowTheGenAIConventions(t *testing.T) {
 	w.AddTool("pay", lab.NewTool(t), tools.ClassOperationQuery, nil)
 	w.Override(map[string]string{"tracing.endpoint": c.URL})
 	for _, role := range []string{"worker", "dispatcher", "reconciler"} {
-		w.Start(role, lab.Patient())
+		w.Start(role, lab.LongLeases())
 	}
 	run := w.Submit(store.NewTask{TaskID: "refund", Workflow: "agent", Input: []byte(`{"model":"main","prompt":"private words","tools":["pay"]}`)})
 

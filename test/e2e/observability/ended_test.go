@@ -20,7 +20,7 @@ func TestARunThatEndsWithoutAnExecutionEndsItsTrace(t *testing.T) {
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
 	w.Override(map[string]string{"tracing.endpoint": c.URL, "worker.park_after": "100ms"})
 	exhausted := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "first", Tool: "pay"}), MaxAttempts: 1})
-	w.ByHand(w.Open("worker", nil), exhausted, time.Millisecond)
+	w.AcquireRun(w.Open("worker", nil), exhausted, time.Millisecond)
 	worker := w.Start("worker")
 	parked := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "first", Tool: "pay"})})
 	w.Until("it is parked", func() bool {

@@ -42,7 +42,7 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 	w.AddTool("pay", f, tools.ClassOperationQuery, func(cfg map[string]any) {
 		cfg["headers"] = append(cfg["headers"].([]any), map[string]any{"name": "X-Api-Key", "value_file": secret})
 	})
-	w.CallsBack("pay", callbackSecret)
+	w.EnableCallbacks("pay", callbackSecret)
 	w.AddTool("ship", f, tools.ClassOperationQuery, nil)
 	ann := store.Actor{Name: "ann", Reason: "a test"}
 	if _, err := w.Operator.PauseQueue(w.Ctx, "bulk", ann); err != nil {
@@ -63,7 +63,7 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 	})
 	w.Override(map[string]string{"tracing.endpoint": c.URL})
 	all := []*lab.Process{
-		w.Start("reconciler", w.Receiving()), w.Start("dispatcher", lab.Named("dispatcher-1")), w.Start("worker", lab.Named("worker-1")),
+		w.Start("reconciler", w.WithCallbacks()), w.Start("dispatcher", lab.Named("dispatcher-1")), w.Start("worker", lab.Named("worker-1")),
 	}
 	run := w.Submit(store.NewTask{
 		TraceParent: "00-" + callersTrace + "-" + callersSpan + "-01",

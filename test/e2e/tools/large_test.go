@@ -30,8 +30,8 @@ func TestResultOf4MiBReachesNextStep(t *testing.T) {
 	})
 	w.AddTool("files", service, tools.ClassNone, nil)
 	w.Policy("files", map[string]any{"result": map[string]any{"/pin": "mask"}})
-	w.Start("worker", lab.Patient())
-	w.Start("dispatcher", lab.Patient())
+	w.Start("worker", lab.LongLeases())
+	w.Start("dispatcher", lab.LongLeases())
 	run := w.Submit(store.NewTask{Input: lab.Plan(
 		lab.Step{ID: "fetch", Tool: "files"},
 		lab.Step{ID: "store", Tool: "files", Request: map[string]any{"file": map[string]string{"$ref": "steps.fetch#"}}},

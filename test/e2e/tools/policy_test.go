@@ -73,7 +73,7 @@ func TestPlantedSecretsAreInNoOutputLogMetricOrDumpAndReachTheTool(t *testing.T)
 		for _, e := range environ {
 			list = append(list, lab.Env(e))
 		}
-		return append(list, lab.Patient())
+		return append(list, lab.LongLeases())
 	}
 	private := append(public(second), "LEASEHOLD_DATA_OPEN_KEYSET_FILE="+filepath.Join(second, "open_keyset"))
 	processes := []*lab.Process{
@@ -168,7 +168,7 @@ input:
 	}
 }
 
-func mustSucceed(t *testing.T, a lab.Answer) {
+func mustSucceed(t *testing.T, a lab.CommandResult) {
 	t.Helper()
 	if a.Code != 0 {
 		t.Fatalf("exit code %d: %s%s", a.Code, a.Out, a.Errors)

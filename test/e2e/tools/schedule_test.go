@@ -21,7 +21,7 @@ func TestScheduledPlanFollowsTheDataPolicy(t *testing.T) {
 	key := func(name string) string {
 		return "LEASEHOLD_DATA_" + strings.ToUpper(name) + "_KEYSET_FILE=" + filepath.Join(keys, name+"_keyset")
 	}
-	public := []lab.Option{lab.Patient(), lab.Env(key("seal")), lab.Env(key("digest"))}
+	public := []lab.Option{lab.LongLeases(), lab.Env(key("seal")), lab.Env(key("digest"))}
 	w.Start("worker", public...)
 	for _, role := range []string{"dispatcher", "reconciler"} {
 		w.Start(role, append(public, lab.Env(key("open")))...)

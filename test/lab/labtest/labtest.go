@@ -1,5 +1,5 @@
-// Package labtest is the lab for tests: a TestMain, and worlds on databases of
-// package pgtest.
+// Package labtest connects package lab to tests. It provides a TestMain, and worlds on pgtest
+// databases.
 package labtest
 
 import (
@@ -22,21 +22,21 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// New is a world of the test's own.
+// New returns a world on a new database.
 func New(t *testing.T, programs *lab.Programs) *lab.World {
 	t.Helper()
 	return On(t, pgtest.New(t), programs)
 }
 
-// On is a world on a given database.
+// On returns a world on the given database.
 func On(t *testing.T, db lab.Database, programs *lab.Programs) *lab.World {
 	t.Helper()
 	readMains(t, programs)
 	return lab.NewWorld(t, db, programs)
 }
 
-// readMains opens the programs' own files, which nothing can import: `go test`
-// takes a file that a test has opened for one that its result depends on.
+// readMains reads the source of the main packages, which tests cannot import. That makes `go test`
+// invalidate a cached result when they change.
 func readMains(t *testing.T, programs *lab.Programs) {
 	t.Helper()
 	for _, folder := range append([]string{"cmd/*"}, programs.Extra...) {
@@ -52,10 +52,10 @@ func readMains(t *testing.T, programs *lab.Programs) {
 	}
 }
 
-// Run is a TestMain without its exit: it runs the tests, and fails on leaked goroutines.
+// Run runs the tests, checks for leaked goroutines, and returns the exit code for TestMain.
 //
-// The server is kept here, under the name by which pgtest finds one: pgtest.Main
-// would exit before the caller could report.
+// It starts the shared server itself, because pgtest.Main would exit before the caller could write
+// a report.
 func Run(m *testing.M, programs *lab.Programs) (code int) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -84,7 +84,7 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 	if code = m.Run(); code != 0 {
 		return code
 	}
-	// The server's supervisor is ours, and ends with the server.
+	// The goroutine that waits for the server runs until the deferred Stop.
 	if err := goleak.Find(goleak.IgnoreAnyFunction("github.com/leasehold/leasehold/internal/localpg.(*server).wait")); err != nil {
 		fmt.Fprintln(os.Stderr, "goroutines leaked:", err)
 		return 1
@@ -92,7 +92,7 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 	return 0
 }
 
-// moduleRoot is the nearest folder above that has a go.mod.
+// moduleRoot returns the nearest enclosing folder that has a go.mod.
 func moduleRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

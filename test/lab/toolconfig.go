@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// toolEntry is a tool of the configuration.
+// toolEntry is an item of the configuration's tools section.
 type toolEntry struct {
 	Name   string         `yaml:"name"`
 	Kind   string         `yaml:"kind"`
@@ -18,15 +18,14 @@ type toolEntry struct {
 	Data     map[string]any `yaml:"data,omitempty"`
 }
 
-// AddTool makes a tool of the service known to processes that are started
-// afterwards. change may alter its `config:` section (see package httptool) and
-// nested sections: cfg["capabilities"].(map[string]any)["settle"] = "1s".
+// AddTool configures an HTTP tool for processes that start later. change, if not nil, can edit its
+// config section (see package httptool), for example cfg["capabilities"].(map[string]any)["settle"]
+// = "1s".
 func (w *World) AddTool(name string, f *Tool, class tools.Class, change func(cfg map[string]any)) {
 	w.AddToolAt(name, f.URL+"/effects", class, change)
 }
 
-// AddToolAt does the same for a service that is no Tool. POST and GET of its URL
-// do what a Tool's do.
+// AddToolAt is like AddTool for any URL that handles POST and GET as a Tool does.
 func (w *World) AddToolAt(name, url string, class tools.Class, change func(cfg map[string]any)) {
 	capabilities := map[string]any{"class": string(class), "max_request": "2s"}
 	cfg := map[string]any{
@@ -59,9 +58,9 @@ func (w *World) AddToolOfKind(name, kind string, cfg map[string]any) {
 	w.tools = append(w.tools, toolEntry{Name: name, Kind: kind, Slots: 20, Config: cfg})
 }
 
-// CallsBack lets a tool call back, signing with secret. The reconciler that is to
-// receive it is started with the option Receiving.
-func (w *World) CallsBack(tool, secret string) {
+// EnableCallbacks accepts callbacks from a tool that are signed with secret. Start the reconciler
+// with [World.WithCallbacks].
+func (w *World) EnableCallbacks(tool, secret string) {
 	w.T.Helper()
 	file := filepath.Join(w.dir, tool+"-callback")
 	if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
@@ -83,7 +82,7 @@ func (w *World) Policy(tool string, data map[string]any) {
 	}
 }
 
-// Slots is how many calls of a tool one process may have in flight.
+// Slots limits the concurrent calls of a tool in each process.
 func (w *World) Slots(tool string, n int) {
 	for i := range w.tools {
 		if w.tools[i].Name == tool {
@@ -92,7 +91,7 @@ func (w *World) Slots(tool string, n int) {
 	}
 }
 
-// AddModel makes a chat model known to processes that are started afterwards.
+// AddModel configures a chat model for processes that start later.
 func (w *World) AddModel(name, baseURL string) {
 	w.models = append(w.models, map[string]string{"name": name, "base_url": baseURL, "model": "scripted"})
 }

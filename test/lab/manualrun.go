@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Hand is a run whose lease the test itself holds, to bring the ledger into a
-// state that no process would leave it in for long.
-type Hand struct {
+// ManualRun is a run whose lease the test holds. It sets up ledger states that real processes leave
+// too quickly to observe.
+type ManualRun struct {
 	w        *World
 	st       *store.Store
 	ttl      time.Duration
@@ -18,23 +18,23 @@ type Hand struct {
 	Revision protocol.Revision
 }
 
-// ByHand acquires the lease of a run with a worker's store.
-func (w *World) ByHand(st *store.Store, run protocol.RunID, ttl time.Duration) *Hand {
+// AcquireRun acquires the lease of a run through a worker's store.
+func (w *World) AcquireRun(st *store.Store, run protocol.RunID, ttl time.Duration) *ManualRun {
 	w.T.Helper()
 	a, err := st.AcquireLease(w.Ctx, run, protocol.NewOwner(), ttl, "test")
 	if err != nil {
 		w.T.Fatalf("acquire lease: %v", err)
 	}
-	return w.Holding(st, a.Lease, a.Revision, ttl)
+	return w.WithLease(st, a.Lease, a.Revision, ttl)
 }
 
-// Holding is a run whose lease the test has acquired itself.
-func (w *World) Holding(st *store.Store, l protocol.Lease, r protocol.Revision, ttl time.Duration) *Hand {
-	return &Hand{w: w, st: st, ttl: ttl, Lease: l, Revision: r}
+// WithLease returns a ManualRun for a lease that the test has already acquired.
+func (w *World) WithLease(st *store.Store, l protocol.Lease, r protocol.Revision, ttl time.Duration) *ManualRun {
+	return &ManualRun{w: w, st: st, ttl: ttl, Lease: l, Revision: r}
 }
 
-// Write makes one protected write at the revision that was seen last.
-func (h *Hand) Write(kind store.WriteKind, change func(*store.Write)) store.WriteResult {
+// Write makes one protected write at the last known revision.
+func (h *ManualRun) Write(kind store.WriteKind, change func(*store.Write)) store.WriteResult {
 	wr := store.Write{Lease: h.Lease, Expected: h.Revision, Call: protocol.NewCallID(), Kind: kind, TTL: h.ttl}
 	if change != nil {
 		change(&wr)
@@ -46,8 +46,8 @@ func (h *Hand) Write(kind store.WriteKind, change func(*store.Write)) store.Writ
 	return r
 }
 
-// Intent is an operation of the run, not registered yet.
-func (h *Hand) Intent(step, tool string, c tools.Capabilities, body string) store.NewOperation {
+// Intent builds an operation of the run without registering it.
+func (h *ManualRun) Intent(step, tool string, c tools.Capabilities, body string) store.NewOperation {
 	h.w.T.Helper()
 	canonical, digest, err := protocol.DigestRequest([]byte(body))
 	if err != nil {
@@ -60,7 +60,7 @@ func (h *Hand) Intent(step, tool string, c tools.Capabilities, body string) stor
 }
 
 // Plan registers one operation for each step.
-func (h *Hand) Plan(tool string, c tools.Capabilities, steps ...string) []protocol.OperationID {
+func (h *ManualRun) Plan(tool string, c tools.Capabilities, steps ...string) []protocol.OperationID {
 	h.w.T.Helper()
 	var ids []protocol.OperationID
 	r := h.Write(store.WritePlan, func(wr *store.Write) {
@@ -77,7 +77,7 @@ func (h *Hand) Plan(tool string, c tools.Capabilities, steps ...string) []protoc
 	return ids
 }
 
-// Queryable is what the tool of a hand-made operation promises.
+// Queryable returns the capabilities of a tool that supports queries but has no idempotency key.
 func Queryable() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1000}
 }
@@ -100,7 +100,7 @@ func (w *World) Claim(st *store.Store, tool string, n int, ttl time.Duration) []
 	return out
 }
 
-// Success is a dispatcher's good news about a claim.
+// Success builds a successful result for a claim.
 func Success(c store.ClaimedOperation) store.OperationResult {
 	return store.OperationResult{
 		Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest, Status: protocol.OperationSucceeded,
