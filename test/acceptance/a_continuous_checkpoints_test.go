@@ -9,10 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Experiment A. Claim: within one term of a lease every write is accepted, one
-// after another: the revision moves by exactly one with each, the journal has
-// them all in order, and nothing but the same epoch and owner wrote them.
-func TestAConsecutiveCheckpointsOfOneEpochAllSucceed(t *testing.T) {
+// Experiment A: under one lease, every write is accepted and raises the revision by exactly one.
+// The journal has all writes in order, with the same owner and epoch.
+func TestA_ConsecutiveCheckpointsSucceed(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{2, 1000} {
 		t.Run(fmt.Sprintf("%d checkpoints", n), func(t *testing.T) {
@@ -24,7 +23,7 @@ func TestAConsecutiveCheckpointsOfOneEpochAllSucceed(t *testing.T) {
 			w.Start("scripted")
 			row := w.UntilRun(run, protocol.RunSucceeded)
 
-			// The start, the checkpoints and the completion.
+			// The start and the completion are writes too.
 			if want := int64(n + 2); row.Revision != want {
 				t.Errorf("revision %d, want %d", row.Revision, want)
 			}

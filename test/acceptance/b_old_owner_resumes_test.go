@@ -16,25 +16,25 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// everyCall is what an owner can ask for.
-var everyCall = []string{"renew", "confirm", "checkpoint", "step", "plan", "complete", "fail", "retry", "release"}
+// protectedCalls lists the calls that require a lease.
+var protectedCalls = []string{"renew", "confirm", "checkpoint", "step", "plan", "complete", "fail", "retry", "release"}
 
-// usurp waits until A's lease has run out and has B take the run over. It
-// returns every row of the run as B found it.
-func usurp(w *lab.World, b *holder) string {
+// takeOver waits for the current lease to expire and acquires the run for b. It returns a snapshot
+// of the run's rows.
+func takeOver(w *lab.World, b *holder) string {
 	w.T.Helper()
-	w.Until("A's lease has run out", func() bool { return w.Run(b.run).Left <= 0 })
+	w.Until("A's lease has expired", func() bool { return w.Run(b.run).Left <= 0 })
 	b.acquire()
 	return stateOfRun(w, b.run)
 }
 
-// refusedEverything makes every call with A's stale lease, at the revision that
-// would be right, and compares all rows.
-func refusedEverything(t *testing.T, w *lab.World, a, b *holder, before string) int {
+// checkAllRefused makes every protected call with a's stale lease and the current revision. It
+// checks that no row changed, and returns the number of refusals.
+func checkAllRefused(t *testing.T, w *lab.World, a, b *holder, before string) int {
 	t.Helper()
 	a.revision = b.revision
 	refused := 0
-	for _, do := range everyCall {
+	for _, do := range protectedCalls {
 		if r := a.do(do, nil); r.Outcome != "lease_lost" {
 			t.Errorf("A's %s after the takeover: %+v", do, r)
 			continue
@@ -53,39 +53,37 @@ func refusedEverything(t *testing.T, w *lab.World, a, b *holder, before string) 
 	return refused
 }
 
-// Experiment B. Claim: a worker that was stopped and taken over changes nothing
-// when it goes on, wherever it was stopped: each of its calls is refused by the
-// database, every row stays as the new owner left it, and the run's end is the
-// new owner's. What it had sent before the takeover, and what was accepted
-// before it, count; what arrives later does not.
-func TestBAStoppedOwnerChangesNothingAfterATakeover(t *testing.T) {
+// Experiment B: a worker that is stopped and loses its run changes nothing when it resumes,
+// wherever it was stopped. The database refuses each of its calls, and the new owner decides how
+// the run ends. Only writes that were accepted before the takeover count.
+func TestB_StoppedOwnerChangesNothingAfterTakeover(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of A while idle; takeover; SIGCONT", "each call of A refused, every row byte-equal")
 	w := newWorld(t)
-	run := w.Submit(store.NewTask{Workflow: "nobody's"})
-	a, b := hold(t, w, "B-a", "", run, time.Second), hold(t, w, "B-b", "", run, time.Minute)
+	run := w.Submit(store.NewTask{Workflow: "unserved"})
+	a, b := startHolder(t, w, "B-a", "", run, time.Second), startHolder(t, w, "B-b", "", run, time.Minute)
 	a.acquire()
 	a.stop()
-	before := usurp(w, b)
+	before := takeOver(w, b)
 	a.resume()
-	e.observe("calls refused", refusedEverything(t, w, a, b, before))
+	e.observe("calls refused", checkAllRefused(t, w, a, b, before))
 }
 
-func TestBAnOwnerStoppedInsideACallThatArrivesAfterTheTakeoverIsRefused(t *testing.T) {
+func TestB_CallDeliveredAfterTakeoverIsRefused(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of A inside each call, the request still in the network; takeover; delivery; SIGCONT",
 		"each call refused, every row byte-equal")
 	w := newWorld(t)
 	refused := 0
-	for _, do := range everyCall {
+	for _, do := range protectedCalls {
 		net := lab.NewProxy(t, w.DB.DSN("worker"))
-		run := w.Submit(store.NewTask{Workflow: "nobody's"})
+		run := w.Submit(store.NewTask{Workflow: "unserved"})
 		name := "B-a-" + do
-		a := hold(t, w, name, net.Through(w.DB.DSN("worker")), run, 2*time.Second)
-		b := hold(t, w, "B-b", "", run, time.Minute)
+		a := startHolder(t, w, name, net.Through(w.DB.DSN("worker")), run, 2*time.Second)
+		b := startHolder(t, w, "B-b", "", run, time.Minute)
 		a.acquire()
-		// A connection that is still being made would keep the request in A. The pool
-		// pings what was idle for a second before it lends it.
+		// Without an open connection, the request would not leave A. The pool pings a connection
+		// that has been idle for a second, so the last query may be a ping.
 		w.Until("A has its connections for renewals", func() bool {
 			return w.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND state = 'idle'
 				AND application_name IN ($1 || ' beats', $1 || ' doubts') AND (query LIKE '%renew_leases%' OR query = '-- ping')`, name) == 2
@@ -94,12 +92,11 @@ func TestBAnOwnerStoppedInsideACallThatArrivesAfterTheTakeoverIsRefused(t *testi
 		a.send(do, nil)
 		w.Until("the request is in the network", func() bool { return net.Held() > 0 })
 		a.stop()
-		before := usurp(w, b)
+		before := takeOver(w, b)
 		net.Restore()
 		a.resume()
-		// On a slow machine A finds that it has waited too long; it is told no
-		// success in either case.
-		if r := a.answer(); !slices.Contains([]string{"lease_lost", "outcome_unknown", "error"}, r.Outcome) {
+		// On a slow machine, A's call times out instead. It must not succeed in either case.
+		if r := a.response(); !slices.Contains([]string{"lease_lost", "outcome_unknown", "error"}, r.Outcome) {
 			t.Errorf("%s: %+v", do, r)
 		} else {
 			refused++
@@ -111,45 +108,45 @@ func TestBAnOwnerStoppedInsideACallThatArrivesAfterTheTakeoverIsRefused(t *testi
 	e.observe("calls refused", refused)
 }
 
-func TestBAnOwnerStoppedWhileItsCallWaitsForTheRowIsRefused(t *testing.T) {
+func TestB_CallBlockedOnRowLockPastExpiryIsRefused(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of A while its call waits for the row in the database, past its expiry; takeover; SIGCONT",
 		"each call refused, then every other, too")
 	w := newWorld(t)
 	refused := 0
 	for _, do := range []string{"confirm", "checkpoint", "plan", "complete"} {
-		run := w.Submit(store.NewTask{Workflow: "nobody's"})
+		run := w.Submit(store.NewTask{Workflow: "unserved"})
 		name := "B-" + do
-		a, b := hold(t, w, name, "", run, time.Second), hold(t, w, "B-b", "", run, time.Minute)
+		a, b := startHolder(t, w, name, "", run, time.Second), startHolder(t, w, "B-b", "", run, time.Minute)
 		a.acquire()
 		release := w.Hold(`SELECT FROM leasehold.worker_leases WHERE run_id = $1 FOR UPDATE`, run.String())
 		a.send(do, func(c *holding.Command) { c.TTLMS = 120_000 })
 		w.Until("A waits for the row", func() bool { blocked, _ := waiting(w, name); return blocked })
 		a.stop()
-		w.Until("A's lease has run out", func() bool { return w.Run(run).Left <= 0 })
+		w.Until("A's lease has expired", func() bool { return w.Run(run).Left <= 0 })
 		release()
-		before := usurp(w, b)
+		before := takeOver(w, b)
 		a.resume()
-		if r := a.answer(); !slices.Contains([]string{"lease_lost", "outcome_unknown", "error"}, r.Outcome) {
+		if r := a.response(); !slices.Contains([]string{"lease_lost", "outcome_unknown", "error"}, r.Outcome) {
 			t.Errorf("%s: %+v", do, r)
 		} else {
 			refused++
 		}
-		refused += refusedEverything(t, w, a, b, before)
+		refused += checkAllRefused(t, w, a, b, before)
 	}
 	e.observe("calls refused", refused)
 }
 
-func TestBAnOwnerStoppedBeforeItReadsThatItsWriteWasAcceptedKeepsThatOneOnly(t *testing.T) {
+func TestB_WriteCommittedBeforeTakeoverIsKept(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of A while its write is validated and not committed; commit; takeover; SIGCONT",
 		"A is told of that write, B continues from it, and all else of A is refused")
 	w := newWorld(t)
 	refused := 0
 	for _, do := range []string{"checkpoint", "plan"} {
-		run := w.Submit(store.NewTask{Workflow: "nobody's"})
+		run := w.Submit(store.NewTask{Workflow: "unserved"})
 		name := "B-" + do
-		a, b := hold(t, w, name, "", run, time.Second), hold(t, w, "B-b", "", run, time.Minute)
+		a, b := startHolder(t, w, name, "", run, time.Second), startHolder(t, w, "B-b", "", run, time.Minute)
 		open := barrier(w, "run_journal", "new.kind = '"+do+"'")
 		a.acquire()
 		a.send(do, nil)
@@ -158,15 +155,15 @@ func TestBAnOwnerStoppedBeforeItReadsThatItsWriteWasAcceptedKeepsThatOneOnly(t *
 		open()
 		w.Until("A's write is committed", func() bool { return w.Run(run).Revision == int64(a.revision)+1 })
 		w.Exec(`DROP SCHEMA barrier CASCADE`)
-		before := usurp(w, b)
+		before := takeOver(w, b)
 		a.resume()
-		if r := a.answer(); r.Outcome != "ok" || r.Revision != b.revision {
+		if r := a.response(); r.Outcome != "ok" || r.Revision != b.revision {
 			t.Errorf("%s: %+v, and B found revision %d", do, r, b.revision)
 		}
-		// B cannot complete a run whose operation nobody sends; the plan's is given up.
+		// B cannot complete this run, because no dispatcher sends the planned operation.
 		if do == "plan" {
 			a.revision = b.revision
-			for _, other := range everyCall {
+			for _, other := range protectedCalls {
 				if r := a.do(other, nil); r.Outcome != "lease_lost" {
 					t.Errorf("A's %s after the takeover: %+v", other, r)
 					continue
@@ -178,14 +175,13 @@ func TestBAnOwnerStoppedBeforeItReadsThatItsWriteWasAcceptedKeepsThatOneOnly(t *
 			}
 			continue
 		}
-		refused += refusedEverything(t, w, a, b, before)
+		refused += checkAllRefused(t, w, a, b, before)
 	}
 	e.observe("calls refused", refused)
 }
 
-// The same with stock workers and a step that computes: it ignores its context,
-// as code does that is in the middle of something.
-func TestBAStoppedWorkersComputedStepIsNotTheRuns(t *testing.T) {
+// This variant uses real workers. The step ignores its context, as CPU-bound code does.
+func TestB_StoppedWorkersStepResultIsDiscarded(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of a worker in the middle of a step; takeover by another; SIGCONT",
 		"the run's result is the new worker's; nothing of the old term after the new one began")
@@ -209,17 +205,16 @@ func TestBAStoppedWorkersComputedStepIsNotTheRuns(t *testing.T) {
 		t.Errorf("the run was\n%s\nand is\n%s", before, after)
 	}
 	stale := w.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND owner = $2`, run.String(), old.Owner)
-	if row := w.Run(run); stale != 1 || row.Epoch != 2 { // 1: it had started the run
+	if row := w.Run(run); stale != 1 || row.Epoch != 2 { // the one write is the run's start
 		t.Errorf("the old term wrote %d times, epoch %d", stale, row.Epoch)
 	}
 	e.observe("epoch", w.Run(run).Epoch)
 	e.observe("writes of the old term, its start included", stale)
 }
 
-// A dispatcher that was stopped between its claim and the first byte does not
-// send when it goes on: its deadline is over. One that was stopped after the
-// first byte has sent, once, and nobody repeats it blindly.
-func TestBADispatcherStoppedBetweenClaimAndSendDoesNotSendLate(t *testing.T) {
+// A dispatcher that is stopped between its claim and its first byte does not send when it resumes,
+// because its deadline has passed.
+func TestB_DispatcherStoppedBeforeSendDoesNotSendLate(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of a dispatcher after its claim, before the first byte; the claim runs out; SIGCONT",
 		"no late send: class none is never sent, a keyed tool has one effect")
@@ -228,7 +223,7 @@ func TestBADispatcherStoppedBetweenClaimAndSendDoesNotSendLate(t *testing.T) {
 	w.AddTool("none", f, tools.ClassNone, nil)
 	w.AddTool("keyed", f, tools.ClassIdempotencyKey, nil)
 	net := lab.NewProxy(t, w.DB.DSN("dispatcher"))
-	// Each claim stands inside its transaction while the way back is closed.
+	// Pause the claims inside their transaction, so that the proxy can hold their reply.
 	open := barrier(w, "operation_journal", "new.kind = 'claim'")
 	a := w.Start("dispatcher", lab.Named("stopped"), lab.Through(net.Through(w.DB.DSN("dispatcher")))).Ready()
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "none", Tool: "none"}, lab.Step{ID: "keyed", Tool: "keyed"})})
@@ -245,13 +240,13 @@ func TestBADispatcherStoppedBetweenClaimAndSendDoesNotSendLate(t *testing.T) {
 	a.Freeze()
 	w.Exec(`DROP SCHEMA barrier CASCADE`)
 	w.Start("reconciler", lab.Named("reconciler"))
-	w.Until("the claims have run out", func() bool { return w.Op(none).Status == "unknown" && w.Op(keyed).Status != "dispatching" })
+	w.Until("the claims have expired", func() bool { return w.Op(none).Status == "unknown" && w.Op(keyed).Status != "dispatching" })
 	net.Restore()
 	a.Thaw()
 	w.Start("dispatcher", lab.Named("other"))
 	w.UntilOp(keyed, protocol.OperationSucceeded)
-	w.Until("the doubt needs a person", func() bool { return w.Op(none).Attention != "" })
-	// The one that was stopped works again: it has had its chance.
+	w.Until("the operation needs manual review", func() bool { return w.Op(none).Attention != "" })
+	// Run more work, so that the resumed dispatcher has time for a late send.
 	w.UntilRun(w.Submit(store.NewTask{Input: lab.Chain("keyed", 5)}), protocol.RunSucceeded)
 	if n := f.Arrivals(none); n != 0 {
 		t.Errorf("class none was sent %d times", n)
@@ -268,7 +263,7 @@ func TestBADispatcherStoppedBetweenClaimAndSendDoesNotSendLate(t *testing.T) {
 	e.observe("keyed", fmt.Sprintf("%s by %s, %d effect", w.Op(keyed).Status, w.Op(keyed).ResolvedBy, f.Effects(keyed)))
 }
 
-func TestBADispatcherStoppedAfterTheFirstByteHasSentOnce(t *testing.T) {
+func TestB_DispatcherStoppedAfterSendCausesOneEffect(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of a dispatcher after the first byte; the claim runs out; SIGCONT", "one effect, one arrival at a tool that can be asked")
 	w, f := newWorld(t), lab.NewTool(t)

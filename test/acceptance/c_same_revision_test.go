@@ -9,34 +9,33 @@ import (
 	"github.com/leasehold/leasehold/test/acceptance/internal/holding"
 )
 
-// Experiment C. Claim: of two writes that expect the same revision exactly one
-// is accepted, each time; the other is told that it conflicts and has changed
-// nothing. The same write made twice (one call id) is one write, and both are
-// told so.
-func TestCOfTwoWritesAtOneRevisionExactlyOneWins(t *testing.T) {
+// Experiment C: of two writes that expect the same revision, exactly one is accepted. The other
+// gets a conflict and changes nothing. Two writes with the same call id count as one, and both
+// succeed.
+func TestC_OneOfTwoWritesAtSameRevisionWins(t *testing.T) {
 	t.Parallel()
 	const rounds, repeats = 1000, 200
 	e := experiment(t, "C", "two processes commit at the same expected revision",
 		"exactly one wins each round; one call id twice is one write")
 	w := newWorld(t)
-	run := w.Submit(store.NewTask{Workflow: "nobody's"})
+	run := w.Submit(store.NewTask{Workflow: "unserved"})
 	const ttl = time.Minute
-	a := hold(t, w, "C-a", "", run, ttl)
-	b := hold(t, w, "C-b", "", run, ttl)
+	a := startHolder(t, w, "C-a", "", run, ttl)
+	b := startHolder(t, w, "C-b", "", run, ttl)
 	a.acquire()
 	b.lease, b.revision = a.lease, a.revision
 
 	wins := map[string]int{}
 	for round := range rounds {
 		first, second := a, b
-		if round%2 == 1 { // neither is always told first
+		if round%2 == 1 { // alternate which process gets its command first
 			first, second = b, a
 		}
 		first.send("checkpoint", nil)
 		second.send("checkpoint", nil)
 		var won *holder
 		for _, h := range []*holder{a, b} {
-			switch r := h.answer(); r.Outcome {
+			switch r := h.response(); r.Outcome {
 			case "ok":
 				if won != nil {
 					t.Fatalf("round %d: both won", round)
@@ -60,7 +59,7 @@ func TestCOfTwoWritesAtOneRevisionExactlyOneWins(t *testing.T) {
 	if n := w.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND kind = 'checkpoint'`, run.String()); n != rounds {
 		t.Errorf("%d checkpoints in the journal after %d rounds", n, rounds)
 	}
-	// A race that one side always wins is no race.
+	// If one side nearly always wins, the writes did not race.
 	if wins["C-a"] < rounds/20 || wins["C-b"] < rounds/20 {
 		t.Errorf("wins are too one-sided to say anything: %v", wins)
 	}
@@ -70,7 +69,7 @@ func TestCOfTwoWritesAtOneRevisionExactlyOneWins(t *testing.T) {
 		same := func(c *holding.Command) { c.Call = call; c.Payload = []byte(`{"same":true}`) }
 		a.send("checkpoint", same)
 		b.send("checkpoint", same)
-		ra, rb := a.answer(), b.answer()
+		ra, rb := a.response(), b.response()
 		if ra.Outcome != "ok" || rb.Outcome != "ok" || ra.Revision != rb.Revision || ra.Revision != a.revision+1 {
 			t.Fatalf("round %d of one call id: %+v and %+v", round, ra, rb)
 		}

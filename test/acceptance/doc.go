@@ -1,8 +1,7 @@
-// Package acceptance is the experiments A to H of the protocol, each a file of
-// tests whose comment is the claim: real programs as processes, real PostgreSQL,
-// a remote service with its own ledger, and real signals. A pause is SIGSTOP of
-// a process, never a goroutine that sleeps; every wait ends.
+// Package acceptance holds the experiments A to H of the protocol. The first letter of a file name
+// is its experiment. The tests use real processes, PostgreSQL, and a remote service with its own
+// ledger. They pause processes with SIGSTOP, and every wait has a limit.
 //
-// `make accept` runs them and prints a table of what was injected, asserted and
-// observed; docs/design/testing.md says how to read it.
+// `make accept` runs them and prints what was injected, asserted and observed. See
+// docs/design/testing.md.
 package acceptance

@@ -11,15 +11,14 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// classes are the promises that a tool can make; after a crash, what may happen
-// depends on nothing else.
+// classes lists the tool classes. The class alone determines how an operation is recovered after a
+// crash.
 var classes = []tools.Class{
 	tools.ClassIdempotencyKey, tools.ClassDeterministicID, tools.ClassOperationQuery, tools.ClassNone,
 }
 
-// crashScene is a dispatcher that is about to die, and one call of a tool of
-// each class on its way through it.
-type crashScene struct {
+// crashFixture is a dispatcher that the test will kill, with one run for each tool class.
+type crashFixture struct {
 	w     *lab.World
 	f     *lab.Tool
 	net   *lab.Proxy // between the first dispatcher and the database
@@ -27,18 +26,17 @@ type crashScene struct {
 	runs  map[tools.Class]protocol.RunID
 }
 
-func (s crashScene) op(c tools.Class) protocol.OperationID { return lab.OpID(s.runs[c], string(c)) }
+func (s crashFixture) op(c tools.Class) protocol.OperationID { return lab.OpID(s.runs[c], string(c)) }
 
-// newCrashScene starts everything; the service recognises repeated keys, as the
-// classes that have one promise. Effects are committed, and what follows is up
-// to committed.
-func newCrashScene(t *testing.T, committed func(*lab.Arrival)) crashScene {
+// newCrashFixture submits the runs and starts the dispatcher. The service deduplicates requests,
+// and calls committed after each effect.
+func newCrashFixture(t *testing.T, committed func(*lab.Arrival)) crashFixture {
 	t.Helper()
-	s := crashScene{w: newWorld(t), f: lab.NewTool(t), runs: map[tools.Class]protocol.RunID{}}
+	s := crashFixture{w: newWorld(t), f: lab.NewTool(t), runs: map[tools.Class]protocol.RunID{}}
 	s.net = lab.NewProxy(t, s.w.DB.DSN("dispatcher"))
 	s.f.Change(func(f *lab.Tool) { f.Dedup, f.Committed = true, committed })
 	for _, class := range classes {
-		// Long enough for four effects to be there at once.
+		// The timeout must let all four calls be in flight together.
 		s.w.AddTool(string(class), s.f, class, func(cfg map[string]any) {
 			cfg["timeout"] = "1500ms"
 			cfg["capabilities"].(map[string]any)["max_request"] = "1500ms"
@@ -50,30 +48,30 @@ func newCrashScene(t *testing.T, committed func(*lab.Arrival)) crashScene {
 	return s
 }
 
-// die kills the first dispatcher, and with it all that it has not got across.
-func (s crashScene) die() {
+// killDispatcher kills the first dispatcher and discards its undelivered traffic.
+func (s crashFixture) killDispatcher() {
 	s.first.Kill()
 	s.net.Reset(nil)
 	s.net.Restore()
 }
 
-// recover starts a second dispatcher and a reconciler and waits until every
-// operation is final or needs a person.
-func (s crashScene) recover() {
+// recover starts a second dispatcher and a reconciler. It waits until every operation is final or
+// needs manual review.
+func (s crashFixture) recover() {
 	s.w.T.Helper()
 	s.w.Start("dispatcher", lab.Named("dispatcher-2"))
 	s.w.Start("reconciler")
 	for _, class := range classes {
-		s.w.Until(fmt.Sprintf("the operation of class %s is final or needs a person", class), func() bool {
+		s.w.Until(fmt.Sprintf("the operation of class %s is final or needs manual review", class), func() bool {
 			op := s.w.Op(s.op(class))
 			return op.Status == "succeeded" || op.Status == "failed_final" || op.Attention != ""
 		})
 	}
 }
 
-// judge compares both ledgers. undecidable says that the class "none" has a
-// doubt that nobody can end.
-func (s crashScene) judge(t *testing.T, e *evidence, undecidable bool) {
+// checkLedgers compares the ledger with the service's. If undecidable is set, the operation of
+// class none must be unknown.
+func (s crashFixture) checkLedgers(t *testing.T, e *evidence, undecidable bool) {
 	t.Helper()
 	for _, class := range classes {
 		op, id := s.w.Op(s.op(class)), s.op(class)
@@ -104,16 +102,15 @@ func or(s, otherwise string) string {
 	return s
 }
 
-// Experiment E. Claim: a dispatcher that dies between the remote's success and
-// the local record of it causes no second effect. Where the tool takes a key or
-// can be asked, the operation ends as succeeded with exactly one effect; where
-// it can do neither, it stays unknown, for a person, and is never sent again.
-func TestEADispatcherKilledBeforeTheAnswerCausesNoSecondEffect(t *testing.T) {
+// Experiment E: a dispatcher that dies between a remote success and its local record causes no
+// second effect. If the tool has a key or a query, the operation succeeds with exactly one effect.
+// Otherwise it stays unknown for manual review, and is never resent.
+func TestE_DispatcherKilledBeforeResponseCausesOneEffect(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "SIGKILL of the dispatcher after the effect, before the answer",
 		"one effect each; class none stays unknown, sent once")
 	died := make(chan struct{})
-	s := newCrashScene(t, func(a *lab.Arrival) {
+	s := newCrashFixture(t, func(a *lab.Arrival) {
 		if a.Client == "dispatcher-1" {
 			a.Wait(died)
 			a.Drop()
@@ -121,15 +118,15 @@ func TestEADispatcherKilledBeforeTheAnswerCausesNoSecondEffect(t *testing.T) {
 	})
 	s.w.Start("worker")
 	s.untilEffects()
-	s.die()
+	s.killDispatcher()
 	close(died)
 	s.recover()
-	s.never(t)
-	s.judge(t, e, true)
+	s.allowTimeForResend(t)
+	s.checkLedgers(t, e, true)
 }
 
-// untilEffects waits until every class has its effect at the remote.
-func (s crashScene) untilEffects() {
+// untilEffects waits until the service has an effect for every class.
+func (s crashFixture) untilEffects() {
 	s.w.T.Helper()
 	s.w.Until("every effect is there", func() bool {
 		for _, class := range classes {
@@ -141,10 +138,9 @@ func (s crashScene) untilEffects() {
 	})
 }
 
-// never gives the system the time to do what it must not: another call of the
-// tool without promises goes through all of it meanwhile, and the doubts are
-// taken up again and again.
-func (s crashScene) never(t *testing.T) {
+// allowTimeForResend runs another task to its end, which gives the system time to make a forbidden
+// resend.
+func (s crashFixture) allowTimeForResend(t *testing.T) {
 	t.Helper()
 	rounds := func() int64 {
 		return s.w.Number(`SELECT count(*) FROM leasehold.operation_journal`)
@@ -157,49 +153,49 @@ func (s crashScene) never(t *testing.T) {
 	}
 }
 
-func TestEADispatcherKilledWithTheAnswerInItsHandsCausesNoSecondEffect(t *testing.T) {
+func TestE_DispatcherKilledBeforeStoringResultCausesOneEffect(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "SIGKILL of the dispatcher after the answer, before its record",
 		"one effect each; class none stays unknown, sent once")
-	answered := make(chan struct{})
-	s := newCrashScene(t, func(a *lab.Arrival) {
+	responded := make(chan struct{})
+	s := newCrashFixture(t, func(a *lab.Arrival) {
 		if a.Client == "dispatcher-1" {
-			a.Wait(answered)
+			a.Wait(responded)
 		}
 	})
 	s.w.Start("worker")
 	s.untilEffects()
 	s.net.BlackHole()
-	close(answered)
+	close(responded)
 	s.w.Until("the dispatcher has tried to record an answer", func() bool { return s.net.Held() > 0 })
-	s.die()
+	s.killDispatcher()
 	s.recover()
-	s.never(t)
-	s.judge(t, e, true)
+	s.allowTimeForResend(t)
+	s.checkLedgers(t, e, true)
 }
 
-// Only the call of the tool without promises is answered: nobody could find out
-// about it later, so its record alone must end the matter.
-func TestEADispatcherKilledBeforeItLearnsOfItsRecordChangesNothing(t *testing.T) {
+// Only the call of class none gets a response. That tool has no query, so the committed result
+// alone must resolve the operation.
+func TestE_DispatcherKilledBeforeCommitReplyKeepsResult(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "SIGKILL of the dispatcher after its record of class none was committed, before it was told",
 		"one effect each, all succeeded; class none by the response, sent once")
-	answered, died := make(chan struct{}), make(chan struct{})
-	s := newCrashScene(t, func(a *lab.Arrival) {
+	responded, died := make(chan struct{}), make(chan struct{})
+	s := newCrashFixture(t, func(a *lab.Arrival) {
 		switch {
 		case a.Client != "dispatcher-1":
 		case strings.HasSuffix(string(a.Op), "/none/1"):
-			a.Wait(answered)
+			a.Wait(responded)
 		default:
 			a.Wait(died)
 			a.Drop()
 		}
 	})
-	// Its record stands inside its transaction while the way back is closed.
+	// Pause the result inside its transaction, so that the proxy can hold the reply.
 	open := barrier(s.w, "operation_journal", "new.kind = 'result'")
 	s.w.Start("worker")
 	s.untilEffects()
-	close(answered)
+	close(responded)
 	s.w.Until("the answer is being recorded", func() bool {
 		return s.w.Number(`SELECT count(*) FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
@@ -207,11 +203,11 @@ func TestEADispatcherKilledBeforeItLearnsOfItsRecordChangesNothing(t *testing.T)
 	s.net.Mute()
 	open()
 	s.w.UntilOp(s.op(tools.ClassNone), protocol.OperationSucceeded)
-	s.die()
+	s.killDispatcher()
 	close(died)
 	s.recover()
-	s.never(t)
-	s.judge(t, e, false)
+	s.allowTimeForResend(t)
+	s.checkLedgers(t, e, false)
 	if by := s.w.Op(s.op(tools.ClassNone)).ResolvedBy; by != "response" {
 		t.Errorf("class none was resolved by %s", by)
 	}

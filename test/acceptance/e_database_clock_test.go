@@ -11,12 +11,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// The database's clock is set a minute forward while a request is under way. By
-// that clock the claim has ended, no sender can be alive and a query would see
-// the effect by now; the tool says that absence is proof; and a query finds
-// nothing. The operation is nevertheless not concluded as failed: the effect
-// comes a moment later, is found, and stays the only one.
-func TestEAbsenceProvesNothingAfterTheDatabasesClockWasSetForward(t *testing.T) {
+// The database clock jumps a minute forward while a request is in flight. By that clock the claim,
+// the maximum request time and the settle window are over. The tool declares absence to be proof,
+// and a query finds nothing. The operation must still not fail: the effect happens a moment later,
+// and must be the only one.
+func TestE_AbsenceIsNoProofAfterDatabaseClockJump(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "database clock set 60 s forward during a request, which a query does not find yet",
 		"not concluded from absence; exactly one effect, succeeded")

@@ -16,12 +16,10 @@ import (
 
 var canceller = store.Actor{Name: "acceptance", Reason: "experiment F"}
 
-// Experiment F. Claim: a cancel that was acknowledged ends what was not sent yet,
-// and nothing else. A prepared operation is never sent afterwards; one that is
-// dispatching or unknown is never declared unexecuted, but converges to what the
-// remote did, without another request for the effect; and the run has exactly
-// one terminal state, the one that was committed first.
-func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
+// Experiment F: an acknowledged cancellation cancels only unsent operations. A prepared operation
+// is never sent afterwards. A dispatching or unknown one resolves to what the remote did, without a
+// resend. The run keeps the first terminal state that is committed.
+func TestF_CancelAffectsOnlyPreparedOperations(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "F", "cancel of runs whose operations are prepared, dispatching and unknown",
 		"prepared never sent; the others converge to the fact; runs stay cancelled")
@@ -29,13 +27,13 @@ func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
 	for _, tool := range []string{"prepared", "dispatching", "unknown"} {
 		w.AddTool(tool, f, tools.ClassIdempotencyKey, nil)
 	}
-	answer, died := make(chan struct{}), make(chan struct{})
+	response, died := make(chan struct{}), make(chan struct{})
 	f.Change(func(f *lab.Tool) {
 		f.Dedup = true
 		f.Committed = func(a *lab.Arrival) {
 			switch {
 			case a.Step == "dispatching":
-				a.Wait(answer)
+				a.Wait(response)
 			case a.Step == "unknown" && a.Client == "victim":
 				a.Wait(died)
 				a.Drop()
@@ -50,14 +48,14 @@ func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
 	}
 	w.Start("worker")
 	victim := w.Start("dispatcher", lab.Named("victim"), lab.OnlyTools("unknown"))
-	// Stopped in mid-request, with a claim that outlasts the experiment.
+	// This dispatcher is frozen in mid-request. Its claim outlasts the test.
 	stopped := w.Start("dispatcher", lab.Named("dispatcher"), lab.OnlyTools("dispatching"), lab.Set("dispatcher.claim_ttl", "30s"))
 	w.UntilOp(ops["prepared"], protocol.OperationPrepared)
 	w.Until("two effects are there", func() bool {
 		return f.Effects(ops["unknown"]) == 1 && f.Effects(ops["dispatching"]) == 1
 	})
 	stopped.Freeze()
-	close(answer) // it waits in the socket
+	close(response) // the response waits in the socket buffer
 	victim.Kill()
 	close(died)
 	reconciler := w.Open("reconciler", nil)
@@ -85,7 +83,8 @@ func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
 	for _, step := range []string{"dispatching", "unknown"} {
 		w.UntilOp(ops[step], protocol.OperationSucceeded)
 	}
-	// The late dispatcher knows all tools: it has looked for work when this is done.
+	// The late dispatcher has every tool. Once this run is done, it has polled for the cancelled
+	// operation's tool.
 	w.UntilRun(w.Submit(store.NewTask{Input: lab.Chain("prepared", 2)}), protocol.RunSucceeded)
 	for step, want := range map[string]int{"prepared": 0, "dispatching": 1, "unknown": 1} {
 		if n := f.Arrivals(ops[step]); n != want {
@@ -98,7 +97,7 @@ func TestFACancelEndsWhatIsPreparedAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestFACancelThatRacesTheClaimIsNeverFollowedByASend(t *testing.T) {
+func TestF_CancelRacingClaimIsNeverFollowedBySend(t *testing.T) {
 	t.Parallel()
 	const rounds = 500
 	e := experiment(t, "F", "500 cancels race a real dispatcher's claims",
@@ -108,14 +107,14 @@ func TestFACancelThatRacesTheClaimIsNeverFollowedByASend(t *testing.T) {
 	worker := w.Open("worker", nil)
 	list := make([]store.NewTask, rounds)
 	for i := range list {
-		list[i].Workflow = "nobody's"
+		list[i].Workflow = "unserved"
 	}
 	runs := w.SubmitAll(list...)
 	w.Start("dispatcher", lab.Set("dispatcher.poll_interval", "20ms")).Ready()
 	w.Start("reconciler")
 
-	// Planning wakes the dispatcher, and the cancel comes at some moment of the
-	// claim that follows.
+	// The plan wakes the dispatcher. The random delay puts the cancellation somewhere in the claim
+	// that follows.
 	atAck := make([]string, rounds)
 	slots := make(chan struct{}, 4)
 	var work sync.WaitGroup
@@ -154,7 +153,7 @@ func TestFACancelThatRacesTheClaimIsNeverFollowedByASend(t *testing.T) {
 	if n := w.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE status <> 'cancelled'`); n != 0 {
 		t.Errorf("%d runs are not cancelled", n)
 	}
-	// Without both outcomes there was no race.
+	// Both outcomes must occur, or there was no race.
 	if counts["cancelled"] < rounds/50 || rounds-counts["cancelled"] < rounds/50 {
 		t.Errorf("one outcome only: %v", counts)
 	}
@@ -163,7 +162,7 @@ func TestFACancelThatRacesTheClaimIsNeverFollowedByASend(t *testing.T) {
 	e.observe("claimed before the cancel", rounds-counts["cancelled"])
 }
 
-func TestFACancelThatRacesTheCompletionLeavesOneTerminalState(t *testing.T) {
+func TestF_CancelRacingCompletionLeavesOneTerminalState(t *testing.T) {
 	t.Parallel()
 	const rounds = 500
 	e := experiment(t, "F", "500 cancels race the owner's completion, from two processes",
@@ -171,10 +170,10 @@ func TestFACancelThatRacesTheCompletionLeavesOneTerminalState(t *testing.T) {
 	w := newWorld(t)
 	list := make([]store.NewTask, rounds)
 	for i := range list {
-		list[i].Workflow = "nobody's"
+		list[i].Workflow = "unserved"
 	}
 	runs := w.SubmitAll(list...)
-	h := hold(t, w, "F-owner", "", runs[0], time.Minute)
+	h := startHolder(t, w, "F-owner", "", runs[0], time.Minute)
 	completed := 0
 	for i, run := range runs {
 		h.lease.RunID, h.revision = run, 0
@@ -186,7 +185,7 @@ func TestFACancelThatRacesTheCompletionLeavesOneTerminalState(t *testing.T) {
 			cancelled <- w.Operator.CancelRun(w.Ctx, run, canceller)
 		}()
 		h.send("complete", nil)
-		done, err := h.answer(), <-cancelled
+		done, err := h.response(), <-cancelled
 		row := w.Run(run)
 		switch {
 		case done.Outcome == "ok" && errors.Is(err, protocol.ErrTerminal) && row.Status == "succeeded":

@@ -19,14 +19,14 @@ import (
 
 const callbackSecret = "the secret of the acceptance's remote"
 
-// postman is the remote that calls back, and whoever has listened in.
-type postman struct {
+// callbackSender sends valid and forged callbacks to a reconciler.
+type callbackSender struct {
 	t  *testing.T
 	w  *lab.World
 	at string
 }
 
-func (p postman) message(id protocol.OperationID) callback.Message {
+func (p callbackSender) message(id protocol.OperationID) callback.Message {
 	p.t.Helper()
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {
@@ -37,7 +37,7 @@ func (p postman) message(id protocol.OperationID) callback.Message {
 	}
 }
 
-func (p postman) signed(m callback.Message, secret string, at time.Time) *http.Request {
+func (p callbackSender) signed(m callback.Message, secret string, at time.Time) *http.Request {
 	p.t.Helper()
 	req, err := callback.NewRequest(p.w.Ctx, p.at, "pay", []byte(secret), at, m)
 	if err != nil {
@@ -46,8 +46,8 @@ func (p postman) signed(m callback.Message, secret string, at time.Time) *http.R
 	return req
 }
 
-// deliver returns "status code".
-func (p postman) deliver(req *http.Request) string {
+// deliver sends a request, and returns the HTTP status and the code in the response body.
+func (p callbackSender) deliver(req *http.Request) string {
 	p.t.Helper()
 	client := &http.Client{Timeout: lab.Limit, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
@@ -55,17 +55,16 @@ func (p postman) deliver(req *http.Request) string {
 		p.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var answer struct{ Code string }
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
+	var response struct{ Code string }
+	if err := json.NewDecoder(resp.Body).Decode(&response); err != nil {
 		p.t.Fatal(err)
 	}
-	return fmt.Sprint(resp.StatusCode, " ", answer.Code)
+	return fmt.Sprint(resp.StatusCode, " ", response.Code)
 }
 
-// Claim: what the remote of an old run calls back, whatever is wrong with it and
-// however often it comes, is on record about the old operation. It changes no
-// state of the old run, and not one byte of the new one.
-func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
+// A callback for an old run is recorded against the old operation at most, even if it is invalid or
+// repeated. It changes no state of the old run and no row of the new one.
+func TestG_CallbackForOldRunDoesNotChangeNewRun(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "G", "callbacks during the new run: late, played again, said again, altered, forged, stale, of the wrong run, of a wrong digest, of an unknown id",
 		"evidence on the old operation only, 401 without a right signature; every row of the new run is byte-equal")
@@ -73,18 +72,18 @@ func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 	w.AddTool("pay", f, tools.ClassNone, nil)
 	w.EnableCallbacks("pay", callbackSecret)
 	worker, dispatcher := w.Open("worker", nil), w.Open("dispatcher", nil)
-	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "nobody's"})
+	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "unserved"})
 	unkeyed := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
 	w.AcquireRun(worker, old, time.Minute).Plan("pay", unkeyed, "pay")
 	claim := w.Claim(dispatcher, "pay", 1, 200*time.Millisecond)[0]
 	rec := w.Start("reconciler", w.WithCallbacks()).Ready()
 	op := claim.Claim.OperationID
-	w.Until("the doubt needs a person", func() bool { return w.Op(op).Attention != "" })
-	next := replace(t, w, old, op)
+	w.Until("the operation needs manual review", func() bool { return w.Op(op).Attention != "" })
+	next := cancelAndRetry(t, w, old, op)
 	h := w.AcquireRun(worker, next, time.Minute)
 	h.Plan("pay", unkeyed, "pay")
-	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run's own request is on its way
-	p := postman{t, w, rec.Callbacks()}
+	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run has a request in flight
+	p := callbackSender{t, w, rec.Callbacks()}
 
 	oldRun, oldOp := w.Run(old), w.Text(`SELECT to_jsonb(o)::text FROM leasehold.tool_operations o WHERE operation_id = $1`, string(op))
 	before := stateOfRun(w, next)
@@ -103,13 +102,13 @@ func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 	wrongRun.RunID = next
 	wrongDigest.RequestDigest = strings.Repeat("0", 64)
 	unknown.OperationID = lab.OpID(old, "nobody-planned-this")
-	answers := map[string]int{}
+	responses := map[string]int{}
 	for _, c := range []struct {
 		name string
 		req  *http.Request
 		want string
 	}{
-		{"late", play(body), "409 contradiction"}, // a person had decided that it never came
+		{"late", play(body), "409 contradiction"}, // an operator has marked the operation as failed
 		{"played again", play(body), "200 duplicate"},
 		{"said again", p.signed(late, callbackSecret, time.Now().Add(-2*time.Second)), "200 duplicate"},
 		{"altered", play(bytes.Replace(body, []byte("late-1"), []byte("late-2"), 1)), "401 bad_signature"},
@@ -123,7 +122,7 @@ func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: answered %s, want %s", c.name, got, c.want)
 		}
-		answers[got[:3]]++
+		responses[got[:3]]++
 		if after := stateOfRun(w, next); after != before {
 			t.Fatalf("%s: the new run was\n%s\nand is\n%s", c.name, before, after)
 		}
@@ -151,17 +150,17 @@ func TestGACallbackOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 			t.Errorf("%s was counted %v times, want %v", outcome, got, want)
 		}
 	}
-	// The new run can still go its way.
+	// The new run can still write.
 	if r := h.Write(store.WriteCheckpoint, nil); r.Err != nil {
 		t.Errorf("the new run's next write: %v", r.Err)
 	}
-	e.observe("answers", answers)
+	e.observe("answers", responses)
 	e.observe("kept", kept)
 }
 
-// Claim: the callback of a run that still waits for it ends the doubt, once, and
-// the run goes on by it: nothing else could have ended it.
-func TestGACallbackEndsTheDoubtThatItsRunWaitsFor(t *testing.T) {
+// A callback resolves an unknown operation exactly once, and the run continues. The tool has no
+// query, so only the callback can resolve it.
+func TestG_CallbackResolvesUnknownOperation(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "G", "SIGKILL of the dispatcher in mid-request to a tool that cannot be asked; then its callback, and once more",
 		"the operation ends by the callback, once; the run goes on and succeeds; nothing is sent twice")
@@ -178,9 +177,9 @@ func TestGACallbackEndsTheDoubtThatItsRunWaitsFor(t *testing.T) {
 	dispatcher := w.Start("dispatcher")
 	w.Until("the request is with the remote", func() bool { return f.Effects(op) == 1 })
 	dispatcher.Kill()
-	w.Until("the doubt needs a person", func() bool { return w.Op(op).Attention != "" })
+	w.Until("the operation needs manual review", func() bool { return w.Op(op).Attention != "" })
 
-	p := postman{t, w, rec.Callbacks()}
+	p := callbackSender{t, w, rec.Callbacks()}
 	began := time.Now()
 	if got := p.deliver(p.signed(p.message(op), callbackSecret, time.Now())); got != "202 recorded" {
 		t.Errorf("answered %s", got)

@@ -11,17 +11,17 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// Experiment G. Claim: a late result of an old run, whoever brings it and
-// however often, is kept as evidence about that run's operation. It changes no
-// state of the old run, and not one byte of the new one.
-func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
+// Experiment G: a late result of an old run is kept as evidence on that run's operation, whatever
+// its source and however often it arrives. It changes no state of the old run and no row of the new
+// one.
+func TestG_LateResultOfOldRunDoesNotChangeNewRun(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "G", "results under an old run's claim, a wrong digest and an unknown id, during the new run",
 		"evidence on the old operation only; every row of the new run is byte-equal")
 	w := newWorld(t)
 	worker, dispatcher := w.Open("worker", nil), w.Open("dispatcher", nil)
 	reconciler := w.Open("reconciler", nil)
-	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "nobody's"})
+	old := w.Submit(store.NewTask{TaskID: "order", Workflow: "unserved"})
 	w.AcquireRun(worker, old, time.Minute).Plan("pay", lab.Keyed(), "pay")
 	claim := w.Claim(dispatcher, "pay", 1, 200*time.Millisecond)[0]
 	w.Until("the claim is over", func() bool {
@@ -30,15 +30,15 @@ func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 		}
 		return w.Op(claim.Claim.OperationID).Status == "unknown"
 	})
-	next := replace(t, w, old, claim.Claim.OperationID)
+	next := cancelAndRetry(t, w, old, claim.Claim.OperationID)
 	h := w.AcquireRun(worker, next, time.Minute)
 	h.Plan("pay", lab.Keyed(), "pay")
-	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run's own request is on its way
+	w.Claim(dispatcher, "pay", 1, time.Minute) // the new run has a request in flight
 
 	oldRun, oldOp := w.Run(old), w.Op(claim.Claim.OperationID)
 	before := stateOfRun(w, next)
 	late := lab.Success(claim)
-	for range 2 { // the same answer twice is one piece of evidence
+	for range 2 { // a repeated result is stored once
 		out, err := dispatcher.CompleteOperations(w.Ctx, []store.OperationResult{late})
 		if err != nil || !errors.Is(out[0].Err, protocol.ErrClaimLost) {
 			t.Fatalf("late result: %+v, %v", out, err)
@@ -73,7 +73,7 @@ func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 	if orphans != 1 {
 		t.Errorf("%d pieces of evidence about the unknown operation", orphans)
 	}
-	// The new run can still go its way.
+	// The new run can still write.
 	if r := h.Write(store.WriteCheckpoint, nil); r.Err != nil {
 		t.Errorf("the new run's next write: %v", r.Err)
 	}
@@ -81,14 +81,14 @@ func TestGALateResultOfAnOldRunLeavesTheNewRunAlone(t *testing.T) {
 	e.observe("orphans kept", orphans)
 }
 
-// replace ends a run, with a person's verdict about its operation in doubt, and
-// has its task start again.
-func replace(t *testing.T, w *lab.World, old protocol.RunID, op protocol.OperationID) protocol.RunID {
+// cancelAndRetry cancels a run, marks its unknown operation as failed, and starts a fresh run of
+// the task.
+func cancelAndRetry(t *testing.T, w *lab.World, old protocol.RunID, op protocol.OperationID) protocol.RunID {
 	t.Helper()
 	if err := w.Operator.CancelRun(w.Ctx, old, canceller); err != nil {
 		t.Fatalf("cancel the old run: %v", err)
 	}
-	// A person, too, has to wait until no sender can be alive.
+	// The decision is refused while a request may still be in flight.
 	w.Until("a person may decide", func() bool {
 		_, err := w.Operator.DecideOperation(w.Ctx, store.Decision{
 			OperationID: op, Revision: protocol.Revision(w.Op(op).Revision), Status: protocol.OperationFailedFinal,
@@ -106,9 +106,9 @@ func replace(t *testing.T, w *lab.World, old protocol.RunID, op protocol.Operati
 	return next
 }
 
-// The same with processes: the dispatcher of the old run is stopped while its
-// request is with the remote, and goes on when the new run is done.
-func TestGAFrozenDispatchersLateAnswerIsEvidence(t *testing.T) {
+// This variant uses real processes. The old run's dispatcher is frozen in mid-request, and resumes
+// after the new run has succeeded.
+func TestG_FrozenDispatchersLateResponseIsKeptAsEvidence(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "G", "SIGSTOP of the old run's dispatcher in mid-request; SIGCONT during the new run",
 		"its answer is evidence; the new run ends by its own")
@@ -128,15 +128,15 @@ func TestGAFrozenDispatchersLateAnswerIsEvidence(t *testing.T) {
 	first := w.Start("dispatcher", lab.Named("old"))
 	w.Until("the request is with the remote", func() bool { return f.Effects(op) == 1 })
 	first.Freeze()
-	close(frozen) // its answer waits in the socket
+	close(frozen) // the response waits in the socket buffer
 	w.Start("reconciler")
-	w.Until("the doubt needs a person", func() bool { return w.Op(op).Attention != "" })
-	next := replace(t, w, old, op)
+	w.Until("the operation needs manual review", func() bool { return w.Op(op).Attention != "" })
+	next := cancelAndRetry(t, w, old, op)
 	w.Start("dispatcher", lab.Named("new"))
 	w.UntilRun(next, protocol.RunSucceeded)
 	before := stateOfRun(w, next)
 
-	// The reconciler has made entries of its own; the late word is under the claim.
+	// The reconciler has added entries too. The late response is the one with the claim's owner.
 	const lateSQL = ` FROM leasehold.operation_journal e WHERE operation_id = $1 AND entry > 0
 		AND kind IN ('evidence', 'contradiction') AND owner = (
 		  SELECT owner FROM leasehold.operation_journal c WHERE c.operation_id = $1 AND c.kind = 'claim')`

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// highWater is how far the ledger and the remote have come.
+// highWater measures the progress of the ledger and the remote.
 type highWater struct {
-	terms   int64 // epochs given out, over all runs
+	terms   int64 // leases granted, over all runs
 	journal int64 // accepted writes of runs
 	ledger  int64 // transitions of operations
 	effects int   // at the remote
@@ -38,7 +38,7 @@ func measure(w *lab.World, f *lab.Tool) highWater {
 	return h
 }
 
-// transitions is every accepted transition, by its identity.
+// transitions returns the set of all accepted transitions.
 func transitions(t *testing.T, w *lab.World) map[string]bool {
 	t.Helper()
 	rows, err := w.Probe.Query(w.Ctx, `
@@ -62,8 +62,8 @@ func transitions(t *testing.T, w *lab.World) map[string]bool {
 	return out
 }
 
-// failover is a primary with processes at work on it, which are led to the
-// standby when it is promoted.
+// failover is a primary under load, and its standby. A proxy redirects the processes to the standby
+// after its promotion.
 type failover struct {
 	pair
 	net  *lab.Proxy
@@ -72,8 +72,8 @@ type failover struct {
 	runs []protocol.RunID
 }
 
-// The remote is slow enough for the load to last through the failover.
-const atRemote = 150 * time.Millisecond
+// remoteLatency makes the load last through the failover.
+const remoteLatency = 150 * time.Millisecond
 
 func newFailover(t *testing.T) failover {
 	t.Helper()
@@ -83,15 +83,14 @@ func newFailover(t *testing.T) failover {
 	s := failover{pair: p, net: net, w: w, f: lab.NewTool(t)}
 	s.f.Change(func(f *lab.Tool) {
 		f.Dedup = true
-		f.Arrived = func(a *lab.Arrival) { a.Delay(atRemote) }
+		f.Arrived = func(a *lab.Arrival) { a.Delay(remoteLatency) }
 	})
 	w.AddTool("key", s.f, tools.ClassIdempotencyKey, nil)
 	w.AddTool("name", s.f, tools.ClassDeterministicID, nil)
 	return s
 }
 
-// load submits runs of so many calls each that they are far from their end when the primary
-// is, and starts everything.
+// load submits runs that are long enough to outlast the primary, and starts the processes.
 func (s *failover) load() {
 	s.w.T.Helper()
 	var list []store.NewTask
@@ -115,8 +114,7 @@ func (s *failover) cutReceiver() {
 	})
 }
 
-// fail cuts the primary off, ends it, and has the standby take its place. What
-// it returns looks at the new primary.
+// fail crashes the primary and promotes the standby. It returns a world on the new primary.
 func (s *failover) fail(t *testing.T) *lab.World {
 	t.Helper()
 	s.net.BlackHole()
@@ -130,8 +128,8 @@ func (s *failover) fail(t *testing.T) *lab.World {
 	return after
 }
 
-// acknowledge says what an operator says once the old primary is gone: until then
-// nothing is written.
+// acknowledge acknowledges the failover as an operator would. The new primary refuses writes until
+// then.
 func (s *failover) acknowledge(after *lab.World) {
 	s.w.T.Helper()
 	_, err := after.Operator.AcknowledgeFailover(after.Ctx, store.Acknowledgement{
@@ -142,8 +140,8 @@ func (s *failover) acknowledge(after *lab.World) {
 	}
 }
 
-// judge waits until every run has succeeded and compares the ledgers.
-func (s *failover) judge(t *testing.T, after *lab.World) {
+// checkLedgers waits until every run has succeeded, and compares the ledger with the service's.
+func (s *failover) checkLedgers(t *testing.T, after *lab.World) {
 	t.Helper()
 	for _, run := range s.runs {
 		after.UntilRun(run, protocol.RunSucceeded)
@@ -161,13 +159,11 @@ func (s *failover) judge(t *testing.T, after *lab.World) {
 	}
 }
 
-// Experiment H. Claim: a failover under synchronous replication loses no
-// transition that anybody was told of. Under asynchronous replication it loses
-// the newest ones, acknowledged or not; runs then execute again from what is
-// left and plan the same operation ids, so that tools which recognise a repeated
-// id are not made to act twice, and both ledgers are equal in the end. For a
-// tool that does not recognise it this is not promised; see docs/design/guarantees.md.
-func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
+// Experiment H: a failover under synchronous replication loses no acknowledged transition. Under
+// asynchronous replication it loses the newest ones. Runs then repeat those steps with the same
+// operation ids, so a tool that deduplicates has no second effect, and the ledgers agree in the
+// end. Other tools have no such guarantee; see docs/design/guarantees.md.
+func TestH_SynchronousFailoverLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "H", "crash of the primary under load, promotion of a synchronous standby",
 		"no acknowledged transition lost, no duplicate effect, every run succeeds")
@@ -176,8 +172,8 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 	s.w.Until("the standby is synchronous", func() bool {
 		return s.on(s.db.Cluster, `SELECT coalesce(string_agg(sync_state, ','), '') FROM pg_stat_replication`) == "sync"
 	})
-	// A client that remembers what it was told.
-	own := s.w.Submit(store.NewTask{Workflow: "nobody's"})
+	// This client records the last revision that was acknowledged to it.
+	own := s.w.Submit(store.NewTask{Workflow: "unserved"})
 	h := s.w.AcquireRun(s.w.Open("worker", nil), own, time.Minute)
 	s.load()
 	var (
@@ -186,7 +182,7 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 		acked protocol.Revision
 	)
 	work.Go(func() {
-		// Its lease is good on the new primary, too: it may not even notice.
+		// The lease is valid on the new primary too, so the client may see no error.
 		for {
 			select {
 			case <-stop:
@@ -195,7 +191,7 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 			}
 			r := h.Write(store.WriteCheckpoint, nil)
 			if r.Err != nil {
-				return // no answer: not acknowledged
+				return // this write is not acknowledged
 			}
 			acked = r.Revision
 		}
@@ -222,14 +218,14 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 	if lost != 0 {
 		t.Errorf("%d transitions that could be read on the primary are lost", lost)
 	}
-	// Whoever sends has been told of the claim first.
+	// A request is sent only after its claim was acknowledged, so the claim must have survived.
 	for _, a := range sent {
 		if after.Number(`SELECT count(*) FROM leasehold.operation_journal WHERE operation_id = $1 AND kind = 'claim'`, string(a.Op)) == 0 {
 			t.Errorf("%s was sent and its claim is lost", a.Op)
 		}
 	}
 	s.acknowledge(after)
-	s.judge(t, after)
+	s.checkLedgers(t, after)
 	e.observe("before", before)
 	e.observe("at promotion", atPromotion)
 	e.observe("at the end", measure(after, s.f))
@@ -237,7 +233,7 @@ func TestHASynchronousFailoverLosesNothingAcknowledged(t *testing.T) {
 	e.observe("duplicates", len(s.f.Duplicates()))
 }
 
-func TestHAnAsynchronousFailoverIsMadeGoodWithoutASecondEffect(t *testing.T) {
+func TestH_AsynchronousFailoverRecoversWithoutDuplicates(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "H", "crash of the primary under load, promotion of an asynchronous standby that lags",
 		"the loss is found; same operation ids, no duplicate at keyed tools; every run succeeds")
@@ -255,7 +251,7 @@ func TestHAnAsynchronousFailoverIsMadeGoodWithoutASecondEffect(t *testing.T) {
 			lost++
 		}
 	}
-	// Effects of which the promoted ledger knows nothing final, or nothing at all.
+	// Count the effects whose success the new primary has not recorded.
 	unrecorded := 0
 	for _, id := range s.f.Operations() {
 		if s.f.Effects(id) > 0 && after.Op(id).Status != "succeeded" {
@@ -267,7 +263,7 @@ func TestHAnAsynchronousFailoverIsMadeGoodWithoutASecondEffect(t *testing.T) {
 	}
 	s.net.Restore()
 	s.acknowledge(after)
-	s.judge(t, after)
+	s.checkLedgers(t, after)
 	repeated := 0
 	for _, id := range s.f.Operations() {
 		if s.f.Arrivals(id) > 1 {

@@ -16,15 +16,15 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// holder is a process that makes protected calls when it is told to.
+// holder controls a process that makes protected calls on command.
 type holder struct {
 	t    *testing.T
 	w    *lab.World
 	name string
 	cmd  *exec.Cmd
 
-	in      io.WriteCloser
-	answers chan holding.Answer
+	in        io.WriteCloser
+	responses chan holding.Response
 
 	run      protocol.RunID
 	lease    protocol.Lease
@@ -32,14 +32,13 @@ type holder struct {
 	ttl      time.Duration
 }
 
-// hold starts a holder that reaches the database by dsn (the worker's own if
-// empty); its calls appear in pg_stat_activity under name.
-func hold(t *testing.T, w *lab.World, name, dsn string, run protocol.RunID, ttl time.Duration) *holder {
+// startHolder starts a holder with the application_name name. An empty dsn selects the worker's.
+func startHolder(t *testing.T, w *lab.World, name, dsn string, run protocol.RunID, ttl time.Duration) *holder {
 	t.Helper()
 	if dsn == "" {
 		dsn = w.DB.DSN("worker")
 	}
-	h := &holder{t: t, w: w, name: name, run: run, ttl: ttl, answers: make(chan holding.Answer, 16)}
+	h := &holder{t: t, w: w, name: name, run: run, ttl: ttl, responses: make(chan holding.Response, 16)}
 	h.lease.RunID = run
 	h.cmd = exec.Command(w.Program("holder"))
 	h.cmd.Env = append(os.Environ(), "LEASEHOLD_DATABASE_DSN="+dsn, "HOLDER_NAME="+name)
@@ -59,13 +58,13 @@ func hold(t *testing.T, w *lab.World, name, dsn string, run protocol.RunID, ttl 
 	go func() {
 		defer close(ended)
 		for d := json.NewDecoder(out); ; {
-			var a holding.Answer
+			var a holding.Response
 			if d.Decode(&a) != nil {
 				break
 			}
-			h.answers <- a
+			h.responses <- a
 		}
-		_ = h.cmd.Wait() // it was killed by the clean-up
+		_ = h.cmd.Wait() // the cleanup kills it
 	}()
 	t.Cleanup(func() {
 		_ = h.cmd.Process.Kill()
@@ -75,7 +74,7 @@ func hold(t *testing.T, w *lab.World, name, dsn string, run protocol.RunID, ttl 
 	return h
 }
 
-// send asks for a call and does not wait for its answer.
+// send requests a call without waiting for its result.
 func (h *holder) send(do string, change func(*holding.Command)) {
 	h.t.Helper()
 	c := holding.Command{
@@ -83,7 +82,7 @@ func (h *holder) send(do string, change func(*holding.Command)) {
 		Payload: json.RawMessage(`{"by":"` + h.name + `"}`),
 	}
 	if do == string(store.WritePlan) {
-		c.Operations = []store.NewOperation{plannedBy(h.t, h.run, "written")}
+		c.Operations = []store.NewOperation{unsentOperation(h.t, h.run, "written")}
 	}
 	if change != nil {
 		change(&c)
@@ -97,30 +96,30 @@ func (h *holder) send(do string, change func(*holding.Command)) {
 	}
 }
 
-// answer is the next answer.
-func (h *holder) answer() holding.Answer {
+// response waits for the result of the next call.
+func (h *holder) response() holding.Response {
 	h.t.Helper()
 	select {
-	case a := <-h.answers:
+	case a := <-h.responses:
 		return a
 	case <-time.After(lab.Limit):
 		h.t.Fatalf("%s did not answer in %s", h.name, lab.Limit)
-		return holding.Answer{}
+		return holding.Response{}
 	}
 }
 
-// do makes a call; an accepted one moves the holder's revision.
-func (h *holder) do(do string, change func(*holding.Command)) holding.Answer {
+// do makes a call, and updates the holder's revision if it succeeds.
+func (h *holder) do(do string, change func(*holding.Command)) holding.Response {
 	h.t.Helper()
 	h.send(do, change)
-	a := h.answer()
+	a := h.response()
 	if a.Outcome == "ok" {
 		h.revision = a.Revision
 	}
 	return a
 }
 
-// acquire takes the run's lease, which is free or has run out.
+// acquire takes the run's lease, which must be free or expired.
 func (h *holder) acquire() {
 	h.t.Helper()
 	a := h.do("acquire", nil)
@@ -137,7 +136,7 @@ func (h *holder) signal(s syscall.Signal) {
 	}
 }
 
-// stop is SIGSTOP; it returns when the kernel has stopped the process.
+// stop sends SIGSTOP and waits until the process has stopped.
 func (h *holder) stop() {
 	h.t.Helper()
 	h.signal(syscall.SIGSTOP)
@@ -159,8 +158,7 @@ func stateOf(stat []byte) byte {
 	return 0
 }
 
-// waiting reports whether a call of the holder waits for a lock, and for which
-// other backends.
+// waiting reports whether the named holder is blocked on a lock, and by which applications.
 func waiting(w *lab.World, name string) (blocked bool, by string) {
 	by = w.Text(`SELECT coalesce(string_agg(DISTINCT coalesce(nullif(b.application_name, ''), 'the test'), ','), '')
 		FROM pg_stat_activity a CROSS JOIN LATERAL unnest(pg_blocking_pids(a.pid)) AS p(pid)
@@ -169,15 +167,15 @@ func waiting(w *lab.World, name string) (blocked bool, by string) {
 	return by != "", by
 }
 
-// plannedBy is an operation of a tool that nobody knows: it is never sent.
-func plannedBy(t *testing.T, run protocol.RunID, step string) store.NewOperation {
+// unsentOperation builds an operation for a tool that no dispatcher has.
+func unsentOperation(t *testing.T, run protocol.RunID, step string) store.NewOperation {
 	t.Helper()
 	body, digest, err := protocol.DigestRequest([]byte(`{"amount":1}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return store.NewOperation{
-		ID: lab.OpID(run, step), StepID: protocol.StepID(step), EffectVersion: 1, Tool: "nobody's", Digest: digest,
+		ID: lab.OpID(run, step), StepID: protocol.StepID(step), EffectVersion: 1, Tool: "unserved", Digest: digest,
 		Body: body, Capabilities: lab.Keyed().Snapshot(),
 	}
 }

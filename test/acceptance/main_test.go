@@ -9,8 +9,6 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// programs and table are package variables because TestMain and the tests have
-// no other way to meet.
 var (
 	programs = lab.Programs{Extra: []string{
 		"./test/acceptance/internal/scripted", "./test/acceptance/internal/holder",

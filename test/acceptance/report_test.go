@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// reportVariable names the folder that acceptance.json and acceptance.md are
-// written to. Unset, which is so under `go test ./...`, nothing is written.
+// reportVariable names the folder for acceptance.json and acceptance.md. If it is unset, no report
+// is printed or written.
 const reportVariable = "LEASEHOLD_ACCEPTANCE_REPORT"
 
 // row is one line of the report: one fault in one experiment.
@@ -34,14 +34,13 @@ type figure struct {
 	Value any    `json:"value"`
 }
 
-// evidence is a row in the making.
+// evidence collects the observations for a row.
 type evidence struct {
 	mu  sync.Mutex // guards row
 	row row
 }
 
-// experiment begins a row. Its verdict is the test's: what is asserted fails the
-// test, and what is observed is only shown.
+// experiment starts a row of the report. The row's verdict is the result of the test.
 func experiment(t *testing.T, letter, fault, asserted string) *evidence {
 	t.Helper()
 	e := &evidence{row: row{Experiment: letter, Fault: fault, Asserted: asserted, Test: t.Name()}}
@@ -85,7 +84,7 @@ func (r *report) add(one row) {
 	r.rows = append(r.rows, one)
 }
 
-// publish prints the table and, if there is a folder, writes it there.
+// publish prints the report and writes it to dir. It does nothing if dir is empty.
 func (r *report) publish(dir string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

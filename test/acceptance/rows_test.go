@@ -5,13 +5,13 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// leaseOf is the lease's row, each byte of it.
+// leaseOf returns the run's lease row as JSON.
 func leaseOf(w *lab.World, run protocol.RunID) string {
 	return w.Text(`SELECT to_jsonb(l)::text FROM leasehold.worker_leases l WHERE run_id = $1`, run.String())
 }
 
-// stateOfRun is every row about a run: itself, its lease and terms, journal,
-// operations and their events.
+// stateOfRun returns every row of a run as JSON: the run, its lease, its operations and their
+// journals.
 func stateOfRun(w *lab.World, run protocol.RunID) string {
 	return w.Text(`SELECT jsonb_build_array(
 		(SELECT jsonb_agg(to_jsonb(x)) FROM leasehold.agent_runs x WHERE run_id = $1),

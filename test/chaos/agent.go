@@ -57,9 +57,9 @@ func followPlan(r modeltest.Request) modeltest.Reply {
 	return reply
 }
 
-// judgeAgents checks that no agent failed, that none committed two replies for one turn, and that
+// checkAgents checks that no agent failed, that none committed two replies for one turn, and that
 // each one that succeeded called all its steps. It also counts those.
-func judgeAgents(ctx context.Context, db *pgxpool.Pool) (succeeded int, out []breach, err error) {
+func checkAgents(ctx context.Context, db *pgxpool.Pool) (succeeded int, out []violation, err error) {
 	rows, err := db.Query(ctx, `
 		SELECT t.task_id, r.status, jsonb_array_length((r.input ->> 'prompt')::jsonb -> 'steps'),
 		  (SELECT count(DISTINCT o.request_body) FROM leasehold.tool_operations o JOIN leasehold.agent_runs x USING (run_id) WHERE x.task_id = t.task_id),
@@ -78,7 +78,7 @@ func judgeAgents(ctx context.Context, db *pgxpool.Pool) (succeeded int, out []br
 			succeeded++
 		}
 		if a.Status == "failed" || a.Repeated > 0 || a.Calls > a.Steps || a.Status == "succeeded" && a.Calls < a.Steps {
-			out = append(out, breach{illegal, a.Task, fmt.Sprintf("%s with %d calls for %d steps, %d repeated replies", a.Status, a.Calls, a.Steps, a.Repeated)})
+			out = append(out, violation{illegal, a.Task, fmt.Sprintf("%s with %d calls for %d steps, %d repeated replies", a.Status, a.Calls, a.Steps, a.Repeated)})
 		}
 	}
 	return succeeded, out, err

@@ -18,18 +18,17 @@ import (
 const (
 	databaseName = "chaos"
 	loginPrefix  = "chaos_"
-	// maxConnections leaves little beside what the processes need, so that they
-	// can be used up.
+	// maxConnections is only slightly more than the processes need, so that a fault can exhaust the
+	// connections.
 	maxConnections = 120
 )
 
-// database is a server of our own, whose commits survive its crashes, and which
-// goes by a clock that can be stepped.
+// database is a private server with durable commits and an adjustable clock.
 type database struct {
 	cluster *localpg.Cluster
 	clock   *lab.ServerClock
 
-	crashing sync.Mutex // one at a time
+	crashing sync.Mutex // serializes crashes
 }
 
 func startDatabase(s *stage) *database {
@@ -69,7 +68,7 @@ func startDatabase(s *stage) *database {
 	return db
 }
 
-// DSN makes it a lab.Database.
+// DSN implements lab.Database.
 func (db *database) DSN(role string) string {
 	at, err := url.Parse(db.cluster.DSN(databaseName, localpg.Superuser))
 	if err != nil {
@@ -81,7 +80,7 @@ func (db *database) DSN(role string) string {
 	return at.String()
 }
 
-// crash ends the server at once and starts it again.
+// crash kills the server and restarts it.
 func (db *database) crash(ctx context.Context) error {
 	db.crashing.Lock()
 	defer db.crashing.Unlock()

@@ -1,17 +1,13 @@
-// Chaos runs the platform while everything around it breaks, and then compares
-// ledgers.
+// Chaos runs Leasehold under injected faults, and then compares its ledger with a remote service's.
 //
-// Several workers, dispatchers and reconcilers, as processes of their own, work
-// on plans against a remote service that fails on purpose and keeps its own
-// ledger. A schedule drawn from a seed kills and freezes the processes, crashes
-// the database, cuts, delays and silences connections, steps clocks, and uses
-// up connections. Then every fault is lifted, and what is open must come to its
-// end by itself within a bound; a person decides only what only a person can.
+// Workers, dispatchers and reconcilers run as separate processes. They call a service that
+// misbehaves on command and keeps its own ledger. A seeded schedule kills and freezes processes,
+// crashes the database, disturbs and exhausts connections, and sets clocks. Then all faults are
+// lifted, and all work must finish within a limit. A simulated operator decides only the operations
+// that need manual review.
 //
-// It ends with a table: what was injected, what came of it, and the verdict. A
-// duplicate, a lost or a falsely failed effect, an illegal state, or a run that
-// broke too little to prove anything, is a failure; then the folder named in the
-// table has the histories. The seed reproduces the schedule and the plans. It
-// does not reproduce the timing: the same seed is the same storm over another
-// sea.
+// The report lists the faults, their results and the verdict. The test fails on a duplicate, lost
+// or falsely failed effect, on an illegal state, or if it exercised too little. After a failure,
+// the output folder has the journals and logs. A seed reproduces the schedule and the plans, but
+// not the timing.
 package main

@@ -28,9 +28,9 @@ func (l *workload) signal(ctx context.Context) error {
 	return err
 }
 
-// judgeFamilies checks that each succeeded task received both signals and had one child per step,
+// checkFamilies checks that each succeeded task received both signals and had one child per step,
 // and that no task had more children. It also counts the children.
-func judgeFamilies(ctx context.Context, db *pgxpool.Pool) (total int, out []breach, err error) {
+func checkFamilies(ctx context.Context, db *pgxpool.Pool) (total int, out []violation, err error) {
 	rows, err := db.Query(ctx, `
 		SELECT t.task_id, r.result, jsonb_array_length(r.input -> 'steps'),
 		  (SELECT count(*) FROM leasehold.child_tasks c JOIN leasehold.agent_runs p ON p.run_id = c.parent_run_id WHERE p.task_id = t.task_id)
@@ -47,7 +47,7 @@ func judgeFamilies(ctx context.Context, db *pgxpool.Pool) (total int, out []brea
 		total += f.Children
 		slices.Sort(f.Received)
 		if f.Children > f.Steps || f.Received != nil && (f.Children < f.Steps || !slices.Equal(f.Received, []int{1, 2})) {
-			out = append(out, breach{illegal, f.Task, fmt.Sprintf("%d children for %d steps, signals %v", f.Children, f.Steps, f.Received)})
+			out = append(out, violation{illegal, f.Task, fmt.Sprintf("%d children for %d steps, signals %v", f.Children, f.Steps, f.Received)})
 		}
 	}
 	return total, out, err

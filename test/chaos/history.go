@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// histories are the tables that tell what happened, in an order to be read in.
+// histories maps the tables that are saved after a failure to their sort order.
 var histories = map[string]string{
 	"run_journal":       "run_id, revision",
 	"lease_journal":     "run_id, epoch",
@@ -27,7 +27,7 @@ var histories = map[string]string{
 
 // keepHistories writes the database's tables, its log and every process's log to
 // the folder of a failed run.
-func keepHistories(ctx context.Context, db *database, c *cast, folder string) error {
+func keepHistories(ctx context.Context, db *database, c *fleet, folder string) error {
 	conn, err := pgx.Connect(ctx, db.DSN("superuser"))
 	if err != nil {
 		return fmt.Errorf("keep histories: %w", err)

@@ -15,7 +15,7 @@ const onceTool = "once"
 
 // duplicateIntents finds business intents that took effect under more than one operation id. An
 // intent is an invoice, or else a task and the part of a step id before the colon.
-func duplicateIntents(a account, records map[string]remote.Record) (out []breach) {
+func duplicateIntents(a snapshot, records map[string]remote.Record) (out []violation) {
 	effects := map[string][]string{}
 	for _, o := range a.Operations {
 		if records[o.ID].Effects > 0 {
@@ -26,7 +26,7 @@ func duplicateIntents(a account, records map[string]remote.Record) (out []breach
 	}
 	for _, intent := range slices.Sorted(maps.Keys(effects)) {
 		if ids := effects[intent]; len(ids) > 1 {
-			out = append(out, breach{duplicate, intent, fmt.Sprint("took effect as each of ", ids)})
+			out = append(out, violation{duplicate, intent, fmt.Sprint("took effect as each of ", ids)})
 		}
 	}
 	return out

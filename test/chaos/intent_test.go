@@ -8,7 +8,7 @@ import (
 
 func TestDuplicateUnderAnotherOperationIDIsFound(t *testing.T) {
 	t.Parallel()
-	a := account{Operations: []operation{
+	a := snapshot{Operations: []operation{
 		{ID: "1", Task: "twice", Step: "s1:card"},
 		{ID: "2", Task: "twice", Step: "s1:wallet"},
 		{ID: "3", Task: "once", Step: "s1:card"},

@@ -62,10 +62,9 @@ func main() {
 	}
 }
 
-// settleLimit is how long everything may take to come to its end once the last
-// fault is lifted. It covers the longest wait that the settings allow: a lease
-// or claim that a database clock set back has made 20 s longer, the end of the
-// last possible sender, and the person's patience.
+// settleLimit bounds the time for all work to finish after the last fault. It covers the longest
+// possible sequence: a lease or claim that a backward clock jump extended by 20 s, the maximum
+// request time, and reviewDelay.
 const settleLimit = 90 * time.Second
 
 func run(ctx context.Context, o options) error {
@@ -81,7 +80,7 @@ func run(ctx context.Context, o options) error {
 	s.Logf("seed %d, %s of faults", o.seed, o.duration)
 
 	var f figures
-	s.attempt(func() { f = perform(s, o, folder) })
+	s.attempt(func() { f = execute(s, o, folder) })
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
@@ -98,9 +97,9 @@ func run(ctx context.Context, o options) error {
 	return nil
 }
 
-// perform sets the stage, lets the storm rage, waits until all is calm, and
-// counts.
-func perform(s *stage, o options, folder string) figures {
+// execute starts the system, injects the faults, waits for all work to finish, and checks the
+// result.
+func execute(s *stage, o options, folder string) figures {
 	f := figures{
 		Duration: o.duration, Processes: map[string]int{"worker": 3, "dispatcher": 2, "reconciler": 2},
 	}
@@ -121,7 +120,7 @@ func perform(s *stage, o options, folder string) figures {
 	model := modeltest.Start(followPlan)
 	s.Cleanup(model.Close)
 	w.AddModel("main", model.BaseURL)
-	c := newCast(w, db, f.Processes)
+	c := newFleet(w, db, f.Processes)
 	s.Logf("%d processes work on PostgreSQL %s", len(c.replicas), f.PostgreSQL)
 
 	probe, err := pgxpool.New(s.ctx, db.DSN("superuser"))
@@ -129,21 +128,21 @@ func perform(s *stage, o options, folder string) figures {
 		s.Fatal(err)
 	}
 	s.Cleanup(probe.Close)
-	people := &workload{
+	load := &workload{
 		s: s, operator: w.Operator, probe: probe, svc: svc, seed: o.seed, live: o.live,
 		created: map[protocol.TaskID]bool{}, cancelled: map[protocol.RunID]struct{}{},
-		doubtful: map[string]time.Time{},
+		firstSeen: map[string]time.Time{},
 	}
-	t := &storm{s: s, db: db, cast: c, tools: paths, svc: svc, injected: map[kind]int{}}
+	t := &injector{s: s, db: db, fleet: c, tools: paths, svc: svc, injected: map[kind]int{}}
 
-	people.startTicks()
+	load.startTicks()
 	var busy, filling sync.WaitGroup
 	working, rest := context.WithCancel(s.ctx)
 	defer rest()
-	busy.Go(func() { people.run(working) })
+	busy.Go(func() { load.run(working) })
 	filled := make(chan struct{})
 	filling.Go(func() { c.supervise(db, filled) })
-	t.rage(s.ctx, schedule(o.seed, o.duration))
+	t.run(s.ctx, schedule(o.seed, o.duration))
 	rest()
 	busy.Wait()
 	svc.Disarm()
@@ -154,13 +153,13 @@ func perform(s *stage, o options, folder string) figures {
 		p.CutReplies(0, 0)
 	}
 	s.Logf("all faults are lifted")
-	people.stopTicks()
+	load.stopTicks()
 
 	// A process may still be draining. It can be the only one with the release that a blocked run needs.
-	f.SettleTime = settle(s, people)
+	f.SettleTime = settle(s, load)
 	close(filled)
 	filling.Wait()
-	s.attempt(func() { count(s, &f, t, people, o.seed) })
+	s.attempt(func() { count(s, &f, t, load, o.seed) })
 	if s.broken() || !f.passed() {
 		if err := keepHistories(s.ctx, db, c, folder); err != nil {
 			s.Errorf("%v", err)
@@ -169,13 +168,12 @@ func perform(s *stage, o options, folder string) figures {
 	return f
 }
 
-// addTools makes the remote's endpoints known as tools, each behind a path of its
-// own.
+// addTools configures a tool for each endpoint of the service, each behind its own proxy.
 func addTools(w *lab.World, svc *remote.Service) map[remote.Endpoint]*lab.Proxy {
 	paths := map[remote.Endpoint]*lab.Proxy{}
 	for endpoint, class := range map[remote.Endpoint]tools.Class{
 		remote.Keyed: tools.ClassIdempotencyKey, remote.Named: tools.ClassDeterministicID,
-		remote.Asked: tools.ClassOperationQuery, remote.Plain: tools.ClassNone,
+		remote.Queryable: tools.ClassOperationQuery, remote.Plain: tools.ClassNone,
 	} {
 		path := lab.NewProxy(w.T, svc.URL)
 		paths[endpoint] = path
@@ -203,58 +201,58 @@ func addTools(w *lab.World, svc *remote.Service) map[remote.Endpoint]*lab.Proxy 
 	return paths
 }
 
-// settle waits until nothing is open any more, or the limit is over. The person
-// goes on deciding.
-func settle(s *stage, people *workload) time.Duration {
+// settle waits until no run or operation is open, for at most settleLimit. The operator keeps
+// deciding meanwhile.
+func settle(s *stage, load *workload) time.Duration {
 	began := time.Now()
 	ctx, stop := context.WithTimeout(s.ctx, settleLimit)
 	defer stop()
 	for {
 		var open int
-		err := people.probe.QueryRow(ctx, `
+		err := load.probe.QueryRow(ctx, `
 			SELECT (SELECT count(*) FROM leasehold.agent_runs WHERE status IN ('pending','running'))
 			     + (SELECT count(*) FROM leasehold.tool_operations WHERE status IN ('prepared','dispatching','unknown'))`).Scan(&open)
 		if err == nil && open == 0 {
 			return time.Since(began)
 		}
 		if !pause(ctx, 100*time.Millisecond) {
-			return time.Since(began) // the judge says what is open
+			return time.Since(began) // checkLedgers reports what is still open
 		}
-		_, _ = people.decide(ctx), people.signal(ctx) // both are tried again
+		_, _ = load.decide(ctx), load.signal(ctx) // the next round retries both
 	}
 }
 
 // count fills in the figures and the verdict.
-func count(s *stage, f *figures, t *storm, people *workload, seed uint64) {
-	a, err := readAccount(s.ctx, people.probe)
+func count(s *stage, f *figures, t *injector, load *workload, seed uint64) {
+	a, err := readSnapshot(s.ctx, load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}
-	findings, err := people.operator.Doctor(s.ctx, store.DoctorOptions{})
+	findings, err := load.operator.Doctor(s.ctx, store.DoctorOptions{})
 	if err != nil {
 		s.Fatal(err)
 	}
 	records, steps := t.svc.Records(), t.steps()
-	breaches := slices.Concat(judge(a, records, people), duplicateIntents(a, records), illegalStates(findings, len(steps) > 0))
-	children, families, err := judgeFamilies(s.ctx, people.probe)
+	violations := slices.Concat(checkLedgers(a, records, load), duplicateIntents(a, records), illegalStates(findings, len(steps) > 0))
+	children, families, err := checkFamilies(s.ctx, load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}
-	f.Children, breaches = children, append(breaches, families...)
-	agents, repeated, err := judgeAgents(s.ctx, people.probe)
+	f.Children, violations = children, append(violations, families...)
+	agents, repeated, err := checkAgents(s.ctx, load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}
-	f.Agents, breaches = agents, append(breaches, repeated...)
+	f.Agents, violations = agents, append(violations, repeated...)
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
-	breaches = append(breaches, people.tickBreaches(a)...)
-	f.add(a, records, steps, breaches)
-	people.mu.Lock()
-	f.Tasks, f.Retried = len(people.created), people.retried
-	people.mu.Unlock()
-	f.StaleWrites = t.cast.staleWrites(a.Takeovers)
-	f.StaleResults = t.cast.count("late response stored as evidence")
-	f.Restarts = t.cast.ended()
+	violations = append(violations, load.tickViolations(a)...)
+	f.add(a, records, steps, violations)
+	load.mu.Lock()
+	f.Tasks, f.Retried = len(load.created), load.retried
+	load.mu.Unlock()
+	f.StaleWrites = t.fleet.staleWrites(a.Takeovers)
+	f.StaleResults = t.fleet.count("late response stored as evidence")
+	f.Restarts = t.fleet.ended()
 	f.Seed = seed
 	f.floors()
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// leaseTTL is the lease of the lab's settings, and their claims last as long.
+// leaseTTL is the unit for the length of faults.
 const leaseTTL = 2 * time.Second
 
-// replica is one place in a deployment: a process, its path to the database, and
-// its wall clock. When the process ends, another one takes its place.
+// replica is one slot of the deployment, with its own database proxy and wall clock. When its
+// process exits, a new one replaces it.
 type replica struct {
 	world   *lab.World
 	program string
@@ -22,27 +22,27 @@ type replica struct {
 	proxy   *lab.Proxy
 	clock   *lab.WallClock
 
-	mu       sync.Mutex // guards all below
-	process  *lab.Process
-	frozen   *lab.Process // the last one that was stopped and not let go on
-	all      []*lab.Process
-	due      time.Time // when the place is filled again, once it is empty
-	restarts int       // processes that ended without having been told to
-	told     bool
+	mu           sync.Mutex // guards all below
+	process      *lab.Process
+	frozen       *lab.Process // the most recently frozen process, until it is thawed
+	all          []*lab.Process
+	due          time.Time // earliest time to replace an exited process
+	restarts     int       // processes that exited by themselves
+	exitExpected bool
 
 	// release selects one of two versions of the workflow code.
 	release atomic.Int64
 }
 
-// cast is the deployment.
-type cast struct {
+// fleet is all replicas.
+type fleet struct {
 	replicas []*replica
 	byRole   map[string][]*replica
 }
 
-// newCast starts workers, dispatchers and reconcilers.
-func newCast(w *lab.World, db *database, counts map[string]int) *cast {
-	c := &cast{byRole: map[string][]*replica{}}
+// newFleet starts the workers, dispatchers and reconcilers.
+func newFleet(w *lab.World, db *database, counts map[string]int) *fleet {
+	c := &fleet{byRole: map[string][]*replica{}}
 	for _, program := range []string{"worker", "dispatcher", "reconciler"} {
 		for i := range counts[program] {
 			r := &replica{
@@ -60,31 +60,31 @@ func newCast(w *lab.World, db *database, counts map[string]int) *cast {
 
 // deploy restarts the last worker with the other release. The first two keep theirs, so that a
 // blocked run always finds fitting code.
-func (c *cast) deploy() {
+func (c *fleet) deploy() {
 	workers := c.byRole["worker"]
 	last := workers[len(workers)-1]
 	last.release.Add(1)
 	last.end((*lab.Process).Terminate, 0)
 }
 
-// pick draws one replica of a role; of any for "".
-func (c *cast) pick(role string, whom uint32) *replica {
+// pick selects a replica of a role, or of any role if role is empty.
+func (c *fleet) pick(role string, target uint32) *replica {
 	list := c.replicas
 	if role != "" {
 		list = c.byRole[role]
 	}
-	return list[int(whom)%len(list)]
+	return list[int(target)%len(list)]
 }
 
-// awake draws one that is not stopped, if there is one. A process that is killed while it
-// is stopped never wakes up late, and that is what it was stopped for.
-func (c *cast) awake(role string, whom uint32) *replica {
+// awake is like pick, but prefers a replica that is not frozen. Killing a frozen process would
+// prevent the late resumption that the freeze is meant to test.
+func (c *fleet) awake(role string, target uint32) *replica {
 	for i := range c.byRole[role] {
-		if r := c.pick(role, whom+uint32(i)); !r.stopped() {
+		if r := c.pick(role, target+uint32(i)); !r.stopped() {
 			return r
 		}
 	}
-	return c.pick(role, whom)
+	return c.pick(role, target)
 }
 
 func (r *replica) stopped() bool {
@@ -100,25 +100,24 @@ func (r *replica) start(db *database) {
 	}
 	p := r.world.Start(program, lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.WithClock(r.clock),
 		lab.Set("log.level", "info"), lab.Set("database.connect_timeout", "2s"), lab.Env(fmt.Sprint("CHAOS_RELEASE=", r.release.Load()%2)))
-	// It may give up while the database is away, as in a cluster, where it is
-	// started again.
+	// The process may exit while the database is down. It is then restarted, as in a cluster.
 	p.MayEnd()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.process, r.told = p, false
+	r.process, r.exitExpected = p, false
 	r.all = append(r.all, p)
 }
 
-// end tells the process to end and leaves the place empty for a while.
+// end stops the process with how, and delays its replacement.
 func (r *replica) end(how func(*lab.Process), empty time.Duration) {
 	r.mu.Lock()
 	p := r.process
-	r.told, r.due = true, time.Now().Add(empty)
+	r.exitExpected, r.due = true, time.Now().Add(empty)
 	r.mu.Unlock()
 	how(p)
 }
 
-// freeze stops the process, and returns what lets this one go on.
+// freeze freezes the current process, and returns a function that thaws it.
 func (r *replica) freeze() (thaw func()) {
 	r.mu.Lock()
 	p := r.process
@@ -135,11 +134,11 @@ func (r *replica) freeze() (thaw func()) {
 	}
 }
 
-// refill starts another process if the place has been empty for long enough.
+// refill replaces an exited process once its delay is over.
 func (r *replica) refill(db *database) {
 	r.mu.Lock()
 	empty := r.process.Gone() && !time.Now().Before(r.due)
-	if empty && !r.told {
+	if empty && !r.exitExpected {
 		r.restarts++
 	}
 	r.mu.Unlock()
@@ -149,7 +148,7 @@ func (r *replica) refill(db *database) {
 }
 
 // supervise replaces processes that have ended, until stop is closed.
-func (c *cast) supervise(db *database, stop <-chan struct{}) {
+func (c *fleet) supervise(db *database, stop <-chan struct{}) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -164,8 +163,8 @@ func (c *cast) supervise(db *database, stop <-chan struct{}) {
 	}
 }
 
-// processes are all that ever were.
-func (c *cast) processes() []*lab.Process {
+// processes returns every process that was ever started.
+func (c *fleet) processes() []*lab.Process {
 	var out []*lab.Process
 	for _, r := range c.replicas {
 		r.mu.Lock()
@@ -175,8 +174,8 @@ func (c *cast) processes() []*lab.Process {
 	return out
 }
 
-// count is how often a log record was written that holds all the words.
-func (c *cast) count(words ...string) int {
+// count returns the number of log lines that contain all the words.
+func (c *fleet) count(words ...string) int {
 	n := 0
 	for _, p := range c.processes() {
 		n += p.Count(words...)
@@ -184,9 +183,8 @@ func (c *cast) count(words ...string) int {
 	return n
 }
 
-// staleWrites counts the refused writes of owners whose runs had been taken over, and
-// may have ended since.
-func (c *cast) staleWrites(takeovers []takeover) int {
+// staleWrites counts the refused writes of owners that lost a run to a takeover.
+func (c *fleet) staleWrites(takeovers []takeover) int {
 	late := make(map[any]bool, len(takeovers))
 	for _, t := range takeovers {
 		late[t.From] = true
@@ -202,8 +200,8 @@ func (c *cast) staleWrites(takeovers []takeover) int {
 	return n
 }
 
-// ended counts the processes that ended without having been told to.
-func (c *cast) ended() int {
+// ended counts the processes that exited by themselves.
+func (c *fleet) ended() int {
 	n := 0
 	for _, r := range c.replicas {
 		r.mu.Lock()
@@ -213,5 +211,5 @@ func (c *cast) ended() int {
 	return n
 }
 
-// draw is a source of numbers that belongs to one part of the program.
-func draw(seed, part uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, part<<32)) }
+// newRand returns an independent random source for one part of the workload.
+func newRand(seed, part uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, part<<32)) }

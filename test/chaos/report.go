@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/test/chaos/remote"
 )
 
-// figures is what one run came to.
+// figures is the report of one chaos run.
 type figures struct {
 	Seed       uint64         `json:"seed"`
 	Duration   time.Duration  `json:"duration_ns"`
@@ -34,21 +34,21 @@ type figures struct {
 	Children  int `json:"children"`
 	Agents    int `json:"agents"`
 
-	Operations   int `json:"operations"`
-	Claims       int `json:"claims"`
-	Resent       int `json:"resent"`
-	Stopped      int `json:"repeats_stopped"`
-	Arrivals     int `json:"arrivals"`
-	Effects      int `json:"effects"`
-	Doubts       int `json:"doubts"`
-	Converged    int `json:"doubts_converged"`
-	Found        int `json:"doubts_found_done"`
-	ForPerson    int `json:"decided_by_person"`
-	LateAnswers  int `json:"late_answers"`
-	Takeovers    int `json:"takeovers"`
-	StaleWrites  int `json:"stale_writes_refused"`
-	StaleResults int `json:"stale_results_refused"`
-	Restarts     int `json:"processes_ended_by_themselves"`
+	Operations    int `json:"operations"`
+	Claims        int `json:"claims"`
+	Resent        int `json:"resent"`
+	Stopped       int `json:"repeats_stopped"`
+	Arrivals      int `json:"arrivals"`
+	Effects       int `json:"effects"`
+	Unknown       int `json:"doubts"`
+	Converged     int `json:"doubts_converged"`
+	Found         int `json:"doubts_found_done"`
+	ByOperator    int `json:"decided_by_person"`
+	LateResponses int `json:"late_answers"`
+	Takeovers     int `json:"takeovers"`
+	StaleWrites   int `json:"stale_writes_refused"`
+	StaleResults  int `json:"stale_results_refused"`
+	Restarts      int `json:"processes_ended_by_themselves"`
 
 	Duplicates    int `json:"duplicates"`
 	Lost          int `json:"lost"`
@@ -60,12 +60,12 @@ type figures struct {
 	Converge   [2]time.Duration `json:"converge_p50_p99_ns"`
 	SettleTime time.Duration    `json:"settled_after_ns"`
 
-	Breaches  []breach `json:"breaches"`
-	TooLittle []string `json:"too_little"`
+	Violations []violation `json:"breaches"`
+	TooLittle  []string    `json:"too_little"`
 }
 
-// add fills in what the two ledgers say.
-func (f *figures) add(a account, records map[string]remote.Record, steps []period, breaches []breach) {
+// add fills in the figures that come from the two ledgers.
+func (f *figures) add(a snapshot, records map[string]remote.Record, steps []period, violations []violation) {
 	for _, status := range a.Runs {
 		f.Runs++
 		switch status {
@@ -77,16 +77,16 @@ func (f *figures) add(a account, records map[string]remote.Record, steps []perio
 			f.Cancelled++
 		}
 	}
-	f.Operations, f.Claims, f.Resent, f.LateAnswers = len(a.Operations), a.Granted, a.Resent, a.Late
+	f.Operations, f.Claims, f.Resent, f.LateResponses = len(a.Operations), a.Granted, a.Resent, a.Late
 	f.Blocked, f.Stopped = a.Blocked, a.Stopped
 	for _, o := range a.Operations {
-		if o.Doubted == nil {
+		if o.UnknownAt == nil {
 			continue
 		}
-		f.Doubts++
+		f.Unknown++
 		switch {
 		case o.ResolvedBy != nil && *o.ResolvedBy == "operator":
-			f.ForPerson++
+			f.ByOperator++
 		case o.Settled != nil:
 			f.Converged++
 			if o.Status == "succeeded" {
@@ -102,8 +102,8 @@ func (f *figures) add(a account, records map[string]remote.Record, steps []perio
 	took, converged := a.takeoverTimes(steps), a.convergence(steps)
 	f.Takeover = [2]time.Duration{took.at(50), took.at(99)}
 	f.Converge = [2]time.Duration{converged.at(50), converged.at(99)}
-	f.Breaches = breaches
-	for _, b := range breaches {
+	f.Violations = violations
+	for _, b := range violations {
 		switch b.What {
 		case duplicate:
 			f.Duplicates++
@@ -119,8 +119,7 @@ func (f *figures) add(a account, records map[string]remote.Record, steps []perio
 	}
 }
 
-// floors are what each minute of a run must have seen, so that it proves
-// something; a shorter run must have seen its part.
+// floors checks that the run exercised enough to be meaningful. The minimums are per minute.
 func (f *figures) floors() {
 	per := func(n int) int { return int(float64(n) * f.Duration.Minutes()) }
 	for _, floor := range []struct {
@@ -139,8 +138,8 @@ func (f *figures) floors() {
 		{"takeovers", f.Takeovers, per(10)},
 		{"doubts found to be done", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},
-		{"answers after their claim", f.LateAnswers, per(1) / 2},
-		{"questions for a person", f.ForPerson, per(5)},
+		{"answers after their claim", f.LateResponses, per(1) / 2},
+		{"questions for a person", f.ByOperator, per(5)},
 		{"stale writes refused", f.StaleWrites, per(2)},
 		{"replies cut after their commit", f.Cut, per(10)},
 	} {
@@ -164,10 +163,10 @@ func (f *figures) floors() {
 	}
 }
 
-// passed: nothing was broken, and enough was tried.
-func (f *figures) passed() bool { return len(f.Breaches) == 0 && len(f.TooLittle) == 0 }
+// passed reports whether the run met its floors without a violation.
+func (f *figures) passed() bool { return len(f.Violations) == 0 && len(f.TooLittle) == 0 }
 
-// print writes the table for people.
+// print writes the report as a table.
 func (f *figures) print(w io.Writer) {
 	row := func(name, format string, args ...any) {
 		_, _ = fmt.Fprintf(w, "  %-34s %s\n", name, fmt.Sprintf(format, args...))
@@ -187,12 +186,12 @@ func (f *figures) print(w io.Writer) {
 		f.Tasks, f.Runs, f.Succeeded, f.Failed, f.Cancelled, f.Retried)
 	row("operations", "%d (%d claims, %d sent again, %d stopped as repeats)", f.Operations, f.Claims, f.Resent, f.Stopped)
 	row("remote", "%d requests, %d effects", f.Arrivals, f.Effects)
-	row("doubts", "%d (%d converged, %d of them done; %d decided by a person)", f.Doubts, f.Converged, f.Found, f.ForPerson)
+	row("doubts", "%d (%d converged, %d of them done; %d decided by a person)", f.Unknown, f.Converged, f.Found, f.ByOperator)
 	row("takeovers", "%d, p50 %s, p99 %s after the lease ended", f.Takeovers, short(f.Takeover[0]), short(f.Takeover[1]))
 	row("time to converge", "p50 %s, p99 %s", short(f.Converge[0]), short(f.Converge[1]))
 	row("settled after the last fault", "%s", short(f.SettleTime))
 	row("stale writes refused", "%d", f.StaleWrites)
-	row("answers after their claim", "%d kept as evidence (%d seen by their dispatcher)", f.LateAnswers, f.StaleResults)
+	row("answers after their claim", "%d kept as evidence (%d seen by their dispatcher)", f.LateResponses, f.StaleResults)
 	row("processes that gave up themselves", "%d", f.Restarts)
 	_, _ = fmt.Fprintln(w, "\nverdict")
 	row("duplicates", "%d", f.Duplicates)
@@ -200,9 +199,9 @@ func (f *figures) print(w io.Writer) {
 	row("false failures", "%d", f.FalseFailures)
 	row("illegal states", "%d", f.Illegal)
 	row("not settled", "%d", f.Unsettled)
-	for i, b := range f.Breaches {
+	for i, b := range f.Violations {
 		if i == 40 {
-			_, _ = fmt.Fprintf(w, "  … and %d more\n", len(f.Breaches)-i)
+			_, _ = fmt.Fprintf(w, "  … and %d more\n", len(f.Violations)-i)
 			break
 		}
 		_, _ = fmt.Fprintf(w, "  BROKEN %s: %s: %s\n", b.What, b.Subject, b.Detail)

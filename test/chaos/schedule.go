@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// kind is a kind of fault of the schedule. What happens inside the remote is
-// armed beside it, see storm.arm.
+// kind is a kind of scheduled fault. The faults of the remote service all have the kind armRemote.
 type kind string
 
 // The kinds.
@@ -41,14 +40,14 @@ const (
 	deployWorker     kind = "deploy or rollback"
 )
 
-// pace is how often a kind comes, and how long it lasts.
+// pace is the frequency and duration of a kind.
 type pace struct {
 	kind     kind
 	every    time.Duration
-	from, to time.Duration // of its length; zero for what is over at once
+	from, to time.Duration // range of the duration; zero for an instantaneous fault
 }
 
-// paces is the storm. A freeze lasts from a quarter of a lease to five.
+// paces defines the schedule.
 var paces = []pace{
 	{killWorker, 6 * time.Second, 0, time.Second},
 	{killDispatcher, 6 * time.Second, 0, time.Second},
@@ -77,26 +76,25 @@ var paces = []pace{
 	{deployWorker, 15 * time.Second, 0, 0},
 }
 
-// event is one fault: when it begins, how long it lasts, and two numbers that
-// say on whom and how much.
+// event is one scheduled fault. target selects what it hits, and intensity scales it.
 type event struct {
-	at    time.Duration
-	lasts time.Duration
-	kind  kind
-	whom  uint32
-	much  float64 // from 0 to 1
+	at        time.Duration
+	lasts     time.Duration
+	kind      kind
+	target    uint32
+	intensity float64 // from 0 to 1
 }
 
 func (e event) String() string {
-	return fmt.Sprintf("%7.2fs %-26s for %5.2fs (%d, %.2f)", e.at.Seconds(), e.kind, e.lasts.Seconds(), e.whom, e.much)
+	return fmt.Sprintf("%7.2fs %-26s for %5.2fs (%d, %.2f)", e.at.Seconds(), e.kind, e.lasts.Seconds(), e.target, e.intensity)
 }
 
-// schedule draws the storm for a duration. Every kind comes at least once, and
-// about as often as its pace says; nothing lasts beyond the end.
+// schedule generates the faults of a run. Every kind occurs at least once, at about its pace. No
+// fault outlasts the run.
 func schedule(seed uint64, duration time.Duration) []event {
 	var list []event
 	for i, p := range paces {
-		// A source for each kind: another pace for one changes no other.
+		// Each kind has its own source, so that changing one pace does not affect the others.
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		n := max(1, int(duration/p.every))
 		slot := duration / time.Duration(n)
@@ -104,7 +102,7 @@ func schedule(seed uint64, duration time.Duration) []event {
 			at := time.Duration(j)*slot + time.Duration(rng.Float64()*float64(slot))
 			lasts := p.from + time.Duration(rng.Float64()*float64(p.to-p.from))
 			list = append(list, event{
-				at: at, lasts: min(lasts, duration-at), kind: p.kind, whom: rng.Uint32(), much: rng.Float64(),
+				at: at, lasts: min(lasts, duration-at), kind: p.kind, target: rng.Uint32(), intensity: rng.Float64(),
 			})
 		}
 	}

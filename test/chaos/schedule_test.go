@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestASeedDrawsTheSameStormEachTimeAndAnotherSeedAnother(t *testing.T) {
+func TestSeedDeterminesSchedule(t *testing.T) {
 	t.Parallel()
 	a, b, c := schedule(7, time.Minute), schedule(7, time.Minute), schedule(8, time.Minute)
 	if !reflect.DeepEqual(a, b) {
@@ -43,7 +43,7 @@ func TestAStormHasEveryKindAboutAsOftenAsItsPaceSaysAndEndsInTime(t *testing.T) 
 
 func TestAnEventSaysAllThatItIs(t *testing.T) {
 	t.Parallel()
-	e := event{at: 1500 * time.Millisecond, lasts: time.Second, kind: freezeWorker, whom: 3, much: 0.25}
+	e := event{at: 1500 * time.Millisecond, lasts: time.Second, kind: freezeWorker, target: 3, intensity: 0.25}
 	if got, want := fmt.Sprint(e), "   1.50s SIGSTOP worker             for  1.00s (3, 0.25)"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -11,7 +11,7 @@ import (
 
 const tickSchedule = "ticks"
 
-// startTicks creates a schedule that must produce one task for every second of the storm.
+// startTicks creates a schedule that must produce one task for every second of the run.
 func (l *workload) startTicks() {
 	err := l.operator.CreateSchedule(l.s.ctx, store.NewSchedule{
 		Name: tickSchedule, Cron: "@every 1s", CatchUp: store.CatchUpAll,
@@ -35,30 +35,30 @@ func (l *workload) stopTicks() {
 	}
 }
 
-func (l *workload) tickBreaches(a account) []breach {
+func (l *workload) tickViolations(a snapshot) []violation {
 	v, err := l.operator.GetSchedule(l.s.ctx, tickSchedule)
 	if err != nil {
 		l.s.Fatal(err)
 	}
 	l.s.Logf("the schedule fired %d ticks", v.Fired)
-	return judgeTicks(v, a.Tasks)
+	return checkTicks(v, a.Tasks)
 }
 
-// judgeTicks requires one task for each second from the schedule's creation to its last tick.
-func judgeTicks(v store.ScheduleView, tasks map[string]bool) (out []breach) {
+// checkTicks requires one task for each second from the schedule's creation to its last tick.
+func checkTicks(v store.ScheduleView, tasks map[string]bool) (out []violation) {
 	id := func(n int64) string {
 		return "schedule/" + v.Name + "/" + v.CreatedAt.Add(time.Duration(n)*time.Second).UTC().Format(time.RFC3339)
 	}
 	for n := range max(v.Fired, 1) {
 		if !tasks[id(n+1)] {
-			out = append(out, breach{lost, id(n + 1), "the tick has no task"})
+			out = append(out, violation{lost, id(n + 1), "the tick has no task"})
 		}
 	}
 	if tasks[id(v.Fired+1)] {
-		out = append(out, breach{illegal, id(v.Fired + 1), "the schedule did not advance with its task"})
+		out = append(out, violation{illegal, id(v.Fired + 1), "the schedule did not advance with its task"})
 	}
 	if v.Skipped > 0 {
-		out = append(out, breach{illegal, v.Name, fmt.Sprintf("%d ticks were fired again", v.Skipped)})
+		out = append(out, violation{illegal, v.Name, fmt.Sprintf("%d ticks were fired again", v.Skipped)})
 	}
 	return out
 }

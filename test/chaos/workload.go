@@ -19,28 +19,27 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// workload is the people around the platform: they create tasks, cancel and
-// retry some, and decide what only a person can. They talk to a database that
-// goes away, so each thing is tried again until it is answered.
+// workload simulates users and operators. It creates, cancels and retries tasks, and decides
+// operations in manual review. It tolerates errors, because the database is often unavailable.
 type workload struct {
 	s        *stage
 	operator *store.Store
 	probe    *pgxpool.Pool
 	svc      *remote.Service
 	seed     uint64
-	live     int // how many runs are wanted under way
+	live     int // target number of live runs
 
 	mu        sync.Mutex                  // guards all below
 	created   map[protocol.TaskID]bool    // tasks whose creation was acknowledged
-	cancelled map[protocol.RunID]struct{} // runs whose cancellation was
+	cancelled map[protocol.RunID]struct{} // runs whose cancellation was acknowledged
 	retried   int
-	doubtful  map[string]time.Time // when the person first saw an operation in doubt
+	firstSeen map[string]time.Time // when the operator first saw each unknown operation
 }
 
-// actor is the name under which all of it happens.
+// actor identifies the workload in the audit log.
 func actor(reason string) store.Actor { return store.Actor{Name: "chaos", Reason: reason} }
 
-// run works until ctx ends.
+// run generates load until ctx ends.
 func (l *workload) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for i, part := range []struct {
@@ -53,11 +52,10 @@ func (l *workload) run(ctx context.Context) {
 		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.decide(ctx) }},
 		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.signal(ctx) }},
 	} {
-		rng := draw(l.seed, uint64(100+i))
+		rng := newRand(l.seed, uint64(100+i))
 		all.Go(func() {
 			for pause(ctx, part.every) {
-				// An error is the database's absence, or a refusal that the next
-				// try will have forgotten.
+				// Errors are outages or temporary refusals, so the next round simply tries again.
 				_ = part.once(ctx, rng)
 			}
 		})
@@ -65,7 +63,7 @@ func (l *workload) run(ctx context.Context) {
 	all.Wait()
 }
 
-// submit fills up to the wanted number of live runs.
+// submit creates tasks until the target number of runs is live.
 func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 	var live int
 	err := l.probe.QueryRow(ctx, `SELECT count(*) FROM leasehold.agent_runs WHERE status IN ('pending','running')`).Scan(&live)
@@ -87,7 +85,7 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 		l.created[batch[i].TaskID] = false
 	}
 	l.mu.Unlock()
-	// Until it is answered: the same ids and contents make no second task.
+	// Retry until acknowledged. Creation is idempotent for the same id and input.
 	for ctx.Err() == nil {
 		created, err := l.operator.CreateTasks(ctx, actor(""), batch)
 		if err != nil {
@@ -107,9 +105,9 @@ func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 	return ctx.Err()
 }
 
-// plan is one to four calls: side by side, one after another, with some
-// computing before each, with branches, in children, or by an agent. Some calls pay
-// the invoice, which other tasks have too.
+// plan generates a task of one to four calls. They run concurrently, in sequence, after local
+// steps, with branches, in children, or through an agent. Some calls pay an invoice that other
+// tasks pay too.
 func plan(rng *rand.Rand, invoice string) (workflow string, input json.RawMessage) {
 	type step struct {
 		lab.Step
@@ -147,8 +145,8 @@ func plan(rng *rand.Rand, invoice string) (workflow string, input json.RawMessag
 	return workflow, input
 }
 
-// some picks a task whose newest run is in one of these states, and that run.
-func (l *workload) some(
+// pickRun picks a task whose newest run has one of the given states.
+func (l *workload) pickRun(
 	ctx context.Context, rng *rand.Rand, states ...protocol.RunStatus,
 ) (protocol.RunID, protocol.TaskID, error) {
 	rows, err := l.probe.Query(ctx, `SELECT r.run_id::text, r.task_id FROM leasehold.agent_runs r
@@ -168,7 +166,7 @@ func (l *workload) some(
 }
 
 func (l *workload) cancel(ctx context.Context, rng *rand.Rand) error {
-	run, _, err := l.some(ctx, rng, protocol.RunPending, protocol.RunRunning)
+	run, _, err := l.pickRun(ctx, rng, protocol.RunPending, protocol.RunRunning)
 	if err != nil {
 		return err
 	}
@@ -182,7 +180,7 @@ func (l *workload) cancel(ctx context.Context, rng *rand.Rand) error {
 }
 
 func (l *workload) retry(ctx context.Context, rng *rand.Rand) error {
-	_, task, err := l.some(ctx, rng, protocol.RunFailed, protocol.RunCancelled)
+	_, task, err := l.pickRun(ctx, rng, protocol.RunFailed, protocol.RunCancelled)
 	if err != nil {
 		return err
 	}
@@ -195,19 +193,19 @@ func (l *workload) retry(ctx context.Context, rng *rand.Rand) error {
 	return nil
 }
 
-// patience is how long the person waits before looking at the remote: by then no
-// request can be on its way, whatever the database's clock says.
-const patience = 2*leaseTTL + remote.RequestTimeout + remote.MaxRequest
+// reviewDelay is how long the operator waits before checking the remote. No request can be in
+// flight by then, even if the database clock is wrong.
+const reviewDelay = 2*leaseTTL + remote.RequestTimeout + remote.MaxRequest
 
-// decide answers the questions that have been open for long enough, by what the
-// remote's own people say.
+// decide resolves operations that have been in manual review for reviewDelay, according to the
+// service's ledger.
 func (l *workload) decide(ctx context.Context) error {
 	type question struct {
 		ID       string
 		Revision int64
 	}
-	// Where a run lives and the tool knows a repeated request, the machine goes on,
-	// unless a rejected resend has left an earlier attempt unexplained.
+	// The reconciler keeps working on an operation of a live run whose tool deduplicates, unless a
+	// rejected resend has left an earlier attempt unexplained.
 	rows, err := l.probe.Query(ctx, `
 		SELECT o.operation_id, o.revision FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)
 		WHERE o.status = 'unknown' AND o.attention IS NOT NULL
@@ -222,14 +220,14 @@ func (l *workload) decide(ctx context.Context) error {
 	}
 	for _, q := range open {
 		l.mu.Lock()
-		since, seen := l.doubtful[q.ID]
+		since, seen := l.firstSeen[q.ID]
 		if !seen {
 			since = time.Now()
-			l.doubtful[q.ID] = since
+			l.firstSeen[q.ID] = since
 		}
 		l.mu.Unlock()
 		effect, settled := l.svc.Settled(q.ID)
-		if time.Since(since) < patience || !settled {
+		if time.Since(since) < reviewDelay || !settled {
 			continue
 		}
 		d := store.Decision{

@@ -21,7 +21,7 @@ const (
 	example   = "../../examples/customadapter"
 )
 
-func TestTheFilesInTheSectionOnAdaptersAreTheExamples(t *testing.T) {
+func TestAdapterGuideFilesMatchTheExample(t *testing.T) {
 	t.Parallel()
 	text := doctest.Read(t, toolsPage)
 	want := withFiles(t, text, example)
@@ -36,9 +36,10 @@ func TestTheFilesInTheSectionOnAdaptersAreTheExamples(t *testing.T) {
 	}
 }
 
-// A stranger with an empty folder and this checkout.
-func TestTheSectionOnAdaptersLeadsFromAnEmptyFolderToATicket(t *testing.T) {
-	// The files that it copies: a test's result depends on what it has opened.
+// The test starts as a new user would, with an empty folder and this checkout.
+func TestAdapterGuideRunsAsWritten(t *testing.T) {
+	// Read the files that the guide copies, so that `go test` invalidates its cache when they
+	// change.
 	for _, file := range []string{"ticket/desk_test.go", "ticket/ticket_test.go", "desk/main.go"} {
 		if _, err := os.ReadFile(filepath.Join(example, file)); err != nil {
 			t.Fatal(err)

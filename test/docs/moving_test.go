@@ -53,8 +53,8 @@ func newServerFor(t *testing.T, db *pgtest.DB) string {
 func TestDumpAndRestoreRunbookLosesNothing(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewPrivate(t, nil)
-	r := newRoom(t, db, newServerFor(t, db))
-	r.works("before")
+	r := newSite(t, db, newServerFor(t, db))
+	r.runTask("before")
 	// The old server's WAL position must be ahead of the new one's.
 	for range 8 {
 		r.w.Exec(`SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()`)
@@ -67,5 +67,5 @@ func TestDumpAndRestoreRunbookLosesNothing(t *testing.T) {
 	r.run(readSection(t, "../../docs/operations/moving.md", "Dump and restore"))
 	r.start()
 	r.w.UntilRun(waiting, protocol.RunSucceeded)
-	r.works("after")
+	r.runTask("after")
 }

@@ -28,14 +28,14 @@ import (
 
 const failoverPage = "../../docs/operations/failover.md"
 
-// room is where a runbook is followed: a primary with processes at work on it, a
-// way to a second server, and what a site has to give.
-type room struct {
+// site is an installation on which a runbook is run. It has a primary with running processes, a
+// second server, and the site-specific commands that runbooks call.
+type site struct {
 	t       *testing.T
 	w       *lab.World
 	db      *pgtest.DB
 	second  string // the second server's address, host:port
-	bin     string // commands of the site
+	bin     string // folder of the site-specific commands
 	witness string
 	environ []string
 	f       *lab.Tool
@@ -43,12 +43,12 @@ type room struct {
 	processes []*lab.Process
 }
 
-func (r *room) start() {
+func (r *site) start() {
 	r.processes = []*lab.Process{r.w.Start("reconciler").Ready(), r.w.Start("worker"), r.w.Start("dispatcher")}
 }
 
-// DSN implements lab.Database: of the two servers, the one that can be written.
-func (r *room) DSN(role string) string {
+// DSN implements lab.Database. It selects whichever of the two servers is writable.
+func (r *site) DSN(role string) string {
 	u, err := url.Parse(r.db.DSN(role))
 	if err != nil {
 		panic(err)
@@ -57,16 +57,15 @@ func (r *room) DSN(role string) string {
 		u.User, u.Host, r.second, u.Path)
 }
 
-// newRoom starts processes on the primary. second is the other server's connection
-// string.
-func newRoom(t *testing.T, db *pgtest.DB, second string) *room {
+// newSite starts the processes on the primary. second is the other server's connection string.
+func newSite(t *testing.T, db *pgtest.DB, second string) *site {
 	t.Helper()
 	u, err := url.Parse(second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	r := &room{t: t, db: db, second: u.Host, bin: filepath.Join(dir, "bin"), witness: filepath.Join(dir, "witness.json")}
+	r := &site{t: t, db: db, second: u.Host, bin: filepath.Join(dir, "bin"), witness: filepath.Join(dir, "witness.json")}
 	if err := os.Mkdir(r.bin, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -97,12 +96,12 @@ func newRoom(t *testing.T, db *pgtest.DB, second string) *room {
 		"OLD=" + db.Cluster.DSN(db.Name, localpg.Superuser), "NEW=" + second,
 		"WORKER_LOGIN=" + login(t, db.DSN("worker")),
 	}
-	r.gives("old-primary-off", fmt.Sprintf("kill -QUIT %d", db.Cluster.Pid()))
+	r.addCommand("old-primary-off", fmt.Sprintf("kill -QUIT %d", db.Cluster.Pid()))
 	return r
 }
 
-// records is what the tool "key" says that it has done.
-func (r *room) records(w http.ResponseWriter, _ *http.Request) {
+// records serves the list of effects of the tool "key".
+func (r *site) records(w http.ResponseWriter, _ *http.Request) {
 	list := []map[string]any{}
 	for _, id := range r.f.Operations() {
 		list = append(list, map[string]any{"made_for": id})
@@ -110,7 +109,7 @@ func (r *room) records(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(list)
 }
 
-// login is who logs in by a connection string.
+// login returns the user name in a connection string.
 func login(t *testing.T, dsn string) string {
 	t.Helper()
 	u, err := url.Parse(dsn)
@@ -120,14 +119,14 @@ func login(t *testing.T, dsn string) string {
 	return u.User.Username()
 }
 
-// gives makes a command of the site.
-func (r *room) gives(name, script string) {
+// addCommand creates a site-specific command.
+func (r *site) addCommand(name, script string) {
 	r.t.Helper()
 	exectest.WriteProgram(r.t, filepath.Join(r.bin, name), "#!/bin/sh\nset -e\n"+script+"\n")
 }
 
-// works submits a task and waits until its effects are there, once.
-func (r *room) works(id string) protocol.RunID {
+// runTask submits a task, and checks that it succeeds without a duplicate effect.
+func (r *site) runTask(id string) protocol.RunID {
 	r.t.Helper()
 	run := r.w.Submit(store.NewTask{TaskID: protocol.TaskID(id), Input: lab.Chain("key", 2)})
 	r.w.UntilRun(run, protocol.RunSucceeded)
@@ -138,19 +137,19 @@ func (r *room) works(id string) protocol.RunID {
 }
 
 // follow runs one procedure of the failover page and returns its output.
-func (r *room) follow(heading string) string {
+func (r *site) follow(heading string) string {
 	r.t.Helper()
 	return r.run(readSection(r.t, failoverPage, heading))
 }
 
-func (r *room) run(markdown string) string {
+func (r *site) run(markdown string) string {
 	r.t.Helper()
 	return runMarkdown(r.t, markdown, append([]string{"HOME=" + r.t.TempDir(), "USER=runbook", "LC_ALL=C"}, r.environ...))
 }
 
-// audited checks that the remotes were compared before the gate was opened: an effect
-// that the ledger has lost, and a tool that has no list.
-func (r *room) audited(seen string, lost protocol.OperationID) {
+// checkAudit checks that the audit ran before the acknowledgement, and reported both the lost
+// effect and the tool that cannot list its effects.
+func (r *site) checkAudit(seen string, lost protocol.OperationID) {
 	r.t.Helper()
 	before, _, ok := strings.Cut(seen, "+ leasehold failover acknowledge")
 	if !ok || !strings.Contains(before, string(lost)+"\tkey\torphan") || !strings.Contains(before, "-\tmail\tunauditable") {
@@ -158,40 +157,40 @@ func (r *room) audited(seen string, lost protocol.OperationID) {
 	}
 }
 
-func TestTheRunbookOfAPlannedSwitchoverIsFollowed(t *testing.T) {
+func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewPrivate(t, pgtest.Replicated())
-	r := newRoom(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
-	r.works("before")
+	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
+	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
 	r.run(doctest.Read(t, "../../docs/operations/rollout.md"))
 	r.run(doctest.Read(t, "../../docs/operations/pausing.md"))
 	r.follow("Planned switchover")
-	r.works("after")
+	r.runTask("after")
 }
 
-func TestTheRunbookOfAnUnplannedFailoverIsFollowed(t *testing.T) {
+func TestUnplannedFailoverRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewPrivate(t, pgtest.Replicated())
-	r := newRoom(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
-	lost := lab.OpID(r.works("before"), "lost")
+	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
+	lost := lab.OpID(r.runTask("before"), "lost")
 	r.f.AddEffect(lost, nil)
-	r.audited(r.follow("Unplanned failover"), lost)
-	r.works("after")
+	r.checkAudit(r.follow("Unplanned failover"), lost)
+	r.runTask("after")
 }
 
-func TestTheRunbookOfARestoreIsFollowed(t *testing.T) {
+func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewPrivate(t, pgtest.Replicated())
-	r := newRoom(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
-	r.works("in-the-backup")
+	r := newSite(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
+	r.runTask("in-the-backup")
 	backup := db.Backup(t)
-	lost := r.works("after-the-backup")
-	// What is lost is seen by the beats that are missing. One is remembered before
-	// the next is made.
+	lost := r.runTask("after-the-backup")
+	// Missing heartbeats reveal the loss. Wait for two, because the witness stores one before the
+	// next is written.
 	beat := r.w.Number(`SELECT beat FROM leasehold.contract_beat`)
 	r.w.Until("two beats more", func() bool { return r.w.Number(`SELECT beat FROM leasehold.contract_beat`) >= beat+2 })
-	// The restored server comes up where the old one was.
+	// The restored server uses the old one's port.
 	u, err := url.Parse(db.DSN("operator"))
 	if err != nil {
 		t.Fatal(err)
@@ -204,18 +203,18 @@ func TestTheRunbookOfARestoreIsFollowed(t *testing.T) {
 	if err := syscall.Mkfifo(asked, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r.gives("start-restored", fmt.Sprintf("echo go >%s\nuntil pg_isready -q -h 127.0.0.1 -p %d; do sleep 0.1; done", asked, port))
+	r.addCommand("start-restored", fmt.Sprintf("echo go >%s\nuntil pg_isready -q -h 127.0.0.1 -p %d; do sleep 0.1; done", asked, port))
 	started := make(chan error, 1)
 	var restored *localpg.Cluster
 	go func() {
 		var err error
-		// It waits until start-restored has been called.
+		// Reading the FIFO blocks until the runbook calls start-restored.
 		if _, err = os.ReadFile(asked); err == nil {
 			restored, err = backup.Open(t.Context(), port)
 		}
 		started <- err
 	}()
-	r.audited(r.follow("Restore from a backup"), lab.OpID(lost, "s1"))
+	r.checkAudit(r.follow("Restore from a backup"), lab.OpID(lost, "s1"))
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
@@ -224,10 +223,10 @@ func TestTheRunbookOfARestoreIsFollowed(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	r.works("after-the-restore")
+	r.runTask("after-the-restore")
 }
 
-func TestTheRunbookOfAClockJumpIsFollowed(t *testing.T) {
+func TestClockJumpRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "leasehold-clock-")
 	if err != nil {
@@ -240,12 +239,12 @@ func TestTheRunbookOfAClockJumpIsFollowed(t *testing.T) {
 	}
 	clock := lab.NewServerClock(t, dir)
 	db := pgtest.NewPrivate(t, nil, clock.Env()...)
-	r := newRoom(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
-	r.works("before")
+	r := newSite(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
+	r.runTask("before")
 	if err := clock.Ahead(20 * time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	gone := r.w.AcquireRun(r.w.Open("worker", nil), r.w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
+	gone := r.w.AcquireRun(r.w.Open("worker", nil), r.w.Submit(store.NewTask{Workflow: "unserved"}), time.Minute)
 	if err := clock.Ahead(0); err != nil {
 		t.Fatal(err)
 	}
@@ -253,5 +252,5 @@ func TestTheRunbookOfAClockJumpIsFollowed(t *testing.T) {
 	if left := r.w.Run(gone.Lease.RunID).Left; left > time.Minute {
 		t.Errorf("a lease of a minute has %s left", left)
 	}
-	r.works("after")
+	r.runTask("after")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
-// fence is a fenced block: its language, the file that it is, what it holds.
+// fence matches a fenced code block. Its groups are the language, the file name and the content.
 var fence = regexp.MustCompile("(?ms)^```(\\w+)(?: file=(\\S+))?\n(.*?)^```$")
 
 // readSection returns the text below a level-2 heading.
@@ -25,7 +25,7 @@ func readSection(t *testing.T, file, heading string) string {
 	return text
 }
 
-// withFiles is the text with every block that is a file as the file in folder is.
+// withFiles replaces the content of each block that names a file with that file from folder.
 func withFiles(t *testing.T, text, folder string) string {
 	t.Helper()
 	return fence.ReplaceAllStringFunc(text, func(block string) string {
@@ -41,10 +41,9 @@ func withFiles(t *testing.T, text, folder string) string {
 	})
 }
 
-// script does what the text tells a reader to do: it writes the files, types the
-// commands, and looks for what they are said to print. A page is looked at again
-// until it says so; what acts stands in a block without an output, and is typed
-// once.
+// script converts Markdown to a shell script that writes its files and runs its commands. A command
+// that is followed by a text block is repeated until it prints that text. So a command with side
+// effects must have no text block, and runs once.
 func script(t *testing.T, text string) string {
 	t.Helper()
 	var b strings.Builder
@@ -73,7 +72,7 @@ func script(t *testing.T, text string) string {
 
 const eof = "END-OF-THE-FILE"
 
-// The first line that a page lacks is told, with the page.
+// prelude defines shows, which on a timeout prints the first missing line and the command's output.
 const prelude = `set -eu
 trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
 shows() {
@@ -93,8 +92,8 @@ shows() {
 }
 `
 
-// patterns are the lines of an output, quoted for bash: their parts between "…",
-// in this order, on one line.
+// patterns converts each line of expected output to a quoted regular expression, in which "…"
+// matches any text.
 func patterns(output string) []string {
 	var list []string
 	for line := range strings.Lines(output) {

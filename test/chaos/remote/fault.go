@@ -2,33 +2,34 @@ package remote
 
 import "time"
 
-// Fault is one way to misbehave towards a request.
+// Fault is a way to mishandle a request.
 type Fault string
 
 // The faults.
 const (
-	// DropAnswer: the effect, then the connection goes.
+	// DropAnswer commits the effect and closes the connection.
 	DropAnswer Fault = "drop answer"
-	// HoldAnswer: the effect, then silence until the client has gone.
+	// HoldAnswer commits the effect and sends nothing until the client disconnects.
 	HoldAnswer Fault = "hold answer"
-	// CutAnswer: the effect, then half of the answer.
+	// CutAnswer commits the effect and sends part of the response.
 	CutAnswer Fault = "cut answer"
-	// LateEffect: silence, and the effect after the client has given up.
+	// LateEffect commits the effect after the client has timed out.
 	LateEffect Fault = "late effect"
-	// StoredError: the effect and a 500, which an endpoint that knows keys gives
-	// again to every repetition.
+	// StoredError commits the effect and returns 500. The keyed endpoint replays the 500 for every
+	// resend.
 	StoredError Fault = "stored 500"
-	// GatewayError: the effect, and a 503 of somebody in between.
+	// GatewayError commits the effect and returns 503, as a gateway might.
 	GatewayError Fault = "gateway 503"
-	// Busy: a 409 while the effect is still being made.
+	// Busy returns 409 while the effect is still in progress.
 	Busy Fault = "busy 409"
-	// HiddenEffect: the effect, no answer, and for a while no query finds it.
+	// HiddenEffect commits the effect, closes the connection, and hides the effect from queries for
+	// a while.
 	HiddenEffect Fault = "hidden effect"
-	// CloseEarly: the connection goes before the request was read.
+	// CloseEarly closes the connection without reading the request.
 	CloseEarly Fault = "close early"
-	// Throttle: a 429 with a delay; no effect.
+	// Throttle returns 429 with Retry-After, and has no effect.
 	Throttle Fault = "throttle 429"
-	// Refuse: a 402, for ever; no effect.
+	// Refuse returns 402 for this and every later request of the operation, and has no effect.
 	Refuse Fault = "refuse 402"
 )
 
@@ -40,7 +41,7 @@ func Faults(e Endpoint) []Fault {
 	switch e {
 	case Keyed:
 		return append(all, Busy, HiddenEffect)
-	case Named, Asked:
+	case Named, Queryable:
 		return append(all, HiddenEffect)
 	case Plain:
 	}
@@ -48,22 +49,22 @@ func Faults(e Endpoint) []Fault {
 }
 
 const (
-	// effectDelay is how long a late effect takes: longer than a client waits
-	// (RequestTimeout), and well inside MaxRequest beyond that.
+	// effectDelay is the delay of LateEffect. It exceeds RequestTimeout by much less than
+	// MaxRequest.
 	effectDelay = RequestTimeout + 400*time.Millisecond
-	// busyFor is how long an effect takes whose request was answered with a 409.
+	// busyFor is the delay of the effect under Busy.
 	busyFor = 400 * time.Millisecond
-	// hiddenFor is how long queries do not see a hidden effect: less than Settle.
+	// hiddenFor is how long HiddenEffect lasts. It is less than Settle.
 	hiddenFor = 700 * time.Millisecond
 )
 
-// What the service's documentation would say about it.
+// The limits that the service declares to its clients.
 const (
 	// RequestTimeout is how long a client should wait.
 	RequestTimeout = time.Second
-	// MaxRequest is how long a request may still be executed after that. It is
-	// far above effectDelay, since this machine may be short of time.
+	// MaxRequest is how long after that timeout a request may still execute. It is far above
+	// effectDelay, because the machine may be busy.
 	MaxRequest = 3 * time.Second
-	// Settle is how long queries may lag behind.
+	// Settle is how long queries may lag behind effects.
 	Settle = time.Second
 )

@@ -19,31 +19,31 @@ type entry struct {
 	Digest    string    `json:"digest,omitempty"`
 }
 
-// Record is what the service knows of one operation.
+// Record is the service's state of one operation.
 type Record struct {
 	Endpoint Endpoint
-	// Arrivals are requests that were let in: each may have had an effect.
-	// Refusals are those that were turned away without one, beyond doubt.
+	// Arrivals counts the requests that were admitted, and so may have had an effect. Refusals
+	// counts those that certainly had none.
 	Arrivals, Refusals int
 	Effects            int
-	// Altered: requests came under this id with different contents.
+	// Altered reports that requests with this id had different bodies.
 	Altered bool
-	// Refused: the service has refused the intent for good.
+	// Refused reports that the service has rejected the operation permanently.
 	Refused bool
 
-	digest  string
-	since   time.Time // from when queries see the effect
-	making  bool      // the effect is on its way
-	status  int       // of the answer that every repetition gets; 0: success
-	pending int       // arrivals that have not come to an end
+	digest     string
+	since      time.Time // when the effect becomes visible to queries
+	inProgress bool      // the effect is in progress
+	status     int       // status that is replayed for resends; 0 means success
+	pending    int       // arrivals still being processed
 }
 
-// ledger keeps the records, and their lines in a file.
+// ledger holds the records, and logs their changes to a file.
 type ledger struct {
 	mu      sync.Mutex // guards all below
 	file    *os.File
 	records map[string]*Record
-	err     error // the first that a write gave
+	err     error // the first write error
 }
 
 func openLedger(path string) (*ledger, error) {
@@ -54,7 +54,7 @@ func openLedger(path string) (*ledger, error) {
 	return &ledger{file: file, records: map[string]*Record{}}, nil
 }
 
-// with changes the record of an operation, and writes what happened to it.
+// with applies change to an operation's record. It logs e unless e.What is empty.
 func (l *ledger) with(e entry, change func(*Record)) {
 	e.At = time.Now()
 	line, err := json.Marshal(e)

@@ -12,28 +12,27 @@ import (
 	"time"
 )
 
-// Endpoint is a part of the service that keeps one class of promises. POST
-// /ENDPOINT causes an effect, GET /ENDPOINT looks for one; both know the
-// operation by the header X-Operation-Id.
+// Endpoint is a path that implements one tool class. POST /ENDPOINT causes an effect, and GET
+// /ENDPOINT looks it up. Both identify the operation by the X-Operation-Id header.
 type Endpoint string
 
 // The endpoints.
 const (
-	// Keyed deduplicates by a key, and can be asked.
+	// Keyed deduplicates by key, and supports queries.
 	Keyed Endpoint = "keyed"
-	// Named makes something under a name that the client chose: a second one
-	// of the name is a 409. It can be asked.
+	// Named creates a resource under the client's id, and returns 409 if it exists. It supports
+	// queries.
 	Named Endpoint = "named"
-	// Asked has a second effect if a request comes twice. It can be asked.
-	Asked Endpoint = "asked"
-	// Plain has a second effect if a request comes twice, and cannot be asked.
+	// Queryable does not deduplicate, but supports queries.
+	Queryable Endpoint = "asked"
+	// Plain neither deduplicates nor supports queries.
 	Plain Endpoint = "plain"
 )
 
-// Endpoints lists them.
-func Endpoints() []Endpoint { return []Endpoint{Keyed, Named, Asked, Plain} }
+// Endpoints lists all endpoints.
+func Endpoints() []Endpoint { return []Endpoint{Keyed, Named, Queryable, Plain} }
 
-// Service is the service. It is safe for concurrent use.
+// Service is a running service. It is safe for concurrent use.
 type Service struct {
 	URL string
 
@@ -66,7 +65,7 @@ func Start(ledgerFile string) (*Service, error) {
 	return s, nil
 }
 
-// Close ends the service and returns the first error that its ledger had.
+// Close stops the service, and returns the first error from writing its ledger.
 func (s *Service) Close() error {
 	close(s.closing)
 	s.server.CloseClientConnections()
@@ -75,21 +74,21 @@ func (s *Service) Close() error {
 	return s.ledger.close()
 }
 
-// Arm has a fault strike one request, after those that were armed before.
+// Arm queues a fault for one request to an endpoint.
 func (s *Service) Arm(e Endpoint, f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.armed[e] = append(s.armed[e], f)
 }
 
-// Disarm forgets the faults that have not struck.
+// Disarm discards the queued faults.
 func (s *Service) Disarm() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.armed)
 }
 
-// Struck counts the faults that have struck.
+// Struck counts the faults that have hit a request.
 func (s *Service) Struck() map[Fault]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +107,7 @@ func (s *Service) fault(e Endpoint) Fault {
 	return f
 }
 
-// Records is what the service knows of every operation.
+// Records returns a copy of the records, by operation id.
 func (s *Service) Records() map[string]Record {
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
@@ -119,8 +118,7 @@ func (s *Service) Records() map[string]Record {
 	return out
 }
 
-// Settled reports whether the operation has an effect, and whether that can still
-// change: a request may be under way.
+// Settled reports whether the operation has an effect, and whether all its requests have finished.
 func (s *Service) Settled(operation string) (effect, settled bool) {
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
@@ -128,7 +126,7 @@ func (s *Service) Settled(operation string) (effect, settled bool) {
 	return r != nil && r.Effects > 0, r == nil || r.pending == 0
 }
 
-// request is one arrival.
+// request is a request that is being handled.
 type request struct {
 	s     *Service
 	entry entry
@@ -159,23 +157,23 @@ func (s *Service) create(w http.ResponseWriter, r *http.Request, e Endpoint) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		q.note("refusal", func(r *Record) { r.Refusals++ })
-		return // nothing has arrived that could be acted on
+		return // an incomplete request has no effect
 	}
 	sum := sha256.Sum256(body)
 	q.entry.Digest = hex.EncodeToString(sum[:8])
 	if q.entry.Fault == Refuse {
-		q.note("refusal", func(r *Record) { r.Refusals++; r.Refused = true; r.see(q.entry.Digest) })
+		q.note("refusal", func(r *Record) { r.Refusals++; r.Refused = true; r.noteDigest(q.entry.Digest) })
 		w.WriteHeader(http.StatusPaymentRequired)
 		return
 	}
-	if !q.enter() {
+	if !q.admit() {
 		return
 	}
 	defer q.note("", func(r *Record) { r.pending-- })
 	q.act()
 }
 
-// repeated answers a request for an intent that has come to its end here.
+// repeated replays the stored response of a finished operation, and reports whether it did.
 func (s *Service) repeated(q request, r *http.Request) bool {
 	var known Record
 	s.ledger.with(q.entry, func(r *Record) { known = *r })
@@ -190,34 +188,34 @@ func (s *Service) repeated(q request, r *http.Request) bool {
 		}
 		sum := sha256.Sum256(body)
 		q.entry.Digest = hex.EncodeToString(sum[:8])
-		q.note("arrival", func(r *Record) { r.Arrivals++; r.see(q.entry.Digest) })
-		q.answer(known.status)
+		q.note("arrival", func(r *Record) { r.Arrivals++; r.noteDigest(q.entry.Digest) })
+		q.respond(known.status)
 	default:
 		return false
 	}
 	return true
 }
 
-// see notes what a request was about.
-func (r *Record) see(digest string) {
+// noteDigest records the digest of a request, and sets Altered if it differs from the first.
+func (r *Record) noteDigest(digest string) {
 	if r.digest == "" {
 		r.digest = digest
 	}
 	r.Altered = r.Altered || r.digest != digest
 }
 
-// enter lets the request in, unless the endpoint knows that its effect is being
-// made, or is there.
-func (q request) enter() bool {
+// admit records an arrival. If the endpoint deduplicates and the effect exists or is in progress,
+// it responds with 409 and returns false.
+func (q request) admit() bool {
 	taken := false
 	q.note("arrival", func(r *Record) {
 		r.Arrivals++
-		r.see(q.entry.Digest)
+		r.noteDigest(q.entry.Digest)
 		if q.entry.Endpoint == Keyed || q.entry.Endpoint == Named {
-			taken = r.making || r.Effects > 0
+			taken = r.inProgress || r.Effects > 0
 		}
 		if !taken {
-			r.making = true
+			r.inProgress = true
 			r.pending++
 		}
 	})
@@ -227,7 +225,7 @@ func (q request) enter() bool {
 	return !taken
 }
 
-// act makes the effect and answers, as the fault wants it.
+// act commits the effect and responds, according to the request's fault.
 func (q request) act() {
 	switch q.entry.Fault {
 	case DropAnswer:
@@ -247,10 +245,10 @@ func (q request) act() {
 		panic(http.ErrAbortHandler)
 	case StoredError:
 		q.effect(0, http.StatusInternalServerError)
-		q.answer(http.StatusInternalServerError)
+		q.respond(http.StatusInternalServerError)
 	case GatewayError:
 		q.effect(0, 0)
-		q.answer(http.StatusServiceUnavailable)
+		q.respond(http.StatusServiceUnavailable)
 	case Busy:
 		q.note("", func(r *Record) { r.pending++ })
 		q.s.work.Go(func() {
@@ -258,18 +256,18 @@ func (q request) act() {
 			q.effect(0, 0)
 			q.note("", func(r *Record) { r.pending-- })
 		})
-		q.answer(http.StatusConflict)
+		q.respond(http.StatusConflict)
 	case HiddenEffect:
 		q.effect(hiddenFor, 0)
 		panic(http.ErrAbortHandler)
-	case CloseEarly, Throttle, Refuse: // were dealt with
+	case CloseEarly, Throttle, Refuse: // handled by create
 	default:
 		q.effect(0, 0)
-		q.answer(0)
+		q.respond(0)
 	}
 }
 
-// await waits for c, or for the end of the service.
+// await waits for c, or until the service closes.
 func await[T any](s *Service, c <-chan T) {
 	select {
 	case <-c:
@@ -280,7 +278,7 @@ func await[T any](s *Service, c <-chan T) {
 func (q request) effect(hidden time.Duration, status int) {
 	q.note("effect", func(r *Record) {
 		r.Effects++
-		r.making = false
+		r.inProgress = false
 		if r.Effects == 1 {
 			r.since, r.status = time.Now().Add(hidden), status
 		}
@@ -293,8 +291,8 @@ func (q request) note(what string, change func(*Record)) {
 	q.s.ledger.with(e, change)
 }
 
-// answer is the success of this operation, or a status without one.
-func (q request) answer(status int) {
+// respond sends the given status, or a success if it is 0.
+func (q request) respond(status int) {
 	if status != 0 {
 		q.w.WriteHeader(status)
 		return
@@ -311,5 +309,5 @@ func (s *Service) find(w http.ResponseWriter, r *http.Request, e Endpoint) {
 		w.WriteHeader(http.StatusNotFound)
 		return
 	}
-	q.answer(0)
+	q.respond(0)
 }

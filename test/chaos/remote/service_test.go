@@ -34,7 +34,7 @@ func start(t *testing.T) client {
 	return c
 }
 
-// do returns the status; 0 if no whole answer came within a second and a bit.
+// do returns the response status, or 0 if no complete response arrives within RequestTimeout.
 func (c client) do(method string, e remote.Endpoint, id, body string) int {
 	c.t.Helper()
 	req, err := http.NewRequestWithContext(c.t.Context(), method, c.s.URL+"/"+string(e), strings.NewReader(body))
@@ -42,8 +42,8 @@ func (c client) do(method string, e remote.Endpoint, id, body string) int {
 		c.t.Fatal(err)
 	}
 	req.Header.Set("X-Operation-Id", id)
-	patient := &http.Client{Timeout: remote.RequestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := patient.Do(req)
+	httpClient := &http.Client{Timeout: remote.RequestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return 0
 	}
@@ -59,7 +59,6 @@ func (c client) post(e remote.Endpoint, id string) int {
 }
 func (c client) get(e remote.Endpoint, id string) int { return c.do(http.MethodGet, e, id, "") }
 
-// until waits for a condition.
 func (c client) until(what string, met func() bool) {
 	c.t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -68,18 +67,18 @@ func (c client) until(what string, met func() bool) {
 		select {
 		case <-tick.C:
 		case <-out:
-			c.t.Fatalf("waited in vain: %s", what)
+			c.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-func TestARepetitionIsWhatItsEndpointPromises(t *testing.T) {
+func TestEndpointsDeduplicateAccordingToTheirClass(t *testing.T) {
 	t.Parallel()
 	for e, want := range map[remote.Endpoint]struct{ second, effects int }{
-		remote.Keyed: {http.StatusOK, 1},
-		remote.Named: {http.StatusConflict, 1},
-		remote.Asked: {http.StatusOK, 2},
-		remote.Plain: {http.StatusOK, 2},
+		remote.Keyed:     {http.StatusOK, 1},
+		remote.Named:     {http.StatusConflict, 1},
+		remote.Queryable: {http.StatusOK, 2},
+		remote.Plain:     {http.StatusOK, 2},
 	} {
 		t.Run(string(e), func(t *testing.T) {
 			t.Parallel()
@@ -97,7 +96,7 @@ func TestARepetitionIsWhatItsEndpointPromises(t *testing.T) {
 	}
 }
 
-func TestEachFaultDoesWhatItsNameSays(t *testing.T) {
+func TestFaultsGiveExpectedResponseAndEffects(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[remote.Fault]struct{ status, effects int }{
 		remote.DropAnswer:   {0, 1},
@@ -138,9 +137,9 @@ func TestEachFaultDoesWhatItsNameSays(t *testing.T) {
 func TestAHiddenEffectIsNotFoundAtFirst(t *testing.T) {
 	t.Parallel()
 	c := start(t)
-	c.s.Arm(remote.Asked, remote.HiddenEffect)
-	c.post(remote.Asked, "op")
-	if got := c.get(remote.Asked, "op"); got != http.StatusNotFound {
+	c.s.Arm(remote.Queryable, remote.HiddenEffect)
+	c.post(remote.Queryable, "op")
+	if got := c.get(remote.Queryable, "op"); got != http.StatusNotFound {
 		t.Errorf("%d", got)
 	}
 }
@@ -160,7 +159,7 @@ func TestAStoredErrorIsRepeatedAndARefusalIsFinal(t *testing.T) {
 	}
 }
 
-func TestARequestThatChangesUnderItsIDIsSeen(t *testing.T) {
+func TestChangedRequestWithSameIDIsFlagged(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	c.post(remote.Keyed, "op")

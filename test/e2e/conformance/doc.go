@@ -1,3 +1,3 @@
-// Package conformance collects what the built-in adapters came to when their own
-// tests put them through the conformance kit, and holds docs/reference/tools/conformance.md to it.
+// Package conformance checks that docs/reference/tools/conformance.md matches the recorded
+// conformance results of the built-in adapters.
 package conformance

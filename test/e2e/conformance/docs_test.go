@@ -16,10 +16,9 @@ import (
 
 var update = flag.Bool("update", false, "write the conformance matrix into docs/reference/tools/conformance.md")
 
-// The files are written by the adapters' own tests (toolstest.Golden), each of
-// which fails when its adapter comes to something else. So the table is what was
-// run, and no adapter has to be run a second time for it.
-func TestTheDocsConformanceMatrixIsWhatTheAdaptersCameTo(t *testing.T) {
+// The results come from the golden files of the adapters' own tests (toolstest.Golden). Those tests
+// fail if a result changes, so this one need not run the adapters again.
+func TestConformanceMatrixMatchesAdapterResults(t *testing.T) {
 	const docs = "../../../docs/reference/tools/conformance.md"
 	doctest.Generated(t, docs, "conformance", matrix(t), *update)
 }

@@ -26,10 +26,9 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// The remote has its own records, in a database of its own, and the ledger has lost
-// some of its rows. What differs is shown; a tool that cannot list is named, and not
-// passed over.
-func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
+// The remote database has effects that the ledger has lost. The audit lists the differences, and
+// names each tool that cannot list its effects.
+func TestAuditListsDifferencesBetweenRemoteAndLedger(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	remote := pgtest.New(t)
@@ -45,7 +44,7 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 		"dsn": map[string]any{"value_file": dsn}, "statement": "SELECT '{}'::jsonb", "timeout": "1s",
 	})
 	w.AddTool("mail", lab.NewTool(t), tools.ClassNone, nil)
-	// Another remote lists over HTTP, an effect on each of its pages.
+	// A second remote lists its effects over HTTP, one on each page.
 	var listed atomic.Pointer[[]string]
 	remoteHTTP := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n, err := strconv.Atoi(r.URL.Query().Get("page"))
@@ -64,7 +63,7 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 		},
 	})
 
-	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute)
 	ids := map[string]protocol.OperationID{}
 	for _, step := range []string{"done", "doubt", "done-and-held", "held"} {
 		ids[step] = h.Plan("debit", lab.Keyed(), step)[0]
@@ -125,12 +124,12 @@ func TestAnAuditShowsWhatTheRemoteDidAndTheLedgerDoesNotSay(t *testing.T) {
 			t.Errorf("%s: %q, want %q", id, got[id], verdict)
 		}
 	}
-	// On a machine that has no tools, silence would look like agreement.
+	// Without configured tools, an empty report would look like agreement.
 	if a := w.Leasehold(w.AsOperator(), "failover", "audit"); !strings.Contains(a.Errors, "nothing to compare") ||
 		!strings.Contains(a.Out, "debit\tunauditable") || !strings.Contains(a.Out, "not configured here") {
 		t.Errorf("without a configuration: %+v", a)
 	}
-	// Records are kept for a year: what lies before looks as if it had not happened.
+	// The remote keeps records for a year. Older effects would look as if they had not happened.
 	if got, a := audit("10000h"); a.Code != 1 || len(got) != 2 || !strings.Contains(a.Errors, "may have been deleted") {
 		t.Errorf("a list that may lack some: %v %+v", got, a)
 	}

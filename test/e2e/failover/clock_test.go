@@ -30,31 +30,32 @@ func onClock(t *testing.T) (*lab.World, *lab.ServerClock) {
 	return lab.NewWorld(t, pgtest.NewPrivate(t, nil, clock.Env()...), &programs), clock
 }
 
-// set sets the server's clock.
-func set(t *testing.T, c *lab.ServerClock, ahead time.Duration) {
+// setClock sets the server's clock.
+func setClock(t *testing.T, c *lab.ServerClock, ahead time.Duration) {
 	t.Helper()
 	if err := c.Ahead(ahead); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A lease was given while the clock was half an hour ahead, and its owner is gone.
-func TestALeaseDoesNotLastLongerBecauseTheServersClockWasSetBack(t *testing.T) {
+// A lease is granted while the clock is half an hour ahead, and its owner never renews it.
+func TestBackwardDatabaseClockJumpDoesNotExtendLease(t *testing.T) {
 	t.Parallel()
 	const ttl = 6 * time.Second
 	w, clock := onClock(t)
 	reconciler := w.Start("reconciler").Ready()
-	// A step before the reconciler's first look at that clock is none to it.
+	// The reconciler cannot detect a jump before its first reading, so repeat the jump until it
+	// does.
 	ahead := 30 * time.Minute
 	w.Until("a step forward is seen", func() bool {
 		ahead += time.Minute
-		set(t, clock, ahead)
+		setClock(t, clock, ahead)
 		return reconciler.Metric(`leasehold_database_clock_steps_total{direction="forward"}`) > 0
 	})
-	run := w.Submit(store.NewTask{Workflow: "nobody's"})
+	run := w.Submit(store.NewTask{Workflow: "unserved"})
 	gone := w.AcquireRun(w.Open("worker", nil), run, ttl)
-	set(t, clock, 0)
-	// Not only when the reconciler looks for such leases without a reason, each 30 s.
+	setClock(t, clock, 0)
+	// The jump must trigger the clamp. The periodic check runs only every 30 s.
 	w.Within(10*time.Second, 50*time.Millisecond, "the lease is as long as it was given for", func() bool {
 		return w.Number(`SELECT count(*) FROM leasehold.worker_leases WHERE expires_at <= clock_timestamp() + interval '6 s'`) == 1
 	})
@@ -64,16 +65,16 @@ func TestALeaseDoesNotLastLongerBecauseTheServersClockWasSetBack(t *testing.T) {
 	w.Until("it is counted", func() bool {
 		return reconciler.Metric(`leasehold_leases_clamped_total`) > 0 && reconciler.Metric(`leasehold_database_clock_steps_total{direction="back"}`) > 0
 	})
-	// It was not shortened to nothing either.
+	// The clamp must not expire the lease at once.
 	if r := gone.Write(store.WriteCheckpoint, nil); r.Err != nil && w.Run(run).Left > 0 {
 		t.Errorf("the owner was alive after all: %v", r.Err)
 	}
 	w.Until("the run is there to be taken over", func() bool { return w.Run(run).Queued })
 }
 
-// Set forward, the clock ends leases and claims before their time: runs are taken
-// over, doubts settled, and nothing is done twice or called failed.
-func TestWorkGoesOnWhenTheServersClockIsSetForward(t *testing.T) {
+// A forward jump expires leases and claims early. Runs are taken over and unknown operations are
+// resolved, without a duplicate or a false failure.
+func TestRunsFinishAfterForwardDatabaseClockJump(t *testing.T) {
 	t.Parallel()
 	w, clock := onClock(t)
 	f := lab.NewTool(t)
@@ -87,10 +88,10 @@ func TestWorkGoesOnWhenTheServersClockIsSetForward(t *testing.T) {
 	w.Start("dispatcher")
 	runs := w.SubmitAll(store.NewTask{Input: lab.Chain("key", 3)}, store.NewTask{Input: lab.Chain("key", 3)})
 	w.Until("work is under way", func() bool { return len(f.All()) >= 2 })
-	// An owner that is alive, and whose lease has not run out by any other clock.
-	early := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), time.Minute)
+	// This owner is alive, and its lease is valid in real time.
+	early := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), time.Minute)
 	w.Until("the reconciler has read that clock", func() bool { return reconciler.Metric("leasehold_ledger_measured_timestamp_seconds") > 0 })
-	set(t, clock, 90*time.Second)
+	setClock(t, clock, 90*time.Second)
 	w.Until("its lease has ended early, and the run is there to be taken over", func() bool { return w.Run(early.Lease.RunID).Queued })
 	next := w.AcquireRun(w.Open("worker", nil), early.Lease.RunID, time.Minute)
 	if next.Lease.Epoch != early.Lease.Epoch+1 {

@@ -46,7 +46,7 @@ func TestConfigMapWitnessSurvivesAnOutageAndReopensAfterAPromotion(t *testing.T)
 	s, api := newSite(t), kubetest.New(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	s.synchronous()
-	s.keep(among{primary, standby}, losslessWith(api))
+	s.startKeeper(multiHost{primary, standby}, losslessWith(api))
 	operator := s.open(primary, "operator")
 	s.until("the witness has a heartbeat", func() bool { return storedBeat(api).Lagging })
 	first := storedBeat(api).Number
@@ -78,7 +78,7 @@ func TestLaggingWitnessDoesNotRuleOutLoss(t *testing.T) {
 	s.db.Standby(t) // confirms commits once the other is cut off
 	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'`, `SELECT pg_reload_conf()`)
 	operator := s.open(primary, "operator")
-	stop := s.keep(primary, losslessWith(api))
+	stop := s.startKeeper(primary, losslessWith(api))
 	s.until("the witness has a heartbeat", func() bool { return storedBeat(api).Lagging })
 	api.Fail(kubetest.Unavailable)
 	end := s.sql(primary.cluster, `SELECT pg_current_wal_flush_lsn()::text`)

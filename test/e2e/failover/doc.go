@@ -1,4 +1,4 @@
-// Package failover has the ledger's server taken away, promoted, restored and
-// brought back, on real clusters with real replication: what was acknowledged and
-// is gone must be noticed, and nothing may be sent before somebody has looked.
+// Package failover tests crashes, promotions and restores on real replicated PostgreSQL clusters.
+// Leasehold must detect the loss of acknowledged writes, and must send nothing until an operator
+// has acknowledged it.
 package failover

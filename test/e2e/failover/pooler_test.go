@@ -15,9 +15,8 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// Whole processes behind PgBouncer in transaction mode: no hint comes through, no
-// statement stays, and everything else holds.
-func TestWholeProcessesWorkThroughATransactionPooler(t *testing.T) {
+// PgBouncer in transaction mode passes no notifications and keeps no prepared statements.
+func TestProcessesWorkThroughTransactionPooler(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"exec", "simple_protocol", "cache_describe"} {
 		t.Run(mode, func(t *testing.T) {
@@ -36,12 +35,12 @@ func TestWholeProcessesWorkThroughATransactionPooler(t *testing.T) {
 			})
 			w.Start("reconciler")
 			w.Start("dispatcher")
-			doomed := w.Start("worker", lab.Named("doomed"))
+			victim := w.Start("worker", lab.Named("doomed"))
 			run := w.Submit(store.NewTask{Input: lab.Chain("pay", 3)})
 			w.Until("the second call is in flight", func() bool { return f.Effects(lab.OpID(run, "s2")) == 1 })
-			doomed.Kill()
+			victim.Kill()
 			close(answer)
-			heir := w.Start("worker", lab.Named("heir"))
+			successor := w.Start("worker", lab.Named("heir"))
 			w.UntilRun(run, protocol.RunSucceeded)
 			for _, step := range []string{"s1", "s2", "s3"} {
 				if id := lab.OpID(run, step); f.Effects(id) != 1 {
@@ -51,18 +50,18 @@ func TestWholeProcessesWorkThroughATransactionPooler(t *testing.T) {
 			if n := w.Run(run).Epoch; n != 2 {
 				t.Errorf("the run ended in epoch %d", n)
 			}
-			// All its checks go in one transaction, and in few round trips.
+			// The doctor runs all its checks in one transaction, with few round trips.
 			if a := w.Leasehold(w.AsOperator(), "doctor"); a.Code != 0 || !strings.Contains(a.Errors, "0 found errors") {
 				t.Errorf("doctor: %+v", a)
 			}
 			w.Until("it is said that notifications are unavailable", func() bool {
-				return heir.Metric(`leasehold_hints_heard{channel="`+store.ChannelRuns+`"}`) == 0 && heir.Count("notifications are unavailable", store.ChannelRuns) == 1
+				return successor.Metric(`leasehold_hints_heard{channel="`+store.ChannelRuns+`"}`) == 0 && successor.Count("notifications are unavailable", store.ChannelRuns) == 1
 			})
 		})
 	}
 }
 
-func TestAProcessWithTheWrongExecModeEndsWithExitCode2(t *testing.T) {
+func TestWrongExecModeExitsWithCode2(t *testing.T) {
 	t.Parallel()
 	w := labtest.On(t, pgtest.NewPooler(t, pgtest.New(t), "exec"), &programs)
 	wrong := pgtest.NewPooler(t, pgtest.New(t), "cache_statement")
@@ -74,45 +73,45 @@ func TestAProcessWithTheWrongExecModeEndsWithExitCode2(t *testing.T) {
 	}
 }
 
-// What stays behind the pooler's address may change: a primary that takes no writes
-// any more, then an old one in place of the new.
-func TestWhatChangesBehindAPoolerIsNoticed(t *testing.T) {
+// The server behind a pooler can change. Here it first becomes read-only, and later an old primary
+// replaces the new one.
+func TestStoreDetectsServerChangeBehindPooler(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	old, heir := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	old, successor := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	net := lab.NewProxy(t, old.DSN("superuser"))
-	door, err := url.Parse(net.Through(old.DSN("superuser")))
+	proxyURL, err := url.Parse(net.Through(old.DSN("superuser")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	pooled := pgtest.NewPooler(t, s.db, "exec", pgtest.PoolerTo(door.Host))
-	led := s.open(pooled, "operator")
-	if _, err := s.task(led, "before"); err != nil {
+	pooled := pgtest.NewPooler(t, s.db, "exec", pgtest.PoolerTo(proxyURL.Host))
+	rerouted := s.open(pooled, "operator")
+	if _, err := s.task(rerouted, "before"); err != nil {
 		t.Fatal(err)
 	}
 
 	s.sql(s.db.Cluster, `ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
 	s.until("a write is refused as read-only", func() bool {
-		_, err := s.task(led, "read-only")
+		_, err := s.task(rerouted, "read-only")
 		return errors.Is(err, protocol.ErrGateClosed)
 	})
 	s.sql(s.db.Cluster, `SET default_transaction_read_only = off`, `ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
 	s.until("a write is taken again", func() bool {
-		_, err := s.task(led, "again")
+		_, err := s.task(rerouted, "again")
 		return err == nil
 	})
 
-	s.promote(heir.cluster)
-	s.acknowledge(heir)
-	net.Redirect(heir.DSN("superuser"))
+	s.promote(successor.cluster)
+	s.acknowledge(successor)
+	net.Redirect(successor.DSN("superuser"))
 	net.Reset(nil)
 	s.until("it has reached the new primary", func() bool {
-		c, err := led.Contract(t.Context())
+		c, err := rerouted.Contract(t.Context())
 		return err == nil && c.Incarnation == 2
 	})
 	net.Redirect(old.DSN("superuser"))
 	net.Reset(nil)
-	if _, err := s.task(led, "led"); err == nil {
+	if _, err := s.task(rerouted, "led"); err == nil {
 		t.Error("it writes to the old primary again")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// acknowledge begins the next life of the ledger on a server.
+// acknowledge starts the next incarnation of the ledger on a server.
 func (s *site) acknowledge(db lab.Database) {
 	s.t.Helper()
 	st := s.open(db, "operator")
@@ -32,58 +32,58 @@ func (s *site) acknowledge(db lab.Database) {
 	}
 }
 
-// Nobody fenced the old primary: it never stopped, or came back, and takes writes.
-// Whoever reads the witness, or has seen the new one, does not use it; and where a
-// reconciler reaches it, it is closed to everybody. A third server, promoted from
-// the same base, has the same timeline as the second.
-func TestOfSeveralWritablePrimariesOneIsUsed(t *testing.T) {
+// The old primary was not fenced, and still accepts writes. A client that has read the witness or
+// seen the new primary refuses to use it. A reconciler that reaches it closes its gate for all
+// clients. A third server, promoted from the same base, has the same timeline as the second.
+func TestOnlyOneOfSeveralPrimariesAcceptsWrites(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	old, heir, third := s.on(s.db.Cluster), s.on(s.db.Standby(t)), s.on(s.db.Standby(t))
-	stop := s.keep(old, nil)
-	s.more(2)
+	old, successor, third := s.on(s.db.Cluster), s.on(s.db.Standby(t)), s.on(s.db.Standby(t))
+	stop := s.startKeeper(old, nil)
+	s.awaitBeats(2)
 	stop()
-	// Both standbys have that; the old one goes on by itself.
-	s.promote(heir.cluster)
-	s.acknowledge(heir)
+	// Both standbys have those heartbeats. The old primary keeps running.
+	s.promote(successor.cluster)
+	s.acknowledge(successor)
 
-	// A process that has a connection to the old one, and reads of the new one.
-	bystander := s.open(old, "operator")
-	if _, err := s.task(bystander, "before"); err != nil {
-		t.Fatalf("the old primary takes no writes, and the test says nothing: %v", err)
+	// This client is connected to the old primary, and learns of the new one from the witness.
+	informed := s.open(old, "operator")
+	if _, err := s.task(informed, "before"); err != nil {
+		t.Fatalf("the old primary takes no writes, so the test proves nothing: %v", err)
 	}
-	bystander.RefuseBelow(water(t, s).Incarnation)
-	if _, err := s.task(bystander, "after"); !errors.Is(err, protocol.ErrGateClosed) {
+	informed.RefuseBelow(witnessBeat(t, s).Incarnation)
+	if _, err := s.task(informed, "after"); !errors.Is(err, protocol.ErrGateClosed) {
 		t.Errorf("a write to an old primary: %v", err)
 	}
-	// One that was led from the old to the new and back, by a DNS record say.
+	// This client is routed from the old primary to the new one and back, as by a DNS change.
 	net := lab.NewProxy(t, old.DSN("superuser"))
-	led := s.open(through{old, net}, "operator")
-	net.Redirect(heir.DSN("superuser"))
+	rerouted := s.open(through{old, net}, "operator")
+	net.Redirect(successor.DSN("superuser"))
 	net.Reset(nil)
 	s.until("it has reached the new primary", func() bool {
-		c, err := led.Contract(t.Context())
+		c, err := rerouted.Contract(t.Context())
 		return err == nil && c.Incarnation == 2
 	})
 	net.Redirect(old.DSN("superuser"))
 	net.Reset(nil)
-	if _, err := s.task(led, "led"); err == nil {
+	if _, err := s.task(rerouted, "led"); err == nil {
 		t.Error("it writes to the old primary again")
 	}
-	// One that knows nothing, until a reconciler there has read the witness.
-	innocent := s.open(old, "operator")
-	s.keep(old, nil)
+	// This client knows of no failover. It is stopped once a reconciler on the old primary reads
+	// the witness.
+	unaware := s.open(old, "operator")
+	s.startKeeper(old, nil)
 	s.until("the old primary's gate is closed", func() bool {
-		state, err := innocent.GateState(t.Context())
+		state, err := unaware.GateState(t.Context())
 		return err == nil && state == "closed"
 	})
-	if _, err := s.task(innocent, "innocent"); !errors.Is(err, protocol.ErrGateClosed) {
+	if _, err := s.task(unaware, "innocent"); !errors.Is(err, protocol.ErrGateClosed) {
 		t.Errorf("a write to an old primary: %v", err)
 	}
-	// Nor is it the witness's any more.
-	s.keep(heir, nil)
-	s.more(2)
-	if b := water(t, s); b.Incarnation != 2 || b.Timeline != "00000002" {
+	// The old primary no longer updates the witness.
+	s.startKeeper(successor, nil)
+	s.awaitBeats(2)
+	if b := witnessBeat(t, s); b.Incarnation != 2 || b.Timeline != "00000002" {
 		t.Errorf("the witness is at %+v", b)
 	}
 
@@ -96,7 +96,7 @@ func TestOfSeveralWritablePrimariesOneIsUsed(t *testing.T) {
 	if code != 4 || st.Loss == nil || st.Loss.Verdict != contract.LossCertain || st.Database.Live.Timeline != "00000002" {
 		t.Errorf("status %d: %+v %+v", code, st, st.Loss)
 	}
-	if _, err := s.task(s.open(heir, "operator"), "heir"); err != nil {
+	if _, err := s.task(s.open(successor, "operator"), "heir"); err != nil {
 		t.Errorf("the new primary takes no writes: %v", err)
 	}
 }
@@ -110,19 +110,18 @@ type through struct {
 // DSN implements lab.Database.
 func (b through) DSN(role string) string { return b.net.Through(b.Database.DSN(role)) }
 
-// A base backup is restored, or a copy of the files started: the system identifier
-// is the same, and so is the timeline.
-func TestARestoredBackupIsRecognisedByTheWitnessAlone(t *testing.T) {
+// A restored base backup or file copy has the same system identifier and timeline as the original.
+func TestOnlyWitnessDetectsRestoredBackup(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	original := s.on(s.db.Cluster)
-	stop := s.keep(original, nil)
-	s.more(2)
+	stop := s.startKeeper(original, nil)
+	s.awaitBeats(2)
 	backup := s.db.Backup(t)
 	if _, err := s.task(s.open(original, "operator"), "after-the-backup"); err != nil {
 		t.Fatal(err)
 	}
-	s.more(2)
+	s.awaitBeats(2)
 	stop()
 	if err := original.cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
@@ -130,13 +129,13 @@ func TestARestoredBackupIsRecognisedByTheWitnessAlone(t *testing.T) {
 	copied := s.on(backup.Start(t))
 	c, err := s.open(copied, "operator").Contract(t.Context())
 	if err != nil || c.Live.Timeline != c.Known.Timeline || c.Live.System != c.Known.System {
-		t.Fatalf("the copy differs in more than its age, and the test says nothing: %+v %v", c, err)
+		t.Fatalf("the copy differs in more than its age, so the test proves nothing: %+v %v", c, err)
 	}
-	answer, err := s.open(copied, "reconciler").ReopenAfterRestart(t.Context(), water(t, s))
+	answer, err := s.open(copied, "reconciler").ReopenAfterRestart(t.Context(), witnessBeat(t, s))
 	if answer != store.ReopenBehind || err != nil {
 		t.Errorf("the copy is %q, %v", answer, err)
 	}
-	stop = s.keep(copied, nil)
+	stop = s.startKeeper(copied, nil)
 	w := lab.NewWorld(t, copied, &programs)
 	if st, code := s.status(w, copied); code != 4 || st.Loss == nil || st.Loss.Verdict != contract.LossCertain {
 		t.Errorf("status %d: %+v", code, st.Loss)
@@ -145,19 +144,19 @@ func TestARestoredBackupIsRecognisedByTheWitnessAlone(t *testing.T) {
 		t.Errorf("a write to a copy: %v", err)
 	}
 	stop()
-	// Whoever remembers nothing cannot tell it from a restart.
+	// Without a witness, a restore cannot be distinguished from a restart.
 	answer, err = s.open(copied, "reconciler").ReopenAfterRestart(t.Context(), store.Beat{})
 	if answer != store.Reopened || err != nil {
 		t.Errorf("without a witness the copy is %q, %v", answer, err)
 	}
 }
 
-func TestAServerThatWasOnlyRestartedGoesOnByItself(t *testing.T) {
+func TestRestartedServerReopensAutomatically(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	db := s.on(s.db.Cluster)
-	s.keep(db, nil)
-	s.more(2)
+	s.startKeeper(db, nil)
+	s.awaitBeats(2)
 	operator := s.open(db, "operator")
 	for name, stop := range map[string]func() error{
 		"crash":   func() error { return db.cluster.Crash(t.Context()) },
@@ -177,11 +176,11 @@ func TestAServerThatWasOnlyRestartedGoesOnByItself(t *testing.T) {
 	if c, err := operator.Contract(t.Context()); err != nil || c.Incarnation != 1 {
 		t.Errorf("%+v %v", c, err)
 	}
-	// What an operator closed stays closed.
+	// A gate that an operator has closed stays closed.
 	if err := operator.SetGate(t.Context(), "closed", store.Actor{Name: "ann", Reason: "maintenance"}); err != nil {
 		t.Fatal(err)
 	}
-	s.more(1)
+	s.awaitBeats(1)
 	if err := db.cluster.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -17,16 +17,15 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// A standby that lags takes the place of its primary, and the processes find it by
-// themselves: two hosts in their DSN. Operations whose rows it lost are not sent
-// again: not before somebody has acknowledged, and not by tools that might act
-// twice before a person has looked.
-func TestAPromotionThatLosesAcknowledgedWritesStopsDispatchUntilSomebodyLooked(t *testing.T) {
+// A lagging standby is promoted, and the processes find it through their two-host DSN. Nothing is
+// sent until an operator acknowledges the failover, and no operation whose rows were lost has a
+// second effect.
+func TestLossyPromotionStopsDispatchUntilAcknowledged(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary := s.on(s.db.Cluster)
 	standby := s.on(s.db.Standby(t))
-	both := among{primary, standby}
+	both := multiHost{primary, standby}
 	w := lab.NewWorld(t, both, &programs)
 	f := lab.NewTool(t)
 	f.Change(func(f *lab.Tool) { f.Dedup = true })
@@ -36,14 +35,14 @@ func TestAPromotionThatLosesAcknowledgedWritesStopsDispatchUntilSomebodyLooked(t
 	w.Override(map[string]string{"contract.witness_file": s.file, "contract.interval": "100ms", "database.connect_timeout": "10s"})
 	worker, dispatcher, reconciler := w.Start("worker").Ready(), w.Start("dispatcher").Ready(), w.Start("reconciler").Ready()
 
-	s.more(2)
+	s.awaitBeats(2)
 	s.cutOff(standby.cluster)
 	var runs []protocol.RunID
 	for range 5 {
 		runs = append(runs, w.SubmitAll(store.NewTask{Input: lab.Chain("key", 3)}, store.NewTask{Input: lab.Chain("once", 3)})...)
 	}
 	w.Until("the primary has sent what the standby does not know", func() bool { return len(once.All()) >= 15 && len(f.All()) >= 15 })
-	s.more(2)
+	s.awaitBeats(2)
 	if err := primary.cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +54,7 @@ func TestAPromotionThatLosesAcknowledgedWritesStopsDispatchUntilSomebodyLooked(t
 	}
 	after := lab.NewWorld(t, standby, &programs)
 	if _, err := s.task(after.Operator, "too-early"); !errors.Is(err, protocol.ErrGateClosed) {
-		t.Errorf("a write before anybody looked: %v", err)
+		t.Errorf("a write before the acknowledgement: %v", err)
 	}
 	st, code := s.status(after, standby)
 	if code != 4 || st.Loss == nil || st.Loss.Verdict != contract.LossCertain || st.Loss.Beats == 0 || st.Loss.Bytes == 0 {
@@ -80,7 +79,7 @@ func TestAPromotionThatLosesAcknowledgedWritesStopsDispatchUntilSomebodyLooked(t
 		t.Errorf("status %d: %+v", code, st)
 	}
 	dispatcher.Ready()
-	// What was lost is planned again by whoever submits the same tasks again.
+	// After the acknowledgement, new tasks run again.
 	again := after.SubmitAll(store.NewTask{TaskID: "again", Input: lab.Chain("key", 3)})
 	after.UntilRun(again[0], protocol.RunSucceeded)
 	if n := after.Number(`SELECT count(*) FROM leasehold.agent_runs`); n >= int64(len(runs)) {
@@ -91,19 +90,18 @@ func TestAPromotionThatLosesAcknowledgedWritesStopsDispatchUntilSomebodyLooked(t
 	}
 }
 
-// A run that was live when its newest steps were lost executes them again, under
-// the same ids.
-func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.T) {
+// A run whose newest steps were lost executes them again, with the same operation ids.
+func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	stop := s.keep(primary, nil)
+	stop := s.startKeeper(primary, nil)
 	w := lab.NewWorld(t, primary, &programs)
-	run := w.Submit(store.NewTask{TaskID: "live", Workflow: "nobody's"})
-	old := w.AcquireRun(w.Open("worker", nil), run, patience)
-	promise := map[string]tools.Capabilities{"none": {Class: tools.ClassNone}, "ask": lab.Queryable(), "key": lab.Keyed()}
-	// Prepared on both servers, and sent on the old one only.
-	for tool, c := range promise {
+	run := w.Submit(store.NewTask{TaskID: "live", Workflow: "unserved"})
+	old := w.AcquireRun(w.Open("worker", nil), run, waitLimit)
+	capabilities := map[string]tools.Capabilities{"none": {Class: tools.ClassNone}, "ask": lab.Queryable(), "key": lab.Keyed()}
+	// These operations are prepared on both servers. Only the old primary sees a claim.
+	for tool, c := range capabilities {
 		old.Plan(tool, c, tool+"-early")
 	}
 	s.until("the standby has the plan", func() bool {
@@ -111,15 +109,15 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 	})
 	s.cutOff(standby.cluster)
 	worker := w.Open("worker", nil)
-	for range 3 { // terms that only the old primary knows
+	for range 3 { // epochs that only the old primary has
 		if err := worker.ReleaseLease(t.Context(), old.Lease); err != nil {
 			t.Fatal(err)
 		}
-		old = w.AcquireRun(worker, run, patience)
+		old = w.AcquireRun(worker, run, waitLimit)
 	}
-	old.Plan("none", promise["none"], "late")
-	sent := w.Claim(w.Open("dispatcher", nil), "none", 5, patience)
-	s.until("the witness has heard of those terms", func() bool { return water(t, s).TopEpoch >= old.Lease.Epoch })
+	old.Plan("none", capabilities["none"], "late")
+	sent := w.Claim(w.Open("dispatcher", nil), "none", 5, waitLimit)
+	s.until("the witness has heard of those terms", func() bool { return witnessBeat(t, s).TopEpoch >= old.Lease.Epoch })
 	stop()
 	s.promote(standby.cluster)
 
@@ -128,27 +126,27 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 		t.Fatalf("acknowledge: %+v", a)
 	}
 	if r := old.Write(store.WriteCheckpoint, nil); r.Err != nil {
-		t.Errorf("the old primary was not there any more, and the test says nothing: %v", r.Err)
+		t.Errorf("the old primary was not there any more, so the test proves nothing: %v", r.Err)
 	}
-	// The old owner, on the new primary: refused, by number too.
-	if r := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, patience).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
+	// The new primary refuses the old owner's lease.
+	if r := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, waitLimit).Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("a write under a lease of the life before: %v", r.Err)
 	}
-	next := after.AcquireRun(after.Open("worker", nil), run, patience)
+	next := after.AcquireRun(after.Open("worker", nil), run, waitLimit)
 	if next.Lease.Epoch <= old.Lease.Epoch {
 		t.Errorf("epoch %d after %d: not raised", next.Lease.Epoch, old.Lease.Epoch)
 	}
-	ids := next.Plan("none", promise["none"], "late")
+	ids := next.Plan("none", capabilities["none"], "late")
 	if len(sent) != 2 || (sent[0].Claim.OperationID != ids[0] && sent[1].Claim.OperationID != ids[0]) {
 		t.Fatalf("sent on the old primary: %v", sent)
 	}
 	dispatcher := after.Open("dispatcher", nil)
 	for _, tool := range []string{"none", "ask"} {
-		if got := after.Claim(dispatcher, tool, 5, patience); len(got) != 0 {
+		if got := after.Claim(dispatcher, tool, 5, waitLimit); len(got) != 0 {
 			t.Errorf("%s may be sent: %v", tool, got)
 		}
 	}
-	if got := after.Claim(dispatcher, "key", 5, patience); len(got) != 1 {
+	if got := after.Claim(dispatcher, "key", 5, waitLimit); len(got) != 1 {
 		t.Errorf("what a tool recognises is held, too: %v", got)
 	}
 	if a := s.command(after, standby, "operation", "list", "--needs-approval"); a.Code != 0 || len(lines(a.Out)) != 3 {
@@ -157,17 +155,17 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 	if a := s.command(after, standby, "failover", "release", "--tool", "ask", "--reason", "compared"); a.Code != 0 {
 		t.Errorf("release: %+v", a)
 	}
-	if got := after.Claim(dispatcher, "ask", 5, patience); len(got) != 1 {
+	if got := after.Claim(dispatcher, "ask", 5, waitLimit); len(got) != 1 {
 		t.Errorf("released, and not sent: %v", got)
 	}
 	if a := s.command(after, standby, "failover", "release", "--all", "--reason", "compared"); a.Code != 0 {
 		t.Errorf("release: %+v", a)
 	}
-	if got := after.Claim(dispatcher, "none", 5, patience); len(got) != 2 {
+	if got := after.Claim(dispatcher, "none", 5, waitLimit); len(got) != 2 {
 		t.Errorf("released, and not sent: %v", got)
 	}
-	next.Plan("none", promise["none"], "afterwards")
-	if got := after.Claim(dispatcher, "none", 5, patience); len(got) != 1 {
+	next.Plan("none", capabilities["none"], "afterwards")
+	if got := after.Claim(dispatcher, "none", 5, waitLimit); len(got) != 1 {
 		t.Errorf("all was released, and what is planned is held: %v", got)
 	}
 	if a := s.command(after, standby, "doctor", "--ledger"); a.Code != 0 {
@@ -175,16 +173,16 @@ func TestWhatAToolMightDoTwiceIsHeldForThoseTasksWhoseHistoryWasLost(t *testing.
 	}
 }
 
-// Under synchronous replication nothing acknowledged is missing, so a policy may
-// reopen; but only with the proof that the old primary cannot be written.
-func TestASynchronousPromotionIsReopenedByPolicyOnceTheOldPrimaryIsFenced(t *testing.T) {
+// Synchronous replication loses no acknowledged write, so a policy may reopen the gate. It needs
+// proof that the old primary is fenced.
+func TestPolicyReopensSynchronousPromotionAfterFencing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	s.synchronous()
 	synchronous := func(c *contract.Config) { c.Durability = store.DurabilitySynchronous }
-	stop := s.keep(primary, synchronous)
-	s.more(2)
+	stop := s.startKeeper(primary, synchronous)
+	s.awaitBeats(2)
 	operator := s.open(primary, "operator")
 	var acknowledged []string
 	for i := range 20 {
@@ -199,19 +197,19 @@ func TestASynchronousPromotionIsReopenedByPolicyOnceTheOldPrimaryIsFenced(t *tes
 		t.Fatal(err)
 	}
 	s.promote(standby.cluster)
-	// It waits for a standby of its own: there is none yet, and none is asked for.
+	// The new primary has no standby, and is not configured to wait for one.
 	after := s.open(standby, "operator")
 
-	// Without a policy nothing happens.
-	stop = s.keep(standby, synchronous)
-	if c, err := after.Contract(t.Context()); err != nil || contract.Missing(c, water(t, s)).Verdict != contract.LossNone {
-		t.Errorf("%v: %+v", err, contract.Missing(c, water(t, s)))
+	// Without a policy, the gate stays closed.
+	stop = s.startKeeper(standby, synchronous)
+	if c, err := after.Contract(t.Context()); err != nil || contract.Missing(c, witnessBeat(t, s)).Verdict != contract.LossNone {
+		t.Errorf("%v: %+v", err, contract.Missing(c, witnessBeat(t, s)))
 	}
 	stop()
 
 	fenced := filepath.Join(t.TempDir(), "fenced")
 	asked := make(chan struct{}, 1000)
-	s.keep(standby, func(c *contract.Config) {
+	s.startKeeper(standby, func(c *contract.Config) {
 		synchronous(c)
 		c.ReopenLossless = true
 		c.Fenced = func(context.Context) error {
@@ -220,9 +218,9 @@ func TestASynchronousPromotionIsReopenedByPolicyOnceTheOldPrimaryIsFenced(t *tes
 			return err
 		}
 	})
-	// Another reconciler, whose question to the old primary takes longer.
+	// A second reconciler's fence check finishes after the first has reopened the gate.
 	late, begun := make(chan struct{}), make(chan struct{})
-	stopLate := s.keep(standby, func(c *contract.Config) {
+	stopLate := s.startKeeper(standby, func(c *contract.Config) {
 		synchronous(c)
 		c.ReopenLossless = true
 		c.Fenced = func(ctx context.Context) error {
@@ -250,7 +248,7 @@ func TestASynchronousPromotionIsReopenedByPolicyOnceTheOldPrimaryIsFenced(t *tes
 	})
 	close(late)
 	stopLate()
-	if at := water(t, s).Incarnation; at != 2 {
+	if at := witnessBeat(t, s).Incarnation; at != 2 {
 		t.Errorf("the witness is at incarnation %d: the ledger that was reopened is an old one to everybody", at)
 	}
 	for _, id := range acknowledged {
@@ -258,13 +256,13 @@ func TestASynchronousPromotionIsReopenedByPolicyOnceTheOldPrimaryIsFenced(t *tes
 			t.Errorf("%s was acknowledged and is gone", id)
 		}
 	}
-	// It has no standby: what acts on a commit waits, whatever else is allowed.
+	// Nothing was lost, so no task is held.
 	if got := s.sql(standby.cluster, `SELECT count(*) FROM leasehold.failover_tasks`); got != "0" {
 		t.Errorf("%s tasks are held, and nothing was lost", got)
 	}
 }
 
-func water(t *testing.T, s *site) store.Beat {
+func witnessBeat(t *testing.T, s *site) store.Beat {
 	t.Helper()
 	b, err := s.witness.Read()
 	if err != nil {

@@ -25,15 +25,15 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// patience bounds every wait: the machine may be busy, or stand still for a while.
-const patience = 60 * time.Second
+// waitLimit bounds every wait. It is long because the machine may be busy.
+const waitLimit = 60 * time.Second
 
-// site is a ledger on a server of the test's own, and a witness beside it.
+// site is a ledger on a private server, with a witness file.
 type site struct {
 	t       *testing.T
 	db      *pgtest.DB
 	witness *contract.File
-	file    string // the witness's
+	file    string // path of the witness
 }
 
 func newSite(t *testing.T) *site {
@@ -65,12 +65,11 @@ func (a at) DSN(role string) string {
 
 func (s *site) on(c *localpg.Cluster) at { return at{c, s.db.Name} }
 
-// among is a database that is looked for on several servers: on the one that can
-// be written.
-type among []at
+// multiHost is a database whose DSN lists several servers and selects the writable one.
+type multiHost []at
 
 // DSN implements lab.Database.
-func (a among) DSN(role string) string {
+func (a multiHost) DSN(role string) string {
 	first, err := url.Parse(a[0].DSN(role))
 	if err != nil {
 		panic(err)
@@ -87,7 +86,7 @@ func (a among) DSN(role string) string {
 		first.User, strings.Join(hosts, ","), first.Path)
 }
 
-// open opens a store; how far it is from the server is the caller's.
+// open opens a store on db with the login of a role.
 func (s *site) open(db lab.Database, role string) *store.Store {
 	s.t.Helper()
 	st, err := store.Open(s.t.Context(), store.Config{DSN: db.DSN(role), AppName: "test " + role, MaxConns: 9})
@@ -98,9 +97,8 @@ func (s *site) open(db lab.Database, role string) *store.Store {
 	return st
 }
 
-// keep runs a reconciler's keeper on a server until the function it returns is
-// called, or the test ends.
-func (s *site) keep(db lab.Database, change func(*contract.Config)) (stop func()) {
+// startKeeper runs a contract.Keeper until stop is called or the test ends.
+func (s *site) startKeeper(db lab.Database, change func(*contract.Config)) (stop func()) {
 	s.t.Helper()
 	cfg := contract.Config{
 		Durability: store.DurabilityAsynchronous, Witness: s.witness, Interval: 100 * time.Millisecond, Timeout: 5 * time.Second,
@@ -121,7 +119,7 @@ func (s *site) keep(db lab.Database, change func(*contract.Config)) (stop func()
 // one said.
 func (s *site) sql(c *localpg.Cluster, statements ...string) string {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, c.DSN(s.db.Name, localpg.Superuser))
 	if err != nil {
@@ -149,13 +147,13 @@ func (s *site) sql(c *localpg.Cluster, statements ...string) string {
 // until waits for a condition, within patience.
 func (s *site) until(what string, met func() bool) {
 	s.t.Helper()
-	limit, tick := time.After(patience), time.NewTicker(20*time.Millisecond)
+	limit, tick := time.After(waitLimit), time.NewTicker(20*time.Millisecond)
 	defer tick.Stop()
 	for !met() {
 		select {
 		case <-tick.C:
 		case <-limit:
-			s.t.Fatalf("not within %s: %s", patience, what)
+			s.t.Fatalf("not within %s: %s", waitLimit, what)
 		}
 	}
 }
@@ -186,7 +184,7 @@ func (s *site) promote(standby *localpg.Cluster) {
 	}
 }
 
-// beat is the number of the newest beat that the witness has.
+// beat returns the number of the witness's latest heartbeat.
 func (s *site) beat() int64 {
 	s.t.Helper()
 	b, err := s.witness.Read()
@@ -196,8 +194,8 @@ func (s *site) beat() int64 {
 	return b.Number
 }
 
-// more waits until the witness has n more beats than now.
-func (s *site) more(n int64) {
+// awaitBeats waits until the witness has n more heartbeats.
+func (s *site) awaitBeats(n int64) {
 	s.t.Helper()
 	from := s.beat()
 	s.until("the witness is told of beats", func() bool { return s.beat() >= from+n })
@@ -213,7 +211,7 @@ func (s *site) task(st *store.Store, id string) (protocol.RunID, error) {
 	return created[0].RunID, created[0].Err
 }
 
-// command runs the operator's tool on a database, with the witness.
+// command runs the CLI on db, with the site's witness.
 func (s *site) command(w *lab.World, db lab.Database, args ...string) lab.CommandResult {
 	s.t.Helper()
 	return w.Leasehold([]string{
@@ -221,7 +219,7 @@ func (s *site) command(w *lab.World, db lab.Database, args ...string) lab.Comman
 	}, args...)
 }
 
-// status is `leasehold failover status -o json`.
+// status is the output of `leasehold failover status -o json`.
 type status struct {
 	Database store.Contract
 	Loss     *contract.Loss
@@ -239,8 +237,8 @@ func (s *site) status(w *lab.World, db lab.Database) (status, int) {
 	return out, a.Code
 }
 
-// freezeReceiver stops the process that receives a standby's log, and returns what
-// lets it go on. Its connection stays.
+// freezeReceiver stops a standby's WAL receiver, and returns a function that resumes it. The
+// replication connection stays open.
 func (s *site) freezeReceiver(standby at) (thaw func()) {
 	s.t.Helper()
 	pid, err := strconv.Atoi(s.sql(standby.cluster, `SELECT pid FROM pg_stat_wal_receiver`))

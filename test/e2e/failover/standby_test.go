@@ -21,16 +21,16 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// claimable makes a run with n prepared operations, and returns what claims one.
+// claimable creates a run with n prepared operations, and returns a function that claims one.
 func (s *site) claimable(w *lab.World, n int) func() ([]store.ClaimedOperation, error) {
 	s.t.Helper()
-	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "nobody's"}), 10*time.Minute)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute)
 	for i := range n {
 		h.Plan("t", lab.Keyed(), "s"+string(rune('a'+i)))
 	}
 	dispatcher := w.Open("dispatcher", nil)
 	return func() ([]store.ClaimedOperation, error) {
-		// A commit that waits for a standby which is not there would wait for longer.
+		// Without a standby, the commit would block.
 		ctx, stop := context.WithTimeout(s.t.Context(), 3*time.Second)
 		defer stop()
 		return dispatcher.ClaimOperations(ctx, store.ClaimRequest{
@@ -39,16 +39,16 @@ func (s *site) claimable(w *lab.World, n int) func() ([]store.ClaimedOperation, 
 	}
 }
 
-// The standby disappears. Nothing is sent on the strength of a commit that only one
-// server has; a commit that waits is in doubt, whoever breaks the wait off; and a
-// configuration that waits for nobody is not mistaken for one that does.
-func TestWithoutItsStandbyASynchronousLedgerSendsNothing(t *testing.T) {
+// While the standby is down, no operation is sent on a commit that only the primary has. A commit
+// whose wait is cancelled has an unknown outcome. Clearing synchronous_standby_names does not count
+// as synchronous replication.
+func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	s.synchronous()
-	s.keep(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
-	s.more(3)
+	s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
+	s.awaitBeats(3)
 	w := lab.NewWorld(t, primary, &programs)
 	claim := s.claimable(w, 20)
 	s.until("an operation is claimed", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
@@ -66,12 +66,13 @@ func TestWithoutItsStandbyASynchronousLedgerSendsNothing(t *testing.T) {
 		WHERE kind = 'claim' AND created_at > '`+gone+`'::timestamptz + interval '2 s'`); n != "0" {
 		t.Errorf("%s operations were claimed when no standby had been there for 2 s", n)
 	}
-	// A write waits; the wait is cancelled by an administrator, and looks like a success.
+	// An administrator cancels a write's wait for the standby. PostgreSQL then reports success.
 	var work sync.WaitGroup
 	outcome := make(chan error, 1)
 	operator := s.open(primary, "operator")
 	work.Go(func() {
-		// Repeated, it is found; that it was confirmed takes longer than this.
+		// The store retries and finds the task, but cannot confirm its replication within this
+		// time.
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
 		defer stop()
 		_, err := operator.CreateTasks(ctx, store.Actor{Name: "test"}, []store.NewTask{{TaskID: "ghost", Workflow: "w"}})
@@ -86,27 +87,26 @@ func TestWithoutItsStandbyASynchronousLedgerSendsNothing(t *testing.T) {
 	}
 	work.Wait()
 	if n := s.sql(primary.cluster, `SELECT count(*) FROM leasehold.agent_tasks WHERE task_id = 'ghost'`); n != "1" {
-		t.Errorf("the write is not there, and the test says nothing: %s", n)
+		t.Errorf("the write is not there, so the test proves nothing: %s", n)
 	}
 	refused("the wait of others was cancelled")
 
-	// Somebody empties the setting: every wait ends well, and nobody is told.
+	// With the setting cleared, commits succeed at once and without a warning.
 	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)
 	s.until("every write is refused", func() bool {
 		_, err := s.task(operator, "alone")
 		return errors.Is(err, protocol.ErrGateClosed)
 	})
 	refused("nobody is waited for")
-	// A person takes the promise back.
+	// An operator lowers the required durability.
 	if a := s.command(w, primary, "failover", "durability", "asynchronous", "--reason", "the standby is lost"); a.Code != 0 {
 		t.Fatalf("%+v", a)
 	}
-	// A reconciler that is configured so takes it up again: that is what its
-	// configuration says.
+	// A reconciler that is configured for synchronous durability raises it again.
 	s.until("it is asked for again", func() bool {
 		return s.sql(primary.cluster, `SELECT durability FROM leasehold.database_gate`) == "synchronous"
 	})
-	// The standby comes back, and the setting.
+	// Restore the setting and the standby.
 	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
 	if err := standby.cluster.Restart(t.Context()); err != nil {
 		t.Fatal(err)
@@ -114,15 +114,15 @@ func TestWithoutItsStandbyASynchronousLedgerSendsNothing(t *testing.T) {
 	s.until("an operation is claimed again", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
 }
 
-// A standby that is silent is still connected: only a beat that it confirmed shows
-// that it has what is acknowledged.
-func TestASilentStandbyIsNoticedWithoutItsConnectionEnding(t *testing.T) {
+// A hung standby keeps its connection. Only a heartbeat that it has confirmed shows that it has the
+// acknowledged writes.
+func TestHungStandbyStopsDispatch(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	s.synchronous()
-	s.keep(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
-	s.more(3)
+	s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
+	s.awaitBeats(3)
 	w := lab.NewWorld(t, primary, &programs)
 	claim := s.claimable(w, 20)
 	s.until("an operation is claimed", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
@@ -130,7 +130,7 @@ func TestASilentStandbyIsNoticedWithoutItsConnectionEnding(t *testing.T) {
 	before := s.sql(primary.cluster, `SELECT proven_at::text FROM leasehold.contract_beat`)
 	s.until("a claim is refused", func() bool { _, err := claim(); return errors.Is(err, protocol.ErrGateClosed) })
 	if n := s.sql(primary.cluster, `SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'`); n != "1" {
-		t.Errorf("the connection has ended, and the test says nothing: %s", n)
+		t.Errorf("the connection has ended, so the test proves nothing: %s", n)
 	}
 	if after := s.sql(primary.cluster, `SELECT proven_at::text FROM leasehold.contract_beat`); after < before {
 		t.Errorf("proven at %s and then at %s", before, after)
@@ -139,15 +139,14 @@ func TestASilentStandbyIsNoticedWithoutItsConnectionEnding(t *testing.T) {
 	s.until("an operation is claimed again", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
 }
 
-// A server becomes read-only under pooled connections, as a primary that comes back
-// as a standby does, and another way to a writable one opens. The pool does not stay
-// with the first (gpustack/gpustack#6105, AMD-AGI/Primus-SaFE#717).
-func TestConnectionsToAServerThatBecameReadOnlyAreNotKept(t *testing.T) {
+// A server becomes read-only under pooled connections, as an old primary does when it returns as a
+// standby. The pool must drop those connections (gpustack/gpustack#6105, AMD-AGI/Primus-SaFE#717).
+func TestPoolDropsReadOnlyConnections(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	db := s.on(s.db.Cluster)
-	st := s.open(among{db, db}, "operator")
-	// More connections than one call tries.
+	st := s.open(multiHost{db, db}, "operator")
+	// Open more connections than one call would retry on.
 	var idle []*pgxpool.Conn
 	for range 8 {
 		conn, err := st.Pool().Acquire(t.Context())
@@ -169,7 +168,7 @@ func TestConnectionsToAServerThatBecameReadOnlyAreNotKept(t *testing.T) {
 	})
 	connected := `SELECT coalesce(string_agg(pid::text, ',' ORDER BY pid), '') FROM pg_stat_activity WHERE application_name LIKE 'test operator%'`
 	before := s.sql(db.cluster, connected)
-	// Sessions are read-only from now on, those that exist too.
+	// This makes existing sessions read-only too.
 	s.sql(db.cluster, `ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
 	s.until("a write is refused", func() bool { _, err := s.task(st, "refused"); return err != nil })
 	s.until("every connection from before is gone", func() bool {
@@ -180,7 +179,7 @@ func TestConnectionsToAServerThatBecameReadOnlyAreNotKept(t *testing.T) {
 		if err == nil {
 			t.Error("the listener ended as if it had been told to")
 		}
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		t.Error("the listener stays")
 	}
 	s.sql(db.cluster, `ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
@@ -188,10 +187,9 @@ func TestConnectionsToAServerThatBecameReadOnlyAreNotKept(t *testing.T) {
 	work.Wait()
 }
 
-// The same with processes at work: the database becomes read-only and their sessions
-// end, so that all pools fill with read-only ones; then it is writable for whoever
-// connects anew.
-func TestProcessesRecoverFromADatabaseThatWasReadOnlyForAWhile(t *testing.T) {
+// The database becomes read-only and all sessions are terminated, so the pools fill with read-only
+// connections. Then it becomes writable, but only for new connections.
+func TestProcessesRecoverFromReadOnlyDatabase(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	f := lab.NewTool(t)
@@ -212,7 +210,7 @@ func TestProcessesRecoverFromADatabaseThatWasReadOnlyForAWhile(t *testing.T) {
 	for _, run := range runs {
 		w.Until("the second call is in flight", func() bool { return f.Effects(lab.OpID(run, "s2")) == 1 })
 	}
-	// set changes it for sessions to come, and ends those that are there.
+	// set changes a default for new sessions.
 	set := func(change string) {
 		t.Helper()
 		tx, err := w.Probe.BeginTx(t.Context(), pgx.TxOptions{AccessMode: pgx.ReadWrite})
@@ -235,7 +233,7 @@ func TestProcessesRecoverFromADatabaseThatWasReadOnlyForAWhile(t *testing.T) {
 			return code == http.StatusServiceUnavailable && strings.Contains(body, "read_only")
 		})
 	}
-	close(answer) // to whom nothing can be written down
+	close(answer) // the dispatcher cannot store these results yet
 
 	set(`RESET default_transaction_read_only`)
 	again := w.Text(`SELECT clock_timestamp()::text`)

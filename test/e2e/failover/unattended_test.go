@@ -102,8 +102,8 @@ func TestLosslessPromotionResumesWorkWithoutAnOperator(t *testing.T) {
 			(&pgtest.DB{Cluster: standby.cluster}).Standby(t)
 			s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
 			s.synchronous()
-			f := s.startFleet(among{primary, standby}, store.DurabilitySynchronous)
-			next := water(t, s).Incarnation + 1
+			f := s.startFleet(multiHost{primary, standby}, store.DurabilitySynchronous)
+			next := witnessBeat(t, s).Incarnation + 1
 
 			if err := c.stop(primary.cluster, t.Context()); err != nil {
 				t.Fatal(err)
@@ -145,7 +145,7 @@ func TestPossibleLossKeepsTheGateClosedAlthoughThePlatformFences(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	f := s.startFleet(among{primary, standby}, store.DurabilityAsynchronous)
+	f := s.startFleet(multiHost{primary, standby}, store.DurabilityAsynchronous)
 	if err := primary.cluster.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -172,8 +172,8 @@ func TestLosslessPromotionKeepsAnOperatorsRestriction(t *testing.T) {
 	s := newSite(t)
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	s.synchronous()
-	stop := s.keep(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
-	s.more(2)
+	stop := s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
+	s.awaitBeats(2)
 	if err := s.open(primary, "operator").SetGate(t.Context(), "no_dispatch", store.Actor{Name: "ann", Reason: "incident"}); err != nil {
 		t.Fatal(err)
 	}

@@ -10,26 +10,25 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// open-dxp/opendxp#180 (report, 2026-08-26): a maintenance task copied old rows to an
-// archive table and deleted them in a second step. Whenever something ended it in
-// between, the same rows were copied once more by the next, and the archive grew
-// without end.
+// open-dxp/opendxp#180 (report, 2026-08-26): a maintenance task copied old rows to an archive
+// table, and deleted them in a second step. Each interruption between the steps made the next pass
+// copy the same rows again, so the archive grew without limit.
 //
-// A reconciler is killed while its step stands before the copies, between copies and
-// deletions, before the task's own entry, and just after a step.
-func TestAReconcilerKilledWhileItArchivesLosesNoRowAndMovesNoneTwice(t *testing.T) {
+// The test kills a reconciler at four points of an archive batch: before the copies, between copies
+// and deletions, before the task's own entry, and just after the batch.
+func TestKilledArchiverNeitherLosesNorDuplicatesRows(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	operator, worker := w.Open("operator", nil), w.Open("worker", nil)
 	const n = 20
 	for range n {
-		run := w.Submit(store.NewTask{Workflow: "by-hand"})
+		run := w.Submit(store.NewTask{Workflow: "unserved"})
 		w.AcquireRun(worker, run, time.Minute).Plan("pay", lab.Queryable(), "a", "b")
 		if err := operator.CancelRun(w.Ctx, run, store.Actor{Name: "test"}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	live := w.Submit(store.NewTask{Workflow: "by-hand"})
+	live := w.Submit(store.NewTask{Workflow: "unserved"})
 	w.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.agent_runs SET created_at = created_at - interval '9 h', finished_at = finished_at - interval '9 h';
 		UPDATE leasehold.tool_operations SET created_at = created_at - interval '9 h'; COMMIT`)
@@ -57,7 +56,8 @@ func TestAReconcilerKilledWhileItArchivesLosesNoRowAndMovesNoneTwice(t *testing.
 			t.Errorf("%s: it did not hold the step up", lock)
 		}
 		p.Kill()
-		// The server's part may go on, or not: it is one transaction.
+		// The server may or may not finish the batch. Either is safe, because it is one
+		// transaction.
 		release()
 		w.Until("the server's part is over", func() bool { return steps("%") == 0 })
 		if after := w.Text(historySQL); after != before {
@@ -80,7 +80,7 @@ func TestAReconcilerKilledWhileItArchivesLosesNoRowAndMovesNoneTwice(t *testing.
 	}
 }
 
-// historySQL is every row of the history with how often it is there.
+// historySQL returns the count and a checksum of all live and archived rows.
 const historySQL = `SELECT count(*) || ' ' || md5(string_agg(x.line, '' ORDER BY x.line)) FROM (
 	SELECT r::text FROM leasehold.agent_runs r UNION ALL SELECT r::text FROM leasehold.archived_runs r
 	UNION ALL SELECT j::text FROM leasehold.run_journal j UNION ALL SELECT j::text FROM leasehold.archived_run_journal j

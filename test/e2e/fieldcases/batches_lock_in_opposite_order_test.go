@@ -107,7 +107,7 @@ func newStorm(w *world) *storm {
 	worker := w.Open("worker", nil)
 	tasks := make([]store.NewTask, 64)
 	for i := range tasks {
-		tasks[i].Workflow = "by-hand"
+		tasks[i].Workflow = "unserved"
 	}
 	s.runs = make([]stormRun, len(tasks))
 	for i, run := range w.SubmitAll(tasks...) {
@@ -258,14 +258,14 @@ func (s *storm) reconcile(ctx context.Context, st *store.Store) {
 	s.failed(ctx, "expire claims", err)
 	_, err = st.RequeueExpired(ctx, 100)
 	s.failed(ctx, "requeue", err)
-	doubts, err := st.TakeDoubts(ctx, protocol.NewOwner(), map[string]int{"pay": 50}, 10*time.Second)
+	reconciled, err := st.TakeDoubts(ctx, protocol.NewOwner(), map[string]int{"pay": 50}, 10*time.Second)
 	s.failed(ctx, "take doubts", err)
-	if len(doubts) == 0 {
+	if len(reconciled) == 0 {
 		return
 	}
-	rand.Shuffle(len(doubts), func(i, j int) { doubts[i], doubts[j] = doubts[j], doubts[i] })
+	rand.Shuffle(len(reconciled), func(i, j int) { reconciled[i], reconciled[j] = reconciled[j], reconciled[i] })
 	var list []store.Resolution
-	for _, d := range doubts {
+	for _, d := range reconciled {
 		list = append(list, store.Resolution{
 			Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationSucceeded,
 			Result: []byte(`{}`), ResolvedBy: "query", Basis: "succeeded",

@@ -18,22 +18,21 @@ import (
 )
 
 // xataio/pgstream#686 (report, 2026-01-20), jackc/pgx#289 (report, 2017-07-06),
-// contribsys/faktory#395: numbers that were read from jsonb into untyped Go
-// values became float64. 64-bit ids above 2^53 came back rounded and pointed at
-// other records, and nothing failed.
+// contribsys/faktory#395: numbers that were decoded from jsonb into untyped Go values became
+// float64. Ids above 2^53 were silently rounded, and then referred to other records.
 
-// exact has numbers that no double holds, and two whose spelling may change and
-// whose value may not.
+// exact has numbers that a float64 cannot hold, and two whose notation may change but whose value
+// must not.
 const exact = `[9007199254740993,1499366092322157987,18446744073709551615,12345678901234567890123,` +
 	`-9007199254740993,50000.0000000000000001,1e-7,0.1]`
 
-// The way of every number: input, request, wire, answer, ledger, next request,
-// wire, result; through an answer that was lost and a request that was sent
-// again by the reconciler, and through a worker that was killed in between.
-func TestNumbersKeepEveryDigitOnEveryHop(t *testing.T) {
+// The numbers pass through the input, a request, its response, the ledger, the next request and the
+// run's result. On the way, a worker is killed, a response is lost, and the reconciler resends a
+// request.
+func TestLargeNumbersKeepTheirPrecisionEndToEnd(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
-	// It can recognise a repeated request and cannot be asked: so it is sent again.
+	// The tool deduplicates but has no query, so the reconciler must resend.
 	w.AddTool("echo", f, tools.ClassIdempotencyKey, func(cfg map[string]any) { delete(cfg, "query") })
 	arrived, killed := make(chan struct{}, 10), make(chan struct{})
 	f.Change(func(f *lab.Tool) {
@@ -59,12 +58,12 @@ func TestNumbersKeepEveryDigitOnEveryHop(t *testing.T) {
 	first := fmt.Sprintf(`{"top":9007199254740993,"list":%[1]s,"deep":{"er":[{"list":%[1]s}]},"input":%[1]s}`, exact)
 	second := fmt.Sprintf(`{"all":%s,"one":12345678901234567890123,"top":9007199254740993}`, first)
 
-	doomed := w.Start("worker", lab.Named("worker-1"))
+	victim := w.Start("worker", lab.Named("worker-1"))
 	w.Start("dispatcher")
 	w.Start("reconciler")
 	run := w.Submit(store.NewTask{Input: json.RawMessage(input)})
 	w.Until("the first request has arrived", func() bool { return len(arrived) > 0 })
-	doomed.Kill()
+	victim.Kill()
 	close(killed)
 	w.Start("worker", lab.Named("worker-2"))
 	w.UntilRun(run, protocol.RunSucceeded)
@@ -93,7 +92,7 @@ func TestNumbersKeepEveryDigitOnEveryHop(t *testing.T) {
 	}
 }
 
-// equalNumbers compares two JSON values, their numbers as fractions of integers.
+// equalNumbers compares two JSON values, with numbers as exact fractions.
 func equalNumbers(t *testing.T, what string, got json.RawMessage, want string) {
 	t.Helper()
 	if g, w := rational(t, got), rational(t, json.RawMessage(want)); g != w {
@@ -101,7 +100,7 @@ func equalNumbers(t *testing.T, what string, got json.RawMessage, want string) {
 	}
 }
 
-// rational spells a JSON value with sorted names and every number as a fraction.
+// rational formats a JSON value with sorted keys, and numbers as fractions.
 func rational(t *testing.T, raw json.RawMessage) string {
 	t.Helper()
 	dec := json.NewDecoder(bytes.NewReader(raw))
@@ -110,10 +109,10 @@ func rational(t *testing.T, raw json.RawMessage) string {
 	if err := dec.Decode(&v); err != nil {
 		t.Fatalf("%s: %v", raw, err)
 	}
-	return spell(t, v)
+	return formatValue(t, v)
 }
 
-func spell(t *testing.T, v any) string {
+func formatValue(t *testing.T, v any) string {
 	t.Helper()
 	switch v := v.(type) {
 	case json.Number:
@@ -125,13 +124,13 @@ func spell(t *testing.T, v any) string {
 	case []any:
 		parts := make([]string, len(v))
 		for i, e := range v {
-			parts[i] = spell(t, e)
+			parts[i] = formatValue(t, e)
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
 	case map[string]any:
 		var parts []string
 		for _, name := range slices.Sorted(maps.Keys(v)) {
-			parts = append(parts, name+": "+spell(t, v[name]))
+			parts = append(parts, name+": "+formatValue(t, v[name]))
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
 	}

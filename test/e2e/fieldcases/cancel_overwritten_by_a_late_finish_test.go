@@ -19,22 +19,21 @@ import (
 )
 
 // SamSaffron/term-llm#790 (fix, 2026-06-09) and #918 (fix, 2026-07-14),
-// dbos-inc/dbos-transact-py#703 (fix, 2026-06-02): a cancel was accepted and
-// stored, and then the worker wrote succeeded, failed or timed out over it and
-// even scheduled a retry. In the mirror image a cancel that was decided on an
-// old snapshot overwrote a run that had just finished.
+// dbos-inc/dbos-transact-py#703 (fix, 2026-06-02): after a cancellation was stored, the worker
+// overwrote it with success, failure or a timeout, and even scheduled a retry. Conversely, a
+// cancellation based on an old snapshot overwrote a run that had just finished.
 
-// terminalRow is all of a run that must never change again.
+// terminalRow selects the columns of a finished run that must never change.
 const terminalRow = `SELECT status || ' ' || revision || ' ' || coalesce(result::text, '-') || ' ' ||
 	coalesce(failure::text, '-') || ' ' || finished_at || ' ' || updated_at
 	FROM leasehold.agent_runs WHERE run_id = $1`
 
-// leftovers counts what would bring a finished run back.
+// leftovers counts the rows that could make a finished run execute again.
 const leftovers = `SELECT (SELECT count(*) FROM leasehold.run_queue WHERE run_id = $1)
 	+ (SELECT count(*) FROM leasehold.run_waits WHERE run_id = $1)
 	+ (SELECT count(*) FROM leasehold.worker_leases WHERE run_id = $1)`
 
-func TestACancelledRunStaysCancelledWhateverItsWorkerHearsLater(t *testing.T) {
+func TestLateResultDoesNotOverwriteCancelledRun(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	cancelled := make(chan struct{})
@@ -69,19 +68,19 @@ func TestACancelledRunStaysCancelledWhateverItsWorkerHearsLater(t *testing.T) {
 	w.Start("worker")
 	w.Start("dispatcher", longClaims...)
 	w.Start("reconciler", longClaims...)
-	// What the remote really does may still be recorded, on the operation.
-	fates := map[string]struct{ tool, status, by string }{
+	// The outcome of each call is still recorded on its operation.
+	outcomes := map[string]struct{ tool, status, by string }{
 		"done":    {"pay", "succeeded", "response"},
 		"refused": {"decline", "failed_final", "response"},
 		"lost":    {"pay", "succeeded", "query"},
 	}
 	runs, before := map[string]protocol.RunID{}, map[string]string{}
-	for step, fate := range fates {
+	for step, outcome := range outcomes {
 		runs[step] = w.Submit(store.NewTask{Input: lab.Plan(
-			lab.Step{ID: step, Tool: fate.tool}, lab.Step{ID: "next", Tool: "pay", Needs: []string{step}},
+			lab.Step{ID: step, Tool: outcome.tool}, lab.Step{ID: "next", Tool: "pay", Needs: []string{step}},
 		)})
 	}
-	w.Until("all three are being sent", func() bool { return len(arrived) == len(fates) })
+	w.Until("all three are being sent", func() bool { return len(arrived) == len(outcomes) })
 	for step, run := range runs {
 		if a := w.Cancel(run); a.Code != 0 || !strings.Contains(a.Out, "cancelled") {
 			t.Errorf("%s: cancel: %+v", step, a)
@@ -89,10 +88,10 @@ func TestACancelledRunStaysCancelledWhateverItsWorkerHearsLater(t *testing.T) {
 		before[step] = w.Text(terminalRow, run.String())
 	}
 	close(cancelled)
-	for step, fate := range fates {
+	for step, outcome := range outcomes {
 		run := runs[step]
-		op := w.UntilOp(lab.OpID(run, step), protocol.OperationStatus(fate.status))
-		if op.ResolvedBy != fate.by {
+		op := w.UntilOp(lab.OpID(run, step), protocol.OperationStatus(outcome.status))
+		if op.ResolvedBy != outcome.by {
 			t.Errorf("%s: operation %+v", step, op)
 		}
 		if after := w.Text(terminalRow, run.String()); after != before[step] || !strings.HasPrefix(after, "cancelled ") {
@@ -111,9 +110,9 @@ func TestACancelledRunStaysCancelledWhateverItsWorkerHearsLater(t *testing.T) {
 	}
 }
 
-// The worker's success is made and not committed yet when the cancel looks at
-// the run: a trigger holds the worker's call up at that moment.
-func TestACancelThatComesTooLateSaysSoAndChangesNothing(t *testing.T) {
+// A trigger pauses the worker's completion before it commits, so that the cancellation has to wait
+// for it.
+func TestCancelAfterCompletionFailsAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
@@ -123,7 +122,7 @@ func TestACancelThatComesTooLateSaysSoAndChangesNothing(t *testing.T) {
 		CREATE TRIGGER zz_hold AFTER UPDATE ON leasehold.agent_runs
 			FOR EACH ROW WHEN (new.status = 'succeeded') EXECUTE FUNCTION public.hold_success()`)
 	release := w.Hold(`SELECT pg_advisory_xact_lock(25)`)
-	// The lease must outlast the hold; nobody watches for silent clients.
+	// The lease must outlast the pause. No reconciler runs, so no watchdog ends the session.
 	w.Start("worker", lab.Set("worker.lease_ttl", "30s"), lab.Set("worker.heartbeat_interval", "5s"))
 	w.Start("dispatcher")
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"})})
@@ -208,7 +207,7 @@ func TestACancelAndAnEndOfTheSameInstantAgreeOnOneOutcome(t *testing.T) {
 // race lets a worker end a run by kind in the instant in which it is cancelled,
 // and compares what both were told with the row. It returns the outcome.
 func (w *world) race(worker *store.Store, kind store.WriteKind) (string, error) {
-	run := w.Submit(store.NewTask{Workflow: "by-hand"})
+	run := w.Submit(store.NewTask{Workflow: "unserved"})
 	h := w.AcquireRun(worker, run, time.Minute)
 	var (
 		both   sync.WaitGroup

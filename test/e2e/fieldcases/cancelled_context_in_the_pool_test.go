@@ -13,23 +13,22 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// jackc/pgx#1623 (report, 2023-05-29), jackc/pgx#2557 (2026-05-12) and
-// jackc/pgx#609 (2019-09-18): a statement outlived its deadline on the server,
-// the roll-back was issued with the context that had just ended and failed, and
-// the pool handed out sessions that were idle in an aborted transaction and
-// still held locks.
+// jackc/pgx#1623 (report, 2023-05-29), jackc/pgx#2557 (2026-05-12) and jackc/pgx#609 (2019-09-18):
+// a statement outlived its deadline on the server, and the rollback failed because it used the
+// expired context. The pool then handed out sessions that were in an aborted transaction and still
+// held locks.
 //
-// The deadline is 30 ms for 100 ms; the 200 rounds are not scaled.
-func TestADeadlineThatEndsDuringAWriteLeavesNothingOpenInThePool(t *testing.T) {
+// The test scales the deadline from 100 ms to 30 ms, and keeps the 200 rounds.
+func TestTimedOutWriteLeavesNoOpenTransactionInPool(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	const deadline, rounds, ttl = 30 * time.Millisecond, 200, 10 * time.Minute
 	small := func(c *store.Config) { c.MaxConns = 2 }
 	st := w.Open("worker", small)
 	dispatcher := w.Open("dispatcher", small)
-	h := w.AcquireRun(st, w.Submit(store.NewTask{Workflow: "by-hand"}), ttl)
+	h := w.AcquireRun(st, w.Submit(store.NewTask{Workflow: "unserved"}), ttl)
 	h.Plan("pay", lab.Keyed(), "p1", "p2", "p3")
-	other := w.Submit(store.NewTask{Workflow: "by-hand"}) // whose takeover waits, too
+	other := w.Submit(store.NewTask{Workflow: "unserved"}) // its acquisition blocks too
 
 	start := w.Number(`SELECT revision FROM leasehold.agent_runs WHERE run_id = $1`, h.Lease.RunID.String())
 	accepted := start
@@ -52,7 +51,7 @@ func TestADeadlineThatEndsDuringAWriteLeavesNothingOpenInThePool(t *testing.T) {
 		if r.Err == nil || taken == nil {
 			t.Fatalf("round %d: the lock did not hold: %v, %v", i, r.Err, taken)
 		}
-		// What the worker may believe is what it reads back under its lease.
+		// The worker learns the outcome only by repeating the write under its lease.
 		if h.Revision = w.readBack(st, h.Lease, wr, r); h.Revision > protocol.Revision(accepted) {
 			accepted++
 		}
@@ -64,8 +63,8 @@ func TestADeadlineThatEndsDuringAWriteLeavesNothingOpenInThePool(t *testing.T) {
 		accepted++
 	}
 
-	// A claim whose answer did not come in time is not a claim: what is
-	// returned, and may be sent, is committed.
+	// A claim that times out must return no operations. Every operation that a claim returns may be
+	// sent, so its claim must be committed.
 	release := w.Hold(`LOCK TABLE leasehold.tool_operations IN ACCESS EXCLUSIVE MODE`)
 	ctx, cancel := context.WithTimeout(w.Ctx, deadline)
 	claimed, err := dispatcher.ClaimOperations(ctx, store.ClaimRequest{
@@ -98,12 +97,11 @@ func TestADeadlineThatEndsDuringAWriteLeavesNothingOpenInThePool(t *testing.T) {
 	}
 }
 
-// readBack returns the run's revision once it is certain what became of a write
-// without an answer: it is in the journal, or it was made impossible.
+// readBack determines the outcome of a failed write, and returns the run's revision.
 func (w *world) readBack(st *store.Store, lease protocol.Lease, wr store.Write, r store.WriteResult) protocol.Revision {
 	w.t.Helper()
 	if !errors.Is(r.Err, protocol.ErrOutcomeUnknown) {
-		return wr.Expected // a definite no
+		return wr.Expected // the write certainly failed
 	}
 	for range 20 {
 		again := st.Commit(w.Ctx, wr) // the same call id

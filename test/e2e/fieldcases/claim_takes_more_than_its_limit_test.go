@@ -15,22 +15,20 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// fazer-ai/agents#679 (fix with measured plans, 2026-09-17), saurabhnanda/odd-jobs#115
-// (report from a live system, 2025-07-24), rust-playground/relay-rs#22: "UPDATE
-// … WHERE id IN (SELECT … LIMIT n FOR UPDATE SKIP LOCKED)" was planned as a
-// nested loop that ran the sub-select again for each outer row. Each run skipped
-// what the one before had locked and found other rows, so that one claim took
-// most of the table, with some statistics only.
+// fazer-ai/agents#679 (fix with measured plans, 2026-09-17), saurabhnanda/odd-jobs#115 (report from
+// a live system, 2025-07-24), rust-playground/relay-rs#22: with some statistics, "UPDATE … WHERE id
+// IN (SELECT … LIMIT n FOR UPDATE SKIP LOCKED)" was planned as a nested loop that ran the subquery
+// for each outer row. Each execution skipped the rows already locked and found new ones, so one
+// claim took most of the table.
 //
-// Here every join and sort but the bare nested loop is made unattractive, in a
-// database that was never analysed.
+// The tests disable sorts and all joins except plain nested loops, in a database without
+// statistics.
 
-// crowd is what there is to take; a claim must leave all but a few of it alone.
-const crowd = 500
+// backlog is the number of available rows, far more than one call may take.
+const backlog = 500
 
-// badlyPlanned lets the planner of this database's new sessions fall into the
-// reported trap.
-func (w *world) badlyPlanned() {
+// forceNestedLoops steers the planner of new sessions towards the reported plan.
+func (w *world) forceNestedLoops() {
 	w.t.Helper()
 	for _, off := range []string{"hashjoin", "mergejoin", "material", "memoize", "hashagg", "sort", "incremental_sort"} {
 		w.Exec(fmt.Sprintf("ALTER DATABASE %s SET enable_%s = off", pgx.Identifier{w.Text(`SELECT current_database()`)}.Sanitize(), off))
@@ -40,27 +38,26 @@ func (w *world) badlyPlanned() {
 	}
 }
 
-// prepareCrowd makes as many operations, each of a run of its own that this
-// test holds.
-func (w *world) prepareCrowd(tool string, c tools.Capabilities) {
+// prepareBacklog registers backlog operations, each in its own run, whose lease the test holds.
+func (w *world) prepareBacklog(tool string, c tools.Capabilities) {
 	w.t.Helper()
-	tasks := make([]store.NewTask, crowd)
+	tasks := make([]store.NewTask, backlog)
 	for i := range tasks {
-		tasks[i].Workflow = "by-hand"
+		tasks[i].Workflow = "unserved"
 	}
 	w.SubmitAll(tasks...)
 	worker := w.Open("worker", nil)
 	var work sync.WaitGroup
-	for taken := 0; taken < crowd; {
+	for taken := 0; taken < backlog; {
 		owners := make([]protocol.Owner, 100)
 		for i := range owners {
 			owners[i] = protocol.NewOwner()
 		}
 		got, err := worker.AcquireRuns(w.Ctx, store.AcquireRequest{
-			Owners: owners, Workflows: []string{"by-hand"}, Queues: []string{"default"}, TTL: time.Hour, Worker: "test",
+			Owners: owners, Workflows: []string{"unserved"}, Queues: []string{"default"}, TTL: time.Hour, Worker: "test",
 		})
 		if err != nil || len(got) == 0 {
-			w.t.Fatalf("acquired %d runs of %d: %v", taken, crowd, err)
+			w.t.Fatalf("acquired %d runs of %d: %v", taken, backlog, err)
 		}
 		taken += len(got)
 		for _, a := range got {
@@ -77,7 +74,7 @@ func (w *world) prepareCrowd(tool string, c tools.Capabilities) {
 		}
 	}
 	work.Wait()
-	if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'prepared' AND revision = 0`); n != crowd {
+	if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'prepared' AND revision = 0`); n != backlog {
 		w.t.Fatalf("%d operations are prepared", n)
 	}
 }
@@ -85,9 +82,9 @@ func (w *world) prepareCrowd(tool string, c tools.Capabilities) {
 func TestAClaimTakesNoMoreOperationsThanItHasSlotsFor(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
-	w.badlyPlanned()
+	w.forceNestedLoops()
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	w.prepareCrowd("pay", lab.Queryable())
+	w.prepareBacklog("pay", lab.Queryable())
 	never := make(chan struct{})
 	f.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Wait(never) } })
 
@@ -113,12 +110,12 @@ func TestAClaimTakesNoMoreOperationsThanItHasSlotsFor(t *testing.T) {
 	}
 }
 
-func TestAWorkerTakesNoMoreRunsThanItHasSlotsFor(t *testing.T) {
+func TestWorkerAcquiresNoMoreRunsThanSlots(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
-	w.badlyPlanned()
+	w.forceNestedLoops()
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	tasks := make([]store.NewTask, crowd)
+	tasks := make([]store.NewTask, backlog)
 	for i := range tasks {
 		tasks[i].Input = lab.Plan(lab.Step{ID: "s", Tool: "pay"})
 	}
@@ -126,7 +123,7 @@ func TestAWorkerTakesNoMoreRunsThanItHasSlotsFor(t *testing.T) {
 
 	total := int64(0)
 	for _, slots := range []int{1, 5} {
-		// Nobody dispatches, so the runs keep their slots.
+		// No dispatcher runs, so the runs keep their slots.
 		p := w.Start("worker", lab.Named(fmt.Sprintf("worker-%d", slots)), lab.Set("worker.slots", fmt.Sprint(slots)), lab.LongLeases())
 		total += int64(slots)
 		planned := `SELECT count(*) FROM leasehold.tool_operations`
@@ -147,13 +144,13 @@ func TestAWorkerTakesNoMoreRunsThanItHasSlotsFor(t *testing.T) {
 	}
 }
 
-func TestASweepTakesNoMoreThanItsBatch(t *testing.T) {
+func TestSweepTakesNoMoreThanItsBatchSize(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.badlyPlanned()
-	w.prepareCrowd("pay", lab.Queryable())
+	w.forceNestedLoops()
+	w.prepareBacklog("pay", lab.Queryable())
 	dispatcher, reconciler := w.Open("dispatcher", nil), w.Open("reconciler", nil)
-	for range crowd / 100 {
+	for range backlog / 100 {
 		w.Claim(dispatcher, "pay", 100, time.Millisecond)
 	}
 	w.Exec(`SET session_replication_role = replica;
@@ -162,7 +159,7 @@ func TestASweepTakesNoMoreThanItsBatch(t *testing.T) {
 
 	expired := `SELECT count(*) FROM leasehold.tool_operations WHERE status <> 'dispatching' OR revision <> 1`
 	requeued := `SELECT count(*) FROM leasehold.run_queue`
-	doubts := `SELECT count(*) FROM leasehold.tool_operations WHERE rounds > 0`
+	reconciled := `SELECT count(*) FROM leasehold.tool_operations WHERE rounds > 0`
 	total := int64(0)
 	for _, n := range []int{1, 5} {
 		total += int64(n)
@@ -179,7 +176,7 @@ func TestASweepTakesNoMoreThanItsBatch(t *testing.T) {
 			t.Errorf("%d runs are queued, want %d", got, total)
 		}
 	}
-	for range crowd / 100 {
+	for range backlog / 100 {
 		if _, err := reconciler.ExpireClaims(w.Ctx, 100); err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +188,7 @@ func TestASweepTakesNoMoreThanItsBatch(t *testing.T) {
 		if err != nil || len(got) != n {
 			t.Errorf("took up %d doubts, want %d: %v", len(got), n, err)
 		}
-		if got := w.Number(doubts); got != total {
+		if got := w.Number(reconciled); got != total {
 			t.Errorf("%d doubts are taken up, want %d", got, total)
 		}
 	}

@@ -1,14 +1,9 @@
-// Package fieldcases turns public reports of what went wrong in other people's
-// queues, leases, outboxes and agents into tests of this platform.
+// Package fieldcases tests Leasehold against publicly reported failures of other queues, leases,
+// outboxes and agents.
 //
-// Each test file is one report: it is named after what went wrong, cites where
-// that can be read, and runs it at the level at which people met it, mostly
-// real processes with real signals in front of a real PostgreSQL and a tool
-// that keeps a ledger of its own. Durations are scaled down where the meaning
-// survives, and the test says which.
+// Each test file is named after a failure and cites its reports. Most tests use real processes,
+// signals and PostgreSQL, through package lab. A test says where it scales durations down.
 //
-// It does not promise that a report cannot come true in some other way: it pins
-// the way that was reported.
-//
-// The processes, the tool, and the network that can fail are package lab's.
+// A test covers the scenario as it was reported, not every way to reach the same failure. Reports
+// that the acceptance experiments or a package's own tests cover are not repeated here.
 package fieldcases

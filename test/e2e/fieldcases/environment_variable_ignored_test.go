@@ -17,16 +17,14 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// spf13/viper#1236 (report, 2021-10-13), spf13/viper#761, spf13/viper#584: a value
-// that was set by its environment variable alone could be read key by key, and
-// was not there when the configuration was decoded into a struct, since that
-// walks the keys of the file and of the defaults. The service started with a
-// zero. An empty line in the file "fixed" it.
+// spf13/viper#1236 (report, 2021-10-13), spf13/viper#761, spf13/viper#584: a value that was set
+// only by an environment variable was missing when the configuration was decoded into a struct,
+// because decoding visits only the keys of the file and the defaults. The service started with a
+// zero value, unless the file had an empty entry for the key.
 //
-// The table over every leaf and every pair of layers is in internal/config. Here
-// whole programs start with it.
+// internal/config tests every key and every pair of layers. These tests start whole programs.
 
-// setting is a line of `leasehold config print -o json`.
+// setting is an item of `leasehold config print -o json`.
 type setting struct {
 	Key, Value, Source, Env string
 }
@@ -45,9 +43,9 @@ func (w *world) settings(environ []string, args ...string) map[string]setting {
 	return out
 }
 
-// another returns a legal value that is not the default: as the variable has it
-// and as it is printed.
-func (s setting) another() (text, printed string) {
+// nonDefault returns a valid value other than the default, in the form of the variable and in its
+// printed form.
+func (s setting) nonDefault() (text, printed string) {
 	switch {
 	case strings.HasSuffix(s.Key, "dsn"):
 		return "postgres://host/" + s.Key, "***"
@@ -104,7 +102,7 @@ func (s setting) another() (text, printed string) {
 	panic("no value for " + s.Key)
 }
 
-func TestEveryVariableIsInForceWithoutAFileAndWithAFileThatLacksItsKey(t *testing.T) {
+func TestEveryEnvironmentVariableAppliesWithOrWithoutFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	defaults := w.settings(nil)
@@ -113,7 +111,7 @@ func TestEveryVariableIsInForceWithoutAFileAndWithAFileThatLacksItsKey(t *testin
 	}
 	lacking := file(t, "worker: {}\ntools: []\n")
 	full := file(t, lab.BaseSettings)
-	// A text and the file that holds it must not both be set.
+	// A setting and its _file variant cannot both be set.
 	for _, leftOut := range []string{"", "_file"} {
 		var environ []string
 		want := map[string]string{}
@@ -125,7 +123,7 @@ func TestEveryVariableIsInForceWithoutAFileAndWithAFileThatLacksItsKey(t *testin
 				hasText, hasFile = true, true
 			}
 			if !hasText || !hasFile || isFile == (leftOut == "") {
-				text, printed := s.another()
+				text, printed := s.nonDefault()
 				environ, want[key] = append(environ, s.Env+"="+text), printed
 			}
 		}
@@ -150,7 +148,7 @@ func file(t *testing.T, content string) string {
 	return name
 }
 
-func TestAProcessWorksByItsVariables(t *testing.T) {
+func TestProcessesUseEnvironmentSettings(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
@@ -176,7 +174,7 @@ func TestAProcessWorksByItsVariables(t *testing.T) {
 	if n := leases.Outside(17*time.Second, 3*time.Second); n != 0 || leases.Written() == 0 {
 		t.Errorf("of %d leases %d were not for 17 s", leases.Written(), n)
 	}
-	// Every 77 ms and not every 2 s.
+	// The interval must be 77 ms, not the default of 2 s.
 	longest, samples := 0.0, 0
 	w.Until("the reconciler was watched for a while", func() bool {
 		longest = max(longest, reconciler.Metric(`leasehold_loop_silent_seconds{loop="expire claims"}`))
@@ -197,7 +195,7 @@ func (w *world) read(name string) string {
 	return string(b)
 }
 
-func TestAMisspeltKeyOrVariableStopsTheStartAndIsNamed(t *testing.T) {
+func TestMisspeltSettingFailsStartupAndIsNamed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for _, c := range []struct {

@@ -51,7 +51,7 @@ func newBeatScene(t *testing.T, w *world, options ...lab.Option) *beatScene {
 		lab.Set("worker.heartbeat_timeout", "600ms"),
 	}, options...)...)
 	for range 20 {
-		run, end := s.lingering(store.NewTask{}, "pay")
+		run, end := s.submitLingering(store.NewTask{}, "pay")
 		s.live, s.ends = append(s.live, run), append(s.ends, end)
 	}
 	s.untilOwned(20)
@@ -171,7 +171,7 @@ func TestHeartbeatsGoOnWhileTheWholePoolWaits(t *testing.T) {
 				ids  []string
 			)
 			for range 4 {
-				run, end := s.lingering(store.NewTask{}, "later")
+				run, end := s.submitLingering(store.NewTask{}, "later")
 				runs, ends, ids = append(runs, run), append(ends, end), append(ids, run.String())
 			}
 			s.untilOwned(24)

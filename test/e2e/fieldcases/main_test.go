@@ -8,13 +8,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// programs is shared by all tests. It is a package variable because TestMain and
-// the tests have no other way to meet.
 var programs = lab.Programs{Extra: []string{"./test/e2e/fieldcases/internal/labworker"}}
 
 func TestMain(m *testing.M) { os.Exit(labtest.Run(m, &programs)) }
 
-// world is the lab's, with the test at hand; the cases add methods to it.
+// world extends lab.World, so that the tests can add methods.
 type world struct {
 	*lab.World
 
@@ -40,8 +38,7 @@ func receive[T any](w *world, what string, c <-chan T) (v T) {
 	return v
 }
 
-// offer sends a value that the test may no longer want: a hook of a Tool must not
-// hang on a channel that nobody reads.
+// offer sends a value unless the channel is full, so that a Tool's hook never blocks.
 func offer[T any](c chan<- T, v T) {
 	select {
 	case c <- v:

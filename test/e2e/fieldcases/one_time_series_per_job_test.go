@@ -14,14 +14,14 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// whywaita/myshoes#272 (audit, 2026-07-07), cadence-workflow/cadence#5398 (incident,
-// 2023-09-13: a scrape took over 20 s and memory grew), prometheus/client_golang#296:
-// ids of jobs and task lists were values of labels. The client library never
-// drops a series, so memory and the time of a scrape grew until a restart.
+// whywaita/myshoes#272 (audit, 2026-07-07), cadence-workflow/cadence#5398 (incident, 2023-09-13: a
+// scrape took over 20 s and memory grew), prometheus/client_golang#296: ids of jobs and task lists
+// were used as label values. The client library never drops a series, so memory and scrape time
+// grew until a restart.
 //
-// The reported 10,000 operations are 2,300 here, the first 200 of which have every tool
-// and every outcome.
-func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
+// The test scales the reported 10,000 operations down to 2,300. The first 200 cover every tool and
+// outcome.
+func TestMetricSeriesDoNotGrowWithWork(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassIdempotencyKey, nil)
@@ -44,8 +44,8 @@ func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
 		"dispatcher": w.Start("dispatcher", fast...),
 		"reconciler": w.Start("reconciler", fast...),
 	}
-	// Ten operations a run: of ten runs one loses answers, one is refused, and one
-	// is cancelled on the way.
+	// Each run has ten operations. Of every ten runs, one loses responses, one is rejected and one
+	// is cancelled.
 	push := func(runs int) {
 		t.Helper()
 		tasks := make([]store.NewTask, runs)
@@ -77,7 +77,7 @@ func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
 		})
 	}
 	push(20)
-	// Of two workers one may have done it all, so they count as one.
+	// One worker may have done all the work, so merge the series of both.
 	before := map[string]bool{}
 	for name, p := range pods {
 		for series := range series(t, p) {
@@ -89,7 +89,7 @@ func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
 		t.Errorf("%s is missing", name)
 	}
 	push(100)
-	// New processes, with new owners for everything.
+	// A new process brings new owner ids.
 	pods["worker 1"].Kill()
 	pods["worker 1"] = w.Start("worker", append(fast, lab.Named("worker-3"))...)
 	push(120)
@@ -116,7 +116,7 @@ func TestTheNumberOfSeriesDoesNotGrowWithTheWork(t *testing.T) {
 
 func role(pod string) string { return strings.TrimRight(pod, " 12") }
 
-// series are those of the product, by name and labels.
+// series returns Leasehold's own series, keyed by name and labels.
 func series(t *testing.T, p *lab.Process) map[string]string {
 	t.Helper()
 	status, body := p.Get("/metrics")
@@ -137,8 +137,7 @@ func series(t *testing.T, p *lab.Process) map[string]string {
 
 var label = regexp.MustCompile(`[a-zA-Z_]+="((?:[^"\\]|\\.)*)"`)
 
-// identity is what must never be the value of a label: an id, an address, or a
-// text that somebody else has written.
+// identity matches what must never be a label value: an id, a URL, or text from a remote.
 var identity = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|://|secret-text|/s\d|lost\d|r-default`)
 
 func checkLabels(t *testing.T, process, series string) {
@@ -150,8 +149,7 @@ func checkLabels(t *testing.T, process, series string) {
 	}
 }
 
-// occasional reports series of outcomes that come when the machine is busy, all
-// out of fixed lists.
+// occasional reports whether a series is one of the fixed set that appears only on a busy machine.
 func occasional(series string) bool {
 	if series == `leasehold_runs_ready{queue="default",workflow="plan"}` { // only while runs wait
 		return true

@@ -16,13 +16,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// aegra/aegra#519 (fix, 2026-08-16): on SIGTERM, that is on every rolling
-// deploy, runs that still executed at the drain deadline were finalised as
-// interrupted, a state that nothing ever revisits. A SIGKILL of the same pod
-// recovered its runs, so only the polite way lost work.
+// aegra/aegra#519 (fix, 2026-08-16): on SIGTERM, and so in every rolling deploy, runs that were
+// still executing at the drain deadline ended as interrupted and were never resumed. After a
+// SIGKILL they were recovered, so only a graceful shutdown lost work.
 
-// longLease makes the difference between a run that was handed back and one
-// whose lease ran out: the test would not live to see the latter.
+// longLease makes leases outlast the test, so that a run can change workers only by a release.
 func longLease(name string) []lab.Option {
 	return []lab.Option{
 		lab.Named(name), lab.Set("worker.lease_ttl", "10m"), lab.Set("worker.heartbeat_interval", "1s"),
@@ -48,8 +46,8 @@ func (w *world) handedBack(run protocol.RunID, epoch int64, gone time.Time) {
 	}
 }
 
-// stopped waits for a terminated process and checks how it ended.
-func stopped(t *testing.T, p *lab.Process, told time.Time) (gone time.Time) {
+// checkExit waits for a terminated process, and checks that it exited cleanly and in time.
+func checkExit(t *testing.T, p *lab.Process, told time.Time) (gone time.Time) {
 	t.Helper()
 	code := p.Wait()
 	gone = time.Now()
@@ -81,7 +79,7 @@ func TestAShutdownHandsARunBackThatWaitsForASlowCall(t *testing.T) {
 
 	told := time.Now()
 	first.Terminate()
-	gone := stopped(t, first, told)
+	gone := checkExit(t, first, told)
 	if r := w.Run(run); r.Status != "running" {
 		t.Errorf("the run is %s after the shutdown", r.Status)
 	}
@@ -95,9 +93,8 @@ func TestAShutdownHandsARunBackThatWaitsForASlowCall(t *testing.T) {
 	}
 }
 
-// lingering is a run whose one local step goes on until the returned function
-// is called.
-func (w *world) lingering(nt store.NewTask, tool string) (run protocol.RunID, end func()) {
+// submitLingering submits a run whose local step lasts until end is called.
+func (w *world) submitLingering(nt store.NewTask, tool string) (run protocol.RunID, end func()) {
 	w.t.Helper()
 	file := filepath.Join(w.t.TempDir(), "end")
 	input, err := json.Marshal(map[string]string{"file": file, "tool": tool})
@@ -116,12 +113,12 @@ func TestAShutdownHandsARunBackWhoseStepOutlastsTheDrain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	first := w.Start("labworker", longLease("first")...)
-	run, end := w.lingering(store.NewTask{}, "")
+	run, end := w.submitLingering(store.NewTask{}, "")
 	w.Until("the first worker has the run", func() bool { return w.Run(run).Owner != "" })
 	w.Start("labworker", longLease("second")...).Ready()
 	told := time.Now()
 	first.Terminate()
-	gone := stopped(t, first, told)
+	gone := checkExit(t, first, told)
 	if r := w.Run(run); r.Status != "running" || r.Epoch > 2 {
 		t.Errorf("run after the shutdown: %+v", r)
 	}
@@ -134,7 +131,7 @@ func TestACancelDuringAShutdownWins(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	first := w.Start("labworker", longLease("first")...)
-	run, end := w.lingering(store.NewTask{}, "")
+	run, end := w.submitLingering(store.NewTask{}, "")
 	defer end()
 	w.Until("the first worker has the run", func() bool { return w.Run(run).Owner != "" })
 	second := w.Start("labworker", longLease("second")...).Ready()
@@ -145,9 +142,9 @@ func TestACancelDuringAShutdownWins(t *testing.T) {
 		t.Fatalf("cancel: %v", err)
 	}
 	cancelled := w.Run(run)
-	stopped(t, first, told)
+	checkExit(t, first, told)
 	// The second worker has looked for work since: it takes another run.
-	other, endOther := w.lingering(store.NewTask{}, "")
+	other, endOther := w.submitLingering(store.NewTask{}, "")
 	endOther()
 	w.UntilRun(other, protocol.RunSucceeded)
 	r := w.Run(run)
@@ -159,13 +156,12 @@ func TestACancelDuringAShutdownWins(t *testing.T) {
 	}
 }
 
-// Five restarts and a limit of two, for ten and three: what matters is that
-// there are more restarts than attempts.
-func TestARollingRestartDoesNotUseUpAttempts(t *testing.T) {
+// The test needs more restarts than attempts. It scales ten and three down to five and two.
+func TestRollingRestartDoesNotUseUpAttempts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	worker := w.Start("labworker", longLease("worker-0")...)
-	run, end := w.lingering(store.NewTask{MaxAttempts: 2}, "")
+	run, end := w.submitLingering(store.NewTask{MaxAttempts: 2}, "")
 	const restarts = 5
 	for i := range restarts {
 		w.Until(fmt.Sprintf("worker-%d has the run", i), func() bool {
@@ -175,7 +171,7 @@ func TestARollingRestartDoesNotUseUpAttempts(t *testing.T) {
 		next := w.Start("labworker", longLease(fmt.Sprintf("worker-%d", i+1))...).Ready()
 		told := time.Now()
 		worker.Terminate()
-		stopped(t, worker, told)
+		checkExit(t, worker, told)
 		worker = next
 	}
 	w.Until("the last worker has the run", func() bool { r := w.Run(run); return r.Owner != "" && r.Epoch == restarts+1 })

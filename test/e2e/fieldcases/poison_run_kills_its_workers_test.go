@@ -13,14 +13,13 @@ import (
 )
 
 // vectorize-io/hindsight#2675 (incident, 2026-07-13: 54 rounds in 22 hours),
-// activepieces/activepieces#15130 (incident, 2026-08-28: some 17 hours) and
-// elizaOS/eliza#10854 (audit, 2026-07-01): attempts were counted where failures
-// were handled, in the process. Work that killed its process never got there,
-// so it was taken up again for ever, cancelled or not; and one recovery had a
-// limit of its own and ran work again whose limit was one.
+// activepieces/activepieces#15130 (incident, 2026-08-28: some 17 hours) and elizaOS/eliza#10854
+// (audit, 2026-07-01): attempts were counted by the process's failure handler. A job that killed
+// its process never reached the handler, so it was retried forever, even if it was cancelled. One
+// recovery path also had its own limit, and repeated jobs whose limit was one.
 
-// supervise keeps one worker running until over, which is told how many have
-// been lost so far, says that it is enough. It returns how many that were.
+// supervise restarts a worker until over returns true. It returns the number of crashes, which it
+// also passes to over.
 func (w *world) supervise(over func(lost int) bool) (lost int) {
 	w.t.Helper()
 	worker := w.Start("labworker").MayEnd()
@@ -34,8 +33,8 @@ func (w *world) supervise(over func(lost int) bool) (lost int) {
 	return lost
 }
 
-// poisoned is a world with one run that kills its workers and twenty healthy
-// ones, which may be charged for its crashes.
+// poisoned returns a world with one run that kills its worker. Its crashes may also use up attempts
+// of the twenty healthy runs.
 func poisoned(t *testing.T, maxAttempts int) (w *world, poison protocol.RunID, healthy []protocol.RunID) {
 	t.Helper()
 	w = newWorld(t)
@@ -56,7 +55,7 @@ func (w *world) final(int) bool {
 	return w.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE status IN ('pending','running')`) == 0
 }
 
-func TestARunThatKillsItsWorkerIsStartedAsOftenAsItsOwnLimitSays(t *testing.T) {
+func TestRunThatKillsItsWorkerStopsAtMaxAttempts(t *testing.T) {
 	t.Parallel()
 	for _, maxAttempts := range []int{3, 1} {
 		t.Run(fmt.Sprintf("limit %d", maxAttempts), func(t *testing.T) {
@@ -79,12 +78,12 @@ func TestARunThatKillsItsWorkerIsStartedAsOftenAsItsOwnLimitSays(t *testing.T) {
 	}
 }
 
-func TestARunThatKillsItsWorkerCanBeCancelledBetweenTwoCrashes(t *testing.T) {
+func TestRunThatKillsItsWorkerCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	w, poison, _ := poisoned(t, 3)
 	cancelled := false
 	lost := w.supervise(func(lost int) bool {
-		// The dead worker's lease is still alive, so nobody else has the run.
+		// The dead worker's lease is still valid, so no other worker has the run.
 		if lost == 1 && !cancelled {
 			if err := w.Operator.CancelRun(w.Ctx, poison, store.Actor{Name: "test", Reason: "it kills workers"}); err != nil {
 				t.Fatalf("cancel: %v", err)

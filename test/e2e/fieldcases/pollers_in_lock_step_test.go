@@ -148,15 +148,15 @@ func TestADelayNeverOverflowsIntoNone(t *testing.T) {
 	}
 }
 
-func TestADoubtOfManyRoundsIsStillLeftAloneBetweenTwoLooks(t *testing.T) {
+func TestQueryBackoffDoesNotOverflowAfterManyRounds(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), time.Hour)
 	op := h.Plan("pay", lab.Queryable(), "s")[0]
 	w.Claim(w.Open("dispatcher", nil), "pay", 1, time.Millisecond)
 	reconciler := w.Open("reconciler", nil)
-	w.Until("the claim has run out", func() bool {
+	w.Until("the claim has expired", func() bool {
 		_, err := reconciler.ExpireClaims(w.Ctx, 1)
 		return err == nil && w.Op(op).Status == string(protocol.OperationUnknown)
 	})
@@ -174,12 +174,12 @@ func TestADoubtOfManyRoundsIsStillLeftAloneBetweenTwoLooks(t *testing.T) {
 			return false
 		}
 	})
-	// By the configuration from 250 ms to 2 s; half of a delay is certain.
+	// The configured backoff is 250 ms to 2 s, and jitter removes at most half of it.
 	w.Start("reconciler")
-	looks := func() []time.Time { mu.Lock(); defer mu.Unlock(); return at[:len(at):len(at)] }
-	w.Until("it has been looked at four times", func() bool { return len(looks()) >= 4 })
-	for i, a := range looks()[1:] {
-		if gap := a.Sub(looks()[i]); gap < 950*time.Millisecond {
+	queries := func() []time.Time { mu.Lock(); defer mu.Unlock(); return at[:len(at):len(at)] }
+	w.Until("it has been looked at four times", func() bool { return len(queries()) >= 4 })
+	for i, a := range queries()[1:] {
+		if gap := a.Sub(queries()[i]); gap < 950*time.Millisecond {
 			t.Errorf("look %d came %s after the one before", i+2, gap)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// newRefuser is a service that has no effects and says no to every request, in
-// the words of say. It returns a Tool's address and no more, for AddTool.
+// newRefuser starts a service that rejects every call with the body that say returns. Only the URL
+// of the returned Tool is set.
 func newRefuser(t *testing.T, say func(*http.Request) string) *lab.Tool {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

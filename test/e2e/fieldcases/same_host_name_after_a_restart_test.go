@@ -11,11 +11,10 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// gagan114662/openbot#33 (audit, 2026-09-02; the same family as
-// concourse/concourse-chart#134): a worker's owner id was its pod's host name.
-// After a crash the container came back under the same name, recognised the
-// dead process's lease as its own, skipped the recovery and left the half-done
-// stage running for ever. The crash test passed only because it used two names.
+// gagan114662/openbot#33 (audit, 2026-09-02; similar to concourse/concourse-chart#134): a worker's
+// owner id was its pod's host name. After a crash, the container returned with the same name and
+// treated the dead process's lease as its own. It skipped recovery, and the half-finished stage
+// stayed running forever. The project's crash test passed only because it used two names.
 
 // pod starts a worker and a dispatcher under one host name.
 func (w *world) pod(name string) (worker, dispatcher *lab.Process) {
@@ -24,9 +23,9 @@ func (w *world) pod(name string) (worker, dispatcher *lab.Process) {
 	return w.Start("worker", lab.Named(name+"-worker"), host), w.Start("dispatcher", lab.Named(name+"-dispatcher"), host)
 }
 
-// hostNameScene is a run of three calls whose first is in flight: the effect is
-// there, the answer is held back until the returned release.
-func hostNameScene(t *testing.T) (w *world, f *lab.Tool, run protocol.RunID, release func()) {
+// hostNameFixture submits a run of three calls. The tool holds the response to the first until
+// release is called.
+func hostNameFixture(t *testing.T) (w *world, f *lab.Tool, run protocol.RunID, release func()) {
 	t.Helper()
 	w, f = newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
@@ -42,9 +41,9 @@ func hostNameScene(t *testing.T) (w *world, f *lab.Tool, run protocol.RunID, rel
 	return w, f, run, func() { close(answer) }
 }
 
-func TestARestartUnderTheSameHostNameTakesItsOwnOldRunOverAfterExpiryOnly(t *testing.T) {
+func TestRestartWithSameHostNameWaitsForLeaseExpiry(t *testing.T) {
 	t.Parallel()
-	w, f, run, release := hostNameScene(t)
+	w, f, run, release := hostNameFixture(t)
 	w.Start("reconciler")
 	worker, dispatcher := w.pod("p1")
 	op := lab.OpID(run, "s1")
@@ -55,8 +54,7 @@ func TestARestartUnderTheSameHostNameTakesItsOwnOldRunOverAfterExpiryOnly(t *tes
 	w.pod("p2")
 
 	w.UntilRun(run, protocol.RunSucceeded)
-	// A takeover names the owner it takes from; one that came too early would
-	// have been inside the old owner's lease.
+	// A takeover records the previous lease's expiry, which shows whether it came too early.
 	if got := w.Text(`SELECT string_agg(epoch || CASE WHEN previous_owner IS NULL THEN ' fresh'
 		WHEN previous_expires_at <= created_at THEN ' after expiry' ELSE ' TOO EARLY' END, ', ' ORDER BY epoch)
 		FROM leasehold.lease_journal WHERE run_id = $1`, run.String()); got != "1 fresh, 2 after expiry" {
@@ -76,7 +74,7 @@ func TestARestartUnderTheSameHostNameTakesItsOwnOldRunOverAfterExpiryOnly(t *tes
 
 func TestAFrozenProcessWithTheSameHostNameAsItsSuccessorWritesNothing(t *testing.T) {
 	t.Parallel()
-	w, f, run, release := hostNameScene(t)
+	w, f, run, release := hostNameFixture(t)
 	w.Start("reconciler")
 	worker, dispatcher := w.pod("p1")
 	first, second := lab.OpID(run, "s1"), lab.OpID(run, "s2")

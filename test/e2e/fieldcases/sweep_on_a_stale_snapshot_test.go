@@ -11,30 +11,27 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// riverqueue/river#1302 (report, 2026-07-10; fixed by #1373): the maintenance
-// pass read a batch of jobs that looked stuck, decided, and updated them later
-// by id alone. A worker that finished in between had its completed job pushed
-// back; a job that had been claimed afresh was hit in the same way.
+// riverqueue/river#1302 (report, 2026-07-10; fixed by #1373): a maintenance pass read a batch of
+// stuck jobs, and later updated them by id alone. That reset jobs which had been completed or
+// claimed again in between.
 //
-// A real reconciler sweeps while a session S has changed one of the candidates
-// and not committed yet: the others have become unknown when S commits, so S's
-// row was read, or skipped, before.
+// A reconciler sweeps while a session S has an uncommitted change to one of the candidates. S
+// commits after the other candidates were swept, so the sweep has already read or skipped its row.
 
-// sweepScene is five operations with claims that run out, and a reconciler that
-// is not started yet.
-type sweepScene struct {
+// sweepFixture has five operations whose claims are about to expire.
+type sweepFixture struct {
 	*world
 
 	tool   *lab.Tool
 	claims []store.ClaimedOperation
 }
 
-func newSweepScene(t *testing.T) *sweepScene {
+func newSweepFixture(t *testing.T) *sweepFixture {
 	t.Helper()
-	s := &sweepScene{world: newWorld(t), tool: lab.NewTool(t)}
+	s := &sweepFixture{world: newWorld(t), tool: lab.NewTool(t)}
 	s.AddTool("pay", s.tool, tools.ClassOperationQuery, nil)
 	worker, dispatcher := s.Open("worker", nil), s.Open("dispatcher", nil)
-	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
+	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "unserved"}), time.Minute)
 	h.Plan("pay", lab.Queryable(), "a", "b", "c", "d", "e")
 	s.claims = s.Claim(dispatcher, "pay", 5, time.Second)
 	if len(s.claims) != 5 {
@@ -43,35 +40,35 @@ func newSweepScene(t *testing.T) *sweepScene {
 	return s
 }
 
-// expired reports how many of the claims a sweep has found.
-func (s *sweepScene) expired() int64 {
+// expired returns the number of claims that sweeps have expired.
+func (s *sweepFixture) expired() int64 {
 	return s.Number(`SELECT count(*) FROM leasehold.operation_journal WHERE kind = 'expire'`)
 }
 
-// anotherSweep returns when a sweep that began after now has gone by.
-func (s *sweepScene) anotherSweep() {
+// anotherSweep waits until a new sweep has run.
+func (s *sweepFixture) anotherSweep() {
 	s.t.Helper()
 	worker, dispatcher := s.Open("worker", nil), s.Open("dispatcher", nil)
-	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "by-hand"}), time.Minute)
+	h := s.AcquireRun(worker, s.Submit(store.NewTask{Workflow: "unserved"}), time.Minute)
 	op := h.Plan("pay", lab.Queryable(), "sentinel")[0]
 	s.Claim(dispatcher, "pay", 1, time.Millisecond)
 	s.UntilOp(op, protocol.OperationUnknown)
 }
 
-// sweep starts a reconciler whose watchdog leaves S alone: a client that is
-// silent inside a transaction would be disconnected by it.
+// sweep starts a reconciler. Its watchdog is slowed down, so that it does not terminate S for being
+// idle in a transaction.
 func (w *world) sweep() {
 	w.t.Helper()
 	w.Start("reconciler", lab.Set("reconciler.watchdog_after", "1m"))
 }
 
-// snapshot is everything of an operation but what a reconciler notes beside it.
+// snapshot selects an operation's row without the reconciler's scheduling columns.
 const snapshot = `SELECT (to_jsonb(o) - 'rounds' - 'next_attempt_at')::text
 	FROM leasehold.tool_operations o WHERE operation_id = $1`
 
 func TestASweepLeavesAnOperationAloneThatWasFinishedAfterItLooked(t *testing.T) {
 	t.Parallel()
-	s := newSweepScene(t)
+	s := newSweepFixture(t)
 	x := s.claims[0]
 
 	// S is a dispatcher's session whose call has been executed and not
@@ -119,15 +116,14 @@ func TestASweepLeavesAnOperationAloneThatWasFinishedAfterItLooked(t *testing.T) 
 	}
 }
 
-func TestASweepLeavesAnOperationAloneThatWasClaimedAfreshAfterItLooked(t *testing.T) {
+func TestSweepSkipsConcurrentlyReclaimedOperation(t *testing.T) {
 	t.Parallel()
-	s := newSweepScene(t)
+	s := newSweepFixture(t)
 	x := s.claims[0].Claim.OperationID
 	fresh := protocol.NewOwner().String()
 
-	// The protocol has no second claim: an operation that was claimed once is
-	// never prepared again. So S goes round it, and round the triggers that
-	// would say so, to see what the sweep alone does.
+	// The protocol never claims an operation twice. S bypasses the functions and triggers, to test
+	// the sweep by itself.
 	release := s.Hold(`WITH quiet AS (SELECT set_config('session_replication_role', 'replica', true))
 		UPDATE leasehold.tool_operations SET revision = revision + 1, dispatch_owner = $2,
 			dispatch_until = clock_timestamp() + interval '1 hour' FROM quiet WHERE operation_id = $1`, string(x), fresh)
@@ -148,19 +144,19 @@ func TestASweepLeavesAnOperationAloneThatWasClaimedAfreshAfterItLooked(t *testin
 	}
 }
 
-func TestASweepDoesNotQueueARunThatWasTakenOverAfterItLooked(t *testing.T) {
+func TestSweepDoesNotRequeueConcurrentlyTakenOverRun(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	worker := w.Open("worker", nil)
 	var runs []protocol.RunID
 	for range 5 {
-		h := w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 200*time.Millisecond)
+		h := w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "unserved"}), 200*time.Millisecond)
 		runs = append(runs, h.Lease.RunID)
 	}
-	w.Until("the leases have run out", func() bool {
+	w.Until("the leases have expired", func() bool {
 		return w.Number(`SELECT count(*) FROM leasehold.worker_leases WHERE expires_at > clock_timestamp()`) == 0
 	})
-	// S takes the first one over and has not committed.
+	// S takes over the first run and does not commit yet.
 	tx := w.Begin("worker")
 	var (
 		outcome string
@@ -177,8 +173,8 @@ func TestASweepDoesNotQueueARunThatWasTakenOverAfterItLooked(t *testing.T) {
 	if err := tx.Commit(w.Ctx); err != nil {
 		t.Fatal(err)
 	}
-	// A sixth run shows that one more sweep has gone by.
-	w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "by-hand"}), time.Millisecond)
+	// A sixth run shows when another sweep has run.
+	w.AcquireRun(worker, w.Submit(store.NewTask{Workflow: "unserved"}), time.Millisecond)
 	w.Until("another sweep", func() bool { return queued() == 5 })
 	if r := w.Run(runs[0]); r.Queued || r.Epoch != epoch || r.Owner != owner {
 		t.Errorf("run: %+v, want epoch %d of %s", r, epoch, owner)

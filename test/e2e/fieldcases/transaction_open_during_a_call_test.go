@@ -15,15 +15,14 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// canonical/test_observer#617 (incident, 2026-03-09), ridafkih/keeper.sh#416
-// (incident, 2026-06-29) and what follows from it for queues, brandur.org,
-// "Postgres Job Queues & Failure By MVCC" (incident, 2015-05-18): a task opened a
-// transaction, read a row and called a remote service. The sessions sat idle in
-// transaction for as long as each call took, the pool ran dry, dead rows could
-// not be cleaned, and claims slowed down until the backlog exploded.
+// canonical/test_observer#617 (incident, 2026-03-09), ridafkih/keeper.sh#416 (incident, 2026-06-29)
+// and, for queues, brandur.org, "Postgres Job Queues & Failure By MVCC" (incident, 2015-05-18): a
+// task called a remote service inside a transaction. Sessions stayed idle in transaction for the
+// whole call, the pool was exhausted, and vacuum could not remove dead rows. Claims slowed down
+// until the backlog grew out of control.
 //
-// Calls take 2 s for 5, and 2,000 quick operations at least stand for 5,000.
-func TestNoTransactionIsOpenWhileACallIsUnderWay(t *testing.T) {
+// The test scales calls from 5 s to 2 s, and the quick operations from 5,000 to at least 2,000.
+func TestNoTransactionIsOpenDuringToolCall(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	const calls = 20
@@ -91,8 +90,7 @@ func TestNoTransactionIsOpenWhileACallIsUnderWay(t *testing.T) {
 	}
 }
 
-// traffic is another client that pushes quick operations through the same
-// tables and measures its claims.
+// traffic runs quick operations through the same tables, and times its claims.
 type traffic struct {
 	w                  *world
 	worker, dispatcher *store.Store
@@ -106,7 +104,7 @@ type traffic struct {
 func newTraffic(w *world) *traffic {
 	w.t.Helper()
 	q := &traffic{w: w, worker: w.Open("worker", nil), dispatcher: w.Open("dispatcher", nil)}
-	q.hand = w.AcquireRun(q.worker, w.Submit(store.NewTask{Workflow: "by-hand"}), 10*time.Minute)
+	q.hand = w.AcquireRun(q.worker, w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute)
 	return q
 }
 
@@ -158,7 +156,7 @@ func (q *traffic) count() int {
 	return q.done
 }
 
-// medians are those of the first and of the last fifth of the claims.
+// medians returns the median duration of the first and of the last fifth of the claims.
 func (q *traffic) medians() (first, last time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -171,13 +169,12 @@ func median(list []time.Duration) time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-// ageWatch samples the transactions of the application's sessions. Idle ones are
-// left out: a listening session handles each notification in a transaction of its
-// own, which bears the time of the session's last statement, the LISTEN.
+// ageWatch samples the age of the application's transactions. It skips idle sessions: a listener
+// handles each notification in a transaction that has the start time of its LISTEN.
 type ageWatch struct {
 	samples, idle int
 	age           time.Duration
-	who           string // had the oldest
+	who           string // session with the oldest transaction
 }
 
 func (a *ageWatch) run(ctx context.Context, w *world) {

@@ -62,7 +62,7 @@ func TestMigrateUpNamesEveryMissingFunctionBeforeItChangesAnything(t *testing.T)
 	s.leasehold(t, "operator", "doctor").Must(t)
 }
 
-func TestDoctorNamesWhatAnInstalledServerHasLost(t *testing.T) {
+func TestDoctorReportsRevokedPrivileges(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, guideSQL(t))
 	s.install(t)

@@ -1,9 +1,6 @@
-// Package load runs the whole system under load, with real processes, a real
-// database and a real service, and shows what it promises there: that a client
-// which freezes holds nobody up, and that a lost worker and a frozen dispatcher
-// neither lose nor repeat an effect.
+// Package load tests real processes under load. A frozen client must not block others, and a killed
+// worker and a frozen dispatcher must neither lose nor repeat an effect.
 //
-// It does not promise a speed: that depends on the machine and on what else
-// runs on it. The figures are logged; LEASEHOLD_TEST_STRICT=1 holds them to the
-// targets, on a machine of its own.
+// Speed depends on the machine, so the tests only log it. On an idle machine,
+// LEASEHOLD_TEST_STRICT=1 also enforces the targets.
 package load

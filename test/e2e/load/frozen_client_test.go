@@ -15,23 +15,23 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// mostHeld is how long a client that has stopped may hold a row lock. The
-// watchdog needs less than two seconds; the rest is for a machine that stands still.
-// Without it the lock is held until the client goes on.
-const mostHeld = 10 * time.Second
+// maxLockTime is how long a frozen client may hold a row lock. The watchdog needs less than two
+// seconds, and the rest allows for a stalled machine. Without the watchdog, the lock is held until
+// the client resumes.
+const maxLockTime = 10 * time.Second
 
-// open is a transaction of one of our roles that has written or locked a row:
-// only such have an id.
-type open struct {
+// transaction is an open transaction of a Leasehold role. Only those that have written or locked a
+// row have an id, and only they are listed.
+type transaction struct {
 	Backend int32
 	Role    string
 	Age     time.Duration
 	Wait    string
 }
 
-// silent reports whether it is open because its client says nothing, or does
-// not listen. On a busy machine one may be old for want of a processor.
-func (o open) silent() bool { return strings.HasPrefix(o.Wait, "Client ") }
+// silent reports whether the transaction is waiting for its client. On a busy machine, others can
+// be old because they lack CPU.
+func (o transaction) silent() bool { return strings.HasPrefix(o.Wait, "Client ") }
 
 // -- name: OpenTransactions
 const openTransactionsSQL = `SELECT pid, usename, clock_timestamp() - xact_start,
@@ -40,25 +40,24 @@ const openTransactionsSQL = `SELECT pid, usename, clock_timestamp() - xact_start
   WHERE datname = current_database() AND backend_xid IS NOT NULL
     AND usename = ANY (ARRAY['test_worker', 'test_dispatcher', 'test_reconciler', 'test_operator'])`
 
-// transactions lists what is open now.
-func (s *stage) transactions() []open {
+// transactions lists the open transactions.
+func (s *fixture) transactions() []transaction {
 	s.t.Helper()
 	rows, err := s.Probe.Query(s.t.Context(), openTransactionsSQL)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[open])
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[transaction])
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	return list
 }
 
-// bulk is how many charges a bulky plan has.
+// bulk is the number of charges in a bulky plan.
 const bulk = 30
 
-// bulky is a plan of charges side by side, each with a large body, which the
-// service sends back.
+// bulky returns a plan of concurrent charges. Each has a large body, which the service echoes.
 func bulky(order int) json.RawMessage {
 	memo := strings.Repeat("m", 16<<10)
 	list := make([]lab.Step, bulk)
@@ -71,19 +70,19 @@ func bulky(order int) json.RawMessage {
 	return lab.Plan(list...)
 }
 
-// freezer stops clients at random moments and watches what they leave open.
+// freezer freezes clients at random times, and watches the transactions that they leave open.
 type freezer struct {
-	*stage
+	*fixture
 
 	random                   *rand.Rand
 	workers, dispatchers     []*lab.Process
 	submitted                int
-	longest, longestBySilent open
+	longest, longestBySilent transaction
 }
 
 func newFreezer(t *testing.T, seed uint64) *freezer {
 	t.Helper()
-	f := &freezer{stage: newStage(t), random: rand.New(rand.NewPCG(seed, 0))}
+	f := &freezer{fixture: newFixture(t), random: rand.New(rand.NewPCG(seed, 0))}
 	for _, n := range []string{"1", "2"} {
 		f.workers = append(f.workers, f.start("worker", "worker-"+n))
 		f.dispatchers = append(f.dispatchers, f.start("dispatcher", "dispatcher-"+n))
@@ -98,8 +97,7 @@ func (f *freezer) prepared() int64 {
 	return f.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'prepared'`)
 }
 
-// keepBusy sees to it that there are at least so many large bodies to send, and
-// not many more.
+// keepBusy submits a plan if fewer than the given number of operations are waiting.
 func (f *freezer) keepBusy(bodies int64) {
 	if f.prepared()+bulk*f.inState(protocol.RunPending) < bodies {
 		f.submit(bulky(f.submitted))
@@ -112,16 +110,16 @@ func (f *freezer) pause(most time.Duration) {
 	<-timer.C
 }
 
-// stopAnybody stops one of the clients at some moment.
-func (f *freezer) stopAnybody() {
+// freezeAny freezes a random client after a random delay.
+func (f *freezer) freezeAny() {
 	victim := f.all()[f.random.IntN(4)]
 	f.pause(200 * time.Millisecond)
 	victim.Freeze()
 }
 
-// stopInClaim stops a dispatcher that has just come back to a backlog, while it
-// claims a hundred large bodies or reads them.
-func (f *freezer) stopInClaim() {
+// freezeInClaim builds up a backlog, and freezes a dispatcher while it claims or reads a hundred
+// large requests.
+func (f *freezer) freezeInClaim() {
 	for _, d := range f.dispatchers {
 		d.Freeze()
 	}
@@ -132,8 +130,8 @@ func (f *freezer) stopInClaim() {
 	victim.Freeze()
 }
 
-// watch returns when all that was open at the stop has ended, and no sooner than
-// after least; or when something has been open for far too long.
+// watch waits for at least least, and until the transactions that were open at the freeze have
+// ended. It returns early if one exceeds maxLockTime.
 func (f *freezer) watch(least time.Duration) {
 	stopped := time.Now()
 	f.until(limit, "what was open at the stop has ended", func() bool {
@@ -147,14 +145,14 @@ func (f *freezer) watch(least time.Duration) {
 			}
 			ended = ended && o.Age < least
 		}
-		return ended || f.longestBySilent.Age > mostHeld
+		return ended || f.longestBySilent.Age > maxLockTime
 	})
 }
 
-// Workers and dispatchers under load are stopped between two instructions, and
-// go on when everything that was open at that moment has ended. Whose
-// transaction it is does not matter: a client that runs has none that is old.
-func TestAClientThatIsStoppedUnderLoadHoldsNoRowLockForLong(t *testing.T) {
+// The test freezes workers and dispatchers under load, and resumes them once all open transactions
+// have ended. It need not identify a transaction's client, because a running client has no old
+// transactions.
+func TestFrozenClientHoldsNoRowLockForLong(t *testing.T) {
 	const moments = 50
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -167,12 +165,12 @@ func TestAClientThatIsStoppedUnderLoadHoldsNoRowLockForLong(t *testing.T) {
 	for moment := range moments {
 		f.keepBusy(60)
 		if moment%5 == 4 {
-			f.stopInClaim()
+			f.freezeInClaim()
 		} else {
-			f.stopAnybody()
+			f.freezeAny()
 		}
 		if moment == moments/2-1 {
-			f.watch(7 * time.Second) // longer than a lease and a claim last
+			f.watch(7 * time.Second) // longer than a lease or a claim
 		} else {
 			f.watch(100 * time.Millisecond)
 		}
@@ -184,7 +182,7 @@ func TestAClientThatIsStoppedUnderLoadHoldsNoRowLockForLong(t *testing.T) {
 	held, longest := f.longestBySilent, f.longest
 	t.Logf("held by a silent client for %s (%s); the longest transaction of all took %s (%s, %s)",
 		held.Age, held.Role, longest.Age, longest.Role, longest.Wait)
-	if held.Age > mostHeld {
+	if held.Age > maxLockTime {
 		t.Errorf("%s was silent in a transaction for %s (%s)", held.Role, held.Age, held.Wait)
 	}
 

@@ -15,14 +15,13 @@ import (
 const (
 	runs  = 1000
 	steps = 5
-	// target is the time for all of it on 2 cores with nothing else to do, and
-	// limit what is tolerated on a machine that is shared with other tests.
+	// target is the expected duration on two idle cores. limit is tolerated on a machine that also
+	// runs other tests.
 	target = 60 * time.Second
 	limit  = 180 * time.Second
 )
 
-// chain is a plan of charges, one after another: each needs the answer of the
-// one before.
+// chain returns a plan of sequential charges.
 func chain(order int) json.RawMessage {
 	list := make([]lab.Step, steps)
 	for i := range list {
@@ -34,10 +33,9 @@ func chain(order int) json.RawMessage {
 	return lab.Plan(list...)
 }
 
-// Not in parallel with the other tests of this package: each wants the machine
-// for itself.
-func TestAThousandPlansFinishWithALostWorkerAndAFrozenDispatcher(t *testing.T) {
-	s := newStage(t)
+// Not parallel: it needs the whole machine.
+func TestThousandPlansSurviveKilledWorkerAndFrozenDispatcher(t *testing.T) {
+	s := newFixture(t)
 	lost := s.start("worker", "worker-1")
 	s.start("worker", "worker-2")
 	frozen := s.start("dispatcher", "dispatcher-1")
@@ -65,14 +63,14 @@ func TestAThousandPlansFinishWithALostWorkerAndAFrozenDispatcher(t *testing.T) {
 	s.until(limit, "two fifths of the steps are done", part(40))
 	s.until(limit, "the dispatcher is stopped with claims in its hands", func() bool {
 		frozen.Freeze()
-		if s.claimsRunOut() {
+		if s.claimsExpire() {
 			return true
 		}
 		frozen.Thaw()
 		return false
 	})
 	s.until(limit, "nine tenths of the steps are done", part(90))
-	// It comes back with answers that nobody waits for any more.
+	// The dispatcher resumes with responses whose claims have expired.
 	frozen.Thaw()
 	s.until(limit, "all runs have ended", func() bool {
 		return s.inState(protocol.RunPending)+s.inState(protocol.RunRunning) == 0
@@ -106,9 +104,8 @@ func TestAThousandPlansFinishWithALostWorkerAndAFrozenDispatcher(t *testing.T) {
 	}
 }
 
-// claimsRunOut waits until the claims of this moment have ended, and reports
-// whether any did so by running out.
-func (s *stage) claimsRunOut() bool {
+// claimsExpire waits until the current claims have ended, and reports whether any expired.
+func (s *fixture) claimsExpire() bool {
 	s.t.Helper()
 	var moment time.Time
 	if err := s.Probe.QueryRow(s.t.Context(), `SELECT clock_timestamp()`).Scan(&moment); err != nil {

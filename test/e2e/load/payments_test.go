@@ -19,7 +19,7 @@ type entry struct {
 	EffectID    string `json:"effect_id"`
 }
 
-func (s *stage) startPayments(dir string) payments {
+func (s *fixture) startPayments(dir string) payments {
 	s.t.Helper()
 	p := s.StartOther("payments", "-addr", "127.0.0.1:0", "-ledger", filepath.Join(dir, "payments.jsonl"))
 	var url string
@@ -34,7 +34,7 @@ func (s *stage) startPayments(dir string) payments {
 	return payments{url}
 }
 
-func (s *stage) paymentsLedger() []entry {
+func (s *fixture) paymentsLedger() []entry {
 	s.t.Helper()
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.payments.url+"/ledger", nil)
 	if err != nil {
@@ -53,10 +53,9 @@ func (s *stage) paymentsLedger() []entry {
 	return body.Entries
 }
 
-// compare holds the two ledgers against each other: every operation is
-// succeeded and has exactly one effect, whose id it knows, and there is no
-// effect without an operation. It returns the number of requests that arrived.
-func (s *stage) compare() (operations, arrivals int) {
+// compare checks that every operation has succeeded with exactly one effect and has stored its id,
+// and that every effect has an operation. It returns the numbers of operations and requests.
+func (s *fixture) compare() (operations, arrivals int) {
 	s.t.Helper()
 	type operation struct{ id, run, status, remote string }
 	rows, err := s.Probe.Query(s.t.Context(),

@@ -11,15 +11,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// rawClient is a worker's connection that speaks the protocol message by
-// message, and falls silent at the worst of them.
+// rawClient is a worker's connection that sends single protocol messages, so that a test can stop
+// it between any two.
 type rawClient struct {
 	*pgproto3.Frontend
 
 	backend uint32
 }
 
-func (s *stage) rawWorker() rawClient {
+func (s *fixture) rawWorker() rawClient {
 	s.t.Helper()
 	conn, err := pgconn.Connect(s.t.Context(), s.DB.DSN("worker"))
 	if err != nil {
@@ -47,12 +47,12 @@ func (c rawClient) execute(sql string, parameters ...string) {
 
 const acquireSQL = `SELECT outcome FROM leasehold.acquire_lease($1, $2, 60000, 'silent', 1000)`
 
-func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
+func TestWatchdogDisconnectsStalledLockHolder(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// fall makes the client silent with the lease's row locked.
-		fall func(t *testing.T, c rawClient)
-		wait string
+		// stall stops the client while it holds the lease's row lock.
+		stall func(t *testing.T, c rawClient)
+		wait  string
 	}{
 		{
 			"it has executed a call and sends no Sync",
@@ -79,7 +79,7 @@ func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
 		{
 			"it does not read its reply",
 			func(t *testing.T, c rawClient) {
-				// More than the kernel keeps for it on the way.
+				// The reply must exceed the kernel's socket buffers.
 				c.execute(`SELECT repeat('x', 30000000)`)
 				c.SendSync(&pgproto3.Sync{})
 				if err := c.Flush(); err != nil {
@@ -90,7 +90,7 @@ func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newStage(t)
+			s := newFixture(t)
 			id := s.submit(chain(1))[0]
 			run := id.String()
 			s.start("reconciler", "reconciler")
@@ -100,7 +100,7 @@ func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
 			})
 			client := s.rawWorker()
 			client.execute(acquireSQL, run, protocol.NewOwner().String())
-			c.fall(t, client)
+			c.stall(t, client)
 			silent := time.Now()
 			stuck, locked := false, false
 			s.until(limit, "the row is free", func() bool {
@@ -118,7 +118,7 @@ func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
 			if n := s.Number(`SELECT count(*) FROM pg_stat_activity WHERE pid = $1`, client.backend); n != 0 {
 				t.Error("the client's backend is still there")
 			}
-			// What it had done is undone, and others go on.
+			// The stalled acquisition was rolled back, so the next one gets epoch 1.
 			a, err := s.Open("worker", nil).AcquireLease(t.Context(), id, protocol.NewOwner(), time.Minute, "test")
 			if err != nil || a.Lease.Epoch != 1 {
 				t.Errorf("acquire after it: %+v, %v", a, err)
@@ -127,9 +127,8 @@ func TestASilentClientThatHoldsALockIsDisconnected(t *testing.T) {
 	}
 }
 
-// lockLease takes the lock of a run's lease and gives it back, or fails at
-// once.
-func (s *stage) lockLease(run string) error {
+// lockLease takes and releases the lock on a run's lease. It fails at once if the row is locked.
+func (s *fixture) lockLease(run string) error {
 	s.t.Helper()
 	_, err := s.Probe.Exec(s.t.Context(), `SELECT FROM leasehold.worker_leases WHERE run_id = $1 FOR NO KEY UPDATE NOWAIT`, run)
 	var refused *pgconn.PgError

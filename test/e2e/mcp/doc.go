@@ -1,3 +1,3 @@
-// Package mcp holds the MCP adapter against servers that we did not write, at
-// pinned versions from npm, installed once per machine into the user's cache.
+// Package mcp tests the MCP adapter against third-party servers. It installs pinned versions from
+// npm into the user's cache, once per machine.
 package mcp

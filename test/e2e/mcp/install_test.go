@@ -12,8 +12,8 @@ import (
 
 const pinned = "2026.8.31"
 
-// install returns the folder with the servers' commands. Test processes that
-// run at the same time wait for the one that installs.
+// install returns the folder with the servers' commands. A file lock makes concurrent test
+// processes wait for the one that installs.
 func install(t *testing.T) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -45,7 +45,7 @@ func install(t *testing.T) string {
 	if out, err := exec.CommandContext(ctx, "npm", args...).CombinedOutput(); err != nil {
 		t.Fatalf("install the servers (.ci/setup.sh test installs npm): %v\n%s", err, out)
 	}
-	// Last: an installation that was cut off is begun anew.
+	// Write the marker last, so that an interrupted installation is repeated.
 	if err := os.WriteFile(done, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ tools:
     config: {server: {url: "%s"}, tool: echo, timeout: 20s}
 `
 
-func TestTheStockProcessesDriveARealServerOverHTTPFromYAMLAlone(t *testing.T) {
+func TestYAMLToolCallsRealServerOverHTTP(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	start(t, w, fmt.Sprintf(remoteTools, everything(t)))
@@ -34,7 +34,7 @@ func TestTheStockProcessesDriveARealServerOverHTTPFromYAMLAlone(t *testing.T) {
 	}
 }
 
-func TestACallWhoseStreamWasCutIsAPersonsToDecideAndNeverSentAgain(t *testing.T) {
+func TestCutResponseStreamNeedsManualReviewAndIsNotResent(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	c := &cutter{to: everything(t)}
@@ -44,7 +44,7 @@ func TestACallWhoseStreamWasCutIsAPersonsToDecideAndNeverSentAgain(t *testing.T)
 	run := w.Submit(store.NewTask{Input: lab.Plan(
 		lab.Step{ID: "say", Tool: "echo", Request: map[string]any{"message": "hello"}},
 	)})
-	decideAfterDoubt(t, w, run, "say")
+	decideUnknown(t, w, run, "say")
 	if n := c.seen(); n != 1 {
 		t.Errorf("the server was called %d times", n)
 	}

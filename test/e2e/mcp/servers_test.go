@@ -49,7 +49,7 @@ func expect(t *testing.T, o tools.Outcome, want tools.Kind) {
 	}
 }
 
-func TestServerEverythingAnswersAndRefuses(t *testing.T) {
+func TestEverythingServerSucceedsAndRejects(t *testing.T) {
 	t.Parallel()
 	command := filepath.Join(install(t), "mcp-server-everything")
 	of := func(name string) tools.Adapter {
@@ -67,7 +67,7 @@ func TestServerEverythingAnswersAndRefuses(t *testing.T) {
 	expect(t, call(t, of("echo"), `{"message":5}`), tools.Rejected)
 }
 
-func TestServerFilesystemWritesOnceAndRefusesWhatIsOutside(t *testing.T) {
+func TestFilesystemServerWritesAndRejectsOutsidePaths(t *testing.T) {
 	t.Parallel()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -85,7 +85,7 @@ func TestServerFilesystemWritesOnceAndRefusesWhatIsOutside(t *testing.T) {
 	expect(t, call(t, a, `{"path":"`+t.TempDir()+`/outside","content":"x"}`), tools.Rejected)
 }
 
-func TestServerMemoryIsAskedWhatBecameOfAnOperation(t *testing.T) {
+func TestMemoryServerQueryFindsOperation(t *testing.T) {
 	t.Parallel()
 	command, file := filepath.Join(install(t), "mcp-server-memory"), filepath.Join(t.TempDir(), "memory.jsonl")
 	a := tool(t, func(c *mcptool.Config) {

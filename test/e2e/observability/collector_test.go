@@ -21,7 +21,7 @@ type collector struct {
 
 	mu    sync.Mutex // guards what follows
 	spans []span
-	raw   []byte // all that was received
+	raw   []byte // all request bodies
 }
 
 // span is one span, and the process that sent it.
@@ -100,7 +100,7 @@ func attribute(list []*common.KeyValue, key string) string {
 	return ""
 }
 
-// event returns the event of that name; nil if there is none.
+// event returns the named event, or nil.
 func (s span) event(name string) *trace.Span_Event {
 	for _, e := range s.GetEvents() {
 		if e.GetName() == name {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// dashboard is what matters of a file of Grafana's. Grafana drops one that it
-// cannot read without a word.
+// dashboard has the checked fields of a Grafana dashboard. Grafana silently ignores a file that it
+// cannot parse.
 type dashboard struct {
 	file       string
 	UID, Title string
@@ -46,7 +46,7 @@ func dashboards(t *testing.T) []dashboard {
 	return out
 }
 
-// expressions are what the panels ask Prometheus, as Grafana would send it.
+// expressions returns the panels' queries as Grafana would send them.
 func (d dashboard) expressions() []string {
 	var out []string
 	for _, p := range d.Panels {
@@ -57,7 +57,7 @@ func (d dashboard) expressions() []string {
 	return out
 }
 
-func TestADashboardCanBeImportedAnywhere(t *testing.T) {
+func TestDashboardsAreWellFormedAndUseDatasourceVariable(t *testing.T) {
 	t.Parallel()
 	uids := map[string]bool{}
 	for _, d := range dashboards(t) {

@@ -1,3 +1,3 @@
-// Package observability holds dashboards, alerts, the reference of metrics and
-// traces against what running processes really tell. It has no code of its own.
+// Package observability checks the dashboards, the alerts, the metrics reference and traces against
+// running processes.
 package observability

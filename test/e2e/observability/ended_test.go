@@ -14,7 +14,7 @@ import (
 
 // One run is cancelled while it waits for its operation, and one has used up its attempts.
 // A passed deadline would not do: the deadline sweep may fail that run first, and records no span.
-func TestARunThatEndsWithoutAnExecutionEndsItsTrace(t *testing.T) {
+func TestRunThatEndsWithoutExecutionGetsRootSpan(t *testing.T) {
 	t.Parallel()
 	w, f, c := labtest.New(t, &programs), lab.NewTool(t), newCollector(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
@@ -55,8 +55,7 @@ func TestARunThatEndsWithoutAnExecutionEndsItsTrace(t *testing.T) {
 	}
 }
 
-// The cancellation is what counts.
-func TestACancellationDoesNotFailWithItsCollector(t *testing.T) {
+func TestCancelSucceedsWhenCollectorIsDown(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "first", Tool: "pay"})})

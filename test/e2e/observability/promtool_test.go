@@ -21,7 +21,7 @@ func promtool(t *testing.T, args ...string) {
 	}
 }
 
-func TestEachAlertFiresWhenItShouldAndNoneOnAHealthyInstallation(t *testing.T) {
+func TestAlertRulesPassTheirPromtoolTests(t *testing.T) {
 	t.Parallel()
 	promtool(t, "check", "rules", "--lint=all", "--lint-fatal", rulesFile)
 	promtool(t, "test", "rules", "../../../deploy/prometheus/rules_test.yaml")
@@ -36,8 +36,8 @@ func TestEachAlertFiresWhenItShouldAndNoneOnAHealthyInstallation(t *testing.T) {
 	}
 }
 
-// Prometheus's own parser reads what the dashboards ask, as rules of one file.
-func TestPrometheusUnderstandsTheDashboards(t *testing.T) {
+// The test passes the dashboards' queries to promtool as recording rules.
+func TestDashboardQueriesAreValidPromQL(t *testing.T) {
 	t.Parallel()
 	type record struct {
 		Record string `yaml:"record"`

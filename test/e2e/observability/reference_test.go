@@ -22,26 +22,26 @@ var update = flag.Bool("update", false, "rewrite the generated part of docs/refe
 
 const referencePage = "../../../docs/reference/metrics.md"
 
-// descriptions of the metrics that register registers.
+// descriptions returns the metrics that register registers, by name.
 func descriptions(t *testing.T, register func(prometheus.Registerer)) map[string]metric {
 	t.Helper()
-	r := &notes{t: t, seen: map[string]metric{}}
+	r := &describer{t: t, seen: map[string]metric{}}
 	register(r)
 	return r.seen
 }
 
 type metric struct{ name, help, labels string }
 
-// notes is a registerer that only reads descriptions: a gatherer would leave out
-// every metric with labels that nothing has been observed for.
-type notes struct {
+// describer is a Registerer that collects descriptions. A Gatherer would omit each labelled metric
+// that has no sample yet.
+type describer struct {
 	t    *testing.T
 	seen map[string]metric
 }
 
 var described = regexp.MustCompile(`^Desc\{fqName: "(.*?)", help: "(.*?)", (?:unit: ".*?", )?constLabels: \{.*\}, variableLabels: \{(.*)\}\}$`)
 
-func (n *notes) Register(c prometheus.Collector) error {
+func (n *describer) Register(c prometheus.Collector) error {
 	ch := make(chan *prometheus.Desc)
 	go func() {
 		defer close(ch)
@@ -57,17 +57,17 @@ func (n *notes) Register(c prometheus.Collector) error {
 	return nil
 }
 
-func (n *notes) MustRegister(list ...prometheus.Collector) {
+func (n *describer) MustRegister(list ...prometheus.Collector) {
 	for _, c := range list {
 		_ = n.Register(c)
 	}
 }
 
-func (n *notes) Unregister(prometheus.Collector) bool { return false }
+func (n *describer) Unregister(prometheus.Collector) bool { return false }
 
-// The reference is made of the words that the metrics have for themselves, and of
-// the alerts that use them, so that a metric cannot be added without either.
-func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
+// The reference is generated from the metrics' help texts and the alerts that use them, so a new
+// metric cannot be left out.
+func TestMetricsReferenceIsUpToDate(t *testing.T) {
 	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), "postgres://127.0.0.1:1/nowhere")
 	if err != nil {
@@ -140,7 +140,7 @@ func TestTheReferenceOfMetricsSaysWhatTheMetricsSay(t *testing.T) {
 	}
 }
 
-// buildInfo comes with the registry itself.
+// buildInfo describes leasehold_build_info, which NewRegistry itself registers.
 func buildInfo(t *testing.T) metric {
 	t.Helper()
 	families, err := telemetry.NewRegistry(telemetry.Build{}).Gather()
@@ -160,7 +160,7 @@ func buildInfo(t *testing.T) metric {
 	return metric{}
 }
 
-// alertsOn are links to what to do about a metric.
+// alertsOn returns links to the runbooks of the alerts that use a metric.
 func alertsOn(t *testing.T, name string) string {
 	t.Helper()
 	var out []string

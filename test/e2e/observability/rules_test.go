@@ -38,7 +38,7 @@ func rules(t *testing.T) []rule {
 	return out
 }
 
-func TestEachAlertHasItsRunbookAndEachRunbookOfAnAlertItsAlert(t *testing.T) {
+func TestAlertsAndRunbooksMatchOneToOne(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(runbooks)
 	if err != nil {
@@ -78,8 +78,8 @@ var (
 	operators = []string{"and", "or", "unless", "bool", "offset"}
 )
 
-// metricsOf are the names of metrics in an expression. A word that it does not know
-// counts as one: better a false alarm than a panel that stays empty.
+// metricsOf returns the metric names in a PromQL expression. It treats any unrecognised word as a
+// name, because a false alarm is better than an empty panel.
 func metricsOf(expr string) []string {
 	for _, not := range []*regexp.Regexp{texts, brackets, grouping, functions} {
 		expr = not.ReplaceAllString(expr, " ")

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// The caller's trace, and its span in which the task was created.
+	// The trace and span in which the caller creates the task.
 	callersTrace = "0af7651916cd43dd8448eb211c80319c"
 	callersSpan  = "b7ad6b7169203331"
 
@@ -29,10 +29,9 @@ const (
 	cardNumber     = "4000-0566-5566-5556"
 )
 
-// A run loses its worker and its dispatcher in the middle of a call. What three
-// roles do about it is one trace, and every metric that a dashboard or an alert
-// asks for is told by one of the processes.
-func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
+// A run loses its worker and its dispatcher during a call. The spans of all three roles must form
+// one trace. The processes must also export every metric that a dashboard or an alert uses.
+func TestRunHasOneTraceAcrossTakeoverAndReconciliation(t *testing.T) {
 	t.Parallel()
 	w, f, c := labtest.New(t, &programs), lab.NewTool(t), newCollector(t)
 	secret := filepath.Join(t.TempDir(), "credential")
@@ -57,7 +56,7 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 		f.Committed = func(a *lab.Arrival) {
 			if a.Step == "first" {
 				close(done)
-				a.Wait(a.Gone) // nobody hears of it
+				a.Wait(a.Gone) // the dispatcher is killed before it gets a response
 			}
 		}
 	})
@@ -83,7 +82,7 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 	all = append(all, w.Start("dispatcher", lab.Named("dispatcher-2")), w.Start("worker", lab.Named("worker-2")))
 	w.UntilRun(run, protocol.RunSucceeded)
 
-	// Measured now and then.
+	// These gauges are updated periodically.
 	w.Until("the pauses are told", func() bool {
 		_, body := all[0].Get("/metrics")
 		return strings.Contains(body, `leasehold_queue_paused{queue="bulk"} 1`) && strings.Contains(body, `leasehold_tool_paused{tool="ship"} 1`)
@@ -92,16 +91,16 @@ func TestOneRunIsOneTraceThroughTakeoverAndDoubt(t *testing.T) {
 		_, body := all[0].Get("/metrics")
 		return strings.Contains(body, `leasehold_runs_ready{queue="unserved",workflow="plan"} 1`)
 	})
-	told := map[string]bool{}
+	exported := map[string]bool{}
 	for _, p := range []*lab.Process{all[0], all[3], all[4]} {
 		_, body := p.Get("/metrics")
 		for line := range strings.Lines(body) {
 			if name, ok := strings.CutPrefix(line, "# TYPE "); ok {
-				told[strings.Fields(name)[0]] = true
+				exported[strings.Fields(name)[0]] = true
 			}
 		}
 	}
-	checkMetrics(t, told)
+	checkMetrics(t, exported)
 	checkExemplars(t, run, map[string]*lab.Process{
 		"leasehold_dispatch_duration_seconds_bucket": all[3], "leasehold_reconcile_call_duration_seconds_bucket": all[0],
 		"workflow_takeover_duration_seconds_bucket": all[4],
@@ -170,8 +169,7 @@ func checkTrace(t *testing.T, c *collector, run protocol.RunID, f *lab.Tool) {
 	}
 }
 
-// checkLog looks for the trace in every record that names the run, or an operation
-// of it.
+// checkLog checks that exactly the records of the run and its operations have its trace id.
 func checkLog(t *testing.T, p *lab.Process, run protocol.RunID) {
 	t.Helper()
 	for _, line := range p.Log() {
@@ -186,8 +184,8 @@ func checkLog(t *testing.T, p *lab.Process, run protocol.RunID) {
 	}
 }
 
-// checkExemplars looks for the run's trace beside what was slow, as a server that
-// scrapes sees it.
+// checkExemplars checks that the histograms have the run's trace as an exemplar in an OpenMetrics
+// scrape.
 func checkExemplars(t *testing.T, run protocol.RunID, of map[string]*lab.Process) {
 	t.Helper()
 	for series, p := range of {
@@ -202,19 +200,19 @@ func checkExemplars(t *testing.T, run protocol.RunID, of map[string]*lab.Process
 	}
 }
 
-// checkMetrics holds what dashboards and alerts ask for against what is told.
-func checkMetrics(t *testing.T, told map[string]bool) {
+// checkMetrics compares the metrics that dashboards and alerts use with the exported ones.
+func checkMetrics(t *testing.T, exported map[string]bool) {
 	t.Helper()
 	shown := map[string]bool{}
 	ask := func(who, expr string) {
 		for _, name := range metricsOf(expr) {
 			family := name
 			for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-				if base, is := strings.CutSuffix(name, suffix); is && told[base] {
+				if base, is := strings.CutSuffix(name, suffix); is && exported[base] {
 					family = base
 				}
 			}
-			if !told[family] {
+			if !exported[family] {
 				t.Errorf("%s: no process tells %s", who, name)
 			}
 			shown[family] = true
@@ -228,7 +226,7 @@ func checkMetrics(t *testing.T, told map[string]bool) {
 	for _, r := range rules(t) {
 		ask(r.Alert, r.Expr)
 	}
-	for name := range told {
+	for name := range exported {
 		if !shown[name] && !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") && !strings.HasPrefix(name, "pgxpool_") {
 			t.Errorf("%s is told, and on no dashboard", name)
 		}

@@ -16,12 +16,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// A program of somebody else's module is all three processes, and its kind of
-// tool has what the built-in ones have. The desk loses the answer of the first
-// ticket.
-func TestAToolOfAnotherModuleIsAskedWhenItsAnswerWasLost(t *testing.T) {
+// A program from another module runs all three roles with its own adapter. The ticket service drops
+// its first response.
+func TestCustomAdapterResolvesLostResponseByQuery(t *testing.T) {
 	t.Parallel()
-	// What the result depends on, and `go test` does not see: it is built below.
+	// Read the adapter's source, so that `go test` invalidates its cache when that changes.
 	files, err := filepath.Glob("../../../examples/customadapter/ticket/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no adapter (%v)", err)
@@ -44,8 +43,7 @@ func TestAToolOfAnotherModuleIsAskedWhenItsAnswerWasLost(t *testing.T) {
 		resolvedBy  []string
 	}{
 		{"lost", "T-1", []string{"query"}},
-		// A slow machine may leave no time for the first attempt, which is then
-		// not begun.
+		// On a slow machine, too little of the claim may be left to start the first attempt.
 		{"answered", "T-2", []string{"response", "retry"}},
 	} {
 		step := lab.Step{ID: "open", Tool: "tickets.open", Request: map[string]string{"title": c.run}}

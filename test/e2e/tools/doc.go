@@ -1,3 +1,3 @@
-// Package tools drives the built-in adapters end to end: the stock processes,
-// a configuration file, a real PostgreSQL, real commands.
+// Package tools tests adapters end to end, with real processes, a configuration file and
+// PostgreSQL.
 package tools

@@ -13,19 +13,19 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// The command has its effect and loses its answer; asked, it finds the effect.
-const forgetful = `
+// losesResponse is a script whose call takes effect and then fails. Its query finds the effect.
+const losesResponse = `
 name=$(sed 's/.*"operation_id":"\([^"]*\)".*/\1/' | tr / _)
 case $1 in
 call) echo x >>"$name"; exit 1 ;;
 query) [ -e "$name" ] || exit 196; echo "{\"id\":\"r-1\",\"n\":$(wc -l <"$name")}" ;;
 esac`
 
-func TestACommandFromYAMLAloneIsAskedWhenItsAnswerWasLost(t *testing.T) {
+func TestExecToolResolvesLostResponseByQuery(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	dir, script := t.TempDir(), filepath.Join(t.TempDir(), "export.sh")
-	if err := os.WriteFile(script, []byte(forgetful), 0o600); err != nil {
+	if err := os.WriteFile(script, []byte(losesResponse), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	w.AddToolOfKind("export", exectool.Kind, map[string]any{

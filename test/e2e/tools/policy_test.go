@@ -21,21 +21,21 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// What is planted. The short one is found only where it is all of a value.
+// The planted secrets. The short one is searched for only as a whole value.
 const (
 	plantedCard  = "4000056655665556"   // encrypted in a request
 	plantedCode  = "73915"              // encrypted in a request, a number
-	plantedToken = "tok_live_9f8e7d6c"  // encrypted in a result, and in the request that it goes into
+	plantedToken = "tok_live_9f8e7d6c"  // encrypted in a result, and in the next request
 	plantedIBAN  = "DE8937040044053201" // masked in a result
 	plantedName  = "Plantagenet-Roe"    // omitted from logs
 )
 
-func TestPlantedSecretsAreInNoOutputLogMetricOrDumpAndReachTheTool(t *testing.T) {
+func TestSecretsReachToolButNoOutputLogMetricOrDump(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	service := lab.NewTool(t)
 	service.Change(func(f *lab.Tool) {
-		// A tool that repeats everything, in its own words as well.
+		// The tool echoes every secret, both in fields and in free text.
 		f.Reply = func(a *lab.Arrival) json.RawMessage {
 			return json.RawMessage(fmt.Sprintf(
 				`{"id":"r-%s","token":%q,"iban":%q,"holder":%q,"again":{"card":%q,"code":%s},"said":"charged card %s of %s"}`,
@@ -43,7 +43,7 @@ func TestPlantedSecretsAreInNoOutputLogMetricOrDumpAndReachTheTool(t *testing.T)
 		}
 		f.Committed = func(a *lab.Arrival) {
 			if a.Step == "charge" && a.N == 1 {
-				a.Drop() // the reconciler has to ask
+				a.Drop() // so that the reconciler has to query
 			}
 		}
 	})
@@ -59,7 +59,8 @@ func TestPlantedSecretsAreInNoOutputLogMetricOrDumpAndReachTheTool(t *testing.T)
 		"result":  map[string]any{"/token": "encrypt", "/iban": "mask", "/again": "encrypt", "/said": "mask", "/holder": "omit-from-logs"},
 	})
 
-	// Keys, and newer ones: those who open have them before anybody seals with them.
+	// Create and rotate keys. Processes that decrypt get the new key before any process encrypts
+	// with it.
 	first, second := t.TempDir(), t.TempDir()
 	mustSucceed(t, w.Leasehold(nil, "keys", "new", "--dir", first))
 	mustSucceed(t, w.Leasehold(nil, "keys", "rotate", "--open", filepath.Join(first, "open_keyset"), "--dir", second))
@@ -106,7 +107,7 @@ input:
 			t.Fatal(err)
 		}
 		shown = append(shown, operator(dir, "task", "create", "-f", file))
-		// Sealed once more it is the same task.
+		// A new ciphertext of the same input is the same task.
 		if again := operator(dir, "task", "create", "-f", file, "-o", "json"); !strings.Contains(again, `"existed": true`) {
 			t.Errorf("the same task again: %s", again)
 		}
@@ -137,7 +138,7 @@ input:
 	shown = append(shown, operator(first, "operation", "list", "-o", "json"), operator(first, "run", "list", "-o", "json"),
 		operator(first, "config", "print"))
 
-	// The tool got what was meant, in every field.
+	// The tool received every field in plain text.
 	for _, a := range service.All() {
 		want := map[string]string{
 			"charge": fmt.Sprintf(`{"amount":4900,"card":{"expires":"12/29","number":%q},"code":%s,"holder":%q}`, plantedCard, plantedCode, plantedName),
@@ -149,16 +150,16 @@ input:
 	}
 
 	all := []string{plantedCard, plantedCode, plantedToken, plantedIBAN, plantedName}
-	nothingIn(t, "output", strings.Join(shown, "\n"), all...)
+	checkNoSecrets(t, "output", strings.Join(shown, "\n"), all...)
 	for _, p := range processes {
-		nothingIn(t, "log of "+p.Name, strings.Join(p.Log(), "\n"), all...)
+		checkNoSecrets(t, "log of "+p.Name, strings.Join(p.Log(), "\n"), all...)
 		_, metrics := p.Get("/metrics")
-		nothingIn(t, "metrics of "+p.Name, metrics, all...)
+		checkNoSecrets(t, "metrics of "+p.Name, metrics, all...)
 	}
 	dump := dumpOf(t, w)
-	nothingIn(t, "dump", dump, plantedCard, plantedToken, plantedIBAN)
+	checkNoSecrets(t, "dump", dump, plantedCard, plantedToken, plantedIBAN)
 	for line := range strings.Lines(dump) {
-		// A number this short is found in times and keys, too.
+		// A number this short also occurs in timestamps and keys.
 		if strings.Contains(line, `"code"`) && strings.Contains(line, plantedCode) {
 			t.Errorf("dump has the code: %s", line)
 		}
@@ -175,8 +176,8 @@ func mustSucceed(t *testing.T, a lab.CommandResult) {
 	}
 }
 
-// nothingIn looks for secrets as they are, and in base64 at each alignment.
-func nothingIn(t *testing.T, where, text string, secrets ...string) {
+// checkNoSecrets searches text for the secrets, both literally and in base64 at each alignment.
+func checkNoSecrets(t *testing.T, where, text string, secrets ...string) {
 	t.Helper()
 	for _, s := range secrets {
 		forms := []string{s}
@@ -196,7 +197,7 @@ func nothingIn(t *testing.T, where, text string, secrets ...string) {
 	}
 }
 
-// dumpOf is what a backup of the database holds.
+// dumpOf returns the output of pg_dump.
 func dumpOf(t *testing.T, w *lab.World) string {
 	t.Helper()
 	bin, err := localpg.Find(t.Context(), localpg.FindOptions{})

@@ -13,9 +13,9 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// accounts adds a tool of kind sql to w; its database is a schema beside the
-// ledger, which it does not know.
-func accounts(t *testing.T, w *lab.World) {
+// addDebitTool adds a SQL tool. Its tables are in the ledger's database, outside the leasehold
+// schema.
+func addDebitTool(t *testing.T, w *lab.World) {
 	t.Helper()
 	dsn := filepath.Join(t.TempDir(), "dsn")
 	if err := os.WriteFile(dsn, []byte(w.DB.DSN("superuser")), 0o600); err != nil {
@@ -38,10 +38,10 @@ func debit(w *lab.World, amount string) (protocol.RunID, protocol.OperationID) {
 	return run, lab.OpID(run, "pay")
 }
 
-func TestAStatementFromYAMLAloneIsExecutedOrRefused(t *testing.T) {
+func TestSQLToolExecutesOrRejectsStatement(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
-	accounts(t, w)
+	addDebitTool(t, w)
 	w.Start("worker")
 	w.Start("reconciler")
 	w.Start("dispatcher")
@@ -61,16 +61,15 @@ func TestAStatementFromYAMLAloneIsExecutedOrRefused(t *testing.T) {
 	}
 }
 
-func TestADispatcherKilledAfterTheCommitLeavesOneEffectThatAQueryFinds(t *testing.T) {
+func TestSQLToolHasOneEffectWhenDispatcherDiesAfterCommit(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
-	accounts(t, w)
+	addDebitTool(t, w)
 	w.Start("worker")
 	w.Start("reconciler")
 	first := w.Start("dispatcher", lab.Named("dispatcher-1"))
 
-	// The effect waits for the account, its record in the ledger for the
-	// operation's row.
+	// Locks on the account and on the operation's row delay first the effect, and then its result.
 	account := w.Hold(`SELECT FROM accounts FOR UPDATE`)
 	run, op := debit(w, "30")
 	w.UntilOp(op, protocol.OperationDispatching)
@@ -82,8 +81,8 @@ func TestADispatcherKilledAfterTheCommitLeavesOneEffectThatAQueryFinds(t *testin
 	account()
 	w.Until("the effect is there", func() bool { return w.Number(`SELECT count(*) FROM leasehold_effects`) == 1 })
 	first.Kill()
-	// The record may have reached the server, where it waits for the row and
-	// would be executed for a sender that is no more. Here it has not.
+	// The result may be waiting for the row on the server, and would commit although its sender is
+	// dead. Terminate that session, so that the result is lost.
 	w.Until("nothing of the dispatcher is left at the ledger", func() bool {
 		return w.Number(`SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
 			WHERE datname = current_database() AND usename LIKE '%dispatcher'`) == 0

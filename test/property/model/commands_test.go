@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// commands are drawn in proportion to their weights: what a sequence needs to
-// come far is frequent, what ends it is rare.
+// commands returns the weighted commands. Those that advance a sequence are frequent, and those
+// that end it are rare.
 func (m *machine) commands() map[string]func(*rapid.T) {
 	out := make(map[string]func(*rapid.T))
 	always := func() int { return 1 }
@@ -28,7 +28,7 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 	for _, c := range []struct {
 		name   string
 		weight int
-		of     func() int // how much there is to do it with
+		of     func() int // number of things that the command can act on
 		do     func(*rapid.T)
 	}{
 		{"create", 2, always, m.create},
@@ -48,7 +48,7 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 		{"repeat result", 1, results, m.repeatResult},
 		{"evidence", 1, claims, m.evidence},
 		{"expire", 2, always, m.expire},
-		{"doubts", 4, always, m.takeDoubts},
+		{"doubts", 4, always, m.takeUnknown},
 		{"grant", 3, claims, m.grant},
 		{"repeat grant", 1, grants, m.repeatGrant},
 		{"resolve", 4, claims, m.resolve},
@@ -56,7 +56,7 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 		{"decide", 1, ops, m.decide},
 	} {
 		for i := range c.weight {
-			// Doing nothing, and not rapid's Skip: many of those end a sequence.
+			// Do nothing instead of calling Skip, because rapid ends a sequence after many skips.
 			out[fmt.Sprint(c.name, " ", i)] = func(rt *rapid.T) {
 				if c.of() > 0 {
 					c.do(rt)
@@ -67,14 +67,13 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 	return out
 }
 
-// oneOf draws an element. Shrinking goes towards the first.
+// oneOf draws an element. It shrinks towards the first.
 func oneOf[T any](rt *rapid.T, label string, list ...T) T {
 	return list[rapid.IntRange(0, len(list)-1).Draw(rt, label)]
 }
 
-// some draws an element of what the sequence has so far, the newest first, and
-// mostly one that is good for something.
-func some[T any](rt *rapid.T, label string, list []T, good func(T) bool) T {
+// pickFrom draws an element, usually one for which good is true. It shrinks towards the newest.
+func pickFrom[T any](rt *rapid.T, label string, list []T, good func(T) bool) T {
 	if good != nil && !chance(rt, "any "+label, 6) {
 		var best []T
 		for _, v := range list {
@@ -89,15 +88,16 @@ func some[T any](rt *rapid.T, label string, list []T, good func(T) bool) T {
 	return list[len(list)-1-rapid.IntRange(0, len(list)-1).Draw(rt, label)]
 }
 
-// seldom lets through few of the commands that would find nothing to do.
-func seldom(rt *rapid.T, there bool) bool { return there || chance(rt, "although there is none", 8) }
+// worthTrying reports whether to run a command. If it has nothing to act on, it runs only rarely.
+func worthTrying(rt *rapid.T, there bool) bool {
+	return there || chance(rt, "although there is none", 8)
+}
 
 func chance(rt *rapid.T, label string, in int) bool {
 	return rapid.IntRange(0, in-1).Draw(rt, label) == in-1
 }
 
-// lifetime draws how long something lives: far beyond the test, or not beyond
-// this command.
+// lifetime draws whether a lease or claim outlasts the test, or expires before the next command.
 func lifetime(rt *rapid.T) (live bool) { return !chance(rt, "runs out at once", 6) }
 
 func (m *machine) create(rt *rapid.T) {
@@ -109,14 +109,14 @@ func (m *machine) create(rt *rapid.T) {
 		TaskID:   protocol.TaskID(fmt.Sprintf("%s-task-%d", m.workflow, tag)),
 		Workflow: m.workflow, Input: json.RawMessage(oneOf(rt, "definition", "1", "2")),
 	}
-	like := run{most: oneOf(rt, "attempts", 4, 4, 1), priority: tag % 2}
-	n.MaxAttempts, n.Priority = like.most, like.priority
+	like := run{maxAttempts: oneOf(rt, "attempts", 4, 4, 1), priority: tag % 2}
+	n.MaxAttempts, n.Priority = like.maxAttempts, like.priority
 	if chance(rt, "deadline has passed", 20) {
 		like.overdue = true
 	}
-	// What else defines a task goes with its input here, so that the model can
-	// tell a second definition by that alone.
-	n.Input = json.RawMessage(fmt.Sprintf(`[%s,%d,%t]`, n.Input, like.most, like.overdue))
+	// Put the other defining fields into the input, so that the model can compare definitions by
+	// input alone.
+	n.Input = json.RawMessage(fmt.Sprintf(`[%s,%d,%t]`, n.Input, like.maxAttempts, like.overdue))
 	if like.overdue {
 		n.Deadline = longAgo()
 	}
@@ -138,23 +138,23 @@ func (m *machine) create(rt *rapid.T) {
 	m.agree(rt, "create", want, got, n.TaskID)
 }
 
-// anyRun draws a run: of this sequence, or one that is nowhere.
+// anyRun draws a run of this sequence or, rarely, an id that does not exist.
 func (m *machine) anyRun(rt *rapid.T, good func(*run) bool) (*run, protocol.RunID) {
 	if chance(rt, "run is nowhere", 30) {
 		return nil, protocol.RunID(uuid.New())
 	}
-	r := some(rt, "run", m.w.runs, good)
+	r := pickFrom(rt, "run", m.w.runs, good)
 	return r, r.id
 }
 
 func (m *machine) acquire(rt *rapid.T) {
 	free := func(r *run) bool { return r.alive() && !r.live }
-	if !seldom(rt, slices.ContainsFunc(m.w.runs, free)) {
+	if !worthTrying(rt, slices.ContainsFunc(m.w.runs, free)) {
 		return
 	}
 	r, id := m.anyRun(rt, free)
 	owner, live := protocol.NewOwner(), lifetime(rt)
-	// A worker that lost the reply asks again as the same owner.
+	// A worker that lost the reply retries with the same owner.
 	if r != nil && r.live && chance(rt, "same owner again", 4) {
 		owner = r.owner
 	}
@@ -162,7 +162,7 @@ func (m *machine) acquire(rt *rapid.T) {
 	a, err := m.worker.AcquireLease(m.ctx, id, owner, ttl(live), "model")
 	got := outcomeOf(err)
 	if want == ok && err == nil {
-		m.took(rt, r, a, takeover, exhausted)
+		m.checkAcquired(rt, r, a, takeover, exhausted)
 	}
 	if exhausted {
 		want = "exhausted"
@@ -173,8 +173,8 @@ func (m *machine) acquire(rt *rapid.T) {
 	m.agree(rt, "acquire", want, got, id, owner)
 }
 
-// took compares what an acquirer was told with what it got.
-func (m *machine) took(rt *rapid.T, r *run, a store.Acquired, takeover, exhausted bool) {
+// checkAcquired compares the result of an acquisition with the model, and keeps the lease.
+func (m *machine) checkAcquired(rt *rapid.T, r *run, a store.Acquired, takeover, exhausted bool) {
 	type told struct {
 		Lease               protocol.Lease
 		Revision            protocol.Revision
@@ -188,7 +188,7 @@ func (m *machine) took(rt *rapid.T, r *run, a store.Acquired, takeover, exhauste
 }
 
 func (m *machine) takeFromQueue(rt *rapid.T) {
-	if !seldom(rt, len(m.w.available()) > 0) {
+	if !worthTrying(rt, len(m.w.available()) > 0) {
 		return
 	}
 	n, live := rapid.IntRange(1, 2).Draw(rt, "owners"), lifetime(rt)
@@ -209,17 +209,17 @@ func (m *machine) takeFromQueue(rt *rapid.T) {
 		owners = slices.DeleteFunc(slices.Clone(owners), func(o protocol.Owner) bool { return o == a.Lease.Owner })
 		r := m.w.run(a.Lease.RunID)
 		takeover, exhausted := m.w.take(r, a.Lease.Owner, live)
-		m.took(rt, r, a, takeover, exhausted)
+		m.checkAcquired(rt, r, a, takeover, exhausted)
 	}
 	m.agree(rt, "take from queue", ok, ok, len(got))
 }
 
-// lease draws the right lease of a live run, or an old one, or a forged one.
+// lease draws a current, stale or forged lease.
 func (m *machine) lease(rt *rapid.T) (protocol.Lease, *run) {
-	l := some(rt, "lease", m.leases, func(l protocol.Lease) bool { return m.w.run(l.RunID).holds(l) })
+	l := pickFrom(rt, "lease", m.leases, func(l protocol.Lease) bool { return m.w.run(l.RunID).holds(l) })
 	r := m.w.run(l.RunID)
 	switch rapid.IntRange(0, 9).Draw(rt, "whose lease") {
-	case 7: // as it was given, however long ago
+	case 7: // unchanged, and possibly stale
 	case 8:
 		l.Epoch++
 	case 9:
@@ -327,7 +327,7 @@ func (m *machine) cancelRun(rt *rapid.T, r *run) {
 }
 
 func (m *machine) retryTask(rt *rapid.T) {
-	q := store.RetryTask{TaskID: some(rt, "task", m.w.tasks, func(t *task) bool { return !t.active.alive() }).id, Actor: store.Actor{Name: "model", Reason: "asked"}}
+	q := store.RetryTask{TaskID: pickFrom(rt, "task", m.w.tasks, func(t *task) bool { return !t.active.alive() }).id, Actor: store.Actor{Name: "model", Reason: "asked"}}
 	switch rapid.IntRange(0, 2).Draw(rt, "retry") {
 	case 1:
 		q.Fresh = true
@@ -338,7 +338,7 @@ func (m *machine) retryTask(rt *rapid.T) {
 	id, err := m.operator.RetryTask(m.ctx, q)
 	if want == ok && err == nil {
 		t := m.w.task(q.TaskID)
-		like := run{most: t.active.most, priority: t.active.priority} // the deadline was the first run's
+		like := run{maxAttempts: t.active.maxAttempts, priority: t.active.priority} // a retry does not inherit the deadline
 		if !q.Fresh {
 			like.from = t.active
 		}

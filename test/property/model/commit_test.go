@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// commit is a protected write. Your own earlier write is recognised before the
-// lease is judged; then lease, revision, and what the kind asks for.
+// commit models a protected write. It first recognises a repeated call id. Then it checks the
+// lease, the revision and the rules of the write's kind.
 func (w *world) commit(write store.Write, live bool) (outcome string, revision protocol.Revision) {
 	r := w.run(write.Lease.RunID)
 	if r == nil {
@@ -22,7 +22,7 @@ func (w *world) commit(write store.Write, live bool) (outcome string, revision p
 		return terminal, r.revision
 	case !r.holds(write.Lease):
 		return leaseLost, r.revision
-	case write.Kind == store.WriteStart: // acquiring has started it
+	case write.Kind == store.WriteStart: // the acquisition has started the run
 		return conflict, r.revision
 	case write.Expected != r.revision:
 		return conflict, r.revision
@@ -48,14 +48,14 @@ func (w *world) commit(write store.Write, live bool) (outcome string, revision p
 
 func (o *operation) open() bool { return !o.status.Final() }
 
-// plannable: the same intent may be registered again, another one under its
-// name may not; what an earlier run has done is not asked for again; a later
-// version of a step's effect comes only once the earlier ones have ended or can
-// be cancelled, and no earlier one comes after it.
+// plannable checks the operations of a plan. An intent may be registered again, but its id may not
+// be reused for another. An effect that succeeded in an earlier run may not be repeated. A later
+// version of an effect requires that earlier versions are final or can be cancelled, and no earlier
+// version may follow it.
 func (r *run) plannable(ops []store.NewOperation) string {
 	outcome := ok
 	for i, n := range ops {
-		if n.StepID == "foreign" { // names another run
+		if n.StepID == "foreign" { // its id belongs to another run
 			return invalid
 		}
 		for _, other := range ops[:i] {
@@ -96,8 +96,8 @@ func (r *run) operation(id protocol.OperationID) *operation {
 	return nil
 }
 
-// parkable: nothing that could end the wait is no wait, and what is there
-// already needs none.
+// parkable checks a wait. It is invalid if nothing can end it, and ready if all its operations are
+// final.
 func (w *world) parkable(r *run, wait store.Wait) string {
 	if len(wait.Operations) == 0 {
 		if wait.Timeout == 0 {

@@ -16,27 +16,27 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// recorded is a call as a client saw it.
+// recorded is a call as its client saw it.
 type recorded struct {
 	client int
-	in     asked
-	out    answered
-	call   protocol.CallID // write
+	in     callInput
+	out    callOutput
+	call   protocol.CallID // set for writes
 	began  int64
 	ended  int64
-	// unknown: a write or an acquisition that was sent and got no answer.
+	// unknown marks a write or an acquisition that was sent and got no reply.
 	unknown bool
 }
 
-// tape collects what the clients record.
-type tape struct {
+// recorder collects the calls of all clients.
+type recorder struct {
 	mu   sync.Mutex // guards list and the counts
 	list []recorded
 
 	takeovers, refusedStale, ambiguous int
 }
 
-func (t *tape) add(r recorded) {
+func (t *recorder) add(r recorded) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.list = append(t.list, r)
@@ -50,8 +50,8 @@ func (t *tape) add(r recorded) {
 	}
 }
 
-// enough reports whether the history has what it is judged for.
-func (t *tape) enough() bool {
+// enough reports whether the history has enough takeovers, refusals and lost replies.
+func (t *recorder) enough() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.takeovers >= 2*leastTakeovers && t.refusedStale >= 2*leastRefused && t.ambiguous >= 8*leastAmbiguous
@@ -59,15 +59,15 @@ func (t *tape) enough() bool {
 
 func micros() int64 { return time.Now().UnixMicro() }
 
-// client works on random runs under short leases, keeps using old leases now
-// and then, and gives some calls less time than they need.
+// client works on random runs under short leases. It sometimes uses old leases, and gives some
+// calls too little time.
 type client struct {
-	id    int
-	rand  *rand.Rand
-	store *store.Store
-	tape  *tape
-	runs  []protocol.RunID
-	hold  []holding // newest last
+	id       int
+	rand     *rand.Rand
+	store    *store.Store
+	recorder *recorder
+	runs     []protocol.RunID
+	hold     []holding // newest last
 }
 
 type holding struct {
@@ -87,7 +87,7 @@ func (c *client) work(ctx context.Context, stop <-chan struct{}) {
 }
 
 func (c *client) step(ctx context.Context) {
-	// Some deadlines end while the call is in the database.
+	// Some deadlines expire while the call is in the database.
 	limit := 200 + c.rand.IntN(300)
 	if c.rand.IntN(4) == 0 {
 		limit = 1 + c.rand.IntN(12)
@@ -99,7 +99,7 @@ func (c *client) step(ctx context.Context) {
 		c.acquire(ctx, ttl)
 		return
 	}
-	// The newest lease mostly, an old one now and then.
+	// Usually use the newest lease, and sometimes an old one.
 	h := &c.hold[len(c.hold)-1]
 	if c.rand.IntN(4) == 0 {
 		h = &c.hold[c.rand.IntN(len(c.hold))]
@@ -121,11 +121,11 @@ func (c *client) step(ctx context.Context) {
 }
 
 func (c *client) begin(verb string, l protocol.Lease, ttl time.Duration) recorded {
-	return recorded{client: c.id, in: asked{verb: verb, lease: l, ttl: ttl.Microseconds()}, began: micros()}
+	return recorded{client: c.id, in: callInput{verb: verb, lease: l, ttl: ttl.Microseconds()}, began: micros()}
 }
 
-// end records what a call came to. A call that did nothing for sure (a busy
-// row, a call that was never sent) says nothing about the run.
+// end records the outcome of a call. It omits a call that met a busy row, which changes nothing and
+// reveals nothing about the run.
 func (c *client) end(r recorded, err error) (outcome string) {
 	r.ended = micros()
 	r.out.from, r.out.to = r.began, r.ended
@@ -137,7 +137,7 @@ func (c *client) end(r recorded, err error) (outcome string) {
 	}
 	r.out.outcome = outcome
 	r.unknown = errors.Is(err, protocol.ErrOutcomeUnknown) && (r.in.verb == "acquire" || r.in.verb == "write")
-	c.tape.add(r)
+	c.recorder.add(r)
 	return outcome
 }
 
@@ -159,7 +159,7 @@ func (c *client) write(ctx context.Context, h *holding, ttl time.Duration) {
 	r := c.begin("write", h.lease, ttl)
 	r.in.expected, r.call = h.revision, protocol.NewCallID()
 	if c.rand.IntN(10) == 0 {
-		r.in.expected-- // what another writer under the same lease may expect
+		r.in.expected-- // as a second writer under the same lease might
 	}
 	res := c.store.Commit(ctx, store.Write{
 		Lease: h.lease, Expected: r.in.expected, Call: r.call, Kind: store.WriteCheckpoint,
@@ -171,7 +171,7 @@ func (c *client) write(ctx context.Context, h *holding, ttl time.Duration) {
 		h.revision = res.Revision
 	case unanswered:
 		if c.rand.IntN(2) == 0 {
-			h.revision++ // a guess; the database judges it
+			h.revision++ // guess that the write committed
 		}
 	}
 }
@@ -181,15 +181,15 @@ func (c *client) plain(verb string, h *holding, ttl time.Duration, call func() e
 	c.end(r, call())
 }
 
-// history is what the checker gets: where a journal bears a call, its instant
-// and its outcome are the journal's. An acquisition or a write that nobody
-// answered and no journal bears did not happen.
-func (t *tape) history(ctx context.Context, look *pgx.Conn) (history []porcupine.Operation, committed int, err error) {
-	terms, err := readTerms(ctx, look)
+// history returns the input of the linearizability checker. A journaled call gets its time and
+// outcome from the journal. An unanswered acquisition or write that is not journaled did not
+// happen.
+func (t *recorder) history(ctx context.Context, probe *pgx.Conn) (history []porcupine.Operation, committed int, err error) {
+	terms, err := readTerms(ctx, probe)
 	if err != nil {
 		return nil, 0, err
 	}
-	writes, err := readWrites(ctx, look)
+	writes, err := readWrites(ctx, probe)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -216,7 +216,7 @@ func (t *tape) history(ctx context.Context, look *pgx.Conn) (history []porcupine
 			continue
 		}
 		if r.in.verb == "acquire" && found && r.out.outcome == leaseLost {
-			// It was answered only when asked again, after the lease's end.
+			// Only the retry got a reply, and the lease had expired by then.
 			r.out.outcome, r.out.epoch, r.out.revision = ok, row.epoch, row.revision
 		}
 		if found && r.out.outcome == ok {
@@ -229,15 +229,15 @@ func (t *tape) history(ctx context.Context, look *pgx.Conn) (history []porcupine
 	return history, committed, nil
 }
 
-// journaled is what the database keeps of a call.
+// journaled is the journal's record of a call.
 type journaled struct {
 	epoch    protocol.Epoch
 	revision protocol.Revision
 	at       int64
 }
 
-// A term's revision is that of its run when it began: of the newest write that
-// was there, its own start included.
+// termsSQL lists the leases. A lease's revision is the run's revision at the acquisition, including
+// the start that the acquisition may write.
 //
 // -- name: Terms
 const termsSQL = `SELECT l.owner::uuid, l.epoch, (extract(epoch FROM l.created_at) * 1000000)::bigint,
@@ -245,8 +245,8 @@ const termsSQL = `SELECT l.owner::uuid, l.epoch, (extract(epoch FROM l.created_a
      WHERE j.run_id = l.run_id AND (j.epoch < l.epoch OR (j.epoch = l.epoch AND j.kind = 'start')))
   FROM leasehold.lease_journal l`
 
-func readTerms(ctx context.Context, look *pgx.Conn) (map[protocol.Owner]journaled, error) {
-	rows, err := look.Query(ctx, termsSQL)
+func readTerms(ctx context.Context, probe *pgx.Conn) (map[protocol.Owner]journaled, error) {
+	rows, err := probe.Query(ctx, termsSQL)
 	if err != nil {
 		return nil, err
 	}
@@ -265,8 +265,8 @@ func readTerms(ctx context.Context, look *pgx.Conn) (map[protocol.Owner]journale
 // -- name: Writes
 const writesSQL = `SELECT call_id, revision, (extract(epoch FROM created_at) * 1000000)::bigint FROM leasehold.run_journal`
 
-func readWrites(ctx context.Context, look *pgx.Conn) (map[protocol.CallID]journaled, error) {
-	rows, err := look.Query(ctx, writesSQL)
+func readWrites(ctx context.Context, probe *pgx.Conn) (map[protocol.CallID]journaled, error) {
+	rows, err := probe.Query(ctx, writesSQL)
 	if err != nil {
 		return nil, err
 	}

@@ -10,16 +10,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A checker that never objects proves nothing: each row is a short history, as
-// it would be recorded, and most are altered by hand into what a lease forbids.
-func TestTheCheckerAcceptsWhatALeaseAllowsAndNothingElse(t *testing.T) {
+// The linearizability test would pass vacuously with a model that accepts everything. Most of these
+// hand-written histories break a lease rule.
+func TestLeaseModelAcceptsOnlyLegalHistories(t *testing.T) {
 	t.Parallel()
 	run := protocol.RunID(protocol.NewOwner())
 	a, b := protocol.NewOwner(), protocol.NewOwner()
-	const ttl = 1000 // each lease lives as long as ten calls
+	const ttl = 1000 // a lease lasts for ten calls
 
-	// at makes a call that took from n*100 to n*100+90 and was decided between.
-	at := func(n int64, in asked, out answered) porcupine.Operation {
+	// at builds a call that lasts from n*100 to n*100+90.
+	at := func(n int64, in callInput, out callOutput) porcupine.Operation {
 		in.lease.RunID, in.ttl = run, ttl
 		op := porcupine.Operation{Input: in, Call: n * 100, Return: n*100 + 90}
 		out.from, out.to = op.Call, op.Return
@@ -30,11 +30,11 @@ func TestTheCheckerAcceptsWhatALeaseAllowsAndNothingElse(t *testing.T) {
 		return op
 	}
 	acquire := func(n int64, o protocol.Owner, e protocol.Epoch, r protocol.Revision) porcupine.Operation {
-		return at(n, asked{verb: "acquire", lease: protocol.Lease{Owner: o}}, answered{outcome: ok, epoch: e, revision: r})
+		return at(n, callInput{verb: "acquire", lease: protocol.Lease{Owner: o}}, callOutput{outcome: ok, epoch: e, revision: r})
 	}
 	call := func(n int64, verb string, o protocol.Owner, e protocol.Epoch, expected protocol.Revision, outcome string) porcupine.Operation {
-		return at(n, asked{verb: verb, lease: protocol.Lease{Owner: o, Epoch: e}, expected: expected},
-			answered{outcome: outcome, revision: expected + 1})
+		return at(n, callInput{verb: verb, lease: protocol.Lease{Owner: o, Epoch: e}, expected: expected},
+			callOutput{outcome: outcome, revision: expected + 1})
 	}
 
 	for _, tc := range []struct {

@@ -8,48 +8,47 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// asked is what a client called, answered what came of it. Times are
-// microseconds of the machine's clock, which is the database's clock too, since
-// the server runs here.
-type asked struct {
+// callInput is the input of a call. Times are microseconds on this machine's clock, which the local
+// database shares.
+type callInput struct {
 	verb     string // acquire, write, renew or release
 	lease    protocol.Lease
-	expected protocol.Revision // write
+	expected protocol.Revision // set for writes
 	ttl      int64
 }
 
-type answered struct {
-	// outcome is ok, held, lease lost, conflict, or unanswered: it may have
-	// happened, and nothing will ever tell.
+type callOutput struct {
+	// outcome is ok, held, lease lost, conflict or unanswered. An unanswered call may or may not
+	// have happened.
 	outcome  string
-	epoch    protocol.Epoch    // acquire
-	revision protocol.Revision // acquire and write
-	// The database took its decision between these two: both are the instant
-	// itself where a journal bears it, and else the call and its reply.
+	epoch    protocol.Epoch    // set for acquisitions
+	revision protocol.Revision // set for acquisitions and writes
+	// from and to bound the time of the database's decision. Both are the journal's timestamp if
+	// there is one, and otherwise the times of the call and its reply.
 	from, to int64
 }
 
 const unanswered = "unanswered"
 
-// leaseState is a run as the rules of a lease see it.
+// leaseState is the state of one run's lease.
 type leaseState struct {
 	started  bool
 	owner    protocol.Owner
 	epoch    protocol.Epoch
 	revision protocol.Revision
-	// The lease runs out between these two.
+	// The lease expires between these times.
 	soonest, latest int64
 }
 
 const never = int64(1) << 62
 
-// leaseModel judges the history of one run.
+// leaseModel returns the model for porcupine, partitioned by run.
 func leaseModel() porcupine.Model {
 	return porcupine.Model{
 		Partition: byRun,
 		Init:      func() any { return leaseState{} },
 		Step: func(state, input, output any) (bool, any) {
-			next, legal := state.(leaseState).step(input.(asked), output.(answered))
+			next, legal := state.(leaseState).step(input.(callInput), output.(callOutput))
 			return legal, next
 		},
 		DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v: %+v", input, output) },
@@ -59,7 +58,7 @@ func leaseModel() porcupine.Model {
 func byRun(history []porcupine.Operation) [][]porcupine.Operation {
 	runs := make(map[protocol.RunID][]porcupine.Operation)
 	for _, op := range history {
-		id := op.Input.(asked).lease.RunID
+		id := op.Input.(callInput).lease.RunID
 		runs[id] = append(runs[id], op)
 	}
 	out := make([][]porcupine.Operation, 0, len(runs))
@@ -69,14 +68,14 @@ func byRun(history []porcupine.Operation) [][]porcupine.Operation {
 	return out
 }
 
-func (s leaseState) step(in asked, out answered) (leaseState, bool) {
+func (s leaseState) step(in callInput, out callOutput) (leaseState, bool) {
 	mine := !s.owner.IsZero() && s.owner == in.lease.Owner && s.epoch == in.lease.Epoch
 	mayLive := s.latest > out.from
 	mayBeOver := s.owner.IsZero() || s.soonest <= out.to
 
 	switch out.outcome {
 	case unanswered:
-		// If it did not happen, the checker may put it after everything else.
+		// If the call did not happen, the checker can order it after all others.
 		if !mine || !mayLive {
 			return s, true
 		}
@@ -113,8 +112,8 @@ func (s leaseState) step(in asked, out answered) (leaseState, bool) {
 	return s.apply(in, out), true
 }
 
-// apply is what an accepted call of the holder does.
-func (s leaseState) apply(in asked, out answered) leaseState {
+// apply returns the state after an accepted call of the lease's holder.
+func (s leaseState) apply(in callInput, out callOutput) leaseState {
 	switch in.verb {
 	case "release":
 		s.owner = protocol.Owner{}

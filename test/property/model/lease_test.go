@@ -6,11 +6,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// What a lease is, in the model. Outcomes are the names of outcomeOf.
+// This file models leases. Outcomes are the names that outcomeOf returns.
 
-// take gives a run to a new owner: a new epoch each time, an attempt charged
-// now, a pending run started. With no attempt left, or past its deadline, the
-// run fails under the lease that was just taken for it.
+// take gives a run to a new owner. It raises the epoch, charges an attempt, and starts a pending
+// run. A run that has no attempts left or is past its deadline fails under the new lease.
 func (w *world) take(r *run, owner protocol.Owner, live bool) (takeover, exhausted bool) {
 	r.takeover = !r.owner.IsZero()
 	takeover = r.takeover
@@ -22,7 +21,7 @@ func (w *world) take(r *run, owner protocol.Owner, live bool) (takeover, exhaust
 		r.status = protocol.RunRunning
 		r.write(entry{kind: "start", owner: owner, epoch: r.epoch})
 	}
-	if r.attempts < r.most && !r.overdue {
+	if r.attempts < r.maxAttempts && !r.overdue {
 		r.attempts++
 		return takeover, false
 	}
@@ -31,7 +30,7 @@ func (w *world) take(r *run, owner protocol.Owner, live bool) (takeover, exhaust
 	return takeover, true
 }
 
-// acquire is asking for one run by its id.
+// acquire models the acquisition of one run by id.
 func (w *world) acquire(r *run, owner protocol.Owner, live bool) (outcome string, takeover, exhausted bool) {
 	switch {
 	case r == nil:
@@ -73,7 +72,7 @@ func (w *world) available() []*run {
 	return out
 }
 
-// renew extends a live lease. One that ran out is never revived.
+// renew extends a live lease. It never revives an expired one.
 func (w *world) renew(r *run, l protocol.Lease, live bool) string {
 	switch {
 	case r == nil:
@@ -87,7 +86,7 @@ func (w *world) renew(r *run, l protocol.Lease, live bool) string {
 	return ok
 }
 
-// release hands the run back with its attempt. The epoch stays.
+// release requeues the run and refunds its attempt. The epoch is kept.
 func (w *world) release(r *run, l protocol.Lease) string {
 	if r == nil || !r.holds(l) {
 		return leaseLost
@@ -98,8 +97,8 @@ func (w *world) release(r *run, l protocol.Lease) string {
 	return ok
 }
 
-// requeue puts runs whose lease ran out back into the queue; the lease itself
-// is for the next owner to take over.
+// requeue queues the runs whose lease has expired. It leaves the lease for the next owner to take
+// over.
 func (w *world) requeue() []*run {
 	var out []*run
 	for _, r := range w.runs {

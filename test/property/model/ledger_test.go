@@ -7,14 +7,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// claimable lists what a dispatcher may claim of a tool.
+// claimable lists the operations of a tool that a dispatcher may claim.
 func (w *world) claimable(t *tool) []*operation {
 	return w.operations(func(o *operation) bool {
 		return o.tool == t && o.status == protocol.OperationPrepared && !o.held && o.run.alive()
 	})
 }
 
-// claim: from here on a byte may have left.
+// claim makes an operation dispatching. From then on, its request may have been sent.
 func (w *world) claim(o *operation, owner protocol.Owner, live bool) {
 	o.attempts++
 	o.claimer, o.expired, o.sending = owner, !live, live
@@ -24,8 +24,8 @@ func (w *world) claim(o *operation, owner protocol.Owner, live bool) {
 	})
 }
 
-// complete is a dispatcher's result. It counts with the claim's owner, the
-// claim's revision and the request's digest; any other is kept as evidence.
+// complete models a dispatcher's result. It is accepted if owner, revision and digest match the
+// claim. Otherwise it is kept as evidence.
 func (w *world) complete(r store.OperationResult) (outcome string, revision protocol.Revision) {
 	o := w.operation(r.Claim.OperationID)
 	if o == nil {
@@ -43,14 +43,14 @@ func (w *world) complete(r store.OperationResult) (outcome string, revision prot
 	}
 	basis := r.Basis
 	if o.expired && nothingDone(basis) {
-		basis = "unknown" // somebody else may be sending by now
+		basis = "unknown" // another process may be sending by now
 	}
 	o.become(w, record{
 		kind: "result", to: r.Status, owner: r.Claim.Owner, claim: r.Claim.Revision,
 		basis: basis, trusted: true, call: r.Call,
 	})
 	if r.Status == protocol.OperationUnknown {
-		o.doubt(w.now, r.Attention, r.NextAttempt > instant)
+		o.reschedule(w.now, r.Attention, r.NextAttempt > instant)
 	} else {
 		w.finish(o, "response")
 	}
@@ -59,8 +59,8 @@ func (w *world) complete(r store.OperationResult) (outcome string, revision prot
 
 func nothingDone(basis string) bool { return basis == "not_sent" || basis == "not_executed" }
 
-// doubt leaves an operation to the reconciler, now or later, or to a person.
-func (o *operation) doubt(now int, attention string, later bool) {
+// reschedule leaves an unknown operation to the reconciler, now or later, or to an operator.
+func (o *operation) reschedule(now int, attention string, later bool) {
 	o.attention = attention
 	o.due = &place{since: now, later: later}
 	if attention != "" && !later {
@@ -71,8 +71,8 @@ func (o *operation) doubt(now int, attention string, later bool) {
 	}
 }
 
-// evidence keeps an answer whose claim is over. It never moves a status: at
-// most it has an unknown operation taken up again.
+// evidence stores a response whose claim has ended. It never changes the status, but may make an
+// unknown operation due.
 func (w *world) evidence(o *operation, r store.OperationResult) {
 	made := slices.ContainsFunc(o.log, func(e record) bool {
 		return !e.evidence && (e.kind == "claim" || e.kind == "resend") &&
@@ -85,7 +85,7 @@ func (w *world) evidence(o *operation, r store.OperationResult) {
 			kind: "evidence", revision: o.revision, to: r.Status, owner: r.Claim.Owner, claim: r.Claim.Revision,
 			basis: r.Basis, trusted: trusted, call: r.Call, evidence: true,
 		}
-		if trusted && definite && o.answered() && o.status != r.Status {
+		if trusted && definite && o.resolved() && o.status != r.Status {
 			e.kind = "contradiction"
 		}
 		if nothingDone(e.basis) {
@@ -98,16 +98,16 @@ func (w *world) evidence(o *operation, r store.OperationResult) {
 	}
 }
 
-func (o *operation) answered() bool {
+func (o *operation) resolved() bool {
 	return o.status == protocol.OperationSucceeded || o.status == protocol.OperationFailedFinal
 }
 
-// proof reports whether a trusted answer of that kind came too late.
+// proof reports whether there is trusted late evidence of the given status.
 func (o *operation) proof(status protocol.OperationStatus) bool {
 	return slices.ContainsFunc(o.log, func(e record) bool { return e.evidence && e.trusted && e.to == status })
 }
 
-// expire turns claims that ran out into doubts, never back into prepared.
+// expire makes operations with expired claims unknown. They never return to prepared.
 func (w *world) expire() []*operation {
 	out := w.operations(func(o *operation) bool {
 		return o.status == protocol.OperationDispatching && o.expired
@@ -117,14 +117,14 @@ func (w *world) expire() []*operation {
 			kind: "expire", to: protocol.OperationUnknown, owner: o.claimer, claim: o.revision,
 			basis: "unknown", trusted: true,
 		})
-		o.doubt(w.now, "", false)
+		o.reschedule(w.now, "", false)
 	}
 	return out
 }
 
-// contradicted: a trusted answer says the opposite of what was concluded.
+// contradicted reports whether trusted evidence contradicts the final status.
 func (o *operation) contradicted() bool {
-	return o.answered() && slices.ContainsFunc(o.log, func(e record) bool {
+	return o.resolved() && slices.ContainsFunc(o.log, func(e record) bool {
 		return e.evidence && e.trusted && e.to != protocol.OperationUnknown && e.to != o.status
 	})
 }

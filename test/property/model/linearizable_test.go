@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// What a history must have in it, or its verdict means nothing.
+// The minimum counts for a history to be meaningful.
 const (
 	leastTakeovers = 50
 	leastRefused   = 20
@@ -26,20 +26,18 @@ const (
 	leastCommitted = 1
 )
 
-// TestHistoriesOfLeasesAndRevisionsAreLinearizable: ten clients, a dozen runs,
-// leases of 20 to 60 ms, a random session of theirs killed every 40 ms, and
-// deadlines that end in the middle of calls. For each run there must be an order
-// of all calls, each between its call and its reply, in which every answer is
-// what a lease allows.
+// Ten clients work on twelve runs with leases of 20 to 60 ms. One of their sessions is killed every
+// 40 ms, and some deadlines expire in mid-call. The calls on each run must have an order that
+// respects their real times and the lease rules.
 func TestHistoriesOfLeasesAndRevisionsAreLinearizable(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	db := pgtest.New(t)
 	runs := makeRuns(t, db, 12)
-	var rec tape
+	var rec recorder
 
-	// Not the test's context: its end would leave calls in flight.
+	// The test's context would end with calls still in flight.
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	stop := make(chan struct{})
@@ -49,22 +47,22 @@ func TestHistoriesOfLeasesAndRevisionsAreLinearizable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &client{id: i, rand: rand.New(rand.NewPCG(seed, uint64(i))), store: s, tape: &rec, runs: runs}
+		c := &client{id: i, rand: rand.New(rand.NewPCG(seed, uint64(i))), store: s, recorder: &rec, runs: runs}
 		clients.Go(func() {
 			defer s.Close()
 			c.work(ctx, stop)
 		})
 	}
-	// A session that is killed while its client connects fails nothing: Open is over.
-	look := db.Conn(t, "")
-	killer.Go(func() { killSessions(t, ctx, look, stop) })
+	// Start killing sessions only now, so that Open cannot fail.
+	probe := db.Conn(t, "")
+	killer.Go(func() { killSessions(t, ctx, probe, stop) })
 	rec.wait(stopAfter(t))
 	close(stop)
 	killer.Wait()
 	clients.Wait()
-	waitForSessions(t, ctx, look)
+	waitForSessions(t, ctx, probe)
 
-	history, committed, err := rec.history(ctx, look)
+	history, committed, err := rec.history(ctx, probe)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +83,7 @@ func TestHistoriesOfLeasesAndRevisionsAreLinearizable(t *testing.T) {
 	}
 	result, info := porcupine.CheckOperationsVerbose(leaseModel(), history, time.Minute)
 	if result != porcupine.Ok {
-		t.Errorf("the history is %s; seed %d; see %s", result, seed, draw(t, info))
+		t.Errorf("the history is %s; seed %d; see %s", result, seed, visualize(t, info))
 	}
 }
 
@@ -111,8 +109,8 @@ func makeRuns(t *testing.T, db *pgtest.DB, n int) []protocol.RunID {
 	return runs
 }
 
-// stopAfter is how long clients work at least, and at most: a busy machine
-// needs longer for the same history.
+// stopAfter returns the minimum and maximum running time. A busy machine needs longer to produce
+// enough history.
 func stopAfter(t *testing.T) (least, most time.Duration) {
 	t.Helper()
 	text := os.Getenv("LEASEHOLD_TEST_HISTORY")
@@ -126,7 +124,7 @@ func stopAfter(t *testing.T) (least, most time.Duration) {
 	return d, d + time.Minute
 }
 
-func (t *tape) wait(least, most time.Duration) {
+func (t *recorder) wait(least, most time.Duration) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	soonest, latest := time.After(least), time.After(most)
@@ -145,7 +143,7 @@ const killSQL = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
   WHERE datname = current_database() AND usename = 'test_worker'
   ORDER BY state = 'active' DESC, random() LIMIT 1`
 
-func killSessions(t *testing.T, ctx context.Context, look *pgx.Conn, stop <-chan struct{}) {
+func killSessions(t *testing.T, ctx context.Context, probe *pgx.Conn, stop <-chan struct{}) {
 	tick := time.NewTicker(40 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -154,7 +152,7 @@ func killSessions(t *testing.T, ctx context.Context, look *pgx.Conn, stop <-chan
 			return
 		case <-tick.C:
 		}
-		if _, err := look.Exec(ctx, killSQL); err != nil {
+		if _, err := probe.Exec(ctx, killSQL); err != nil {
 			t.Errorf("end a session: %v", err)
 			return
 		}
@@ -164,15 +162,15 @@ func killSessions(t *testing.T, ctx context.Context, look *pgx.Conn, stop <-chan
 // -- name: Sessions
 const sessionsSQL = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND usename = 'test_worker'`
 
-// waitForSessions waits until no session can do anything any more: one whose
-// client has gone may still have a call to read.
-func waitForSessions(t *testing.T, ctx context.Context, look *pgx.Conn) {
+// waitForSessions waits until all client sessions have ended. A session can still execute a
+// buffered call after its client has gone.
+func waitForSessions(t *testing.T, ctx context.Context, probe *pgx.Conn) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for limit := time.After(30 * time.Second); ; {
 		var n int
-		if err := look.QueryRow(ctx, sessionsSQL).Scan(&n); err != nil {
+		if err := probe.QueryRow(ctx, sessionsSQL).Scan(&n); err != nil {
 			t.Fatal(err)
 		}
 		if n == 0 {
@@ -186,8 +184,8 @@ func waitForSessions(t *testing.T, ctx context.Context, look *pgx.Conn) {
 	}
 }
 
-// draw leaves a page that shows how far the checker came.
-func draw(t *testing.T, info porcupine.LinearizationInfo) string {
+// visualize writes the checker's result as an HTML page, and returns its path.
+func visualize(t *testing.T, info porcupine.LinearizationInfo) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "leasehold-history-")
 	if err != nil {

@@ -17,11 +17,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// TestTheStoreDoesWhatTheProtocolSays: several clients, each with what it once
-// got (leases, revisions, claims, call ids, much of it stale by now), call the
-// store in a random order. Nothing of what they draw is a time or an identity,
-// so that a failing sequence can be made shorter and fails again.
-func TestTheStoreDoesWhatTheProtocolSays(t *testing.T) {
+// Simulated clients call the store in random order, with the leases, revisions, claims and call ids
+// that they have collected. Many of those are stale. No time or id is drawn, so a failing sequence
+// can be shrunk and reproduced.
+func TestStoreMatchesProtocolModel(t *testing.T) {
 	t.Parallel()
 	e := openEnv(t)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -32,22 +31,21 @@ func TestTheStoreDoesWhatTheProtocolSays(t *testing.T) {
 	e.wantCoverage(t)
 }
 
-// env is what all sequences share. A sequence has a workflow, tasks and tools
-// of its own and looks at nothing else.
+// env is shared by all sequences. Each sequence uses only its own workflow, tasks and tools.
 type env struct {
 	ctx                                      context.Context
 	worker, dispatcher, reconciler, operator *store.Store
 	auditor                                  *store.Store
-	look                                     *pgx.Conn
+	probe                                    *pgx.Conn
 	count                                    int
-	found                                    map[string]bool // what the doctor has found already
-	seen                                     map[string]int  // command and outcome
+	found                                    map[string]bool // doctor findings from earlier sequences
+	seen                                     map[string]int  // counts by command and outcome
 }
 
 func openEnv(t *testing.T) *env {
 	t.Helper()
 	db := pgtest.New(t)
-	e := &env{ctx: t.Context(), look: db.Conn(t, ""), found: make(map[string]bool), seen: make(map[string]int)}
+	e := &env{ctx: t.Context(), probe: db.Conn(t, ""), found: make(map[string]bool), seen: make(map[string]int)}
 	for role, s := range map[string]**store.Store{
 		"worker": &e.worker, "dispatcher": &e.dispatcher, "reconciler": &e.reconciler,
 		"operator": &e.operator, "auditor": &e.auditor,
@@ -62,14 +60,13 @@ func openEnv(t *testing.T) *env {
 	return e
 }
 
-// machine is one sequence: the model beside the database, and what the clients
-// have kept.
+// machine is one sequence. It holds the model, and the values that the clients have collected.
 type machine struct {
 	*env
 	w        *world
 	workflow string
 	leases   []protocol.Lease
-	claims   []store.ClaimedOperation // claims, doubts and granted re-sends
+	claims   []store.ClaimedOperation // dispatch claims, reconciler claims and resend grants
 	writes   []store.Write
 	results  []store.OperationResult
 	verdicts []store.Resolution
@@ -114,7 +111,7 @@ func (m *machine) same(rt *rapid.T, what string, want, got any) {
 	}
 }
 
-// pass lets the database's own clock pass every instant lifetime.
+// passSQL waits until every instant lifetime has expired on the database clock.
 //
 // -- name: Pass
 const passSQL = `SELECT pg_sleep_until(clock_timestamp() + interval '2 ms')`
@@ -122,7 +119,7 @@ const passSQL = `SELECT pg_sleep_until(clock_timestamp() + interval '2 ms')`
 func (m *machine) pass(rt *rapid.T) {
 	rt.Helper()
 	m.w.now++
-	if _, err := m.look.Exec(m.ctx, passSQL); err != nil {
+	if _, err := m.probe.Exec(m.ctx, passSQL); err != nil {
 		rt.Fatalf("wait for the database's clock: %v", err)
 	}
 }
@@ -131,7 +128,7 @@ func (m *machine) sameState(rt *rapid.T, command string) {
 	rt.Helper()
 	want := m.w.view()
 	var raw []byte
-	if err := m.look.QueryRow(m.ctx, viewSQL, m.workflow).Scan(&raw); err != nil {
+	if err := m.probe.QueryRow(m.ctx, viewSQL, m.workflow).Scan(&raw); err != nil {
 		rt.Fatalf("read the state: %v", err)
 	}
 	got, err := parseView(raw, want)
@@ -141,8 +138,7 @@ func (m *machine) sameState(rt *rapid.T, command string) {
 	m.same(rt, "state after "+command, want, got)
 }
 
-// finish asks the doctor, and leaves nothing behind that a later sequence's
-// sweeps would find.
+// finish runs the doctor, and ends all open work so that later sequences' sweeps do not find it.
 func (m *machine) finish(rt *rapid.T) {
 	rt.Helper()
 	findings, err := m.auditor.Doctor(m.ctx, store.DoctorOptions{Grace: time.Hour, DoubtAge: time.Hour, Samples: 10_000})
@@ -155,13 +151,13 @@ func (m *machine) finish(rt *rapid.T) {
 			if f.Severity != store.SeverityError || m.found[key] {
 				continue
 			}
-			m.found[key] = true // a sequence answers for itself alone
-			// These clients ask again for what an earlier run of the task has done. A
-			// worker does not: it returns the stored result.
+			m.found[key] = true // report it only for the sequence that caused it
+			// These clients register effects that an earlier run of the task has completed. A real
+			// worker returns the stored result instead.
 			if f.Code == "intent-after-success" {
 				continue
 			}
-			// A remote that contradicts itself is a finding, and the commands' doing.
+			// The commands may produce contradictory responses, which the doctor rightly reports.
 			if o := m.w.operation(protocol.OperationID(row.Subject)); o == nil || !o.contradicted() {
 				rt.Fatalf("the doctor found %s", key)
 			}
@@ -175,7 +171,7 @@ func (m *machine) finish(rt *rapid.T) {
 	m.expire(rt)
 }
 
-// wantCoverage fails if the sequences did not come to what they are for.
+// wantCoverage fails if an important outcome never occurred.
 func (e *env) wantCoverage(t *testing.T) {
 	t.Helper()
 	if t.Failed() || e.count < 40 {

@@ -11,8 +11,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Sequences must be long, or no operation comes as far as a re-send. The
-	// flags themselves, where somebody gives them, are read later and win.
+	// Sequences must be long for an operation to reach a resend. Flags on the command line are
+	// parsed later, and override these.
 	for name, value := range map[string]string{
 		"rapid.checks": cmp.Or(os.Getenv("LEASEHOLD_TEST_MODEL_RUNS"), "40"),
 		"rapid.steps":  "100",

@@ -12,10 +12,10 @@ import (
 )
 
 func (m *machine) claim(rt *rapid.T) {
-	if !seldom(rt, slices.ContainsFunc(m.w.tools, func(t *tool) bool { return len(m.w.claimable(t)) > 0 })) {
+	if !worthTrying(rt, slices.ContainsFunc(m.w.tools, func(t *tool) bool { return len(m.w.claimable(t)) > 0 })) {
 		return
 	}
-	t, n, live := some(rt, "tool", m.w.tools, func(t *tool) bool { return len(m.w.claimable(t)) > 0 }), rapid.IntRange(1, 3).Draw(rt, "slots"), chance(rt, "claim lasts", 2)
+	t, n, live := pickFrom(rt, "tool", m.w.tools, func(t *tool) bool { return len(m.w.claimable(t)) > 0 }), rapid.IntRange(1, 3).Draw(rt, "slots"), chance(rt, "claim lasts", 2)
 	owner := protocol.NewOwner()
 	got, err := m.dispatcher.ClaimOperations(m.ctx, store.ClaimRequest{
 		Owner: owner, Slots: map[string]int{t.name: n}, TTL: ttl(live),
@@ -31,12 +31,11 @@ func (m *machine) claim(rt *rapid.T) {
 			[]any{got[i].Claim.OperationID, got[i].Claim.Owner, got[i].Claim.Revision, got[i].Attempt, got[i].Digest})
 		m.claims = append(m.claims, got[i])
 	}
-	m.agree(rt, "claim", anything(len(got)), anything(len(claimed)), len(got))
+	m.agree(rt, "claim", okIfAny(len(got)), okIfAny(len(claimed)), len(got))
 }
 
-// anything tells an answer from an empty one, so that coverage counts only those
-// that had something in them.
-func anything(n int) string {
+// okIfAny gives an empty result its own outcome, so that it does not count as coverage.
+func okIfAny(n int) string {
 	if n == 0 {
 		return "nothing"
 	}
@@ -51,8 +50,8 @@ func (m *machine) operationsOf(list []store.ClaimedOperation) []*operation {
 	return out
 }
 
-// oldest checks that n of what there is were taken, the oldest first. Among
-// those of the same age the choice is the database's.
+// oldest checks that the n oldest available operations were taken. The database may break ties in
+// any way.
 func (m *machine) oldest(rt *rapid.T, what string, there, taken []*operation, n int, age func(*operation) int) {
 	m.same(rt, "number "+what, min(n, len(there)), len(taken))
 	newest := -1
@@ -69,20 +68,21 @@ func (m *machine) oldest(rt *rapid.T, what string, there, taken []*operation, n 
 	}
 }
 
-// claimed and doubted: the claim, or the doubt, is still this client's.
-func (m *machine) claimed(c store.ClaimedOperation) bool {
+// holdsClaim reports whether c is the operation's current dispatch claim. holdsReconcileClaim does
+// the same for a reconciler's claim.
+func (m *machine) holdsClaim(c store.ClaimedOperation) bool {
 	o := m.w.operation(c.Claim.OperationID)
 	return o != nil && o.claimer == c.Claim.Owner && o.revision == c.Claim.Revision
 }
 
-func (m *machine) doubted(c store.ClaimedOperation) bool {
+func (m *machine) holdsReconcileClaim(c store.ClaimedOperation) bool {
 	o := m.w.operation(c.Claim.OperationID)
-	return o != nil && o.doubter == c.Claim.Owner && o.revision == c.Claim.Revision
+	return o != nil && o.reconcileOwner == c.Claim.Owner && o.revision == c.Claim.Revision
 }
 
-// answer draws what came of a request, with the right claim or a wrong one.
-func (m *machine) answer(rt *rapid.T) store.OperationResult {
-	c := some(rt, "claim", m.claims, m.claimed)
+// drawResult draws the result of a request, with a valid or an invalid claim.
+func (m *machine) drawResult(rt *rapid.T) store.OperationResult {
+	c := pickFrom(rt, "claim", m.claims, m.holdsClaim)
 	r := store.OperationResult{
 		Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest, Status: protocol.OperationSucceeded,
 		Basis: "succeeded", Result: json.RawMessage(`{"ok":true}`),
@@ -108,10 +108,10 @@ func (m *machine) answer(rt *rapid.T) store.OperationResult {
 	return r
 }
 
-func (m *machine) result(rt *rapid.T) { m.complete(rt, "result", m.answer(rt)) }
+func (m *machine) result(rt *rapid.T) { m.complete(rt, "result", m.drawResult(rt)) }
 
 func (m *machine) repeatResult(rt *rapid.T) {
-	m.complete(rt, "repeat result", some(rt, "result", m.results, nil))
+	m.complete(rt, "repeat result", pickFrom(rt, "result", m.results, nil))
 }
 
 func (m *machine) complete(rt *rapid.T, command string, r store.OperationResult) {
@@ -127,9 +127,9 @@ func (m *machine) complete(rt *rapid.T, command string, r store.OperationResult)
 	m.agree(rt, command, want, outcomeOf(out[0].Err), r.Claim, r.Status, r.Basis)
 }
 
-// evidence goes to the journal only, from a callback say.
+// evidence writes a result to the journal only, as a callback does.
 func (m *machine) evidence(rt *rapid.T) {
-	r := m.answer(rt)
+	r := m.drawResult(rt)
 	if o := m.w.operation(r.Claim.OperationID); o != nil {
 		m.w.evidence(o, r)
 	}
@@ -154,14 +154,14 @@ func (m *machine) expire(rt *rapid.T) {
 	slices.Sort(got)
 	slices.Sort(want)
 	m.same(rt, "expired claims", want, got)
-	m.agree(rt, "expire", anything(len(want)), anything(len(got)), got)
+	m.agree(rt, "expire", okIfAny(len(want)), okIfAny(len(got)), got)
 }
 
-func (m *machine) takeDoubts(rt *rapid.T) {
-	if !seldom(rt, slices.ContainsFunc(m.w.tools, func(t *tool) bool { return len(m.w.doubts(t)) > 0 })) {
+func (m *machine) takeUnknown(rt *rapid.T) {
+	if !worthTrying(rt, slices.ContainsFunc(m.w.tools, func(t *tool) bool { return len(m.w.dueUnknown(t)) > 0 })) {
 		return
 	}
-	t, n, live := some(rt, "tool", m.w.tools, func(t *tool) bool { return len(m.w.doubts(t)) > 0 }), rapid.IntRange(1, 3).Draw(rt, "slots"), lifetime(rt)
+	t, n, live := pickFrom(rt, "tool", m.w.tools, func(t *tool) bool { return len(m.w.dueUnknown(t)) > 0 }), rapid.IntRange(1, 3).Draw(rt, "slots"), lifetime(rt)
 	owner := protocol.NewOwner()
 	got, err := m.reconciler.TakeDoubts(m.ctx, owner, map[string]int{t.name: n}, ttl(live))
 	if err != nil {
@@ -171,19 +171,19 @@ func (m *machine) takeDoubts(rt *rapid.T) {
 	for i, d := range got {
 		taken[i] = m.w.operation(d.Claim.OperationID)
 	}
-	m.oldest(rt, "doubts taken", m.w.doubts(t), taken, n, func(o *operation) int { return o.due.since })
+	m.oldest(rt, "doubts taken", m.w.dueUnknown(t), taken, n, func(o *operation) int { return o.due.since })
 	for i, o := range taken {
-		m.w.takeDoubt(o, owner, live)
+		m.w.claimUnknown(o, owner, live)
 		d := got[i]
 		m.same(rt, "doubt", []any{o.revision, o.attempts, o.run.alive(), o.basis(), o.noneExecuted(), o.inFlight()},
 			[]any{d.Claim.Revision, d.Attempt, d.RunLive, d.LastBasis, d.NoneExecuted, d.ResendAfter > 0})
 		m.claims = append(m.claims, d.ClaimedOperation)
 	}
-	m.agree(rt, "doubts", anything(len(taken)), anything(len(got)), len(got))
+	m.agree(rt, "doubts", okIfAny(len(taken)), okIfAny(len(got)), len(got))
 }
 
 func (m *machine) grant(rt *rapid.T) {
-	g := grant{some(rt, "claim", m.claims, m.doubted).Claim, protocol.NewCallID()}
+	g := grant{pickFrom(rt, "claim", m.claims, m.holdsReconcileClaim).Claim, protocol.NewCallID()}
 	if chance(rt, "wrong revision", 10) {
 		g.claim.Revision--
 	}
@@ -192,7 +192,7 @@ func (m *machine) grant(rt *rapid.T) {
 }
 
 func (m *machine) repeatGrant(rt *rapid.T) {
-	m.allow(rt, "repeat grant", some(rt, "grant", m.grants, nil), true)
+	m.allow(rt, "repeat grant", pickFrom(rt, "grant", m.grants, nil), true)
 }
 
 func (m *machine) allow(rt *rapid.T, command string, g grant, live bool) {
@@ -206,7 +206,7 @@ func (m *machine) allow(rt *rapid.T, command string, g grant, live bool) {
 }
 
 func (m *machine) resolve(rt *rapid.T) {
-	c := some(rt, "claim", m.claims, m.doubted)
+	c := pickFrom(rt, "claim", m.claims, m.holdsReconcileClaim)
 	v := store.Resolution{
 		Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest, Status: protocol.OperationSucceeded,
 		Basis: "succeeded", ResolvedBy: oneOf(rt, "by", "query", "retry", "late_response"),
@@ -231,7 +231,7 @@ func (m *machine) resolve(rt *rapid.T) {
 }
 
 func (m *machine) repeatResolve(rt *rapid.T) {
-	m.conclude(rt, "repeat resolve", some(rt, "resolution", m.verdicts, nil))
+	m.conclude(rt, "repeat resolve", pickFrom(rt, "resolution", m.verdicts, nil))
 }
 
 func (m *machine) conclude(rt *rapid.T, command string, v store.Resolution) {
@@ -249,7 +249,7 @@ func (m *machine) conclude(rt *rapid.T, command string, v store.Resolution) {
 
 func (m *machine) decide(rt *rapid.T) {
 	all := m.w.operations(func(*operation) bool { return true })
-	o := some(rt, "operation", all, func(o *operation) bool { return o.status == protocol.OperationUnknown })
+	o := pickFrom(rt, "operation", all, func(o *operation) bool { return o.status == protocol.OperationUnknown })
 	d := store.Decision{
 		OperationID: o.id, Revision: o.revision, Actor: store.Actor{Name: "model", Reason: "looked"},
 		Status: oneOf(rt, "verdict", protocol.OperationSucceeded, protocol.OperationFailedFinal),
@@ -265,7 +265,7 @@ func (m *machine) decide(rt *rapid.T) {
 	m.agree(rt, "decide", want, outcomeOf(err), d.OperationID, d.Revision, d.Status)
 }
 
-// putBack draws how a doubt is left: for now, for later, for a person.
+// putBack draws what follows an unknown outcome: an immediate retry, a later one, or manual review.
 func (m *machine) putBack(rt *rapid.T) (attention string, next time.Duration) {
 	switch rapid.IntRange(0, 4).Draw(rt, "put back") {
 	case 2:

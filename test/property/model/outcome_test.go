@@ -7,13 +7,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The two lifetimes that a model without a clock can have.
+// The model has no clock, so a lifetime either outlasts the test or expires at once.
 const (
 	lasting = 30 * time.Minute
 	instant = time.Millisecond
 )
 
-// Outcomes of commands, in the protocol's words.
+// The outcomes of commands.
 const (
 	ok             = "ok"
 	ready          = "ready"
@@ -32,8 +32,8 @@ const (
 	runLive        = "run live"
 )
 
-// outcomeOf names what the store answered. An error that the protocol does not
-// know is no outcome: it is its own text, which no model predicts.
+// outcomeOf names a result of the store. An unexpected error maps to its own text, which never
+// matches the model.
 func outcomeOf(err error) string {
 	if err == nil {
 		return ok

@@ -6,14 +6,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// world is the model: what the database must hold after the commands so far. It
-// knows no clock. A lifetime is either far longer than a test or over before the
-// next command, so that "expired" is a fact of the model too.
+// world is the model: the state that the database must have after the commands so far. It has no
+// clock. Each lifetime either outlasts the test or expires before the next command, so expiry is a
+// boolean.
 type world struct {
 	tasks []*task
 	runs  []*run
 	tools []*tool
-	// now counts commands: what was put into a queue earlier comes first.
+	// now counts commands. It orders the entries of queues.
 	now int
 }
 
@@ -24,21 +24,21 @@ type task struct {
 }
 
 type run struct {
-	id       protocol.RunID
-	task     *task
-	from     *run // the run that this one resumes
-	status   protocol.RunStatus
-	revision protocol.Revision
-	attempts int
-	most     int  // attempts
-	overdue  bool // its deadline has passed
-	priority int
+	id          protocol.RunID
+	task        *task
+	from        *run // the run that this one resumes
+	status      protocol.RunStatus
+	revision    protocol.Revision
+	attempts    int
+	maxAttempts int
+	overdue     bool // its deadline has passed
+	priority    int
 
-	owner protocol.Owner // zero: nobody
+	owner protocol.Owner // zero if there is none
 	epoch protocol.Epoch
-	live  bool // the owner's lease has not run out
+	live  bool // the lease has not expired
 	terms []protocol.Owner
-	// takeover: the newest term began while another owner was in the row.
+	// takeover reports that the newest lease replaced another owner's.
 	takeover bool
 
 	journal []entry
@@ -47,7 +47,7 @@ type run struct {
 	wait    []*operation // open operations that a parked run waits for
 }
 
-// entry is a row of the run's journal. call is zero where the database made it.
+// entry is a row of the run's journal. call is zero if the database generated it.
 type entry struct {
 	kind  string
 	owner protocol.Owner
@@ -55,13 +55,13 @@ type entry struct {
 	call  protocol.CallID
 }
 
-// tool is what an operation's tool promises.
+// tool holds a tool's capabilities.
 type tool struct {
 	name, capabilities string
 
-	keyed     bool // recognises a repeated request
-	absence   bool // not finding it proves that it did not happen
-	completes bool // goes on for a run that was cancelled
+	keyed     bool // deduplicates requests
+	absence   bool // an empty query result proves that there was no effect
+	completes bool // is still resent after its run is cancelled
 }
 
 func (w *world) tool(name string) *tool {
@@ -73,7 +73,7 @@ func (w *world) tool(name string) *tool {
 	return nil
 }
 
-// place is a row of a queue: since when, unless it is for later.
+// place is a queue entry. It is available since a command, unless later is set.
 type place struct {
 	since int
 	later bool
@@ -88,19 +88,19 @@ type operation struct {
 	digest  string
 	since   int // updated_at
 
-	status    protocol.OperationStatus
-	revision  protocol.Revision
-	attempts  int
-	held      bool
-	claimer   protocol.Owner
-	expired   bool // the claim ran out
-	sending   bool // the last claim or grant has not run out: a sender may be alive
-	doubter   protocol.Owner
-	doubting  bool   // the reconciler's time is not over
-	due       *place // when a reconciler may take it up; nil: only a person
-	attention string
-	by        string
-	log       []record
+	status         protocol.OperationStatus
+	revision       protocol.Revision
+	attempts       int
+	held           bool
+	claimer        protocol.Owner
+	expired        bool // the claim has expired
+	sending        bool // the last claim or grant has not expired, so a request may be in flight
+	reconcileOwner protocol.Owner
+	reconciling    bool   // the reconciler's claim has not expired
+	due            *place // when a reconciler may claim it; nil if it needs an operator
+	attention      string
+	by             string
+	log            []record
 }
 
 // record is a row of the operation's journal.
@@ -154,8 +154,7 @@ func (r *run) holds(l protocol.Lease) bool {
 
 func (r *run) alive() bool { return !r.status.Terminal() }
 
-// write adds a row to the journal: every accepted write moves the revision by
-// one.
+// write appends to the journal and raises the revision by one.
 func (r *run) write(e entry) {
 	r.revision++
 	r.journal = append(r.journal, e)
@@ -168,8 +167,8 @@ func (r *run) entryAt(revision protocol.Revision) entry {
 	return r.journal[revision-1]
 }
 
-// end makes the run final: nobody owns it, nobody waits for it, and what it had
-// planned and nobody has claimed is cancelled with it.
+// end makes the run final. It removes its lease, queue entry and wait, and cancels its prepared
+// operations.
 func (w *world) end(r *run, status protocol.RunStatus) {
 	r.status, r.owner, r.live = status, protocol.Owner{}, false
 	r.queue, r.wait = nil, nil
@@ -181,7 +180,7 @@ func (w *world) end(r *run, status protocol.RunStatus) {
 	}
 }
 
-// become makes a transition of an operation.
+// become records a transition of an operation.
 func (o *operation) become(w *world, rec record) {
 	o.revision++
 	rec.revision = o.revision
@@ -189,11 +188,11 @@ func (o *operation) become(w *world, rec record) {
 	o.log = append(o.log, rec)
 }
 
-// finish ends an operation in a fact and wakes whoever waits for it.
+// finish completes a final operation, and wakes its run if that waits for nothing else.
 func (w *world) finish(o *operation, by string) {
 	o.by = by
 	o.due, o.attention = nil, ""
-	o.doubter, o.doubting = protocol.Owner{}, false
+	o.reconcileOwner, o.reconciling = protocol.Owner{}, false
 	r := o.run
 	if i := slices.Index(r.wait, o); i >= 0 {
 		r.wait = slices.Delete(r.wait, i, i+1)
@@ -203,7 +202,7 @@ func (w *world) finish(o *operation, by string) {
 	}
 }
 
-// enqueue makes the run available now, or leaves it where it stood already.
+// enqueue makes the run available now. A run that is already available keeps its position.
 func (r *run) enqueue(now int) {
 	if r.queue == nil || r.queue.later {
 		r.queue = &place{since: now}

@@ -16,7 +16,7 @@ func (w *world) task(id protocol.TaskID) *task {
 	return nil
 }
 
-// create is asking for a task: the same definition again is the same task.
+// create models task creation, which is idempotent for the same definition.
 func (w *world) create(n store.NewTask) (outcome string, t *task) {
 	t = w.task(n.TaskID)
 	switch {
@@ -34,15 +34,15 @@ func (w *world) create(n store.NewTask) (outcome string, t *task) {
 func (w *world) begin(t *task, id protocol.RunID, like run) *run {
 	r := &run{
 		id: id, task: t, from: like.from, status: protocol.RunPending,
-		most: like.most, overdue: like.overdue, priority: like.priority, queue: &place{since: w.now},
+		maxAttempts: like.maxAttempts, overdue: like.overdue, priority: like.priority, queue: &place{since: w.now},
 	}
 	t.active = r
 	w.runs = append(w.runs, r)
 	return r
 }
 
-// retry says whether a task may have a new run: never beside a live one, never
-// while an effect of an earlier run is in doubt, and not for nothing.
+// retry checks whether a task may start a new run. It may not while a run is live or an operation
+// is open. A fresh retry after a succeeded effect needs RepeatEffects.
 func (w *world) retry(q store.RetryTask) string {
 	t := w.task(q.TaskID)
 	if t == nil {

@@ -23,8 +23,7 @@ func words(list ...any) string {
 	return strings.Join(out, " ")
 }
 
-// likeAny replaces a line's last word by "any" if that is what the other line
-// ends in.
+// likeAny replaces the last word of line with "any" if other ends in that wildcard.
 func likeAny(line, other string) string {
 	if !strings.HasSuffix(other, " any") {
 		return line

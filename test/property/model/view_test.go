@@ -10,8 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// view is the state of one sequence's runs, as a person would write it down:
-// the same for the model and for the database.
+// view is the state of one sequence, in a form that both the model and the database can produce.
 type view struct {
 	Runs       []runView
 	Operations []operationView
@@ -19,7 +18,7 @@ type view struct {
 
 type runView struct {
 	ID, From, Status string
-	Active           bool // of its task
+	Active           bool // the newest run of its task
 	Revision         int64
 	Attempts         int
 	Owner            string
@@ -32,20 +31,19 @@ type runView struct {
 }
 
 type operationView struct {
-	ID, Status         string
-	Revision           int64
-	Attempts           int
-	Held               bool
-	Claimer, Doubter   string
-	Claimed, Sending   bool // the claim, or the last permission to send, has not run out
-	Doubting           bool
-	Due, Attention, By string
-	Log                []string
+	ID, Status              string
+	Revision                int64
+	Attempts                int
+	Held                    bool
+	Claimer, ReconcileOwner string
+	Claimed, Sending        bool // the claim, or the last permission to send, has not expired
+	Reconciling             bool
+	Due, Attention, By      string
+	Log                     []string
 }
 
-// viewSQL reads the state of all runs of one workflow. It runs after every
-// lifetime that was meant to be over is over, so its clock gives no other
-// answers than the clock of the command before it.
+// viewSQL reads the state of all runs of one workflow. It runs after every instant lifetime has
+// expired, so its result does not depend on timing.
 //
 // -- name: View
 const viewSQL = `
@@ -68,10 +66,10 @@ SELECT json_build_object(
     WHERE r.workflow = $1),
   'Operations', (SELECT coalesce(json_agg(json_build_object(
       'ID', o.operation_id, 'Status', o.status, 'Revision', o.revision, 'Attempts', o.attempts,
-      'Held', o.hold IS NOT NULL, 'Claimer', coalesce(o.dispatch_owner, ''), 'Doubter', coalesce(o.reconcile_owner, ''),
+      'Held', o.hold IS NOT NULL, 'Claimer', coalesce(o.dispatch_owner, ''), 'ReconcileOwner', coalesce(o.reconcile_owner, ''),
       'Claimed', o.status = 'dispatching' AND o.dispatch_until > clock_timestamp(),
       'Sending', coalesce(o.last_send_until > clock_timestamp(), false),
-      'Doubting', coalesce(o.reconcile_until > clock_timestamp(), false),
+      'Reconciling', coalesce(o.reconcile_until > clock_timestamp(), false),
       'Due', CASE WHEN o.status <> 'unknown' OR o.next_attempt_at IS NULL THEN ''
                   WHEN o.next_attempt_at <= clock_timestamp() THEN 'now' ELSE 'later' END,
       'Attention', coalesce(o.attention, ''), 'By', coalesce(o.resolved_by, ''),
@@ -131,9 +129,9 @@ func (p *place) view() string {
 func (o *operation) view() operationView {
 	v := operationView{
 		ID: string(o.id), Status: string(o.status), Revision: int64(o.revision), Attempts: o.attempts, Held: o.held,
-		Claimer: text(uuid.UUID(o.claimer), ""), Doubter: text(uuid.UUID(o.doubter), ""),
+		Claimer: text(uuid.UUID(o.claimer), ""), ReconcileOwner: text(uuid.UUID(o.reconcileOwner), ""),
 		Claimed: o.status == protocol.OperationDispatching && !o.expired, Sending: o.sending,
-		Doubting: o.doubting, Due: o.due.view(), Attention: o.attention, By: o.by,
+		Reconciling: o.reconciling, Due: o.due.view(), Attention: o.attention, By: o.by,
 	}
 	for _, e := range o.log {
 		v.Log = append(v.Log, words(int64(e.revision), e.kind, string(e.to), text(uuid.UUID(e.owner), "-"),
@@ -149,8 +147,8 @@ func text(id uuid.UUID, none string) string {
 	return id.String()
 }
 
-// parseView reads viewSQL's answer. Call ids that the database made are not the
-// model's to know.
+// parseView decodes the result of viewSQL. It masks the call ids that the database generated, which
+// the model cannot know.
 func parseView(raw []byte, model view) (view, error) {
 	var v view
 	if err := json.Unmarshal(raw, &v); err != nil {

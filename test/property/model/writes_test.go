@@ -9,8 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// protected draws what all protected writes have: a lease, an expected
-// revision, a call id.
+// protected draws the common fields of a protected write: lease, expected revision and call id.
 func (m *machine) protected(rt *rapid.T) (store.Write, *run) {
 	l, r := m.lease(rt)
 	write := store.Write{Lease: l, Expected: r.revision, Call: protocol.NewCallID(), TTL: ttl(lifetime(rt))}
@@ -42,8 +41,8 @@ func (m *machine) write(rt *rapid.T) {
 	m.commit(rt, string(write.Kind), write)
 }
 
-// wait draws what a park waits for: operations of its run, sometimes another
-// run's, and a timeout that is far off or over at once.
+// wait draws the wait of a park: some of the run's operations, sometimes another run's, and an
+// optional timeout.
 func (m *machine) wait(rt *rapid.T, r *run) store.Wait {
 	var w store.Wait
 	for _, o := range r.ops {
@@ -72,8 +71,8 @@ func (m *machine) plan(rt *rapid.T) {
 	m.commit(rt, "plan", write)
 }
 
-// intent draws one of six intents, each in one of two bodies and of two versions:
-// the second body under the same name is another intent.
+// intent draws an operation for one of six steps, with one of two bodies and one of two versions.
+// The second body under the same id is a different intent.
 func (m *machine) intent(rt *rapid.T, r *run) store.NewOperation {
 	step := oneOf[protocol.StepID](rt, "step", "a", "b", "c", "d", "e", "f")
 	tool := m.w.tools[int(step[0]-'a')%len(m.w.tools)]
@@ -107,7 +106,7 @@ func (m *machine) intent(rt *rapid.T, r *run) store.NewOperation {
 }
 
 func (m *machine) repeatWrite(rt *rapid.T) {
-	m.commit(rt, "repeat write", some(rt, "write", m.writes, nil))
+	m.commit(rt, "repeat write", pickFrom(rt, "write", m.writes, nil))
 }
 
 func (m *machine) commit(rt *rapid.T, command string, write store.Write) {

@@ -368,8 +368,9 @@ func (e *execution) patch(ctx context.Context, path string, s statement) (err er
 	if patched {
 		return e.act(ctx, path)
 	}
-	// Elsewhere nobody answers the question, or a cancelled run takes the confirmation with it. Even
-	// without a deploy, a retried run gets here if an earlier one went on after its error.
+	// Ask only in deployed mode, or if the statement demands it. In the other modes the question
+	// may get no response, or its confirmation may be lost with a cancelled run. Those modes still
+	// get here, when a retried run follows one that continued after its error.
 	if e.mode != deployed && s.Variant != "ask" {
 		tool, req := e.tool(path, statement{Variant: "quick"})
 		_, err = tool.Call(ctx, e.run, workflow.StepID(path+".old"), req)

@@ -71,7 +71,7 @@ func (p *platform) blocks(reason string) {
 	p.until(`EXISTS (SELECT FROM leasehold.blocked_runs() WHERE mismatch ->> 'reason' LIKE '%` + reason + `%')`)
 }
 
-func TestRetryAsksBeforeItRestartsAChildThatHadAFallback(t *testing.T) {
+func TestRetryBlocksBeforeRestartingAChildThatHadAFallback(t *testing.T) {
 	t.Parallel()
 	p := newPlatform(t)
 	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {

@@ -65,7 +65,7 @@ type trial struct {
 	unit time.Duration
 	// perturbation seeds small random delays. 0 means none.
 	perturbation uint64
-	// onBegin, which may be nil, is told of each execution.
+	// onBegin, if not nil, is called at the start of each execution.
 	onBegin func(protocol.RunID)
 	// hasFailed reports that a run of the family has failed on PostgreSQL.
 	hasFailed atomic.Bool

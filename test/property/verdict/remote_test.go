@@ -35,7 +35,7 @@ const (
 type behaviour struct {
 	action   action
 	delivery delivery
-	// blind: queries fail, or miss the effect where absence is not proof.
+	// blind makes queries fail, or miss the effect if absence is not proof.
 	blind bool
 }
 

@@ -1,7 +1,6 @@
-// Command holder makes protected calls with a worker's store, one for each line
-// of its standard input, and says on standard output what became of each. It has
-// no heartbeat and no trust of its own: it is what a stale worker would be if
-// nothing but the database stopped it.
+// Command holder makes one protected call for each line of its standard input, and prints the
+// result. It has no heartbeat and no local expiry check, so it acts as a stale worker that only the
+// database can stop.
 package main
 
 import (
@@ -44,12 +43,12 @@ func run(ctx context.Context) error {
 	return nil
 }
 
-func call(ctx context.Context, st *store.Store, c holding.Command) holding.Answer {
+func call(ctx context.Context, st *store.Store, c holding.Command) holding.Response {
 	ttl := time.Duration(c.TTLMS) * time.Millisecond
-	a := holding.Answer{Lease: c.Lease, Revision: c.Expected}
+	a := holding.Response{Lease: c.Lease, Revision: c.Expected}
 	var err error
 	switch c.Do {
-	case "open": // connections of both kinds exist from here on
+	case "open": // opens the renewal connection and the pool
 		_, _ = st.RenewLeases(ctx, []protocol.Lease{c.Lease}, ttl)
 		err = st.Ping(ctx)
 	case "acquire":

@@ -1,4 +1,4 @@
-// Package holding is what a test and the program holder say to each other.
+// Package holding defines the messages between the tests and the holder program.
 package holding
 
 import (
@@ -20,8 +20,8 @@ type Command struct {
 	Operations []store.NewOperation
 }
 
-// Answer is what became of it. Outcome is "ok" or the error's name.
-type Answer struct {
+// Response is the result of a Command. Outcome is "ok" or the name of the error.
+type Response struct {
 	Outcome  string
 	Error    string
 	Lease    protocol.Lease

@@ -1,5 +1,4 @@
-// Command scripted is a worker with workflows that do what their input says: a
-// user's own main, as pkg/runner makes one.
+// Command scripted is a worker with two test workflows.
 package main
 
 import (
@@ -19,7 +18,7 @@ func main() {
 	os.Exit(runner.Worker(p))
 }
 
-// checkpoints saves as many checkpoints as its input says, one after another.
+// checkpoints saves the number of checkpoints that its input specifies.
 func checkpoints(ctx context.Context, r *workflow.Run) (any, error) {
 	var in struct {
 		N int `json:"n"`
@@ -35,8 +34,8 @@ func checkpoints(ctx context.Context, r *workflow.Run) (any, error) {
 	return in.N, nil
 }
 
-// gated is one local step that lasts until a file appears, whatever becomes of
-// its context (code that computes does not look), then a checkpoint.
+// gated runs a local step that lasts until a file appears, and then saves a checkpoint. The step
+// ignores its context, as CPU-bound code does.
 func gated(ctx context.Context, r *workflow.Run) (any, error) {
 	var in struct {
 		File string `json:"file"`
@@ -47,7 +46,7 @@ func gated(ctx context.Context, r *workflow.Run) (any, error) {
 	attempt := r.Attempt()
 	by, err := r.Do(ctx, protocol.StepID("compute"), func(context.Context) (any, error) {
 		if attempt > 1 {
-			return os.Getpid(), nil // the successor does not dawdle
+			return os.Getpid(), nil // the second attempt does not wait
 		}
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()

@@ -1,5 +1,5 @@
-// Command errands is the stock worker with workflows that compute and branch
-// between their calls: a user's own main, as package runner makes one.
+// Command errands is a worker with additional workflows, which compute and branch between their
+// calls.
 package main
 
 import (
@@ -18,8 +18,8 @@ func main() {
 	os.Exit(runner.Worker(p))
 }
 
-// errands does one thing after another: it computes for a while, whatever
-// becomes of its context (code that computes does not look), and then calls.
+// errands alternates local steps with tool calls. The local steps ignore their context, as
+// CPU-bound code does.
 func errands(ctx context.Context, r *workflow.Run) (any, error) {
 	var in struct {
 		Steps []struct {

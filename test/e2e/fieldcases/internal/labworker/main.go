@@ -1,6 +1,4 @@
-// Command labworker is a worker with workflows that misbehave or dawdle, for
-// the field cases. It takes the configuration, flags and signals of the stock
-// worker.
+// Command labworker is a worker with two test workflows: one that crashes, and one that is slow.
 package main
 
 import (
@@ -21,7 +19,7 @@ func main() {
 	os.Exit(runner.Worker(p))
 }
 
-// poison kills its own process, as work does that exhausts the memory.
+// poison kills its own process, as an out-of-memory kill would.
 func poison(ctx context.Context, _ *workflow.Run) (any, error) {
 	if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
 		return nil, err
@@ -30,8 +28,8 @@ func poison(ctx context.Context, _ *workflow.Run) (any, error) {
 	return nil, context.Cause(ctx)
 }
 
-// linger is one long local step, which ends when a file appears, and then a
-// call of a tool if one is named. It says when the step begins and is cancelled.
+// linger runs a local step that lasts until a file appears. It then calls a tool, if the input
+// names one.
 func linger(ctx context.Context, r *workflow.Run) (any, error) {
 	var in struct {
 		File string `json:"file"`

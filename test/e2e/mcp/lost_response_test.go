@@ -32,7 +32,7 @@ func start(t *testing.T, w *lab.World, section string) (dispatcher *lab.Process)
 		t.Fatal(err)
 	}
 	for _, program := range []string{"worker", "dispatcher", "reconciler"} {
-		// A node process takes longer to start than the lab's claims live.
+		// Node can take longer to start than the default claim lasts.
 		p := w.Start(program, lab.WithFile(file),
 			lab.Set("dispatcher.claim_ttl", "30s"), lab.Set("reconciler.claim_ttl", "30s"),
 			lab.Set("dispatcher.drain_timeout", "21s"), lab.Set("reconciler.drain_timeout", "21s"))
@@ -50,10 +50,9 @@ func entity(name string) map[string]any {
 	}}
 }
 
-// dying writes a command that relays a server-memory over stdio and kills it,
-// and itself, with SIGKILL once the entity is in its file and before the answer
-// has gone out. It does so once.
-func dying(t *testing.T, commands, memory string) string {
+// dyingServer writes a script that relays server-memory over stdio. On its first start, it kills
+// itself and the server after the entity is stored and before the response is sent.
+func dyingServer(t *testing.T, commands, memory string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "server.sh")
 	script := fmt.Sprintf(`#!/bin/bash
@@ -81,7 +80,7 @@ func lines(t *testing.T, path string) int {
 	return strings.Count(strings.TrimSpace(string(raw)), "\n") + min(1, len(raw))
 }
 
-func TestAnAnswerThatDiedWithItsServerIsFoundByAskingAndNeverSentAgain(t *testing.T) {
+func TestQueryResolvesResponseLostInServerCrash(t *testing.T) {
 	t.Parallel()
 	commands := install(t)
 	w := labtest.New(t, &programs)
@@ -97,7 +96,7 @@ tools:
       query: {tool: open_nodes, arguments: {names: ["${request/entities/0/name}"]}, found: /entities/0}
       capabilities: {class: operation_query}
       timeout: 20s
-`, dying(t, commands, memory)))
+`, dyingServer(t, commands, memory)))
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "remember", Tool: "memory.create", Request: entity("order-1")})})
 	w.Within(2*time.Minute, time.Second/4, "the run's end", func() bool { return w.Run(run).Status == "succeeded" })
 	op := w.Op(lab.OpID(run, "remember"))
@@ -112,7 +111,7 @@ tools:
 	}
 }
 
-func TestAnAnswerThatDiedWithAServerOfClassNoneIsAPersonsToDecide(t *testing.T) {
+func TestServerCrashOfClassNoneNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	commands := install(t)
 	w := labtest.New(t, &programs)
@@ -123,9 +122,9 @@ tools:
     kind: mcp
     slots: 2
     config: {server: {command: %s}, tool: create_entities, timeout: 20s}
-`, dying(t, commands, memory)))
+`, dyingServer(t, commands, memory)))
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "remember", Tool: "memory.create", Request: entity("order-1")})})
-	decideAfterDoubt(t, w, run, "remember")
+	decideUnknown(t, w, run, "remember")
 	if n := lines(t, memory); n != 1 {
 		t.Errorf("the server remembers %d things", n)
 	}
@@ -134,8 +133,8 @@ tools:
 	}
 }
 
-// decideAfterDoubt waits for the doubt that is a person's, and decides it.
-func decideAfterDoubt(t *testing.T, w *lab.World, run protocol.RunID, step string) {
+// decideUnknown waits until the operation needs manual review, and resolves it as succeeded.
+func decideUnknown(t *testing.T, w *lab.World, run protocol.RunID, step string) {
 	t.Helper()
 	id := lab.OpID(run, step)
 	w.Within(2*time.Minute, time.Second/4, "a doubt for a person", func() bool {
@@ -190,8 +189,7 @@ func everything(t *testing.T) string {
 	}
 }
 
-// cutter passes requests on, and cuts the stream of the first call's answer once
-// the server has given it.
+// cutter is an HTTP proxy that truncates the response to each tool call.
 type cutter struct {
 	to string
 
@@ -215,7 +213,7 @@ func (c *cutter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	req.Header = r.Header.Clone()
-	// One connection each: the caller's "Connection: close" is passed on.
+	// Use one connection per request, because the caller's "Connection: close" is forwarded.
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		panic(http.ErrAbortHandler)
@@ -229,7 +227,7 @@ func (c *cutter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(w, resp.Body)
 		return
 	}
-	answer, _ := io.ReadAll(resp.Body) // it has had its effect
+	answer, _ := io.ReadAll(resp.Body) // the call has taken effect by now
 	_, _ = w.Write(answer[:min(20, len(answer))])
 	_ = http.NewResponseController(w).Flush()
 	panic(http.ErrAbortHandler)

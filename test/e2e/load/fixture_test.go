@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// settings is every process's configuration: times short enough to see a
-// takeover, and long enough for a machine that is busy.
+// settings configures every process. The times are short enough to observe a takeover, and long
+// enough for a busy machine.
 const settings = `
 database: {max_conns: 6}
 worker:
@@ -54,8 +54,8 @@ tools:
       capabilities: {class: idempotency_key, retention: 24h, max_request: 4s, rejects_mismatch: true}
 `
 
-// stage is the lab's world with the payments service, and settings of its own.
-type stage struct {
+// fixture is a world with the payments service and the settings above.
+type fixture struct {
 	*lab.World
 
 	t        *testing.T
@@ -63,9 +63,9 @@ type stage struct {
 	config   string
 }
 
-func newStage(t *testing.T) *stage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	s := &stage{World: labtest.New(t, &programs), t: t}
+	s := &fixture{World: labtest.New(t, &programs), t: t}
 	dir := t.TempDir()
 	s.payments = s.startPayments(dir)
 	s.config = filepath.Join(dir, "leasehold.yaml")
@@ -75,16 +75,16 @@ func newStage(t *testing.T) *stage {
 	return s
 }
 
-// start starts one of the three processes under a name of its own.
-func (s *stage) start(role, name string) *lab.Process {
+// start starts a process of a role under the given name.
+func (s *fixture) start(role, name string) *lab.Process {
 	s.t.Helper()
 	return s.Start(role, lab.Named(name), lab.WithFile(s.config), lab.Env("LEASEHOLD_LOG_LEVEL=warn"))
 }
 
-// submit makes runs of the plan workflow with these inputs.
-func (s *stage) submit(inputs ...json.RawMessage) (runs []protocol.RunID) {
+// submit creates a plan task for each input.
+func (s *fixture) submit(inputs ...json.RawMessage) (runs []protocol.RunID) {
 	s.t.Helper()
-	const most = 100 // of them in one call
+	const most = 100 // tasks per call
 	for part := range slices.Chunk(inputs, most) {
 		list := make([]store.NewTask, len(part))
 		for i, input := range part {
@@ -96,13 +96,13 @@ func (s *stage) submit(inputs ...json.RawMessage) (runs []protocol.RunID) {
 }
 
 // inState counts the runs in a state.
-func (s *stage) inState(status protocol.RunStatus) int64 {
+func (s *fixture) inState(status protocol.RunStatus) int64 {
 	s.t.Helper()
 	return s.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE status = $1`, string(status))
 }
 
-// until looks every now and then whether a condition is met, for at most limit.
-func (s *stage) until(limit time.Duration, what string, met func() bool) {
+// until polls a condition for at most limit.
+func (s *fixture) until(limit time.Duration, what string, met func() bool) {
 	s.t.Helper()
 	s.Within(limit, 50*time.Millisecond, what, met)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-func TestTheStockProcessesDriveRealServersFromYAMLAlone(t *testing.T) {
+func TestYAMLToolsCallRealServersOverStdio(t *testing.T) {
 	t.Parallel()
 	commands := install(t)
 	w := labtest.New(t, &programs)
@@ -58,7 +58,7 @@ tools:
 			t.Errorf("%s: %+v", step, row)
 		}
 	}
-	pids := commanded(t, dir)
+	pids := processesUsing(t, dir)
 	if len(pids) < 2 {
 		t.Fatalf("the servers are processes %v", pids)
 	}
@@ -67,9 +67,9 @@ tools:
 	w.Until("the end of the dispatcher's servers", func() bool { return len(living(pids)) == 0 })
 }
 
-// commanded lists the processes that name dir in their arguments or environment:
-// servers, whatever they have started, and nothing of ours.
-func commanded(t *testing.T, dir string) (pids []int) {
+// processesUsing lists the processes that have dir in their arguments or environment. Those are the
+// MCP servers and their children.
+func processesUsing(t *testing.T, dir string) (pids []int) {
 	t.Helper()
 	folders, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {

@@ -10,14 +10,14 @@ import (
 	"github.com/leasehold/leasehold/test/chaos/remote"
 )
 
-// breach is one promise that was broken, and where.
-type breach struct {
+// violation is a broken guarantee.
+type violation struct {
 	What    string `json:"what"`
 	Subject string `json:"subject"`
 	Detail  string `json:"detail"`
 }
 
-// The breaches.
+// The kinds of violation.
 const (
 	duplicate    = "duplicate effect"
 	lost         = "lost"
@@ -26,11 +26,12 @@ const (
 	unsettled    = "did not converge"
 )
 
-// judge compares the two ledgers, and what people were told with what is.
-func judge(a account, records map[string]remote.Record, l *workload) []breach {
-	var out []breach
+// checkLedgers compares the two ledgers, and checks that acknowledged creations and cancellations
+// were kept.
+func checkLedgers(a snapshot, records map[string]remote.Record, l *workload) []violation {
+	var out []violation
 	report := func(what, subject, format string, args ...any) {
-		out = append(out, breach{what, subject, fmt.Sprintf(format, args...)})
+		out = append(out, violation{what, subject, fmt.Sprintf(format, args...)})
 	}
 	known := make(map[string]operation, len(a.Operations))
 	for _, o := range a.Operations {
@@ -49,7 +50,7 @@ func judge(a account, records map[string]remote.Record, l *workload) []breach {
 				report(illegal, o.ID, "cancelled before it was sent, and yet it was sent")
 			}
 		case protocol.OperationPrepared, protocol.OperationDispatching, protocol.OperationUnknown:
-			report(unsettled, o.ID, "%s of %s, %s", o.Status, o.Tool, deref(o.Attention))
+			report(unsettled, o.ID, "%s of %s, %s", o.Status, o.Tool, attentionText(o.Attention))
 		}
 	}
 	for id, r := range records {
@@ -83,26 +84,26 @@ func judge(a account, records map[string]remote.Record, l *workload) []breach {
 			report(lost, run.String(), "its cancellation was acknowledged, and it is %q", status)
 		}
 	}
-	slices.SortFunc(out, func(a, b breach) int { return cmp.Compare(a.What+a.Subject, b.What+b.Subject) })
+	slices.SortFunc(out, func(a, b violation) int { return cmp.Compare(a.What+a.Subject, b.What+b.Subject) })
 	return out
 }
 
-// illegalStates are the invariants that do not hold. Where the database's clock
-// was stepped, the order of dates shows nothing.
-func illegalStates(findings []store.Finding, clockStepped bool) []breach {
-	var out []breach
+// illegalStates converts the doctor's errors to violations. If the database clock was set, it skips
+// the checks that depend on timestamps.
+func illegalStates(findings []store.Finding, clockStepped bool) []violation {
+	var out []violation
 	for _, f := range findings {
 		if f.Severity != store.SeverityError || clockStepped && f.ByClock {
 			continue
 		}
 		for _, row := range f.Rows {
-			out = append(out, breach{illegal, row.Subject, f.Code + ": " + row.Detail})
+			out = append(out, violation{illegal, row.Subject, f.Code + ": " + row.Detail})
 		}
 	}
 	return out
 }
 
-func deref(s *string) string {
+func attentionText(s *string) string {
 	if s == nil {
 		return "which nobody is told of"
 	}

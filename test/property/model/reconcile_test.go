@@ -7,20 +7,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// doubts lists what a reconciler may take up of a tool.
-func (w *world) doubts(t *tool) []*operation {
+// dueUnknown lists the unknown operations of a tool that a reconciler may claim.
+func (w *world) dueUnknown(t *tool) []*operation {
 	return w.operations(func(o *operation) bool {
 		return o.tool == t && o.status == protocol.OperationUnknown && o.due != nil && !o.due.later
 	})
 }
 
-// takeDoubt writes no revision: nothing is known better than before.
-func (w *world) takeDoubt(o *operation, owner protocol.Owner, live bool) {
-	o.doubter, o.doubting = owner, live
+// claimUnknown does not change the revision, because it adds no knowledge of the outcome.
+func (w *world) claimUnknown(o *operation, owner protocol.Owner, live bool) {
+	o.reconcileOwner, o.reconciling = owner, live
 	o.due = &place{since: w.now, later: live}
 }
 
-// grant is the permission to send a doubt once more, under its own id.
+// grant models the permission to resend an unknown operation under the same id.
 func (w *world) grant(c protocol.Claim, call protocol.CallID, live bool) (outcome string, revision protocol.Revision) {
 	o := w.operation(c.OperationID)
 	if o == nil {
@@ -30,13 +30,13 @@ func (w *world) grant(c protocol.Claim, call protocol.CallID, live bool) (outcom
 		return ok, o.revision
 	}
 	switch {
-	case o.status != protocol.OperationUnknown || o.doubter != c.Owner || !o.doubting || o.revision != c.Revision:
+	case o.status != protocol.OperationUnknown || o.reconcileOwner != c.Owner || !o.reconciling || o.revision != c.Revision:
 		return claimLost, 0
 	case !o.resendable():
 		return notAllowed, 0
 	}
 	o.attempts++
-	o.doubting, o.sending = live, live || o.sending
+	o.reconciling, o.sending = live, live || o.sending
 	o.due = &place{since: w.now, later: live}
 	o.become(w, record{
 		kind: "resend", to: protocol.OperationUnknown, owner: c.Owner, claim: o.revision + 1,
@@ -45,7 +45,7 @@ func (w *world) grant(c protocol.Claim, call protocol.CallID, live bool) (outcom
 	return ok, o.revision
 }
 
-// last is the newest transition.
+// last returns the newest transition.
 func (o *operation) last() record {
 	for _, e := range slices.Backward(o.log) {
 		if !e.evidence {
@@ -55,8 +55,8 @@ func (o *operation) last() record {
 	return record{}
 }
 
-// resendable: of a live run, with no sender alive, and either nothing was done
-// or the remote recognises the repetition.
+// resendable reports whether a resend is allowed. The run must be live and no request in flight.
+// Either no attempt was executed, or the remote deduplicates.
 func (o *operation) resendable() bool {
 	switch {
 	case !o.run.alive() && !o.tool.completes, o.inFlight():
@@ -67,7 +67,7 @@ func (o *operation) resendable() bool {
 	return o.basis() != "key_conflict" && o.tool.keyed
 }
 
-// basis is the newest trusted piece of evidence.
+// basis returns the basis of the newest trusted evidence.
 func (o *operation) basis() string {
 	for _, e := range slices.Backward(o.log) {
 		if e.trusted && e.basis != "" {
@@ -77,8 +77,7 @@ func (o *operation) basis() string {
 	return ""
 }
 
-// noneExecuted: every attempt is proven to have had no effect, each by the one
-// who made it.
+// noneExecuted reports whether the sender of every attempt has recorded that it had no effect.
 func (o *operation) noneExecuted() bool { return len(o.delivered()) == 0 }
 
 func isAttempt(e record) bool { return !e.evidence && (e.kind == "claim" || e.kind == "resend") }
@@ -119,7 +118,7 @@ func (o *operation) rejectionCoversAll(r store.Resolution) bool {
 	})
 }
 
-// resolve ends a doubt in a fact, or puts it back with what was learnt.
+// resolve makes an unknown operation final, or reschedules it with new evidence.
 func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.Revision) {
 	o := w.operation(r.Claim.OperationID)
 	if o == nil {
@@ -130,7 +129,7 @@ func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.R
 		return (!e.evidence || e.kind == "query") && e.revision >= r.Claim.Revision && e.call == r.Call
 	}):
 		return ok, o.revision
-	case o.status != protocol.OperationUnknown || o.doubter != r.Claim.Owner ||
+	case o.status != protocol.OperationUnknown || o.reconcileOwner != r.Claim.Owner ||
 		o.revision != r.Claim.Revision || o.digest != r.Digest:
 		w.evidence(o, store.OperationResult{
 			Claim: r.Claim, Call: r.Call, Digest: r.Digest, Status: r.Status, Basis: r.Basis,
@@ -139,7 +138,7 @@ func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.R
 	case !o.concludes(r):
 		return notAllowed, o.revision
 	}
-	o.doubter, o.doubting = protocol.Owner{}, false
+	o.reconcileOwner, o.reconciling = protocol.Owner{}, false
 	if r.Status != protocol.OperationUnknown {
 		o.become(w, record{
 			kind: "resolve", to: r.Status, owner: r.Claim.Owner, claim: r.Claim.Revision,
@@ -152,7 +151,7 @@ func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.R
 		kind: "query", revision: o.revision, to: r.Status, owner: r.Claim.Owner, claim: r.Claim.Revision,
 		basis: r.Basis, trusted: true, call: r.Call, evidence: true,
 	})
-	o.doubt(w.now, r.Attention, r.NextAttempt > instant)
+	o.reschedule(w.now, r.Attention, r.NextAttempt > instant)
 	// A definite response since the previous round skips the backoff.
 	for _, e := range slices.Backward(o.log[:len(o.log)-1]) {
 		if e.kind == "query" {
@@ -165,8 +164,8 @@ func (w *world) resolve(r store.Resolution) (outcome string, revision protocol.R
 	return ok, o.revision
 }
 
-// concludes: "it did not happen" needs a proof, and not finding it is one only
-// where the tool says so and no sender is alive.
+// concludes reports whether the evidence supports a resolution. Failure needs proof. Absence is
+// proof only if the tool declares so and no request is in flight.
 func (o *operation) concludes(r store.Resolution) bool {
 	if r.Status == protocol.OperationUnknown {
 		return true
@@ -178,7 +177,7 @@ func (o *operation) concludes(r store.Resolution) bool {
 		return r.Basis == "succeeded"
 	}
 	if o.proof(protocol.OperationSucceeded) {
-		return false // somebody under a real claim saw the effect
+		return false // the holder of a real claim saw the effect
 	}
 	switch r.Basis {
 	case "rejected":
@@ -191,7 +190,7 @@ func (o *operation) concludes(r store.Resolution) bool {
 	return false
 }
 
-// decide is a person's verdict, once, about what the person saw.
+// decide models an operator's decision, which must name the current revision.
 func (w *world) decide(d store.Decision) (outcome string, revision protocol.Revision) {
 	o := w.operation(d.OperationID)
 	switch {

@@ -17,19 +17,17 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// Krzysztof318/MailFathom#1989 (audit, 2026-09-13): claim and expiry were compared
-// with the replica's own time, so that a replica whose clock was ahead read a
-// live claim as expired and did the job a second time. wildanniam/koderea#102
-// (report, 2026-08-31): with the clock behind, "available now" violated a check
-// against the database's time. etcd-io/etcd#12291 (report, 2020-09-13): setting
-// the wall clock broke the TTLs that were running.
+// Krzysztof318/MailFathom#1989 (audit, 2026-09-13): expiry was compared with the replica's own
+// time, so a replica whose clock was ahead treated a live claim as expired and repeated the job.
+// wildanniam/koderea#102 (report, 2026-08-31): with the clock behind, "available now" violated a
+// check against the database's time. etcd-io/etcd#12291 (report, 2020-09-13): setting the wall
+// clock broke running TTLs.
 //
-// Pod A (worker, dispatcher, reconciler) goes by a wall clock that the test
-// sets, B by the true one. What is not covered: a database whose own clock is
-// set, which is a matter of its sweeps, and a machine that was suspended.
+// The tests set the wall clock of pod A (a worker, a dispatcher and a reconciler). Pod B uses the
+// real time. They do not cover a jump of the database clock, or a suspended machine.
 
-// clockScene is pods A and B in front of a tool that holds its answers back.
-type clockScene struct {
+// clockFixture has an adjustable clock and a tool that responds slowly.
+type clockFixture struct {
 	*world
 
 	tool   *lab.Tool
@@ -37,31 +35,31 @@ type clockScene struct {
 	leases lab.LeaseWatch
 }
 
-// held is how long the tool holds an answer back.
-const held = 2*(lab.LeaseTTL+lab.HeartbeatInterval) + time.Second
+// responseDelay is longer than two leases.
+const responseDelay = 2*(lab.LeaseTTL+lab.HeartbeatInterval) + time.Second
 
-func newClockScene(t *testing.T) *clockScene {
+func newClockFixture(t *testing.T) *clockFixture {
 	t.Helper()
-	s := &clockScene{world: newWorld(t), tool: lab.NewTool(t)}
+	s := &clockFixture{world: newWorld(t), tool: lab.NewTool(t)}
 	s.clock = lab.NewWallClock(s.World)
 	s.AddTool("pay", s.tool, tools.ClassOperationQuery, func(cfg map[string]any) {
 		cfg["timeout"], cfg["capabilities"].(map[string]any)["max_request"] = "60s", "60s"
 	})
-	s.tool.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Delay(held) } })
+	s.tool.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Delay(responseDelay) } })
 	s.leases = s.WatchLeases()
 	return s
 }
 
 // pod starts a worker, a dispatcher and a reconciler.
-func (s *clockScene) pod(name string, options ...lab.Option) (worker *lab.Process) {
+func (s *clockFixture) pod(name string, options ...lab.Option) (worker *lab.Process) {
 	s.t.Helper()
-	s.helpers(name, options...)
+	s.startSenders(name, options...)
 	return s.Start("worker", append(options, lab.Named(name+"-worker"))...)
 }
 
-// helpers starts the dispatcher and the reconciler of a pod, with claims that
-// outlast the held answers.
-func (s *clockScene) helpers(name string, options ...lab.Option) {
+// startSenders starts the dispatcher and the reconciler of a pod, with claims that outlast
+// responseDelay.
+func (s *clockFixture) startSenders(name string, options ...lab.Option) {
 	s.t.Helper()
 	options = append(slices.Clone(options),
 		lab.Set("dispatcher.claim_ttl", "90s"), lab.Set("dispatcher.drain_timeout", "70s"),
@@ -70,8 +68,9 @@ func (s *clockScene) helpers(name string, options ...lab.Option) {
 	s.Start("reconciler", append(options, lab.Named(name+"-reconciler"))...)
 }
 
-// calm checks that a run has had one term, and that nobody has given it up.
-func (s *clockScene) calm(run protocol.RunID, workers ...*lab.Process) {
+// checkUndisturbed checks that a run has had one lease, and that no claim expired and no worker
+// gave up.
+func (s *clockFixture) checkUndisturbed(run protocol.RunID, workers ...*lab.Process) {
 	s.t.Helper()
 	if r := s.Run(run); r.Epoch != 1 || r.Status == "failed" || r.Attempts > 1 {
 		s.t.Errorf("run: %+v", r)
@@ -88,27 +87,27 @@ func (s *clockScene) calm(run protocol.RunID, workers ...*lab.Process) {
 	}
 }
 
-func TestAPodWhoseClockIsAheadTakesNothingThatIsOwned(t *testing.T) {
+func TestFastWallClockDoesNotExpireOthersLeases(t *testing.T) {
 	t.Parallel()
-	s := newClockScene(t)
+	s := newClockFixture(t)
 	b := s.pod("b", lab.Set("worker.queues", "b"))
 	run := s.Submit(store.NewTask{Queue: "b", Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"})})
 	s.UntilOp(lab.OpID(run, "s"), protocol.OperationDispatching)
 	s.clock.Ahead(10 * time.Minute)
-	// A may take the run, if it thinks that it may: it serves B's queue, too.
+	// A also serves B's queue, so it would take the run if it considered the lease expired.
 	a := s.pod("a", lab.WithClock(s.clock), lab.Set("worker.queues", "a,b")).Ready()
 	s.UntilRun(run, protocol.RunSucceeded)
-	s.calm(run, a, b)
+	s.checkUndisturbed(run, a, b)
 	if n := s.tool.Arrivals(lab.OpID(run, "s")); n != 1 {
 		t.Errorf("%d arrivals", n)
 	}
-	// The clock of A really is ahead.
+	// Check that A's clock is really ahead.
 	if at := recordTime(t, a.Records("role started")[0]); time.Until(at) < 9*time.Minute {
 		t.Errorf("by A's clock it started at %s", at)
 	}
 
-	// A acquires runs of its own, by a clock that is ahead and then behind. What
-	// is left of a lease, by the database's clock, is the TTL at every write.
+	// A executes runs with its clock ahead, and then behind. Every write must extend the lease by
+	// the TTL on the database clock.
 	s.tool.Change(func(f *lab.Tool) { f.Arrived = nil })
 	s.UntilRun(s.Submit(store.NewTask{Queue: "a", Input: lab.Chain("pay", 3)}), protocol.RunSucceeded)
 	s.clock.Ahead(-10 * time.Minute)
@@ -117,7 +116,7 @@ func TestAPodWhoseClockIsAheadTakesNothingThatIsOwned(t *testing.T) {
 	if n := s.leases.Outside(lab.LeaseTTL, time.Second); n != 0 || s.leases.Written() == 0 {
 		t.Errorf("of %d leases %d were not for the TTL by the database's clock", s.leases.Written(), n)
 	}
-	// What A planned by a clock that is behind was claimed as soon as by a right one.
+	// Operations that A planned with its clock behind are claimed without delay.
 	if late := s.Text(`SELECT max(c.created_at - o.created_at)::text FROM leasehold.tool_operations o
 		JOIN leasehold.operation_journal c USING (operation_id) WHERE o.run_id = $1 AND c.kind = 'claim'
 		HAVING max(c.created_at - o.created_at) > interval '30 s' OR min(c.created_at - o.created_at) < interval '0'
@@ -134,12 +133,12 @@ func TestAPodWhoseClockIsAheadTakesNothingThatIsOwned(t *testing.T) {
 	}
 }
 
-func TestASetWallClockNeitherEndsNorLengthensALease(t *testing.T) {
+func TestWallClockJumpNeitherEndsNorExtendsLease(t *testing.T) {
 	t.Parallel()
 	const lease, interval, busy = lab.LeaseTTL, lab.HeartbeatInterval, 5 * time.Second
-	s := newClockScene(t)
+	s := newClockFixture(t)
 	net := lab.NewProxy(t, s.DB.DSN("worker"))
-	s.helpers("a", lab.WithClock(s.clock))
+	s.startSenders("a", lab.WithClock(s.clock))
 	a := s.Start("worker", lab.WithClock(s.clock), lab.Named("a-worker"), lab.Through(net.Through(s.DB.DSN("worker"))))
 	run := s.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"})})
 	s.UntilOp(lab.OpID(run, "s"), protocol.OperationDispatching)
@@ -149,13 +148,13 @@ func TestASetWallClockNeitherEndsNorLengthensALease(t *testing.T) {
 		s.Until("a whole lease has passed", func() bool { return time.Since(began) > lease+interval })
 	}
 	s.UntilRun(run, protocol.RunSucceeded)
-	s.calm(run, a)
+	s.checkUndisturbed(run, a)
 	if n := s.leases.Outside(lease, time.Second); n != 0 {
 		t.Errorf("%d leases were not for %s by the database's clock", n, lease)
 	}
 
-	// Cut off from the database while its clock is set back: by that clock its
-	// lease lasts for hours.
+	// Cut A off from the database and set its clock back. By that clock, its lease would last for
+	// hours.
 	s.clock.Ahead(0)
 	second := s.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"}, lab.Step{ID: "t", Tool: "pay", Needs: []string{"s"}})})
 	s.UntilOp(lab.OpID(second, "s"), protocol.OperationDispatching)
@@ -179,17 +178,15 @@ func TestASetWallClockNeitherEndsNorLengthensALease(t *testing.T) {
 	}
 }
 
-// The store is the only package that talks to the database. It may ask this
-// machine's clock how long something has taken, and nothing else: a time of this
-// machine that became a parameter, or was compared with a column, would be the
-// reported fault.
-func TestTheStoreHandsTheDatabaseNoTimeOfThisMachine(t *testing.T) {
+// The store is the only package that calls the database. It may use the local clock only to measure
+// durations. Passing a local time as a parameter would be the reported bug.
+func TestStoreSendsNoLocalTimeToDatabase(t *testing.T) {
 	t.Parallel()
 	allowed := map[string]bool{
-		"committer.go: commit": true, // how long ago the last batch was sent
-		"committer.go: flush":  true, // how long a batch took
-		"lanes.go: appendTo":   true, // how long ago this process made its last unbounded claim
-		"lease.go: waitWithin": true, // how long the caller goes on waiting for an answer
+		"committer.go: commit": true, // time since the last batch was sent
+		"committer.go: flush":  true, // duration of a batch
+		"lanes.go: appendTo":   true, // time since the last unbounded claim
+		"lease.go: waitWithin": true, // time until the caller's deadline
 	}
 	files, err := filepath.Glob("../../../pkg/store/*.go")
 	if err != nil || len(files) == 0 {

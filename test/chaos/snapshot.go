@@ -16,22 +16,21 @@ type operation struct {
 	Tool      string
 	Status    string
 	Attention *string
-	// Doubted is when it first became unknown, and Settled when that ended, by
-	// whom.
-	Doubted, Settled *time.Time
-	ResolvedBy       *string
-	Task, Step       string
-	Invoice          string
+	// UnknownAt is when the operation first became unknown, and Settled is when it was resolved.
+	UnknownAt, Settled *time.Time
+	ResolvedBy         *string
+	Task, Step         string
+	Invoice            string
 }
 
-// takeover is a term that began because the one before had run out.
+// takeover is a lease that was acquired after the previous one expired.
 type takeover struct {
 	At, Expired time.Time
-	From        string // the owner who was late
+	From        string // the previous owner
 }
 
-// account is what Leasehold's side says at the end.
-type account struct {
+// snapshot is the final state of Leasehold's ledger.
+type snapshot struct {
 	Operations []operation
 	Runs       map[string]string // status by run
 	Histories  map[string]string // for a live run, its workflow and its task's last journal entries
@@ -40,8 +39,8 @@ type account struct {
 	Resent     int
 	Granted    int // claims
 	Blocked    int // runs that a deploy blocked
-	Stopped    int // repeats
-	Late       int // answers that came after their claim
+	Stopped    int // repeats stopped by once_within
+	Late       int // responses that arrived after their claim expired
 }
 
 // runsSQL adds to a live run what explains it, because CI keeps the output but not the histories.
@@ -55,8 +54,8 @@ const runsSQL = `
 	    GROUP BY j.run_id, entry ORDER BY 1 DESC, 2 DESC LIMIT 25) e), '') ELSE '' END
 	FROM leasehold.agent_runs r`
 
-func readAccount(ctx context.Context, db *pgxpool.Pool) (account, error) {
-	a := account{Runs: map[string]string{}, Histories: map[string]string{}, Tasks: map[string]bool{}}
+func readSnapshot(ctx context.Context, db *pgxpool.Pool) (snapshot, error) {
+	a := snapshot{Runs: map[string]string{}, Histories: map[string]string{}, Tasks: map[string]bool{}}
 	rows, err := db.Query(ctx, `
 		SELECT o.operation_id, o.tool_name, o.status, o.attention,
 		  (SELECT min(j.created_at) FROM leasehold.operation_journal j
@@ -101,11 +100,11 @@ func readAccount(ctx context.Context, db *pgxpool.Pool) (account, error) {
 	return a, nil
 }
 
-// spans are durations, for their percentiles.
-type spans []time.Duration
+// durations is a sample for percentiles.
+type durations []time.Duration
 
-// at is the percentile p of 100; 0 of none.
-func (s spans) at(p int) time.Duration {
+// at returns the p-th percentile, or 0 for an empty sample.
+func (s durations) at(p int) time.Duration {
 	if len(s) == 0 {
 		return 0
 	}
@@ -113,11 +112,10 @@ func (s spans) at(p int) time.Duration {
 	return s[min(len(s)-1, len(s)*p/100)]
 }
 
-// takeoverTimes are how long after the end of a lease the next term began.
-// Those near a step of the database's clock, by which both are dated, say
-// nothing.
-func (a account) takeoverTimes(steps []period) spans {
-	var out spans
+// takeoverTimes returns the delays between a lease's expiry and its takeover. It skips those near a
+// jump of the database clock, whose timestamps are unreliable.
+func (a snapshot) takeoverTimes(steps []period) durations {
+	var out durations
 	for _, t := range a.Takeovers {
 		if !stepped(steps, t.Expired, t.At) {
 			out = append(out, t.At.Sub(t.Expired))
@@ -126,24 +124,25 @@ func (a account) takeoverTimes(steps []period) spans {
 	return out
 }
 
-// convergence is how long doubts lasted that the machine has ended.
-func (a account) convergence(steps []period) spans {
-	var out spans
+// convergence returns how long operations stayed unknown, if they were resolved without an
+// operator.
+func (a snapshot) convergence(steps []period) durations {
+	var out durations
 	for _, o := range a.Operations {
-		if o.Doubted != nil && o.Settled != nil && *o.ResolvedBy != "operator" && !stepped(steps, *o.Doubted, *o.Settled) {
-			out = append(out, o.Settled.Sub(*o.Doubted))
+		if o.UnknownAt != nil && o.Settled != nil && *o.ResolvedBy != "operator" && !stepped(steps, *o.UnknownAt, *o.Settled) {
+			out = append(out, o.Settled.Sub(*o.UnknownAt))
 		}
 	}
 	return out
 }
 
-// stepped reports whether the time between two dates, by the database's clock,
-// touches one in which that clock was off.
+// stepped reports whether an interval of database time overlaps a period in which that clock was
+// wrong.
 func stepped(steps []period, from, to time.Time) bool {
 	if to.Before(from) {
 		return true
 	}
-	const late = 2 * time.Second // what was dated wrongly is written by then
+	const late = 2 * time.Second // rows with a wrong timestamp are committed within this time
 	for _, p := range steps {
 		for _, off := range []time.Duration{0, p.ahead} {
 			if to.After(p.from.Add(off-time.Second)) && from.Before(p.to.Add(off+late)) {

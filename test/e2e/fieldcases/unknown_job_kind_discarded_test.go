@@ -14,23 +14,22 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// riverqueue/river#1105 (report, 2025-12-17): two groups of workers shared a
-// database, each with its own kinds of job. The rescuer of one group fetched
-// stuck jobs of the other, found no handler for them, and discarded them. Any
-// rollout with two versions side by side is such a pair of groups.
+// riverqueue/river#1105 (report, 2025-12-17): two groups of workers shared a database, each with
+// its own kinds of job. The rescuer of one group found no handler for the other's stuck jobs, and
+// discarded them. Every rollout with two versions has such a pair of groups.
 //
-// Build A knows tool x, build B knows x and y. A build is three processes.
-func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
+// Build A has tool x, and build B has x and y. Each build runs all three roles.
+func TestUnknownToolsAndWorkflowsAreLeftToOtherProcesses(t *testing.T) {
 	t.Parallel()
 	w, x, y := newWorld(t), lab.NewTool(t), lab.NewTool(t)
 	w.AddTool("x", x, tools.ClassOperationQuery, nil)
 	w.AddTool("y", y, tools.ClassOperationQuery, nil)
-	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "by-hand"}), time.Hour)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), time.Hour)
 	known := h.Plan("x", lab.Queryable(), "x1", "x2", "x3", "x4", "x5")
 	stale := h.Plan("y", lab.Queryable(), "stale")[0]
 	w.Claim(w.Open("dispatcher", nil), "y", 1, time.Millisecond)
 	fresh := h.Plan("y", lab.Queryable(), "y1", "y2", "y3", "y4", "y5")
-	// A run whose workflow A has not.
+	// A does not have this run's workflow.
 	foreign := w.Submit(store.NewTask{Workflow: "linger", Input: json.RawMessage(fmt.Sprintf(`{"file":%q}`, t.TempDir()))})
 
 	w.Start("worker", lab.Named("a-worker"), lab.OnlyTools("x"))
@@ -39,9 +38,9 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 	for _, op := range known {
 		w.UntilOp(op, protocol.OperationSucceeded)
 	}
-	doubt := w.UntilOp(stale, protocol.OperationUnknown)
-	// Everything that A does by itself it has done several times when the ledger
-	// was measured four times more, a second apart.
+	unknown := w.UntilOp(stale, protocol.OperationUnknown)
+	// Four more measurements, a second apart, give each of A's periodic jobs time to run several
+	// times.
 	measured := map[float64]bool{}
 	w.Until("A has been alone for a while", func() bool {
 		measured[reconciler.Metric("leasehold_ledger_measured_timestamp_seconds")] = true
@@ -53,8 +52,8 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 			t.Errorf("%s: %+v", op, row)
 		}
 	}
-	if row := w.Op(stale); row != doubt {
-		t.Errorf("the doubt was %+v and is %+v", doubt, row)
+	if row := w.Op(stale); row != unknown {
+		t.Errorf("the doubt was %+v and is %+v", unknown, row)
 	}
 	if n := y.Arrivals(stale) + y.Queries(stale); n != 0 {
 		t.Errorf("A has called y %d times", n)
@@ -62,7 +61,7 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 	if r := w.Run(foreign); r.Status != "pending" || r.Revision != 0 || r.Epoch != 0 || !r.Queued {
 		t.Errorf("run of an unknown workflow: %+v", r)
 	}
-	// The unroutable work can be seen by an operator.
+	// The metrics show the work that A cannot handle.
 	for series, want := range map[string]float64{
 		`leasehold_operations_prepared{tool="other"}`: 5, `leasehold_operations_unknown{tool="other"}`: 1,
 	} {
@@ -84,13 +83,13 @@ func TestWhatABuildDoesNotKnowIsLeftToOneThatDoes(t *testing.T) {
 		}
 	}
 	w.UntilRun(foreign, protocol.RunSucceeded)
-	// Nobody has ever sent the stale one: B asks, and that proves nothing for a
-	// tool that has not promised it. So it stays a doubt, asked about again.
+	// The expired operation was never sent. B's query finds nothing, which is no proof for this
+	// tool. So it stays unknown and is queried again.
 	w.Until("B asks about the doubt", func() bool { return y.Queries(stale) >= 2 })
 	if row := w.Op(stale); row.Status != "unknown" || y.Arrivals(stale) != 0 {
 		t.Errorf("the doubt: %+v, %d arrivals", row, y.Arrivals(stale))
 	}
-	// Now the remote knows of it after all.
+	// Now let the query find it.
 	y.AddEffect(stale, json.RawMessage(fmt.Sprintf(`{"id":"r-%s"}`, stale)))
 	if row := w.UntilOp(stale, protocol.OperationSucceeded); row.ResolvedBy != "query" || !strings.HasPrefix(row.RemoteID, "r-") {
 		t.Errorf("the doubt ended as %+v", row)

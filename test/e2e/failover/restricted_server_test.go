@@ -39,10 +39,10 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{Workflow: "unserved"})
-	old := w.AcquireRun(w.Open("worker", nil), run, patience)
+	old := w.AcquireRun(w.Open("worker", nil), run, waitLimit)
 	once := tools.Capabilities{Class: tools.ClassNone}
-	stop := s.keep(primary, nil)
-	s.more(2)
+	stop := s.startKeeper(primary, nil)
+	s.awaitBeats(2)
 	stop()
 	beat := `SELECT beat FROM leasehold.contract_beat`
 	s.until("the standby has the last heartbeat", func() bool { return s.sql(standby.cluster, beat) == s.sql(primary.cluster, beat) })
@@ -51,10 +51,10 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	s.promote(standby.cluster)
 
 	after := lab.NewWorld(t, standby, &programs)
-	if answer, err := s.open(standby, "reconciler").ReopenAfterRestart(t.Context(), water(t, s)); answer != store.ReopenPromoted || err != nil {
+	if answer, err := s.open(standby, "reconciler").ReopenAfterRestart(t.Context(), witnessBeat(t, s)); answer != store.ReopenPromoted || err != nil {
 		t.Fatalf("the promoted server is %q, %v", answer, err)
 	}
-	stale := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, patience)
+	stale := after.WithLease(after.Open("worker", nil), old.Lease, old.Revision, waitLimit)
 	if r := stale.Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrGateClosed) {
 		t.Errorf("a write before the acknowledgement: %v", r.Err)
 	}
@@ -65,10 +65,10 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	if r := stale.Write(store.WriteCheckpoint, nil); !errors.Is(r.Err, protocol.ErrLeaseLost) {
 		t.Errorf("a write under the old lease: %v", r.Err)
 	}
-	if again := after.AcquireRun(after.Open("worker", nil), run, patience).Plan("mail", once, "lost"); again[0] != sent[0] {
+	if again := after.AcquireRun(after.Open("worker", nil), run, waitLimit).Plan("mail", once, "lost"); again[0] != sent[0] {
 		t.Errorf("the lost step has operation %s, and had %s", again[0], sent[0])
 	}
-	if got := after.Claim(after.Open("dispatcher", nil), "mail", 1, patience); len(got) != 0 {
+	if got := after.Claim(after.Open("dispatcher", nil), "mail", 1, waitLimit); len(got) != 0 {
 		t.Errorf("an operation that may have been sent was claimed: %v", got)
 	}
 }
@@ -85,7 +85,7 @@ func TestWithoutWALFunctionsTheBarrierWaitsForTheStandby(t *testing.T) {
 	defer work.Wait()
 	defer thaw()
 	work.Go(func() {
-		ctx, stop := context.WithTimeout(t.Context(), 2*patience)
+		ctx, stop := context.WithTimeout(t.Context(), 2*waitLimit)
 		defer stop()
 		if _, err := pool.Exec(ctx, `SELECT leasehold.commit_barrier()`); err != nil {
 			t.Error(err)

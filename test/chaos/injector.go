@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// storm injects the faults of a schedule.
-type storm struct {
+// injector injects the faults of a schedule.
+type injector struct {
 	s     *stage
 	db    *database
-	cast  *cast
+	fleet *fleet
 	tools map[remote.Endpoint]*lab.Proxy
 	svc   *remote.Service
 
@@ -27,15 +27,14 @@ type storm struct {
 	stepped  []period
 }
 
-// period is a time in which the database's clock was off.
+// period is an interval in which the database clock was wrong.
 type period struct {
 	from, to time.Time
 	ahead    time.Duration
 }
 
-// rage injects the events, each at its time, and returns when the last one has
-// ended and every fault is lifted.
-func (t *storm) rage(ctx context.Context, list []event) {
+// run injects each event at its time, and returns when all faults are lifted.
+func (t *injector) run(ctx context.Context, list []event) {
 	began := time.Now()
 	for _, e := range list {
 		if !pause(ctx, time.Until(began.Add(e.at))) {
@@ -60,7 +59,7 @@ func (t *storm) rage(ctx context.Context, list []event) {
 	t.work.Wait()
 }
 
-// pause waits for d, and reports whether ctx lives.
+// pause waits for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -72,33 +71,34 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// inject begins one fault. What it returns lifts it; nil if it is over at once.
-func (t *storm) inject(ctx context.Context, e event) (lift func(), err error) {
-	anyone := t.cast.pick("", e.whom)
+// inject starts a fault, and returns a function that lifts it. That is nil for an instantaneous
+// fault.
+func (t *injector) inject(ctx context.Context, e event) (lift func(), err error) {
+	anyone := t.fleet.pick("", e.target)
 	endpoints := remote.Endpoints()
-	endpoint := endpoints[int(e.whom)%len(endpoints)]
+	endpoint := endpoints[int(e.target)%len(endpoints)]
 	path := t.tools[endpoint]
 	switch e.kind {
 	case killWorker:
-		t.cast.awake("worker", e.whom).end((*lab.Process).Kill, e.lasts)
+		t.fleet.awake("worker", e.target).end((*lab.Process).Kill, e.lasts)
 	case killDispatcher:
-		t.cast.awake("dispatcher", e.whom).end((*lab.Process).Kill, e.lasts)
+		t.fleet.awake("dispatcher", e.target).end((*lab.Process).Kill, e.lasts)
 	case killReconciler:
-		t.cast.awake("reconciler", e.whom).end((*lab.Process).Kill, e.lasts)
+		t.fleet.awake("reconciler", e.target).end((*lab.Process).Kill, e.lasts)
 	case drainProcess:
 		anyone.end((*lab.Process).Terminate, e.lasts)
 	case deployWorker:
-		t.cast.deploy()
+		t.fleet.deploy()
 	case freezeWorker:
-		return t.cast.awake("worker", e.whom).freeze(), nil
+		return t.fleet.awake("worker", e.target).freeze(), nil
 	case freezeDispatcher:
-		return t.cast.awake("dispatcher", e.whom).freeze(), nil
+		return t.fleet.awake("dispatcher", e.target).freeze(), nil
 	case freezeReconciler:
-		return t.cast.awake("reconciler", e.whom).freeze(), nil
+		return t.fleet.awake("reconciler", e.target).freeze(), nil
 	case freezeClaiming:
 		return t.freezeClaiming(ctx, e), nil
 	case stepProcess:
-		anyone.clock.Ahead(time.Duration((e.much - 0.5) * float64(2*time.Hour)))
+		anyone.clock.Ahead(time.Duration((e.intensity - 0.5) * float64(2*time.Hour)))
 		return func() { anyone.clock.Ahead(0) }, nil
 	case delayDatabase:
 		return delay(anyone.proxy, e), nil
@@ -109,7 +109,7 @@ func (t *storm) inject(ctx context.Context, e event) (lift func(), err error) {
 	case muteDatabase:
 		return mute(anyone.proxy), nil
 	case cutReply:
-		// What carries a checkpoint, a plan or a result; not the polls.
+		// The size selects checkpoints, plans and results, and excludes polls.
 		anyone.proxy.CutReplies(1, 400)
 	case delayTool:
 		return delay(path, e), nil
@@ -121,7 +121,7 @@ func (t *storm) inject(ctx context.Context, e event) (lift func(), err error) {
 		path.CutReplies(1, 0)
 	case armRemote:
 		faults := remote.Faults(endpoint)
-		t.svc.Arm(endpoint, faults[int(e.much*float64(len(faults)))])
+		t.svc.Arm(endpoint, faults[int(e.intensity*float64(len(faults)))])
 	case crashDatabase:
 		t.work.Go(func() {
 			if err := t.db.crash(ctx); err != nil && ctx.Err() == nil {
@@ -140,39 +140,39 @@ func (t *storm) inject(ctx context.Context, e event) (lift func(), err error) {
 	return nil, nil
 }
 
-// freezeClaiming stops a dispatcher that has claimed and has not sent: for a
-// while it does not hear the database, so that its claims are made without it.
-func (t *storm) freezeClaiming(ctx context.Context, e event) (lift func()) {
-	r := t.cast.pick("dispatcher", e.whom)
+// freezeClaiming freezes a dispatcher between its claim and its send. It first holds the database's
+// replies, so that a claim commits before the dispatcher can read it.
+func (t *injector) freezeClaiming(ctx context.Context, e event) (lift func()) {
+	r := t.fleet.pick("dispatcher", e.target)
 	r.proxy.Mute()
-	pause(ctx, 300*time.Millisecond) // more than it waits between two claims
+	pause(ctx, 300*time.Millisecond) // longer than the poll interval
 	thaw := r.freeze()
 	r.proxy.Restore()
 	return thaw
 }
 
 func delay(p *lab.Proxy, e event) (lift func()) {
-	p.Delay(time.Duration(5+e.much*150) * time.Millisecond)
+	p.Delay(time.Duration(5+e.intensity*150) * time.Millisecond)
 	return func() { p.Delay(0) }
 }
 
-// silence is a black hole. Nothing that was held arrives after it: how long a
-// network may hold a request back is a promise that a tool's max_request makes.
+// silence starts a black hole. Held data is discarded afterwards, because delivering it late would
+// violate the tool's max_request.
 func silence(p *lab.Proxy) (lift func()) {
 	p.BlackHole()
 	return func() { p.Reset(nil); p.Restore() }
 }
 
-// mute has the client heard and not answered.
+// mute delivers requests and discards their replies.
 func mute(p *lab.Proxy) (lift func()) {
 	p.Mute()
 	return func() { p.Reset(nil); p.Restore() }
 }
 
-// stepDatabase sets the clock by up to 20 s in either direction, which is many
-// times a lease or a claim.
-func (t *storm) stepDatabase(e event) (lift func(), err error) {
-	p := period{from: time.Now(), ahead: time.Duration((e.much - 0.5) * float64(40*time.Second))}
+// stepDatabase moves the database clock by up to 20 s in either direction, which is several times a
+// lease or a claim.
+func (t *injector) stepDatabase(e event) (lift func(), err error) {
+	p := period{from: time.Now(), ahead: time.Duration((e.intensity - 0.5) * float64(40*time.Second))}
 	if err := t.db.clock.Ahead(p.ahead); err != nil {
 		return nil, err
 	}
@@ -187,9 +187,9 @@ func (t *storm) stepDatabase(e event) (lift func(), err error) {
 	}, nil
 }
 
-// endBackends ends up to half of the platform's sessions. While the database is
-// away there are none.
-func (t *storm) endBackends(ctx context.Context, e event) {
+// endBackends terminates up to half of Leasehold's sessions. It does nothing while the database is
+// down.
+func (t *injector) endBackends(ctx context.Context, e event) {
 	conn, err := t.connect(ctx)
 	if err != nil {
 		return
@@ -197,24 +197,24 @@ func (t *storm) endBackends(ctx context.Context, e event) {
 	defer conn.Close(context.WithoutCancel(ctx))
 	_, _ = conn.Exec(ctx, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
 		WHERE usename LIKE $1 || '%' AND hashtext(pid::text || $2::text) & 1023 < $3`,
-		loginPrefix, fmt.Sprint(e.whom), int(e.much*512))
+		loginPrefix, fmt.Sprint(e.target), int(e.intensity*512))
 }
 
-func (t *storm) connect(ctx context.Context) (*pgx.Conn, error) {
+func (t *injector) connect(ctx context.Context) (*pgx.Conn, error) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()
 	return pgx.Connect(ctx, t.db.DSN("superuser"))
 }
 
-// occupy takes every connection that is free, and keeps them.
-func (t *storm) occupy(ctx context.Context) (lift func()) {
+// occupy takes and holds all free connections.
+func (t *injector) occupy(ctx context.Context) (lift func()) {
 	var held []*pgx.Conn
 	for range maxConnections {
 		limited, stop := context.WithTimeout(ctx, time.Second)
 		conn, err := pgx.Connect(limited, t.db.DSN("auditor"))
 		stop()
 		if err != nil {
-			break // all are taken, or the database is away
+			break // none is left, or the database is down
 		}
 		held = append(held, conn)
 	}
@@ -225,8 +225,8 @@ func (t *storm) occupy(ctx context.Context) (lift func()) {
 	}
 }
 
-// holdSnapshot leaves a transaction open that keeps dead rows from vacuum.
-func (t *storm) holdSnapshot(ctx context.Context) (lift func()) {
+// holdSnapshot keeps a transaction open, which prevents vacuum from removing dead rows.
+func (t *injector) holdSnapshot(ctx context.Context) (lift func()) {
 	conn, err := t.connect(ctx)
 	if err != nil {
 		return func() {}
@@ -235,13 +235,13 @@ func (t *storm) holdSnapshot(ctx context.Context) (lift func()) {
 	return func() { _ = conn.Close(context.WithoutCancel(ctx)) }
 }
 
-func (t *storm) steps() []period {
+func (t *injector) steps() []period {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return append([]period(nil), t.stepped...)
 }
 
-func (t *storm) counts() map[kind]int {
+func (t *injector) counts() map[kind]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make(map[kind]int, len(t.injected))

@@ -13,13 +13,13 @@ import (
 
 const someRun = "01920000-0000-7000-8000-000000000001"
 
-// sound is a small world in which everything is as it should be.
-func sound() (account, map[string]remote.Record, *workload) {
+// consistent returns ledgers without a violation.
+func consistent() (snapshot, map[string]remote.Record, *workload) {
 	id, err := protocol.ParseRunID(someRun)
 	if err != nil {
 		panic(err)
 	}
-	a := account{
+	a := snapshot{
 		Operations: []operation{
 			{ID: "done", Tool: "keyed", Status: "succeeded"},
 			{ID: "refused", Tool: "plain", Status: "failed_final"},
@@ -31,70 +31,70 @@ func sound() (account, map[string]remote.Record, *workload) {
 	records := map[string]remote.Record{
 		"done":    {Endpoint: remote.Keyed, Arrivals: 2, Effects: 1},
 		"refused": {Endpoint: remote.Plain, Refusals: 3},
-		"asked":   {Endpoint: remote.Asked}, // a query alone
+		"asked":   {Endpoint: remote.Queryable}, // only queried
 	}
 	return a, records, &workload{
 		created: map[protocol.TaskID]bool{"task": true, "unanswered": false}, cancelled: map[protocol.RunID]struct{}{id: {}},
 	}
 }
 
-func TestTheJudgeHasNothingToSayOfASoundWorld(t *testing.T) {
+func TestCheckLedgersAcceptsConsistentLedgers(t *testing.T) {
 	t.Parallel()
-	if got := judge(sound()); len(got) > 0 {
+	if got := checkLedgers(consistent()); len(got) > 0 {
 		t.Errorf("%+v", got)
 	}
 }
 
-func TestTheJudgeSeesEachBrokenPromise(t *testing.T) {
+func TestCheckLedgersFindsEachViolation(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		plant func(*account, map[string]remote.Record, *workload)
+		plant func(*snapshot, map[string]remote.Record, *workload)
 		want  string
 	}{
-		"two effects": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"two effects": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["done"] = remote.Record{Endpoint: remote.Keyed, Arrivals: 2, Effects: 2}
 		}, duplicate},
-		"a second request to a tool that cannot recognise it": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"a second request to a tool that cannot recognise it": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["refused"] = remote.Record{Endpoint: remote.Plain, Arrivals: 2}
 		}, duplicate},
-		"a success without an effect": {func(_ *account, r map[string]remote.Record, _ *workload) { delete(r, "done") }, lost},
-		"an effect that no row speaks of": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"a success without an effect": {func(_ *snapshot, r map[string]remote.Record, _ *workload) { delete(r, "done") }, lost},
+		"an effect that no row speaks of": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["stray"] = remote.Record{Endpoint: remote.Keyed, Arrivals: 1, Effects: 1}
 		}, lost},
-		"an effect that failed here": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"an effect that failed here": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["refused"] = remote.Record{Endpoint: remote.Plain, Arrivals: 1, Effects: 1}
 		}, falseFailure},
-		"a cancelled operation that was sent": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"a cancelled operation that was sent": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["unsent"] = remote.Record{Endpoint: remote.Plain, Refusals: 1}
 		}, illegal},
-		"a request that changed": {func(_ *account, r map[string]remote.Record, _ *workload) {
+		"a request that changed": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["done"] = remote.Record{Endpoint: remote.Keyed, Arrivals: 2, Effects: 1, Altered: true}
 		}, illegal},
-		"a doubt that nobody ended": {func(a *account, _ map[string]remote.Record, _ *workload) {
+		"a doubt that nobody ended": {func(a *snapshot, _ map[string]remote.Record, _ *workload) {
 			a.Operations[0].Status = "unknown"
 		}, unsettled},
-		"a run that still runs": {func(a *account, _ map[string]remote.Record, w *workload) {
+		"a run that still runs": {func(a *snapshot, _ map[string]remote.Record, w *workload) {
 			a.Runs[someRun] = "running"
 			clear(w.cancelled)
 		}, unsettled},
-		"an acknowledged task that is gone": {func(a *account, _ map[string]remote.Record, _ *workload) { clear(a.Tasks) }, lost},
-		"an acknowledged cancellation that is gone": {func(a *account, _ map[string]remote.Record, _ *workload) {
+		"an acknowledged task that is gone": {func(a *snapshot, _ map[string]remote.Record, _ *workload) { clear(a.Tasks) }, lost},
+		"an acknowledged cancellation that is gone": {func(a *snapshot, _ map[string]remote.Record, _ *workload) {
 			a.Runs[someRun] = "succeeded"
 		}, lost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, records, people := sound()
-			tc.plant(&a, records, people)
-			got := judge(a, records, people)
-			if !slices.ContainsFunc(got, func(b breach) bool { return b.What == tc.want }) {
+			a, records, load := consistent()
+			tc.plant(&a, records, load)
+			got := checkLedgers(a, records, load)
+			if !slices.ContainsFunc(got, func(b violation) bool { return b.What == tc.want }) {
 				t.Errorf("got %+v, want %q", got, tc.want)
 			}
 		})
 	}
 }
 
-func TestFindingsCountUnlessOnlyDatesSpeakAndTheClockWasStepped(t *testing.T) {
+func TestIllegalStatesSkipsTimestampChecksAfterClockJump(t *testing.T) {
 	t.Parallel()
 	rows := []store.FindingRow{{Subject: "x", Detail: "y"}}
 	findings := []store.Finding{
@@ -110,7 +110,7 @@ func TestFindingsCountUnlessOnlyDatesSpeakAndTheClockWasStepped(t *testing.T) {
 	}
 }
 
-func TestARunThatBrokeTooLittleDoesNotPass(t *testing.T) {
+func TestRunWithTooFewFaultsFails(t *testing.T) {
 	t.Parallel()
 	f := figures{Duration: time.Minute}
 	f.floors()

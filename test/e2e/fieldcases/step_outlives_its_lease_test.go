@@ -12,15 +12,14 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// marin-community/marin#8107 (audit, 2026-08) and majiayu000/harness#1889 (fix,
-// 2026-08-07): the loss of a lease was noted in a flag that was read when the
-// step had ended, so its outcome could be written first; elsewhere the agent's
-// process lived on while a second worker ran the same job.
+// marin-community/marin#8107 (audit, 2026-08) and majiayu000/harness#1889 (fix, 2026-08-07): the
+// loss of a lease set a flag that was read only after the step, so the step's outcome could be
+// written first. In the other system, the agent's process kept running while a second worker ran
+// the same job.
 //
-// Pod A (a worker and a dispatcher) loses its database behind a black hole in
-// the second of five calls; pod B is healthy. The network comes back, with all
-// that TCP had kept, when B has taken over.
-func TestAWorkerCutOffFromTheDatabaseStopsItsStepAndReportsNothing(t *testing.T) {
+// Pod A (a worker and a dispatcher) loses its database connection during the second of five calls.
+// After pod B has taken over, the network recovers and delivers the buffered data.
+func TestPartitionedWorkerStopsAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
@@ -99,7 +98,7 @@ func TestAWorkerCutOffFromTheDatabaseCancelsTheCodeThatItRuns(t *testing.T) {
 	net := lab.NewProxy(t, w.DB.DSN("worker"))
 	a := w.Start("labworker", lab.Named("a-worker"), lab.Through(net.Through(w.DB.DSN("worker"))))
 	w.Start("dispatcher")
-	run, end := w.lingering(store.NewTask{}, "pay")
+	run, end := w.submitLingering(store.NewTask{}, "pay")
 	// Not merely the run: cut off before it has read the run, A starts no code.
 	w.Until("A's code runs", func() bool { return a.Count("lingering step began") > 0 })
 	old := w.Run(run).Owner
@@ -139,16 +138,16 @@ func TestAWorkerCutOffFromTheDatabaseCancelsTheCodeThatItRuns(t *testing.T) {
 	}
 }
 
-// What A has. Its trust counts from its last confirmed renewal, so it ends within
-// TTL - margin of the cut; a busy machine gets some seconds more. A worker that
-// noticed nothing would go on for as long as the cut lasts.
+// A trusts its lease from the last confirmed renewal, so it must stop within TTL - margin of the
+// cut. cutBusy allows for a busy machine. A worker that missed the cut would continue until the
+// network recovers.
 const (
 	cutLease    = lab.LeaseTTL
 	cutInterval = lab.HeartbeatInterval
 	cutBusy     = 5 * time.Second
 )
 
-// recordTime is when a log record was written.
+// recordTime returns the time of a log record.
 func recordTime(t *testing.T, record map[string]any) time.Time {
 	t.Helper()
 	text, _ := record["time"].(string)

@@ -16,21 +16,20 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// kodustech/kodus-ai#1683 (incident, 2026-08-10): tool output regularly carried
-// U+0000. The jsonb column refused the row and the event was lost; unpaired
-// surrogates failed with another message. The obvious clean-up did nothing,
-// since serialising had already made an escape of the character, and deleting
-// the escape would have damaged texts that legitimately spell those characters.
+// kodustech/kodus-ai#1683 (incident, 2026-08-10): tool output often contained U+0000. The jsonb
+// column refused the row, and the event was lost. Unpaired surrogates failed with another message.
+// Stripping the character did nothing, because it was already escaped, and deleting the escape
+// would have damaged text that contains those six characters literally.
 
-// unstorable is a JSON text that is valid and that jsonb cannot hold.
+// unstorable is valid JSON that jsonb cannot hold.
 const unstorable = `{"id":"r-1","word":"ze\u0000ro","half":"\ud83d!","text":"\\u0000","substitute":"\u001a0000","\u0000key":7}`
 
-func TestAnAnswerThatTheDatabaseCannotHoldIsKeptAndHarmsNobody(t *testing.T) {
+func TestResponseThatJSONBCannotHoldIsStoredReversibly(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("fetch", f, tools.ClassOperationQuery, nil)
 	const neighbours = 9
-	// All ten answers come back at one moment and are written together.
+	// All ten responses return together, so that they are written in one batch.
 	var all sync.WaitGroup
 	all.Add(1 + neighbours)
 	f.Change(func(f *lab.Tool) {
@@ -65,25 +64,24 @@ func TestAnAnswerThatTheDatabaseCannotHoldIsKeptAndHarmsNobody(t *testing.T) {
 	if row.Status != "succeeded" || row.ResolvedBy != "response" || row.RemoteID != "r-1" || f.Arrivals(bad) != 1 {
 		t.Errorf("operation: %+v, %d arrivals", row, f.Arrivals(bad))
 	}
-	// What the row holds is an encoding that can be undone to the last byte of
-	// every string.
+	// The stored encoding must decode to exactly the original strings.
 	plain, err := protocol.FromStorable([]byte(row.Result))
 	if err != nil {
 		t.Fatalf("read result back: %v", err)
 	}
-	same(t, "the stored result", plain, unstorable)
+	checkSameJSON(t, "the stored result", plain, unstorable)
 	for i := range neighbours {
 		if n := w.Op(lab.OpID(run, fmt.Sprintf("n%d", i))); n.Status != "succeeded" || n.ResolvedBy != "response" || n.Revision != row.Revision {
 			t.Errorf("neighbour %d: %+v", i, n)
 		}
 	}
-	// The next step got the backslash and what follows it as text.
+	// The next step receives the literal backslash sequence unchanged.
 	for _, a := range f.All() {
 		if a.Step == "use" && !bytes.Contains(a.Body, []byte(`"\\u0000"`)) {
 			t.Errorf("the next step was sent %s", a.Body)
 		}
 	}
-	// And so does whoever asks for the run's result.
+	// The run's result has the original strings too.
 	shown := w.Leasehold(w.AsOperator(), "run", "show", run.String(), "-o", "json")
 	var detail struct {
 		Result struct{ Steps map[string]json.RawMessage }
@@ -91,13 +89,12 @@ func TestAnAnswerThatTheDatabaseCannotHoldIsKeptAndHarmsNobody(t *testing.T) {
 	if err := json.Unmarshal([]byte(shown.Out), &detail); err != nil {
 		t.Fatalf("run show: %v: %+v", err, shown)
 	}
-	same(t, "the run's result", detail.Result.Steps["bad"], unstorable)
+	checkSameJSON(t, "the run's result", detail.Result.Steps["bad"], unstorable)
 }
 
-// A request is refused where an answer is not: what the platform sends is its
-// own, and a character that the ledger cannot show to a person who decides has
-// no place in it. The refusal must be an answer, not a job that hangs.
-func TestARequestMadeOfUnstorableCharactersFailsItsRunWithAReason(t *testing.T) {
+// Responses may contain these characters, but requests may not, because an operator must be able to
+// see exactly what is sent. The run must fail with a reason instead of hanging.
+func TestRequestWithUnstorableCharactersFailsRunWithReason(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t), lab.NewTool(t)
 	w.AddTool("fetch", f, tools.ClassOperationQuery, nil)
@@ -117,23 +114,24 @@ func TestARequestMadeOfUnstorableCharactersFailsItsRunWithAReason(t *testing.T) 
 	}
 }
 
-// same compares two JSON texts token by token: strings by their escapes, since
-// encoding/json would make U+FFFD of what this is about.
-func same(t *testing.T, what string, got json.RawMessage, want string) {
+// checkSameJSON compares two JSON objects without decoding their strings, because encoding/json
+// would replace a lone surrogate with U+FFFD.
+func checkSameJSON(t *testing.T, what string, got json.RawMessage, want string) {
 	t.Helper()
 	if g, w := tokens(t, got), tokens(t, json.RawMessage(want)); g != w {
 		t.Errorf("%s is\n%s\nwant\n%s", what, g, w)
 	}
 }
 
-// tokens is an object's members, sorted: jsonb keeps neither order nor space.
+// tokens returns an object's members in sorted order, because jsonb keeps neither order nor
+// whitespace.
 func tokens(t *testing.T, object json.RawMessage) string {
 	t.Helper()
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, object); err != nil {
 		t.Fatalf("%s: %v", object, err)
 	}
-	// No value of the sample has a comma or a brace in it.
+	// No value in the sample contains a comma or a brace.
 	members := strings.Split(strings.Trim(compact.String(), "{}"), ",")
 	slices.Sort(members)
 	return strings.Join(members, "\n")
