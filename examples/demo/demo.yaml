@@ -1,12 +1,7 @@
-# The configuration of the demo: one file for all processes. Times are short so
-# that nobody has to wait for a lease to run out; see config.example.yaml for
-# what they should be in earnest. Double braces are filled in by the demo.
-database:
-  roles:
-    worker: {dsn: "{{.worker}}"}
-    dispatcher: {dsn: "{{.dispatcher}}"}
-    reconciler: {dsn: "{{.reconciler}}"}
-    operator: {dsn: "{{.operator}}"}
+# The configuration of all processes in the demo. Leases and claims are short, so that they expire
+# while you watch. See config.example.yaml for production values.
+# The demo replaces the placeholder in each URL with the address of the payments service.
+http: {listen: "127.0.0.1:0"}
 
 worker:
   slots: 20
@@ -32,26 +27,25 @@ reconciler:
   drain_timeout: 3s
 
 tools:
-  # The best kind of tool: it deduplicates by a key, and can be asked.
+  # The service deduplicates charges by an idempotency key, and can look them up.
   - name: charge
     kind: http
     config: &charge
-      url: "{{.payments}}/charges"
+      url: "PAYMENTS_URL/charges"
       timeout: 2s
-      headers: [{name: X-Client, value_env: "{{.client}}"}]
       key: {header: Idempotency-Key}
       remote_id: /id
-      query: {url: "{{.payments}}/charges/by-key/${key}"}
+      query: {url: "PAYMENTS_URL/charges/by-key/${key}"}
       capabilities:
         class: idempotency_key
         retention: 24h
         max_request: 2s
         rejects_mismatch: true
-        # One charge for each order, whichever task asks.
+        # One charge for each order, across all tasks.
         intent_key: /order
         once_within: 720h
 
-  # The same endpoint, twice at a time in each dispatcher.
+  # The same endpoint, limited to two concurrent calls in each dispatcher.
   - name: payout
     kind: http
     slots: 2
@@ -60,25 +54,22 @@ tools:
       timeout: 3s
       capabilities: {class: idempotency_key, retention: 24h, max_request: 3s, rejects_mismatch: true}
 
-  # We choose the name of the parcel, so a second one cannot come to be.
+  # Leasehold chooses the shipment's id, so a resend cannot create a second shipment.
   - name: ship
     kind: http
     config:
-      url: "{{.payments}}/shipments"
+      url: "PAYMENTS_URL/shipments"
       timeout: 2s
-      headers: [{name: X-Client, value_env: "{{.client}}"}]
       key: {field: id}
       remote_id: /id
-      query: {url: "{{.payments}}/shipments/by-key/${key}"}
+      query: {url: "PAYMENTS_URL/shipments/by-key/${key}"}
       capabilities: {class: deterministic_id, max_request: 2s}
 
-  # No key and no query: what is sent is sent, and only a person can find out
-  # what became of it.
+  # Notifications have no key and no query. If a response is lost, an operator must decide.
   - name: notify
     kind: http
     config:
-      url: "{{.payments}}/notifications"
+      url: "PAYMENTS_URL/notifications"
       timeout: 2s
-      headers: [{name: X-Client, value_env: "{{.client}}"}]
       remote_id: /id
       capabilities: {class: none, max_request: 2s}

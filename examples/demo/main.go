@@ -1,34 +1,38 @@
-// Command demo shows what Leasehold is for, on real parts: a private
-// PostgreSQL, two workers, two dispatchers, one reconciler and a payments
-// service, each a process of its own. It freezes a worker, kills a dispatcher,
-// cancels a run and drops an answer, prints what happens as it happens, and
-// then compares Leasehold's ledger with the payments service's.
+// Command demo shows how Leasehold recovers from failures.
 //
-// It promises to fail (exit code 1) if anything was charged twice, lost, sent
-// after a cancel or written by a former owner; that every wait has a limit; and
-// that nothing of it runs on after it has ended.
+// It starts a private PostgreSQL, the three Leasehold roles and a payments service, each in its own
+// process. It injects the faults in scenarios.go and prints what happens. Then it compares
+// Leasehold's ledger with that of the payments service.
 //
-// It does not promise to be a benchmark, and its timings (leases of three
-// seconds) are for an audience, not for production.
+// The last line of output is a JSON summary. The exit code is 1 if an effect was duplicated or
+// lost, or if a scenario did not end as expected. No process outlives the demo, even after Ctrl-C.
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	_ "embed"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/cli/go-gh/v2/pkg/term"
+
+	"github.com/leasehold/leasehold/pkg/devdb"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
-// limit bounds the whole demo after the build.
-const limit = 115 * time.Second
+// timeLimit bounds the demo, not counting the build.
+const timeLimit = 115 * time.Second
+
+//go:embed demo.yaml
+var config string
 
 func main() {
 	bin := flag.String("bin", "", "folder with worker, dispatcher, reconciler, leasehold and payments; empty builds them")
@@ -36,8 +40,7 @@ func main() {
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	color := term.FromEnv().IsColorEnabled()
-	err := demonstrate(ctx, os.Stdout, color, *bin, *keep)
+	err := run(ctx, &timeline{out: os.Stdout, color: term.FromEnv().IsColorEnabled()}, *bin, *keep)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
@@ -45,75 +48,123 @@ func main() {
 	}
 }
 
-// demonstrate runs the demo. Its last line on out is the verdict, where there is one.
-func demonstrate(ctx context.Context, out io.Writer, color bool, bin, keep string) (err error) {
-	dir, err := folder(keep)
+func run(ctx context.Context, out *timeline, bin, keep string) error {
+	programs, err := findPrograms(ctx, bin)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err == nil && keep == "" {
-			err = os.RemoveAll(dir)
-			return
-		}
-		fmt.Fprintln(os.Stderr, "demo: configuration and logs are in", dir)
-	}()
-	if bin, err = binaries(ctx, bin, dir); err != nil {
+	dir := keep
+	if dir == "" {
+		dir, err = os.MkdirTemp("", "leasehold-demo-")
+	} else {
+		err = os.MkdirAll(dir, 0o755)
+	}
+	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the demo took longer than %s", limit))
+
+	ctx, cancel := context.WithTimeoutCause(ctx, timeLimit, fmt.Errorf("the demo took longer than %s", timeLimit))
 	defer cancel()
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
+	// As in a test, a step that fails calls t.Fatal, which skips the remaining steps.
+	t := lab.NewStandalone(ctx, io.Discard)
+	t.Do(func() {
+		d := start(t, programs, dir, out)
+		d.normalOperation()
+		d.frozenWorker()
+		d.killedDispatcher()
+		d.cancelledRun()
+		d.lostResponse()
+		d.repeatedOrder()
+		d.compareLedgers(t.Err)
+	})
+	t.Close()
 
-	t := &timeline{start: time.Now(), color: color, out: out}
-	s := &stage{dir: dir, bin: bin, fleet: newFleet(dir, fail), timeline: t}
-	result, err := perform(ctx, fail, s)
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		return cause // why everything stopped, not what noticed it first
+	if t.Err() == nil && keep == "" {
+		return os.RemoveAll(dir)
 	}
-	if err != nil {
-		return err
-	}
-	if err := result.print(out, t); err != nil {
-		return err
-	}
-	return result.err()
+	fmt.Fprintln(os.Stderr, "demo: configuration and logs are in", dir)
+	return cmp.Or(context.Cause(ctx), t.Err())
 }
 
-// perform sets the stage, plays the acts, and leaves nothing running.
-func perform(ctx context.Context, fail func(error), s *stage) (_ report, err error) {
-	defer func() { err = errors.Join(err, s.strike(ctx)) }()
-	if err := s.set(ctx); err != nil {
-		return report{}, err
-	}
-	watching, stop := context.WithCancel(ctx)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		if err := s.watcher.run(watching); err != nil {
-			fail(err)
+// findPrograms checks that bin has all programs. If bin is empty, it builds them.
+func findPrograms(ctx context.Context, bin string) (_ *lab.Programs, err error) {
+	programs := &lab.Programs{Dir: bin, Prebuilt: bin != "", Extra: []string{"./examples/payments"}, Fast: true}
+	if bin == "" {
+		if programs.Root, err = lab.ModuleRoot(); err != nil {
+			return nil, err
 		}
-	}()
-	defer func() { stop(); <-watched }()
-
-	in, err := s.play(ctx)
-	if err != nil {
-		return report{}, err
 	}
-	v, err := s.settle(ctx)
-	if err != nil {
-		return report{}, err
+	for _, name := range []string{"worker", "dispatcher", "reconciler", "leasehold", "payments"} {
+		if _, err := programs.Path(ctx, name); err != nil {
+			return nil, err
+		}
 	}
-	return report{view: v, verdict: judge(v, in)}, nil
+	return programs, nil
 }
 
-func folder(keep string) (string, error) {
-	if keep == "" {
-		return os.MkdirTemp("", "leasehold-demo-")
+// demo is a running installation.
+type demo struct {
+	*lab.World
+	*timeline
+	dir                string // holds the configuration and logs
+	payments           lab.Payments
+	worker, dispatcher *lab.Process
+	started            map[string]int // number of processes by role
+	staleWrites        int            // calls of frozen workers that the database refused
+}
+
+// database adapts devdb.DB to lab.Database.
+type database struct{ *devdb.DB }
+
+func (db database) DSN(role string) string {
+	if role == "superuser" {
+		role = "migrator"
 	}
-	if err := os.MkdirAll(keep, 0o755); err != nil {
-		return "", fmt.Errorf("make folder: %w", err)
+	return db.DB.DSN(role)
+}
+
+// start starts the database, the payments service and one process of each role.
+func start(t lab.T, programs *lab.Programs, dir string, out *timeline) *demo {
+	out.began, out.printed = time.Now(), map[event]bool{}
+	out.say("demo", plain, "starting a private PostgreSQL")
+	db, err := devdb.Start(t.Context(), devdb.Options{})
+	if err != nil {
+		t.Fatalf("start PostgreSQL: %v", err)
 	}
-	return filepath.Abs(keep)
+	t.Cleanup(func() {
+		if err := db.Close(); err != nil {
+			t.Errorf("stop PostgreSQL: %v", err)
+		}
+	})
+
+	d := &demo{World: lab.NewWorld(t, database{db}, programs), timeline: out, dir: dir, started: map[string]int{}}
+	d.payments = d.StartPayments(filepath.Join(dir, "payments.jsonl"))
+	d.saveLog(d.payments.Process)
+	d.say("demo", plain, "an independent payments service runs on %s", d.payments.URL)
+
+	d.writeFile("demo.yaml", strings.ReplaceAll(config, "PAYMENTS_URL", d.payments.URL))
+	d.worker, d.dispatcher = d.startRole("worker"), d.startRole("dispatcher")
+	d.startRole("reconciler")
+	return d
+}
+
+// startRole starts a process with a name such as worker-2, and waits until it is ready.
+func (d *demo) startRole(role string) *lab.Process {
+	d.started[role]++
+	p := d.Start(role, lab.Named(fmt.Sprint(role, "-", d.started[role])), lab.WithFile(filepath.Join(d.dir, "demo.yaml")))
+	d.saveLog(p)
+	p.Ready()
+	d.say("demo", plain, "%s is ready", p.Name)
+	return p
+}
+
+// saveLog writes the log of a process to a file when the demo ends.
+func (d *demo) saveLog(p *lab.Process) {
+	d.T.Cleanup(func() { d.writeFile(p.Name+".log", strings.Join(p.Log(), "\n")+"\n") })
+}
+
+func (d *demo) writeFile(name, content string) {
+	if err := os.WriteFile(filepath.Join(d.dir, name), []byte(content), 0o600); err != nil {
+		d.T.Fatal(err)
+	}
 }

@@ -1,24 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
-	"strings"
 	"text/tabwriter"
-	"time"
 )
 
-// report is what the demo ends with.
-type report struct {
-	view    *view
-	verdict verdict
-}
-
-// summary is the demo's last line.
+// summary is the last line of the output.
 type summary struct {
 	Demo       string `json:"demo"`
 	Runs       int    `json:"runs"`
@@ -32,72 +20,96 @@ type summary struct {
 	Takeovers  int    `json:"takeovers"`
 }
 
-func (r report) err() error {
-	if len(r.verdict.problems) == 0 {
-		return nil
-	}
-	return errors.New("ledger verification failed:\n  " + strings.Join(r.verdict.problems, "\n  "))
+type runRow struct {
+	ID, Task, Status string
+	Takeovers        int
+	Operations       string // counts by status, such as "2 succeeded, 1 unknown"
 }
 
-func (r report) print(out io.Writer, t *timeline) error {
-	t.act("The two ledgers, side by side",
+// -- name: Runs
+const runsSQL = `
+SELECT run_id::text, task_id, status,
+       (SELECT count(previous_owner) FROM leasehold.lease_journal l WHERE l.run_id = r.run_id),
+       (SELECT string_agg(n || ' ' || status, ', ' ORDER BY status)
+        FROM (SELECT status, count(*) AS n FROM leasehold.tool_operations o WHERE o.run_id = r.run_id GROUP BY 1) s)
+FROM leasehold.agent_runs r ORDER BY created_at`
+
+// compareLedgers checks Leasehold's ledger against the payments service's, and prints the summary.
+// failure returns the failures so far, including those of the scenarios.
+func (d *demo) compareLedgers(failure func() error) {
+	d.heading("The two ledgers, side by side",
 		"Leasehold's operations are on the left, and the payments service's own records on the right.")
-	if err := r.table(out); err != nil {
-		return err
+	s := summary{Demo: "failed", Stale: d.staleWrites}
+	d.printRuns(&s)
+	d.checkOperations(&s)
+	// The doctor checks the journals, for example that no former owner wrote after a takeover.
+	if doctor := d.Leasehold(d.AsOperator(), "doctor", "--ledger"); doctor.Code != 0 {
+		d.T.Errorf("leasehold doctor:\n%s%s", doctor.Out, doctor.Errors)
 	}
-	if r.err() == nil {
-		fmt.Fprintln(out, t.paint(good, "\nNo effect was duplicated or lost. One unknown operation awaits manual review.\n"))
+	if failure() == nil {
+		s.Demo = "ok"
+		d.println(good, "\nNo effect was duplicated or lost. One unknown operation awaits manual review.\n")
 	}
-	v := r.verdict
-	s := summary{
-		Demo: "ok", Runs: v.Runs, Succeeded: v.Succeeded, Cancelled: v.Cancelled, Effects: v.Effects,
-		Duplicates: v.Duplicates, Lost: v.Lost, Unknown: v.Unknown, Stale: v.Stale, Takeovers: v.Takeovers,
+	if err := json.NewEncoder(d.out).Encode(s); err != nil {
+		d.T.Fatal(err)
 	}
-	if r.err() != nil {
-		s.Demo = "failed"
-	}
-	line, err := json.Marshal(s)
-	if err != nil {
-		return fmt.Errorf("print summary: %w", err)
-	}
-	_, err = fmt.Fprintf(out, "%s\n", line)
-	return err
 }
 
-// table has a row for each run.
-func (r report) table(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\n   TASK\tRUN\tEPOCHS\tOPERATIONS\tREMOTE SERVICE\t")
-	runs := slices.Clone(r.view.runs)
-	slices.SortStableFunc(runs, func(a, b run) int {
-		// Those of one call have about one time, in no order that means anything.
-		return cmp.Or(a.CreatedAt.Truncate(time.Second).Compare(b.CreatedAt.Truncate(time.Second)), cmp.Compare(a.Task, b.Task))
-	})
-	for _, run := range runs {
-		says, did := r.story(run)
-		status := run.Status
-		if run.FinishedAt == nil {
-			status = "waiting"
-		}
-		fmt.Fprintf(w, "   %s\t%s\t%d\t%s\t%s\t\n", run.Task, status, r.view.term(run.ID).Epoch, says, did)
+func (d *demo) printRuns(s *summary) {
+	entries := map[string]int{}
+	for _, p := range d.payments.Ledger() {
+		entries[p.RunID+p.Kind]++
 	}
-	return w.Flush()
+	table := tabwriter.NewWriter(d.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "\n   TASK\tRUN\tOPERATIONS\tREMOTE SERVICE")
+	for _, r := range query[runRow](d, runsSQL) {
+		fmt.Fprintf(table, "   %s\t%s\t%s\t%d effects of %d requests\n",
+			r.Task, r.Status, r.Operations, entries[r.ID+"effect"], entries[r.ID+"arrival"])
+		s.Runs++
+		s.Takeovers += r.Takeovers
+		switch r.Status {
+		case "succeeded":
+			s.Succeeded++
+		case "cancelled":
+			s.Cancelled++
+		}
+	}
+	if err := table.Flush(); err != nil {
+		d.T.Fatal(err)
+	}
 }
 
-// story is what each ledger says of a run's operations: how many of each.
-func (r report) story(run run) (says, did string) {
-	counts := map[string]int{}
-	effects, arrivals := 0, 0
-	for _, o := range r.view.operationsOf(run.ID) {
-		counts[o.Status]++
-		effects += len(r.view.seen(effect, o.ID))
-		arrivals += len(r.view.seen(arrival, o.ID))
-	}
-	var parts []string
-	for _, status := range []string{"succeeded", "cancelled", "unknown", "failed_final", "dispatching", "prepared"} {
-		if n := counts[status]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, status))
+// checkOperations requires one effect for each succeeded operation, at most one for an operation
+// in manual review, and no other effects.
+func (d *demo) checkOperations(s *summary) {
+	effects := map[string]int{}
+	for _, p := range d.payments.Ledger() {
+		if p.Kind == "effect" {
+			effects[p.OperationID]++
+			s.Effects++
 		}
 	}
-	return strings.Join(parts, ", "), fmt.Sprintf("%d effects of %d requests", effects, arrivals)
+	type operation struct {
+		ID, Status string
+		InReview   bool
+	}
+	for _, op := range query[operation](d, `SELECT operation_id, status, attention IS NOT NULL FROM leasehold.tool_operations`) {
+		n := effects[op.ID]
+		delete(effects, op.ID)
+		switch {
+		case n > 1:
+			s.Duplicates += n - 1
+			d.T.Errorf("%s was executed %d times", op.ID, n)
+		case op.Status == "unknown" && op.InReview:
+			s.Unknown++
+		case op.Status == "succeeded" && n == 1, op.Status == "cancelled" && n == 0:
+		default:
+			s.Lost++
+			d.T.Errorf("%s is %s, but the service has %d effects", op.ID, op.Status, n)
+		}
+	}
+	for id := range effects {
+		s.Lost++
+		d.T.Errorf("the service executed %q, which is not in the ledger", id)
+	}
 }

@@ -3,73 +3,114 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// tone is how a line is meant.
-type tone string
+// style is an ANSI escape sequence.
+type style string
 
 const (
-	plain   tone = ""
-	hand    tone = "\x1b[1;33m" // we interfere
-	refused tone = "\x1b[1;31m" // the database says no
-	good    tone = "\x1b[32m"
-	quiet   tone = "\x1b[2m"
-	heading tone = "\x1b[1;36m"
+	plain   style = ""
+	title   style = "\x1b[1;36m"
+	fault   style = "\x1b[1;33m"
+	refused style = "\x1b[1;31m"
+	good    style = "\x1b[32m"
 )
 
-// event is one line of the timeline.
-type event struct {
-	at   time.Time
-	who  string
-	what string
-	tone tone
-}
-
-// timeline prints events as they happen. It is safe for concurrent use.
+// timeline prints what happens, with the elapsed time.
 type timeline struct {
-	start time.Time
-	color bool
-
-	mu   sync.Mutex // guards out and last
-	out  io.Writer
-	last time.Time
+	out     io.Writer
+	color   bool
+	began   time.Time
+	printed map[event]bool
 }
 
-// say prints one event.
-func (t *timeline) say(e event) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	// What we only read of is printed after what we did ourselves meanwhile;
-	// a time that jumped back would make the reader doubt the order.
-	if e.at.Before(t.last) {
-		e.at = t.last
+// event is an entry in Leasehold's journals or in the ledger of the payments service.
+type event struct {
+	Micros       int64 // Unix time
+	Source, Text string
+}
+
+func (t *timeline) println(s style, line string) {
+	if t.color && s != plain {
+		line = string(s) + line + "\x1b[0m"
 	}
-	t.last = e.at
-	line := fmt.Sprintf("%6.1fs  %-12s  %s", e.at.Sub(t.start).Seconds(), e.who, e.what)
-	fmt.Fprintln(t.out, t.paint(e.tone, line))
+	fmt.Fprintln(t.out, line)
 }
 
-// now prints an event of this moment.
-func (t *timeline) now(who string, tone tone, format string, args ...any) {
-	t.say(event{at: time.Now(), who: who, what: fmt.Sprintf(format, args...), tone: tone})
-}
-
-// act prints the heading of an act and why anybody should care.
-func (t *timeline) act(title string, why ...string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	fmt.Fprintf(t.out, "\n%s\n", t.paint(heading, "── "+title+" "+strings.Repeat("─", max(2, 72-len([]rune(title))))))
-	for _, line := range why {
-		fmt.Fprintln(t.out, "   "+line)
+func (t *timeline) heading(name string, explanation ...string) {
+	t.println(title, "\n── "+name+" "+strings.Repeat("─", 72-len(name)))
+	for _, line := range explanation {
+		t.println(plain, "   "+line)
 	}
 }
 
-func (t *timeline) paint(tone tone, text string) string {
-	if !t.color || tone == plain {
-		return text
+func (t *timeline) say(source string, s style, format string, args ...any) {
+	t.println(s, fmt.Sprintf("%6.1fs  %-10s %s", time.Since(t.began).Seconds(), source, fmt.Sprintf(format, args...)))
+}
+
+// -- name: Events
+const eventsSQL = `
+SELECT (extract(epoch FROM created_at) * 1e6)::bigint, 'worker',
+       CASE WHEN previous_owner IS NULL THEN 'takes the run' ELSE 'TAKES OVER the run' END || ' with epoch ' || epoch
+FROM leasehold.lease_journal WHERE run_id = $1 AND kind = 'acquire'
+UNION ALL
+SELECT (extract(epoch FROM j.created_at) * 1e6)::bigint, 'ledger', o.step_id || ': ' || j.to_status ||
+       CASE j.kind WHEN 'claim'   THEN ', so it may be sent'
+                   WHEN 'expire'  THEN ', because the claim expired and the request may have been sent'
+                   WHEN 'resend'  THEN ', resent with the same key'
+                   WHEN 'resolve' THEN ', determined by the reconciler' || coalesce(' (' || o.resolved_by || ')', '')
+                   ELSE '' END
+FROM leasehold.operation_journal j JOIN leasehold.tool_operations o USING (operation_id)
+WHERE o.run_id = $1 AND j.entry = 0 AND (j.from_status <> j.to_status OR j.kind = 'resend')`
+
+// follow prints the events of a run until done returns true.
+func (d *demo) follow(run protocol.RunID, what string, done func() bool) {
+	d.Within(30*time.Second, 50*time.Millisecond, what, func() bool {
+		finished := done()
+		for _, e := range d.events(run) {
+			if !d.printed[e] {
+				d.printed[e] = true
+				d.say(e.Source, plain, "%s", e.Text)
+			}
+		}
+		return finished
+	})
+}
+
+func (d *demo) followUntilSucceeded(run protocol.RunID) {
+	d.follow(run, "the run succeeds", func() bool { return d.Run(run).Status == "succeeded" })
+	d.say("ledger", good, "the run succeeded")
+}
+
+// events returns all events of a run, oldest first.
+func (d *demo) events(run protocol.RunID) []event {
+	events := query[event](d, eventsSQL, run.String())
+	for _, p := range d.payments.Ledger() {
+		if id, err := protocol.ParseOperationID(protocol.OperationID(p.OperationID)); err == nil && id.RunID == run {
+			text := "request received"
+			if p.Kind == "effect" {
+				text = "executed as " + p.EffectID
+			}
+			events = append(events, event{p.At.UnixMicro(), "payments", string(id.StepID) + ": " + text})
+		}
 	}
-	return string(tone) + text + "\x1b[0m"
+	slices.SortStableFunc(events, func(a, b event) int { return int(a.Micros - b.Micros) })
+	return events
+}
+
+// query returns the rows of a query as structs.
+func query[Row any](d *demo, sql string, args ...any) []Row {
+	rows, _ := d.Probe.Query(d.Ctx, sql, args...) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Row])
+	if err != nil {
+		d.T.Fatalf("read the ledger: %v", err)
+	}
+	return list
 }

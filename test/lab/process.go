@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -295,6 +296,20 @@ func (p *Process) Count(words ...string) int {
 		}
 	}
 	return n
+}
+
+// AwaitLog waits until the log matches a regular expression, and returns the match.
+func (p *Process) AwaitLog(pattern string) (match string) {
+	p.w.T.Helper()
+	re := regexp.MustCompile(pattern)
+	p.w.Until(p.Name+" logs "+pattern, func() bool {
+		if p.Gone() {
+			p.w.T.Fatalf("%s exited: %v", p.Name, p.cmd.ProcessState)
+		}
+		match = re.FindString(strings.Join(p.Log(), "\n"))
+		return match != ""
+	})
+	return match
 }
 
 // Address returns the address of the process's probes and metrics.

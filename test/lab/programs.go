@@ -25,6 +25,8 @@ type Programs struct {
 	Extra []string
 	// Fast disables the race detector, which makes the programs ten times slower.
 	Fast bool
+	// Prebuilt means that Dir already has the programs.
+	Prebuilt bool
 
 	mu   sync.Mutex // guards done, and serializes builds
 	done map[string]error
@@ -46,7 +48,9 @@ func (p *Programs) Path(ctx context.Context, name string) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	err, known := p.done[name]
-	if !known {
+	if p.Prebuilt {
+		_, err = os.Stat(filepath.Join(p.Dir, name))
+	} else if !known {
 		err = p.build(ctx, name)
 	}
 	if err != nil {
@@ -155,4 +159,22 @@ func (p *Programs) Folder(t T, names ...string) string {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// ModuleRoot returns the nearest enclosing folder that has a go.mod.
+func ModuleRoot() (string, error) {
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", fmt.Errorf("find the module: %w", err)
+	}
+	for {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir, nil
+		}
+		above := filepath.Dir(dir)
+		if above == dir {
+			return "", errors.New("find the module: the working directory is not in a checkout")
+		}
+		dir = above
+	}
 }

@@ -404,6 +404,8 @@ func (w *World) Within(limit, pause time.Duration, what string, met func() bool)
 	for out := time.After(limit); !met(); {
 		select {
 		case <-tick.C:
+		case <-w.Ctx.Done():
+			w.T.Fatalf("stopped waiting until %s: %v", what, context.Cause(w.Ctx))
 		case <-out:
 			w.T.Fatalf("timed out after %s waiting until %s", limit, what)
 		}

@@ -57,7 +57,7 @@ func readMains(t *testing.T, programs *lab.Programs) {
 // It starts the shared server itself, because pgtest.Main would exit before the caller could write
 // a report.
 func Run(m *testing.M, programs *lab.Programs) (code int) {
-	root, err := moduleRoot()
+	root, err := lab.ModuleRoot()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -90,22 +90,4 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 		return 1
 	}
 	return 0
-}
-
-// moduleRoot returns the nearest enclosing folder that has a go.mod.
-func moduleRoot() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", fmt.Errorf("find the module: %w", err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return dir, nil
-		}
-		above := filepath.Dir(dir)
-		if above == dir {
-			return "", fmt.Errorf("find the module: no go.mod above the tests")
-		}
-		dir = above
-	}
 }
