@@ -19,17 +19,17 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// openobserve/openobserve#13487 and #13480 (incident, 2026-07-27),
-// aikirun/aiki#196 (fix, 2026-09-04) and zulip/zulip#19054 (2021-06-29): every
-// node flushed a batch on the same tick, its rows in arbitrary order inside one
-// transaction, and PostgreSQL kept killing one of them as a deadlock's victim.
+// openobserve/openobserve#13487 and #13480 (incident, 2026-07-27), aikirun/aiki#196 (fix,
+// 2026-09-04) and zulip/zulip#19054 (2021-06-29): every node flushed a batch on the same tick, with
+// its rows in arbitrary order in one transaction. PostgreSQL kept aborting one of them for a
+// deadlock.
 //
-// 12 s for 60 s. The two processes are two sets of stores with their own pools:
-// to PostgreSQL a process is its sessions.
-func TestBatchesThatTouchTheSameRowsNeverDeadlock(t *testing.T) {
+// The test scales 60 s down to 12 s. It simulates two processes by two sets of stores with their
+// own pools.
+func TestBatchesOfAllRolesNeverDeadlock(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	s := newStorm(w)
+	s := newContention(w)
 	ctx, stop := context.WithTimeout(w.Ctx, 12*time.Second)
 	defer stop()
 	var all sync.WaitGroup
@@ -64,7 +64,7 @@ func TestBatchesThatTouchTheSameRowsNeverDeadlock(t *testing.T) {
 			t.Errorf("run %s is at revision %d after %d accepted writes", r.lease.RunID, got, r.accepted)
 		}
 	}
-	// An operation is born at 0, and each transition is one journal row.
+	// An operation starts at revision 0, and each transition adds one journal row.
 	if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations o WHERE o.revision <>
 		(SELECT count(*) FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id AND j.entry = 0)`); n != 0 {
 		t.Errorf("%d operations have moved without a journal row or twice for one", n)
@@ -75,22 +75,21 @@ func TestBatchesThatTouchTheSameRowsNeverDeadlock(t *testing.T) {
 		"renewal": s.renewals.Load(), "plan": s.plans.Load(), "result": s.results.Load(), "doubt": s.settled.Load(),
 	} {
 		if n == 0 {
-			t.Errorf("there was no %s: the storm proves nothing", what)
+			t.Errorf("there was no %s: the test proves nothing", what)
 		}
 	}
 }
 
-// storm is 64 running runs of one worker and everybody who touches their rows.
-type storm struct {
+// contention is 64 live runs, with counters for the concurrent calls on their rows.
+type contention struct {
 	w    *world
-	runs []stormRun
+	runs []contendedRun
 
 	deadlocks, renewals, plans, results, settled atomic.Int64
 }
 
-// stormRun is one run. mu keeps the test's own book: a write is made by one
-// goroutine at a time, since each names the revision that it follows.
-type stormRun struct {
+// contendedRun is one run. Its writes are serialized, because each needs the previous revision.
+type contendedRun struct {
 	lease protocol.Lease
 
 	mu       sync.Mutex // guards the rest
@@ -100,35 +99,35 @@ type stormRun struct {
 	over     bool
 }
 
-type stormProcess struct{ worker, dispatcher, reconciler *store.Store }
+type roleStores struct{ worker, dispatcher, reconciler *store.Store }
 
-func newStorm(w *world) *storm {
-	s := &storm{w: w}
+func newContention(w *world) *contention {
+	s := &contention{w: w}
 	worker := w.Open("worker", nil)
 	tasks := make([]store.NewTask, 64)
 	for i := range tasks {
 		tasks[i].Workflow = "unserved"
 	}
-	s.runs = make([]stormRun, len(tasks))
+	s.runs = make([]contendedRun, len(tasks))
 	for i, run := range w.SubmitAll(tasks...) {
-		h := w.AcquireRun(worker, run, stormTTL)
+		h := w.AcquireRun(worker, run, contentionTTL)
 		h.Plan("pay", lab.Keyed(), "s0")
 		s.runs[i].lease, s.runs[i].revision, s.runs[i].accepted = h.Lease, h.Revision, int64(h.Revision)
 	}
-	// Each run's first operation is expired when the storm begins.
+	// Each run starts with one expired claim.
 	w.Claim(w.Open("dispatcher", nil), "pay", len(tasks), time.Millisecond)
 	return s
 }
 
-const stormTTL = 30 * time.Second
+const contentionTTL = 30 * time.Second
 
-// process opens the stores of one process; each notes deadlocks, which the
-// store would repeat and not report.
-func (s *storm) process() stormProcess {
+// process opens the stores of one process. A tracer counts deadlocks, because the store would
+// silently retry them.
+func (s *contention) process() roleStores {
 	open := func(role string) *store.Store {
 		return s.w.Open(role, func(c *store.Config) { c.MaxConns, c.Tracer = 4, deadlockCounter{&s.deadlocks} })
 	}
-	return stormProcess{open("worker"), open("dispatcher"), open("reconciler")}
+	return roleStores{open("worker"), open("dispatcher"), open("reconciler")}
 }
 
 type deadlockCounter struct{ n *atomic.Int64 }
@@ -144,14 +143,14 @@ func (d deadlockCounter) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.
 	}
 }
 
-func (s *storm) repeat(ctx context.Context, do func()) {
+func (s *contention) repeat(ctx context.Context, do func()) {
 	for ctx.Err() == nil {
 		do()
 	}
 }
 
-// failed reports an error that is none of the outcomes that races allow.
-func (s *storm) failed(ctx context.Context, what string, err error, allowed ...error) {
+// failed reports err unless it is an allowed result of a race.
+func (s *contention) failed(ctx context.Context, what string, err error, allowed ...error) {
 	for _, a := range allowed {
 		if errors.Is(err, a) {
 			return
@@ -162,21 +161,21 @@ func (s *storm) failed(ctx context.Context, what string, err error, allowed ...e
 	}
 }
 
-// shuffled is the runs in random order: nobody's lists are sorted.
-func (s *storm) shuffled() []*stormRun {
-	list := make([]*stormRun, len(s.runs))
+// shuffled returns the runs in random order, so that no caller passes a sorted batch.
+func (s *contention) shuffled() []*contendedRun {
+	list := make([]*contendedRun, len(s.runs))
 	for i, j := range rand.Perm(len(s.runs)) {
 		list[i] = &s.runs[j]
 	}
 	return list
 }
 
-func (s *storm) renew(ctx context.Context, st *store.Store) {
+func (s *contention) renew(ctx context.Context, st *store.Store) {
 	var leases []protocol.Lease
 	for _, r := range s.shuffled() {
 		leases = append(leases, r.lease)
 	}
-	out, err := st.RenewLeases(ctx, leases, stormTTL)
+	out, err := st.RenewLeases(ctx, leases, contentionTTL)
 	s.failed(ctx, "renew", err)
 	for _, o := range out {
 		s.failed(ctx, "renew", o.Err, protocol.ErrBusy, protocol.ErrTerminal, protocol.ErrOutcomeUnknown)
@@ -186,8 +185,8 @@ func (s *storm) renew(ctx context.Context, st *store.Store) {
 	}
 }
 
-// plan registers a few more operations in a handful of runs at once.
-func (s *storm) plan(ctx context.Context, st *store.Store) {
+// plan concurrently registers more operations in a few runs.
+func (s *contention) plan(ctx context.Context, st *store.Store) {
 	var all sync.WaitGroup
 	for _, r := range s.shuffled()[:8] {
 		all.Go(func() {
@@ -197,15 +196,15 @@ func (s *storm) plan(ctx context.Context, st *store.Store) {
 				return
 			}
 			r.steps++
-			h := s.w.WithLease(st, r.lease, r.revision, stormTTL)
+			h := s.w.WithLease(st, r.lease, r.revision, contentionTTL)
 			wr := store.Write{
 				Lease: r.lease, Expected: r.revision, Call: protocol.NewCallID(), Kind: store.WritePlan,
-				StepID: protocol.StepID(fmt.Sprintf("s%d", r.steps)), TTL: stormTTL,
+				StepID: protocol.StepID(fmt.Sprintf("s%d", r.steps)), TTL: contentionTTL,
 			}
 			for i := range 4 {
 				wr.Operations = append(wr.Operations, h.Intent(fmt.Sprintf("s%d-%d", r.steps, i), "pay", lab.Keyed(), `{"amount":1}`))
 			}
-			// Not ctx: the book must know what became of it.
+			// Do not use ctx, because the test must learn the outcome of every write.
 			for range 100 {
 				res := st.Commit(s.w.Ctx, wr)
 				if errors.Is(res.Err, protocol.ErrBusy) || errors.Is(res.Err, protocol.ErrOutcomeUnknown) {
@@ -224,9 +223,8 @@ func (s *storm) plan(ctx context.Context, st *store.Store) {
 	all.Wait()
 }
 
-// dispatch claims a batch and records results for it; the claims are so short
-// that some have run out by then.
-func (s *storm) dispatch(ctx context.Context, st *store.Store) {
+// dispatch claims a batch and records its results. The claims are so short that some expire first.
+func (s *contention) dispatch(ctx context.Context, st *store.Store) {
 	claimed, err := st.ClaimOperations(ctx, store.ClaimRequest{
 		Owner: protocol.NewOwner(), Slots: map[string]int{"pay": 60}, TTL: 30 * time.Millisecond,
 	})
@@ -234,8 +232,8 @@ func (s *storm) dispatch(ctx context.Context, st *store.Store) {
 	if len(claimed) == 0 {
 		return
 	}
-	// Half in time, where the machine allows; then all, late and in another
-	// order, when they may be in a reconciler's hands.
+	// Record half of the results at once. Then record all of them in another order, when a
+	// reconciler may have claimed them.
 	for _, n := range []int{1 + len(claimed)/2, len(claimed)} {
 		rand.Shuffle(len(claimed), func(i, j int) { claimed[i], claimed[j] = claimed[j], claimed[i] })
 		var results []store.OperationResult
@@ -253,7 +251,7 @@ func (s *storm) dispatch(ctx context.Context, st *store.Store) {
 	}
 }
 
-func (s *storm) reconcile(ctx context.Context, st *store.Store) {
+func (s *contention) reconcile(ctx context.Context, st *store.Store) {
 	_, err := st.ExpireClaims(ctx, 100)
 	s.failed(ctx, "expire claims", err)
 	_, err = st.RequeueExpired(ctx, 100)
@@ -281,9 +279,8 @@ func (s *storm) reconcile(ctx context.Context, st *store.Store) {
 	}
 }
 
-// cancelSubsets cancels a few random runs at once, now and then, so that some
-// are left to the end.
-func (s *storm) cancelSubsets(ctx context.Context) {
+// cancelSubsets cancels a few random runs every second, which leaves some live until the end.
+func (s *contention) cancelSubsets(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -300,7 +297,7 @@ func (s *storm) cancelSubsets(ctx context.Context) {
 	}
 }
 
-func (s *storm) cancel(ctx context.Context, r *stormRun) {
+func (s *contention) cancel(ctx context.Context, r *contendedRun) {
 	err := s.w.Operator.CancelRun(ctx, r.lease.RunID, store.Actor{Name: "test"})
 	s.failed(ctx, "cancel", err, protocol.ErrTerminal)
 	if err != nil {

@@ -17,19 +17,18 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// hatchet-dev/hatchet#1003 (fix, 2024-10-31: a small pool for heartbeats),
-// spikonado/sprocket#140 (incident, 2026-07-29) and
-// sourcegraph/sourcegraph-public-snapshot#44685 (fix, 2022-11-21): workers that
-// were fine missed heartbeats while their pool was busy; elsewhere a stall or
-// one network blip made a worker abort every job that it was running.
+// hatchet-dev/hatchet#1003 (fix, 2024-10-31: a small pool for heartbeats), spikonado/sprocket#140
+// (incident, 2026-07-29) and sourcegraph/sourcegraph-public-snapshot#44685 (fix, 2022-11-21):
+// healthy workers missed heartbeats while their pool was busy. In the other systems, a stall or a
+// brief network failure made a worker abort all its jobs.
 
-// heartbeatTTL is long enough that a busy machine does not lose a lease by
-// itself, and short enough that a heartbeat which waits for the pool does.
+// heartbeatTTL is long enough for a busy machine, and short enough to expire if heartbeats wait for
+// the pool.
 const heartbeatTTL = 10 * time.Second
 
-// beatScene is a worker with twenty runs that linger in a
-// local step, under their leases, and will then call a tool once.
-type beatScene struct {
+// heartbeatFixture is a worker with twenty runs. Each waits in a local step, and then calls a tool
+// once.
+type heartbeatFixture struct {
 	*world
 
 	worker *lab.Process
@@ -38,11 +37,11 @@ type beatScene struct {
 	ends   []func()
 }
 
-func newBeatScene(t *testing.T, w *world, options ...lab.Option) *beatScene {
+func newHeartbeatFixture(t *testing.T, w *world, options ...lab.Option) *heartbeatFixture {
 	t.Helper()
-	s := &beatScene{world: w, pay: lab.NewTool(t)}
+	s := &heartbeatFixture{world: w, pay: lab.NewTool(t)}
 	s.AddTool("pay", s.pay, tools.ClassOperationQuery, nil)
-	// A tool that no dispatcher has until the test starts one.
+	// No dispatcher has this tool until the test starts one.
 	s.AddTool("later", s.pay, tools.ClassOperationQuery, nil)
 	s.Start("dispatcher", lab.OnlyTools("pay"), lab.LongLeases())
 	s.worker = s.Start("labworker", append([]lab.Option{
@@ -58,16 +57,16 @@ func newBeatScene(t *testing.T, w *world, options ...lab.Option) *beatScene {
 	return s
 }
 
-func (s *beatScene) untilOwned(n int64) {
+func (s *heartbeatFixture) untilOwned(n int64) {
 	s.t.Helper()
 	s.Until("all runs are live", func() bool {
 		return s.Number(`SELECT count(*) FROM leasehold.worker_leases WHERE owner IS NOT NULL`) == n
 	})
 }
 
-// watch looks all the time whether a lease of the live runs has run out, until
-// the returned function is called, which says how often it had.
-func (s *beatScene) watch() (lapsed func() int64) {
+// watch polls for expired leases of the live runs. The returned function stops it, and returns how
+// many it saw.
+func (s *heartbeatFixture) watch() (lapsed func() int64) {
 	s.t.Helper()
 	ids := make([]string, len(s.live))
 	for i, run := range s.live {
@@ -101,9 +100,9 @@ func countLapsed(ctx context.Context, probe *pgxpool.Pool, ids []string) (seen i
 	}
 }
 
-// mostWaiting looks for three lease lifetimes how many calls of the worker wait
-// for a lock at once.
-func (s *beatScene) mostWaiting() (most int64) {
+// mostWaiting samples the worker's calls for three lease TTLs, and returns the most that waited for
+// a lock at once.
+func (s *heartbeatFixture) mostWaiting() (most int64) {
 	s.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -118,9 +117,8 @@ func (s *beatScene) mostWaiting() (most int64) {
 	}
 }
 
-// unharmed checks that no lease of the live runs has lapsed or was taken over,
-// and lets them finish.
-func (s *beatScene) unharmed(lapsed int64) {
+// finishLiveRuns lets the live runs finish, and checks that none lost its lease.
+func (s *heartbeatFixture) finishLiveRuns(lapsed int64) {
 	s.t.Helper()
 	if lapsed != 0 {
 		s.t.Errorf("a live run was seen without its lease %d times", lapsed)
@@ -130,7 +128,7 @@ func (s *beatScene) unharmed(lapsed int64) {
 	}
 	for _, run := range s.live {
 		s.UntilRun(run, protocol.RunSucceeded)
-		// Parked for a slow answer it has a second term, which takes over from nobody.
+		// A run that parks for a slow response gets a second lease, which is not a takeover.
 		if n := s.Number(`SELECT count(*) FROM leasehold.lease_journal
 			WHERE run_id = $1 AND previous_owner IS NOT NULL`, run.String()); n != 0 {
 			s.t.Errorf("run %s was taken over %d times", run, n)
@@ -141,30 +139,28 @@ func (s *beatScene) unharmed(lapsed int64) {
 	}
 }
 
-func TestHeartbeatsGoOnWhileTheWholePoolWaits(t *testing.T) {
+func TestHeartbeatsContinueWhilePoolIsExhausted(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name string
 		pool int64
-		// block makes four more runs whose writes cannot be made until release.
-		block func(s *beatScene) (runs []protocol.RunID, release func())
+		// block adds four runs whose writes block until release is called.
+		block func(s *heartbeatFixture) (runs []protocol.RunID, release func())
 	}{
-		// As reported: four state writes block on four rows of operations, here
-		// those of runs that want to park.
-		{"for operations", 4, func(s *beatScene) ([]protocol.RunID, func()) {
+		// As in the report, four writes block on locked rows. Here they are the parks of four runs.
+		{"for operations", 4, func(s *heartbeatFixture) ([]protocol.RunID, func()) {
 			runs := s.submitWaiting()
 			return runs, s.Hold(`SELECT FROM leasehold.tool_operations WHERE tool_name = 'later' FOR UPDATE`)
 		}},
-		// A stronger form, such as somebody's ALTER TABLE: no lock timeout of
-		// ours bounds how long a call waits that touches operations. One call
-		// writes and one reads, for all runs, so two connections are the pool.
-		{"for a table", 2, func(s *beatScene) ([]protocol.RunID, func()) {
+		// A table lock, as taken by ALTER TABLE, is worse: no lock timeout limits the wait. The
+		// worker has one batched write and one batched read, so they fill a pool of two.
+		{"for a table", 2, func(s *heartbeatFixture) ([]protocol.RunID, func()) {
 			runs := s.submitWaiting()
 			return runs, s.Hold(`LOCK TABLE leasehold.tool_operations IN ACCESS EXCLUSIVE MODE`)
 		}},
-		// The renewals of the four are in doubt here, and each is asked for again
-		// and again, beside those of the twenty.
-		{"for leases", 4, func(s *beatScene) ([]protocol.RunID, func()) {
+		// The renewals of these four runs are unconfirmed, and are retried alongside those of the
+		// twenty.
+		{"for leases", 4, func(s *heartbeatFixture) ([]protocol.RunID, func()) {
 			var (
 				runs []protocol.RunID
 				ends []func()
@@ -185,18 +181,18 @@ func TestHeartbeatsGoOnWhileTheWholePoolWaits(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newBeatScene(t, newWorld(t), lab.Set("database.max_conns", strconv.FormatInt(c.pool, 10)))
+			s := newHeartbeatFixture(t, newWorld(t), lab.Set("database.max_conns", strconv.FormatInt(c.pool, 10)))
 			lapsed := s.watch()
 			blocked, release := c.block(s)
-			// More may wait: a call that was given up keeps its lock request until
-			// its server process notices, and the pool has another connection by then.
+			// More calls may wait. An abandoned call keeps its lock request until its backend
+			// notices, and by then the pool has opened another connection.
 			if most := s.mostWaiting(); most < c.pool {
 				t.Errorf("at most %d calls waited at once, so the pool of %d was never full", most, c.pool)
 			}
 			n := lapsed()
 			release()
 			s.Start("dispatcher", lab.Named("late-dispatcher"), lab.LongLeases())
-			s.unharmed(n)
+			s.finishLiveRuns(n)
 			for _, run := range blocked {
 				s.UntilRun(run, protocol.RunSucceeded)
 			}
@@ -204,9 +200,9 @@ func TestHeartbeatsGoOnWhileTheWholePoolWaits(t *testing.T) {
 	}
 }
 
-// submitWaiting makes four runs that wait for a call which nobody sends, and
-// returns before they have waited long enough to be parked.
-func (s *beatScene) submitWaiting() []protocol.RunID {
+// submitWaiting submits four runs whose call no dispatcher sends. It returns before they are
+// parked.
+func (s *heartbeatFixture) submitWaiting() []protocol.RunID {
 	s.t.Helper()
 	var list []store.NewTask
 	for range 4 {
@@ -223,7 +219,7 @@ func TestOneBrokenConnectionOfTheHeartbeatAbortsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	net := lab.NewProxy(t, w.DB.DSN("worker"))
-	s := newBeatScene(t, w, lab.Through(net.Through(w.DB.DSN("worker"))))
+	s := newHeartbeatFixture(t, w, lab.Through(net.Through(w.DB.DSN("worker"))))
 	lapsed := s.watch()
 	renewed := func() float64 { return s.worker.Metric(`lease_renew_total{outcome="success"}`) }
 	// From then on the connection is used so often that the pool does not try it
@@ -239,5 +235,5 @@ func TestOneBrokenConnectionOfTheHeartbeatAbortsNothing(t *testing.T) {
 	if cancelled := s.worker.Count("execution cancelled"); cancelled != 0 {
 		t.Errorf("%d executions were cancelled", cancelled)
 	}
-	s.unharmed(n)
+	s.finishLiveRuns(n)
 }
