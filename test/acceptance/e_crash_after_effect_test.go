@@ -1,6 +1,7 @@
 package acceptance_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -91,15 +92,8 @@ func (s crashFixture) checkLedgers(t *testing.T, e *evidence, undecidable bool) 
 		if (class == tools.ClassOperationQuery || class == tools.ClassNone) && arrivals != 1 {
 			t.Errorf("%s: sent %d times", class, arrivals)
 		}
-		e.observe(string(class), fmt.Sprintf("%s by %s, %d effect(s) of %d arrival(s)", op.Status, or(op.ResolvedBy, "nobody"), effects, arrivals))
+		e.observe(string(class), fmt.Sprintf("%s by %s, %d effect(s) of %d arrival(s)", op.Status, cmp.Or(op.ResolvedBy, "nobody"), effects, arrivals))
 	}
-}
-
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }
 
 // Experiment E: a dispatcher that dies between a remote success and its local record causes no

@@ -1,7 +1,6 @@
 package acceptance_test
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -19,16 +18,7 @@ func TestE_AbsenceIsNoProofAfterDatabaseClockJump(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "database clock set 60 s forward during a request, which a query does not find yet",
 		"not concluded from absence; exactly one effect, succeeded")
-	dir, err := os.MkdirTemp("", "leasehold-clock-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a folder below /tmp that is left over harms nobody
-	// The server's user reads the clock there.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	clock := lab.NewServerClock(t, dir)
+	clock := lab.NewServerClock(t)
 	w := lab.NewWorld(t, pgtest.NewPrivate(t, nil, clock.Env()...), &programs)
 
 	f := lab.NewTool(t)

@@ -8,10 +8,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
 // highWater measures the progress of the ledger and the remote.
@@ -65,11 +67,11 @@ func transitions(t *testing.T, w *lab.World) map[string]bool {
 // failover is a primary under load, and its standby. A proxy redirects the processes to the standby
 // after its promotion.
 type failover struct {
-	pair
-	net  *lab.Proxy
-	w    *lab.World // on the primary, through net
-	f    *lab.Tool
-	runs []protocol.RunID
+	primary, standby labtest.Server
+	net              *lab.Proxy
+	w                *lab.World // on the primary, through net
+	f                *lab.Tool
+	runs             []protocol.RunID
 }
 
 // remoteLatency makes the load last through the failover.
@@ -77,10 +79,11 @@ const remoteLatency = 150 * time.Millisecond
 
 func newFailover(t *testing.T) failover {
 	t.Helper()
-	p := newPair(t)
-	net := lab.NewProxy(t, p.db.DSN("worker"))
-	w := lab.NewWorld(t, behindProxy{p.db, net}, &programs)
-	s := failover{pair: p, net: net, w: w, f: lab.NewTool(t)}
+	db := pgtest.NewPrivate(t, pgtest.Replicated())
+	primary, standby := labtest.NewServer(t, db, db.Cluster), labtest.NewServer(t, db, db.Standby(t))
+	net := lab.NewProxy(t, db.DSN("worker"))
+	w := lab.NewWorld(t, net.Wrap(db), &programs)
+	s := failover{primary: primary, standby: standby, net: net, w: w, f: lab.NewTool(t)}
 	s.f.Change(func(f *lab.Tool) {
 		f.Dedup = true
 		f.Arrived = func(a *lab.Arrival) { a.Delay(remoteLatency) }
@@ -105,25 +108,16 @@ func (s *failover) load() {
 	s.w.Until("the load is under way", func() bool { return len(s.f.All()) >= 20 })
 }
 
-// cutReceiver has the standby receive nothing more.
-func (s *failover) cutReceiver() {
-	s.w.T.Helper()
-	s.on(s.standby, `ALTER SYSTEM SET primary_conninfo = ''`, `SELECT pg_reload_conf()::text`)
-	s.w.Until("the standby receives nothing more", func() bool {
-		return s.on(s.standby, `SELECT count(*)::text FROM pg_stat_wal_receiver`) == "0"
-	})
-}
-
 // fail crashes the primary and promotes the standby. It returns a world on the new primary.
 func (s *failover) fail(t *testing.T) *lab.World {
 	t.Helper()
 	s.net.BlackHole()
-	if err := s.db.Cluster.Crash(t.Context()); err != nil {
+	if err := s.primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatalf("crash the primary: %v", err)
 	}
-	s.promote()
-	after := lab.NewWorld(t, s.pair, &programs)
-	s.net.Redirect(s.standby.DSN("postgres", "postgres"))
+	s.standby.Promote()
+	after := lab.NewWorld(t, s.standby, &programs)
+	s.net.Redirect(s.standby.DSN("superuser"))
 	s.net.Reset(nil)
 	return after
 }
@@ -168,10 +162,7 @@ func TestH_SynchronousFailoverLosesNoAcknowledgedWrite(t *testing.T) {
 	e := experiment(t, "H", "crash of the primary under load, promotion of a synchronous standby",
 		"no acknowledged transition lost, no duplicate effect, every run succeeds")
 	s := newFailover(t)
-	s.on(s.db.Cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()::text`)
-	s.w.Until("the standby is synchronous", func() bool {
-		return s.on(s.db.Cluster, `SELECT coalesce(string_agg(sync_state, ','), '') FROM pg_stat_replication`) == "sync"
-	})
+	s.primary.RequireStandby()
 	// This client records the last revision that was acknowledged to it.
 	own := s.w.Submit(store.NewTask{Workflow: "unserved"})
 	h := s.w.AcquireRun(s.w.Open("worker", nil), own, time.Minute)
@@ -239,7 +230,7 @@ func TestH_AsynchronousFailoverRecoversWithoutDuplicates(t *testing.T) {
 		"the loss is found; same operation ids, no duplicate at keyed tools; every run succeeds")
 	s := newFailover(t)
 	s.load()
-	s.cutReceiver()
+	s.standby.StopReplication()
 	cut := len(s.f.All())
 	s.w.Until("the primary has gone ahead of the standby", func() bool { return len(s.f.All()) >= cut+30 })
 	before, known := measure(s.w, s.f), transitions(t, s.w)

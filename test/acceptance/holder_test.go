@@ -2,7 +2,6 @@ package acceptance_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -140,23 +139,10 @@ func (h *holder) signal(s syscall.Signal) {
 func (h *holder) stop() {
 	h.t.Helper()
 	h.signal(syscall.SIGSTOP)
-	h.w.Until(h.name+" is stopped", func() bool {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", h.cmd.Process.Pid))
-		return err != nil || stateOf(b) == 'T' // no /proc: the signal has been sent
-	})
+	h.w.Until(h.name+" is stopped", func() bool { return lab.Stopped(h.cmd.Process.Pid) })
 }
 
 func (h *holder) resume() { h.t.Helper(); h.signal(syscall.SIGCONT) }
-
-// stateOf reads the state of /proc/PID/stat: what follows the last parenthesis.
-func stateOf(stat []byte) byte {
-	for i := len(stat) - 1; i >= 0; i-- {
-		if stat[i] == ')' && i+2 < len(stat) {
-			return stat[i+2]
-		}
-	}
-	return 0
-}
 
 // waiting reports whether the named holder is blocked on a lock, and by which applications.
 func waiting(w *lab.World, name string) (blocked bool, by string) {

@@ -31,13 +31,8 @@ type database struct {
 	crashing sync.Mutex // serializes crashes
 }
 
-func startDatabase(s *stage) *database {
-	dir := s.TempDir()
-	// The server's user reads the clock there.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		s.Fatal(err)
-	}
-	db := &database{clock: lab.NewServerClock(s, dir)}
+func startDatabase(s *lab.Standalone) *database {
+	db := &database{clock: lab.NewServerClock(s)}
 	opts, err := pgtest.ServerOptions(map[string]string{
 		"fsync": "on", "full_page_writes": "on", "max_connections": fmt.Sprint(maxConnections),
 		"log_line_prefix": "%m [%p] %q%u@%a ",
@@ -46,23 +41,23 @@ func startDatabase(s *stage) *database {
 		s.Fatal(err)
 	}
 	opts.Env = db.clock.Env()
-	if db.cluster, err = localpg.Start(s.ctx, opts); err != nil {
+	if db.cluster, err = localpg.Start(s.Context(), opts); err != nil {
 		s.Fatal(err)
 	}
 	s.Cleanup(func() {
-		if err := db.cluster.Stop(context.WithoutCancel(s.ctx)); err != nil {
+		if err := db.cluster.Stop(context.WithoutCancel(s.Context())); err != nil {
 			s.Errorf("stop the database: %v", err)
 		}
 	})
 	admin := db.cluster.DSN("postgres", localpg.Superuser)
-	if err := migrations.CreateDatabase(s.ctx, admin, databaseName); err != nil {
+	if err := migrations.CreateDatabase(s.Context(), admin, databaseName); err != nil {
 		s.Fatal(err)
 	}
 	own := db.DSN("superuser")
-	if _, err := migrations.Up(s.ctx, own, migrations.Options{}); err != nil {
+	if _, err := migrations.Up(s.Context(), own, migrations.Options{}); err != nil {
 		s.Fatal(err)
 	}
-	if err := migrations.CreateLogins(s.ctx, own, loginPrefix, db.cluster.Password()); err != nil {
+	if err := migrations.CreateLogins(s.Context(), own, loginPrefix, db.cluster.Password()); err != nil {
 		s.Fatal(err)
 	}
 	return db

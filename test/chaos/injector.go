@@ -14,7 +14,7 @@ import (
 
 // injector injects the faults of a schedule.
 type injector struct {
-	s     *stage
+	s     *lab.Standalone
 	db    *database
 	fleet *fleet
 	tools map[remote.Endpoint]*lab.Proxy

@@ -75,12 +75,12 @@ func run(ctx context.Context, o options) error {
 	if err := os.MkdirAll(folder, 0o750); err != nil {
 		return err
 	}
-	s := newStage(ctx, os.Stdout)
-	defer s.close()
+	s := lab.NewStandalone(ctx, os.Stdout)
+	defer s.Close()
 	s.Logf("seed %d, %s of faults", o.seed, o.duration)
 
 	var f figures
-	s.attempt(func() { f = execute(s, o, folder) })
+	s.Do(func() { f = execute(s, o, folder) })
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
@@ -91,7 +91,7 @@ func run(ctx context.Context, o options) error {
 	if err := f.save(folder); err != nil {
 		return err
 	}
-	if s.broken() || !f.passed() {
+	if s.Err() != nil || !f.passed() {
 		return fmt.Errorf("FAILED; histories are in %s; make chaos SEED=%d DURATION=%s repeats the schedule", folder, o.seed, o.duration)
 	}
 	return nil
@@ -99,7 +99,7 @@ func run(ctx context.Context, o options) error {
 
 // execute starts the system, injects the faults, waits for all work to finish, and checks the
 // result.
-func execute(s *stage, o options, folder string) figures {
+func execute(s *lab.Standalone, o options, folder string) figures {
 	f := figures{
 		Duration: o.duration, Processes: map[string]int{"worker": 3, "dispatcher": 2, "reconciler": 2},
 	}
@@ -123,7 +123,7 @@ func execute(s *stage, o options, folder string) figures {
 	c := newFleet(w, db, f.Processes)
 	s.Logf("%d processes work on PostgreSQL %s", len(c.replicas), f.PostgreSQL)
 
-	probe, err := pgxpool.New(s.ctx, db.DSN("superuser"))
+	probe, err := pgxpool.New(s.Context(), db.DSN("superuser"))
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -137,12 +137,12 @@ func execute(s *stage, o options, folder string) figures {
 
 	load.startTicks()
 	var busy, filling sync.WaitGroup
-	working, rest := context.WithCancel(s.ctx)
+	working, rest := context.WithCancel(s.Context())
 	defer rest()
 	busy.Go(func() { load.run(working) })
 	filled := make(chan struct{})
 	filling.Go(func() { c.supervise(db, filled) })
-	t.run(s.ctx, schedule(o.seed, o.duration))
+	t.run(s.Context(), schedule(o.seed, o.duration))
 	rest()
 	busy.Wait()
 	svc.Disarm()
@@ -159,9 +159,9 @@ func execute(s *stage, o options, folder string) figures {
 	f.SettleTime = settle(s, load)
 	close(filled)
 	filling.Wait()
-	s.attempt(func() { count(s, &f, t, load, o.seed) })
-	if s.broken() || !f.passed() {
-		if err := keepHistories(s.ctx, db, c, folder); err != nil {
+	s.Do(func() { count(s, &f, t, load, o.seed) })
+	if s.Err() != nil || !f.passed() {
+		if err := keepHistories(s.Context(), db, c, folder); err != nil {
 			s.Errorf("%v", err)
 		}
 	}
@@ -203,9 +203,9 @@ func addTools(w *lab.World, svc *remote.Service) map[remote.Endpoint]*lab.Proxy 
 
 // settle waits until no run or operation is open, for at most settleLimit. The operator keeps
 // deciding meanwhile.
-func settle(s *stage, load *workload) time.Duration {
+func settle(s *lab.Standalone, load *workload) time.Duration {
 	began := time.Now()
-	ctx, stop := context.WithTimeout(s.ctx, settleLimit)
+	ctx, stop := context.WithTimeout(s.Context(), settleLimit)
 	defer stop()
 	for {
 		var open int
@@ -223,23 +223,23 @@ func settle(s *stage, load *workload) time.Duration {
 }
 
 // count fills in the figures and the verdict.
-func count(s *stage, f *figures, t *injector, load *workload, seed uint64) {
-	a, err := readSnapshot(s.ctx, load.probe)
+func count(s *lab.Standalone, f *figures, t *injector, load *workload, seed uint64) {
+	a, err := readSnapshot(s.Context(), load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}
-	findings, err := load.operator.Doctor(s.ctx, store.DoctorOptions{})
+	findings, err := load.operator.Doctor(s.Context(), store.DoctorOptions{})
 	if err != nil {
 		s.Fatal(err)
 	}
 	records, steps := t.svc.Records(), t.steps()
 	violations := slices.Concat(checkLedgers(a, records, load), duplicateIntents(a, records), illegalStates(findings, len(steps) > 0))
-	children, families, err := checkFamilies(s.ctx, load.probe)
+	children, families, err := checkFamilies(s.Context(), load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}
 	f.Children, violations = children, append(violations, families...)
-	agents, repeated, err := checkAgents(s.ctx, load.probe)
+	agents, repeated, err := checkAgents(s.Context(), load.probe)
 	if err != nil {
 		s.Fatal(err)
 	}

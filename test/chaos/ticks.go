@@ -13,7 +13,7 @@ const tickSchedule = "ticks"
 
 // startTicks creates a schedule that must produce one task for every second of the run.
 func (l *workload) startTicks() {
-	err := l.operator.CreateSchedule(l.s.ctx, store.NewSchedule{
+	err := l.operator.CreateSchedule(l.s.Context(), store.NewSchedule{
 		Name: tickSchedule, Cron: "@every 1s", CatchUp: store.CatchUpAll,
 		Task: store.NewTask{Workflow: "plan", Input: lab.Chain(string(remote.Keyed), 1), MaxAttempts: 1000},
 	}, actor(""))
@@ -25,18 +25,18 @@ func (l *workload) startTicks() {
 // stopTicks pauses the schedule. It retries, because the faults may have broken pooled connections.
 func (l *workload) stopTicks() {
 	for limit := time.Now().Add(settleLimit); ; {
-		err := l.operator.PauseSchedule(l.s.ctx, tickSchedule, actor(""))
+		err := l.operator.PauseSchedule(l.s.Context(), tickSchedule, actor(""))
 		if err == nil {
 			return
 		}
-		if time.Now().After(limit) || !pause(l.s.ctx, 100*time.Millisecond) {
+		if time.Now().After(limit) || !pause(l.s.Context(), 100*time.Millisecond) {
 			l.s.Fatal(err)
 		}
 	}
 }
 
 func (l *workload) tickViolations(a snapshot) []violation {
-	v, err := l.operator.GetSchedule(l.s.ctx, tickSchedule)
+	v, err := l.operator.GetSchedule(l.s.Context(), tickSchedule)
 	if err != nil {
 		l.s.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 // workload simulates users and operators. It creates, cancels and retries tasks, and decides
 // operations in manual review. It tolerates errors, because the database is often unavailable.
 type workload struct {
-	s        *stage
+	s        *lab.Standalone
 	operator *store.Store
 	probe    *pgxpool.Pool
 	svc      *remote.Service

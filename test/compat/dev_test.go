@@ -35,7 +35,7 @@ func withDev(t *testing.T, programs *lab.Programs, program, dir string, flags []
 	defer devPorts.Unlock()
 	dev := w.StartOther(program, slices.Concat([]string{"dev", "--dir", dir}, flags)...)
 	defer stop(t, dev)
-	awaitLog(w, dev, "Ctrl-C")
+	dev.AwaitLog("Ctrl-C")
 	use(func(args ...string) string {
 		t.Helper()
 		return programs.Run(t, dir, []string{"LEASEHOLD_CONFIG=" + filepath.Join(dir, "leasehold.yaml")}, program, args...).Must(t)

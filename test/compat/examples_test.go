@@ -70,7 +70,7 @@ func TestReleasedAdapterResolvesALostResponse(t *testing.T) {
 	dir := filepath.Join(programs.Root, "examples", "customadapter")
 	w := lab.NewWorld(t, pgtest.New(t), programs)
 	desk := w.StartOther("desk", "-listen", "127.0.0.1:0", "-lose", "1")
-	config := w.File(strings.ReplaceAll(readFile(t, dir, "leasehold.yaml"), "127.0.0.1:7777", awaitLog(w, desk, `127\.0\.0\.1:\d+`)))
+	config := w.File(strings.ReplaceAll(readFile(t, dir, "leasehold.yaml"), "127.0.0.1:7777", desk.AwaitLog(`127\.0\.0\.1:\d+`)))
 	withDev(t, programs, "customadapter", devFolder(t), []string{"--config", config}, func(cli func(...string) string) {
 		if result := createAndWait(cli, filepath.Join(dir, "task.yaml")); !strings.Contains(result, "T-1") {
 			t.Errorf("the result is %s, want ticket T-1", result)
@@ -92,7 +92,7 @@ func TestReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), lab.Limit)
 	defer cancel()
-	operator, err := store.Open(ctx, store.Config{DSN: awaitLog(w, service, `postgres(ql)?://\S+`)})
+	operator, err := store.Open(ctx, store.Config{DSN: service.AwaitLog(`postgres(ql)?://\S+`)})
 	check(t, err)
 	defer operator.Close()
 	_, err = operator.CreateTasks(ctx, store.Actor{Name: "test"}, []store.NewTask{

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -197,25 +196,12 @@ type console struct {
 	http *http.Client
 }
 
-// awaitLog waits until the process has logged a match, and returns it.
-func awaitLog(w *lab.World, p *lab.Process, pattern string) (match string) {
-	w.T.Helper()
-	w.Until(p.Name+" logs "+pattern, func() bool {
-		if p.Gone() {
-			w.T.Fatalf("%s has ended", p.Name)
-		}
-		match = regexp.MustCompile(pattern).FindString(strings.Join(p.Log(), "\n"))
-		return match != ""
-	})
-	return match
-}
-
 func (v version) startConsole() console {
 	v.t.Helper()
 	p := v.StartOther("leasehold", "console", "--config", v.config, "--set", "database.dsn="+v.DB.DSN("operator"))
 	transport := &http.Transport{}
 	v.t.Cleanup(transport.CloseIdleConnections)
-	c := console{t: v.t, url: awaitLog(v.World, p, `http://127\.0\.0\.1:\d+`), http: &http.Client{Transport: strictTransport{v.t, transport}, Timeout: lab.Limit}}
+	c := console{t: v.t, url: p.AwaitLog(`http://127\.0\.0\.1:\d+`), http: &http.Client{Transport: strictTransport{v.t, transport}, Timeout: lab.Limit}}
 	var err error
 	c.Client, err = client.New(c.url, client.WithToken(token), client.WithHTTPClient(c.http))
 	check(v.t, err)

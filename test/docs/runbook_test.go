@@ -228,16 +228,7 @@ func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 
 func TestClockJumpRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "leasehold-clock-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a folder below /tmp that is left over harms nobody
-	// The server's user reads the clock there.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	clock := lab.NewServerClock(t, dir)
+	clock := lab.NewServerClock(t)
 	db := pgtest.NewPrivate(t, nil, clock.Env()...)
 	r := newSite(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
 	r.runTask("before")

@@ -14,8 +14,8 @@ func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// stopped reports whether /proc shows every thread of a process as stopped.
-func stopped(pid int) bool {
+// Stopped reports whether /proc shows every thread of a process as stopped.
+func Stopped(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	if err != nil || len(threads) == 0 {
 		return false

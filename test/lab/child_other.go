@@ -6,5 +6,5 @@ import "syscall"
 
 func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// stopped always reports true, because this system has no /proc to check.
-func stopped(int) bool { return true }
+// Stopped always reports true, because this system has no /proc to check.
+func Stopped(int) bool { return true }

@@ -235,7 +235,7 @@ func (p *Process) Freeze() {
 	p.w.T.Helper()
 	p.w.Until(p.Name+" has stopped", func() bool {
 		p.Signal(syscall.SIGSTOP) // repeated, because another goroutine may call Thaw
-		return p.Gone() || stopped(p.PID())
+		return p.Gone() || Stopped(p.PID())
 	})
 }
 

@@ -68,6 +68,16 @@ func (p *Proxy) Through(target string) string {
 	return u.String()
 }
 
+// Wrap returns db with connection strings that use the proxy.
+func (p *Proxy) Wrap(db Database) Database { return proxiedDatabase{db, p} }
+
+type proxiedDatabase struct {
+	db    Database
+	proxy *Proxy
+}
+
+func (d proxiedDatabase) DSN(role string) string { return d.proxy.Through(d.db.DSN(role)) }
+
 // BlackHole holds all traffic in both directions, including FINs and new connections. Restore
 // delivers the held data, as TCP would.
 func (p *Proxy) BlackHole() { p.stop(false) }

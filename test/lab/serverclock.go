@@ -20,8 +20,17 @@ type ServerClock struct {
 }
 
 // NewServerClock builds the library with the C compiler (`cc`).
-func NewServerClock(t T, dir string) *ServerClock {
+func NewServerClock(t T) *ServerClock {
 	t.Helper()
+	// The server may run as another user, who cannot enter t.TempDir.
+	dir, err := os.MkdirTemp("", "leasehold-clock-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
 	source := filepath.Join(dir, "clock.c")
 	c := &ServerClock{library: filepath.Join(dir, "clock.so")}
 	if err := os.WriteFile(source, []byte(serverClockSource), 0o600); err != nil {

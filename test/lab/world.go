@@ -399,15 +399,26 @@ func (w *World) Until(what string, met func() bool) {
 // because polling adds load.
 func (w *World) Within(limit, pause time.Duration, what string, met func() bool) {
 	w.T.Helper()
+	within(w.T, limit, pause, what, met)
+}
+
+// Until is [World.Until] for a test that has no World.
+func Until(t T, what string, met func() bool) {
+	t.Helper()
+	within(t, Limit, 20*time.Millisecond, what, met)
+}
+
+func within(t T, limit, pause time.Duration, what string, met func() bool) {
+	t.Helper()
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	for out := time.After(limit); !met(); {
 		select {
 		case <-tick.C:
-		case <-w.Ctx.Done():
-			w.T.Fatalf("stopped waiting until %s: %v", what, context.Cause(w.Ctx))
+		case <-t.Context().Done():
+			t.Fatalf("stopped waiting until %s: %v", what, context.Cause(t.Context()))
 		case <-out:
-			w.T.Fatalf("timed out after %s waiting until %s", limit, what)
+			t.Fatalf("timed out after %s waiting until %s", limit, what)
 		}
 	}
 }
@@ -426,19 +437,4 @@ func (w *World) UntilOp(id protocol.OperationID, status protocol.OperationStatus
 	var r OpRow
 	w.Until(fmt.Sprintf("operation %s is %s", id, status), func() bool { r = w.Op(id); return r.Status == string(status) })
 	return r
-}
-
-// Leases lists the leases that a run has had, oldest first, as "epoch owner".
-func (w *World) Leases(id protocol.RunID) []string {
-	w.T.Helper()
-	rows, err := w.Probe.Query(w.Ctx,
-		`SELECT epoch || ' ' || owner FROM leasehold.lease_journal WHERE run_id = $1 ORDER BY epoch`, id.String())
-	if err != nil {
-		w.T.Fatal(err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil {
-		w.T.Fatal(err)
-	}
-	return list
 }

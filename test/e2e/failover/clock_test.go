@@ -2,7 +2,6 @@ package failover_test
 
 import (
 	"errors"
-	"os"
 	"testing"
 	"time"
 
@@ -14,19 +13,10 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// onClock is a world on a server whose clock can be set, with processes at work.
+// onClock returns a world on a server whose clock can be set.
 func onClock(t *testing.T) (*lab.World, *lab.ServerClock) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "leasehold-clock-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a folder below /tmp that is left over harms nobody
-	// The server's user reads the clock there.
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	clock := lab.NewServerClock(t, dir)
+	clock := lab.NewServerClock(t)
 	return lab.NewWorld(t, pgtest.NewPrivate(t, nil, clock.Env()...), &programs), clock
 }
 

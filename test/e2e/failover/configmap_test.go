@@ -44,8 +44,8 @@ func (s *site) heartbeats(st *store.Store, n int64) {
 func TestConfigMapWitnessSurvivesAnOutageAndReopensAfterAPromotion(t *testing.T) {
 	t.Parallel()
 	s, api := newSite(t), kubetest.New(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	s.startKeeper(multiHost{primary, standby}, losslessWith(api))
 	operator := s.open(primary, "operator")
 	s.until("the witness has a heartbeat", func() bool { return storedBeat(api).Lagging })
@@ -58,12 +58,12 @@ func TestConfigMapWitnessSurvivesAnOutageAndReopensAfterAPromotion(t *testing.T)
 	api.RotateToken(t)
 	api.Fail(kubetest.None)
 
-	if err := primary.cluster.Crash(t.Context()); err != nil {
+	if err := primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	s.until("the gate reopens", func() bool {
-		return s.sql(standby.cluster, `SELECT incarnation || state FROM leasehold.database_gate`) == "2open"
+		return standby.SQL(`SELECT incarnation || state FROM leasehold.database_gate`) == "2open"
 	})
 	if got := storedBeat(api); got.Incarnation != 2 {
 		t.Errorf("the witness is at %+v", got)
@@ -74,26 +74,26 @@ func TestConfigMapWitnessSurvivesAnOutageAndReopensAfterAPromotion(t *testing.T)
 func TestLaggingWitnessDoesNotRuleOutLoss(t *testing.T) {
 	t.Parallel()
 	s, api := newSite(t), kubetest.New(t)
-	primary, behind := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	primary, behind := s.primary(), s.on(s.db.Standby(t))
 	s.db.Standby(t) // confirms commits once the other is cut off
-	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'`, `SELECT pg_reload_conf()`)
+	primary.SQL(`ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'`, `SELECT pg_reload_conf()`)
 	operator := s.open(primary, "operator")
 	stop := s.startKeeper(primary, losslessWith(api))
 	s.until("the witness has a heartbeat", func() bool { return storedBeat(api).Lagging })
 	api.Fail(kubetest.Unavailable)
-	end := s.sql(primary.cluster, `SELECT pg_current_wal_flush_lsn()::text`)
+	end := primary.SQL(`SELECT pg_current_wal_flush_lsn()::text`)
 	s.until("the standby has that heartbeat", func() bool {
-		return s.sql(behind.cluster, `SELECT pg_last_wal_replay_lsn() >= '`+end+`'`) == "true"
+		return behind.SQL(`SELECT pg_last_wal_replay_lsn() >= '`+end+`'`) == "true"
 	})
-	s.cutOff(behind.cluster)
+	behind.StopReplication()
 	if _, err := s.task(operator, "lost"); err != nil {
 		t.Fatal(err)
 	}
 	stop() // its last heartbeat does not reach the witness
-	if err := primary.cluster.Crash(t.Context()); err != nil {
+	if err := primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(behind.cluster)
+	behind.Promote()
 	api.Fail(kubetest.None)
 
 	w := lab.NewWorld(t, behind, &programs)

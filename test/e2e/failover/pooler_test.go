@@ -78,7 +78,7 @@ func TestWrongExecModeExitsWithCode2(t *testing.T) {
 func TestStoreDetectsServerChangeBehindPooler(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	old, successor := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	old, successor := s.primary(), s.on(s.db.Standby(t))
 	net := lab.NewProxy(t, old.DSN("superuser"))
 	proxyURL, err := url.Parse(net.Through(old.DSN("superuser")))
 	if err != nil {
@@ -90,18 +90,18 @@ func TestStoreDetectsServerChangeBehindPooler(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s.sql(s.db.Cluster, `ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
+	s.primary().SQL(`ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
 	s.until("a write is refused as read-only", func() bool {
 		_, err := s.task(rerouted, "read-only")
 		return errors.Is(err, protocol.ErrGateClosed)
 	})
-	s.sql(s.db.Cluster, `SET default_transaction_read_only = off`, `ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
+	s.primary().SQL(`SET default_transaction_read_only = off`, `ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
 	s.until("a write is taken again", func() bool {
 		_, err := s.task(rerouted, "again")
 		return err == nil
 	})
 
-	s.promote(successor.cluster)
+	successor.Promote()
 	s.acknowledge(successor)
 	net.Redirect(successor.DSN("superuser"))
 	net.Reset(nil)

@@ -38,12 +38,12 @@ func (s *site) acknowledge(db lab.Database) {
 func TestOnlyOneOfSeveralPrimariesAcceptsWrites(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	old, successor, third := s.on(s.db.Cluster), s.on(s.db.Standby(t)), s.on(s.db.Standby(t))
+	old, successor, third := s.primary(), s.on(s.db.Standby(t)), s.on(s.db.Standby(t))
 	stop := s.startKeeper(old, nil)
 	s.awaitBeats(2)
 	stop()
 	// Both standbys have those heartbeats. The old primary keeps running.
-	s.promote(successor.cluster)
+	successor.Promote()
 	s.acknowledge(successor)
 
 	// This client is connected to the old primary, and learns of the new one from the witness.
@@ -57,7 +57,7 @@ func TestOnlyOneOfSeveralPrimariesAcceptsWrites(t *testing.T) {
 	}
 	// This client is routed from the old primary to the new one and back, as by a DNS change.
 	net := lab.NewProxy(t, old.DSN("superuser"))
-	rerouted := s.open(through{old, net}, "operator")
+	rerouted := s.open(net.Wrap(old), "operator")
 	net.Redirect(successor.DSN("superuser"))
 	net.Reset(nil)
 	s.until("it has reached the new primary", func() bool {
@@ -87,7 +87,7 @@ func TestOnlyOneOfSeveralPrimariesAcceptsWrites(t *testing.T) {
 		t.Errorf("the witness is at %+v", b)
 	}
 
-	s.promote(third.cluster)
+	third.Promote()
 	w := lab.NewWorld(t, third, &programs)
 	if _, err := s.task(w.Operator, "third"); !errors.Is(err, protocol.ErrGateClosed) {
 		t.Errorf("a write to a third primary: %v", err)
@@ -101,20 +101,11 @@ func TestOnlyOneOfSeveralPrimariesAcceptsWrites(t *testing.T) {
 	}
 }
 
-// through is a database behind a proxy.
-type through struct {
-	lab.Database
-	net *lab.Proxy
-}
-
-// DSN implements lab.Database.
-func (b through) DSN(role string) string { return b.net.Through(b.Database.DSN(role)) }
-
 // A restored base backup or file copy has the same system identifier and timeline as the original.
 func TestOnlyWitnessDetectsRestoredBackup(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	original := s.on(s.db.Cluster)
+	original := s.primary()
 	stop := s.startKeeper(original, nil)
 	s.awaitBeats(2)
 	backup := s.db.Backup(t)
@@ -123,7 +114,7 @@ func TestOnlyWitnessDetectsRestoredBackup(t *testing.T) {
 	}
 	s.awaitBeats(2)
 	stop()
-	if err := original.cluster.Crash(t.Context()); err != nil {
+	if err := original.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	copied := s.on(backup.Start(t))
@@ -154,18 +145,18 @@ func TestOnlyWitnessDetectsRestoredBackup(t *testing.T) {
 func TestRestartedServerReopensAutomatically(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	db := s.on(s.db.Cluster)
+	db := s.primary()
 	s.startKeeper(db, nil)
 	s.awaitBeats(2)
 	operator := s.open(db, "operator")
 	for name, stop := range map[string]func() error{
-		"crash":   func() error { return db.cluster.Crash(t.Context()) },
+		"crash":   func() error { return db.Cluster.Crash(t.Context()) },
 		"restart": func() error { return nil },
 	} {
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
-		if err := db.cluster.Restart(t.Context()); err != nil {
+		if err := db.Cluster.Restart(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		s.until("the ledger is written after a "+name, func() bool {
@@ -181,7 +172,7 @@ func TestRestartedServerReopensAutomatically(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.awaitBeats(1)
-	if err := db.cluster.Restart(t.Context()); err != nil {
+	if err := db.Cluster.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.until("the restart is recognised", func() bool {

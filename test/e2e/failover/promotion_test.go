@@ -23,7 +23,7 @@ import (
 func TestLossyPromotionStopsDispatchUntilAcknowledged(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary := s.on(s.db.Cluster)
+	primary := s.primary()
 	standby := s.on(s.db.Standby(t))
 	both := multiHost{primary, standby}
 	w := lab.NewWorld(t, both, &programs)
@@ -36,17 +36,17 @@ func TestLossyPromotionStopsDispatchUntilAcknowledged(t *testing.T) {
 	worker, dispatcher, reconciler := w.Start("worker").Ready(), w.Start("dispatcher").Ready(), w.Start("reconciler").Ready()
 
 	s.awaitBeats(2)
-	s.cutOff(standby.cluster)
+	standby.StopReplication()
 	var runs []protocol.RunID
 	for range 5 {
 		runs = append(runs, w.SubmitAll(store.NewTask{Input: lab.Chain("key", 3)}, store.NewTask{Input: lab.Chain("once", 3)})...)
 	}
 	w.Until("the primary has sent what the standby does not know", func() bool { return len(once.All()) >= 15 && len(f.All()) >= 15 })
 	s.awaitBeats(2)
-	if err := primary.cluster.Crash(t.Context()); err != nil {
+	if err := primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	for _, p := range []*lab.Process{worker, dispatcher, reconciler} {
 		s.until(p.Name+" has seen another server", func() bool { return p.Metric(`leasehold_contract_broken{reason="identity"}`) == 1 })
 		// The probe caches its answer for a second.
@@ -94,7 +94,7 @@ func TestLossyPromotionStopsDispatchUntilAcknowledged(t *testing.T) {
 func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
 	stop := s.startKeeper(primary, nil)
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{TaskID: "live", Workflow: "unserved"})
@@ -105,9 +105,9 @@ func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 		old.Plan(tool, c, tool+"-early")
 	}
 	s.until("the standby has the plan", func() bool {
-		return s.sql(standby.cluster, `SELECT count(*) FROM leasehold.tool_operations`) == "3"
+		return standby.SQL(`SELECT count(*) FROM leasehold.tool_operations`) == "3"
 	})
-	s.cutOff(standby.cluster)
+	standby.StopReplication()
 	worker := w.Open("worker", nil)
 	for range 3 { // epochs that only the old primary has
 		if err := worker.ReleaseLease(t.Context(), old.Lease); err != nil {
@@ -119,7 +119,7 @@ func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 	sent := w.Claim(w.Open("dispatcher", nil), "none", 5, waitLimit)
 	s.until("the witness has heard of those terms", func() bool { return witnessBeat(t, s).TopEpoch >= old.Lease.Epoch })
 	stop()
-	s.promote(standby.cluster)
+	standby.Promote()
 
 	after := lab.NewWorld(t, standby, &programs)
 	if a := s.command(after, standby, "failover", "acknowledge", "--fenced", "--reason", "drill"); a.Code != 0 {
@@ -178,8 +178,8 @@ func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 func TestPolicyReopensSynchronousPromotionAfterFencing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	synchronous := func(c *contract.Config) { c.Durability = store.DurabilitySynchronous }
 	stop := s.startKeeper(primary, synchronous)
 	s.awaitBeats(2)
@@ -193,10 +193,10 @@ func TestPolicyReopensSynchronousPromotionAfterFencing(t *testing.T) {
 		acknowledged = append(acknowledged, id)
 	}
 	stop()
-	if err := primary.cluster.Crash(t.Context()); err != nil {
+	if err := primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	// The new primary has no standby, and is not configured to wait for one.
 	after := s.open(standby, "operator")
 
@@ -252,12 +252,12 @@ func TestPolicyReopensSynchronousPromotionAfterFencing(t *testing.T) {
 		t.Errorf("the witness is at incarnation %d: the ledger that was reopened is an old one to everybody", at)
 	}
 	for _, id := range acknowledged {
-		if n := s.sql(standby.cluster, `SELECT count(*) FROM leasehold.agent_tasks WHERE task_id = '`+id+`'`); n != "1" {
+		if n := standby.SQL(`SELECT count(*) FROM leasehold.agent_tasks WHERE task_id = '` + id + `'`); n != "1" {
 			t.Errorf("%s was acknowledged and is gone", id)
 		}
 	}
 	// Nothing was lost, so no task is held.
-	if got := s.sql(standby.cluster, `SELECT count(*) FROM leasehold.failover_tasks`); got != "0" {
+	if got := standby.SQL(`SELECT count(*) FROM leasehold.failover_tasks`); got != "0" {
 		t.Errorf("%s tasks are held, and nothing was lost", got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
 // newArchivingSite returns a site whose server archives its WAL, and the archive's folder.
@@ -37,9 +38,9 @@ func newArchivingSite(t *testing.T) (*site, string) {
 // archive waits until the current WAL is archived.
 func (s *site) archive() {
 	s.t.Helper()
-	segment := s.sql(s.db.Cluster, `SELECT pg_walfile_name(pg_switch_wal())`)
+	segment := s.primary().SQL(`SELECT pg_walfile_name(pg_switch_wal())`)
 	s.until("the log is archived", func() bool {
-		return s.sql(s.db.Cluster, `SELECT coalesce(last_archived_wal, '') >= '`+segment+`' FROM pg_stat_archiver`) == "true"
+		return s.primary().SQL(`SELECT coalesce(last_archived_wal, '') >= '`+segment+`' FROM pg_stat_archiver`) == "true"
 	})
 }
 
@@ -49,7 +50,7 @@ func (s *site) archive() {
 func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 	t.Parallel()
 	s, dir := newArchivingSite(t)
-	original := s.on(s.db.Cluster)
+	original := s.primary()
 	stop := s.startKeeper(original, nil)
 	s.awaitBeats(2)
 	backup := s.db.Backup(t)
@@ -59,7 +60,7 @@ func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 	worker := w.Open("worker", nil)
 	old := w.AcquireRun(worker, run, waitLimit)
 	old.Plan("t", lab.Keyed(), "early")
-	s.sql(original.cluster, `SELECT pg_create_restore_point('before the mistake')`)
+	original.SQL(`SELECT pg_create_restore_point('before the mistake')`)
 	for range 3 { // epochs that the recovery will lose
 		if err := worker.ReleaseLease(t.Context(), old.Lease); err != nil {
 			t.Fatal(err)
@@ -75,14 +76,14 @@ func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 	s.until("the witness has heard of those terms", func() bool { return witnessBeat(t, s).TopEpoch >= old.Lease.Epoch })
 	s.archive()
 	stop()
-	if err := original.cluster.Crash(t.Context()); err != nil {
+	if err := original.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
 	restored := s.on(backup.Recover(t, map[string]string{
 		"restore_command": "cp " + dir + "/%f %p", "recovery_target_name": "before the mistake", "recovery_target_action": "promote",
 	}))
-	s.until("the point is reached", func() bool { return s.sql(restored.cluster, `SELECT pg_is_in_recovery()`) == "false" })
+	s.until("the point is reached", func() bool { return restored.SQL(`SELECT pg_is_in_recovery()`) == "false" })
 	c, err := s.open(restored, "operator").Contract(t.Context())
 	if err != nil || c.Live.System != c.Known.System || c.Live.Timeline == c.Known.Timeline {
 		t.Fatalf("it is no recovery to a point in time, so the test proves nothing: %+v %v", c, err)
@@ -108,7 +109,7 @@ func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 	if st, code := s.status(after, restored); code != 0 || st.Database.Incarnation != 2 {
 		t.Errorf("status %d: %+v", code, st.Database)
 	}
-	if n := s.sql(restored.cluster, `SELECT string_agg(task_id, ',') FROM leasehold.agent_tasks`); n != "before-the-point" {
+	if n := restored.SQL(`SELECT string_agg(task_id, ',') FROM leasehold.agent_tasks`); n != "before-the-point" {
 		t.Errorf("the tasks are %s", n)
 	}
 	// Epochs that were granted after the recovery point are not reused.
@@ -127,7 +128,7 @@ func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 
 // unreplicatedTakeover starts a takeover and cancels its wait for the standby. The caller gets
 // ErrOutcomeUnknown, but other sessions can see the new lease.
-func (s *site) unreplicatedTakeover(primary at, run protocol.RunID) protocol.Owner {
+func (s *site) unreplicatedTakeover(primary labtest.Server, run protocol.RunID) protocol.Owner {
 	s.t.Helper()
 	owner, st := protocol.NewOwner(), s.open(primary, "worker")
 	outcome := make(chan error, 1)
@@ -140,7 +141,7 @@ func (s *site) unreplicatedTakeover(primary at, run protocol.RunID) protocol.Own
 		outcome <- err
 	}()
 	s.until("the takeover waits for the standby, and is cancelled", func() bool {
-		return s.sql(primary.cluster, `SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
+		return primary.SQL(`SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
 			WHERE wait_event = 'SyncRep' AND application_name = 'test worker' AND query LIKE '%acquire_lease%'`) != "0"
 	})
 	if err := <-outcome; !errors.Is(err, protocol.ErrOutcomeUnknown) {
@@ -155,8 +156,8 @@ func (s *site) unreplicatedTakeover(primary at, run protocol.RunID) protocol.Own
 func TestUnreplicatedLeaseIsInvalidAfterPromotion(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	synchronous := func(c *contract.Config) { c.Durability = store.DurabilitySynchronous }
 	stop := s.startKeeper(primary, synchronous)
 	s.awaitBeats(2)
@@ -167,36 +168,36 @@ func TestUnreplicatedLeaseIsInvalidAfterPromotion(t *testing.T) {
 	if err := worker.ReleaseLease(t.Context(), before.Lease); err != nil {
 		t.Fatal(err)
 	}
-	if err := standby.cluster.Crash(t.Context()); err != nil {
+	if err := standby.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	unreplicated := s.unreplicatedTakeover(primary, run)
-	if got := s.sql(primary.cluster, `SELECT owner FROM leasehold.worker_leases`); got != unreplicated.String() {
+	if got := primary.SQL(`SELECT owner FROM leasehold.worker_leases`); got != unreplicated.String() {
 		t.Fatalf("the lease is %q's and not the ghost's, so the test proves nothing", got)
 	}
 	stop()
-	if err := primary.cluster.Crash(t.Context()); err != nil {
+	if err := primary.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := standby.cluster.Restart(t.Context()); err != nil {
+	if err := standby.Cluster.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	after := lab.NewWorld(t, standby, &programs)
 	// The takeover was never acknowledged, so no acknowledged write is lost.
 	if st, code := s.status(after, standby); code != 4 || st.Loss == nil || st.Loss.Verdict != contract.LossNone {
 		t.Errorf("status %d: %+v", code, st.Loss)
 	}
-	if n := s.sql(standby.cluster, `SELECT count(*) FROM leasehold.lease_journal WHERE owner = '`+unreplicated.String()+`'`); n != "0" {
+	if n := standby.SQL(`SELECT count(*) FROM leasehold.lease_journal WHERE owner = '` + unreplicated.String() + `'`); n != "0" {
 		t.Errorf("the standby had it, so the test proves nothing: %s", n)
 	}
 	// With the old primary's configuration and no standby, the acknowledgement would wait forever.
-	s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
+	standby.SQL(`ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
 	if a := s.command(after, standby, "failover", "acknowledge", "--fenced", "--reason", "too early"); a.Code != 4 ||
 		!strings.Contains(a.Errors, "clear that setting") || witnessBeat(t, s).Incarnation != 1 {
 		t.Errorf("acknowledged without the standby that commits wait for: %+v", a)
 	}
-	s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)
+	standby.SQL(`ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)
 	if a := s.command(after, standby, "failover", "acknowledge", "--fenced", "--reason", "the primary was lost"); a.Code != 0 {
 		t.Fatalf("acknowledge: %+v", a)
 	}

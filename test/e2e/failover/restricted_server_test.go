@@ -18,10 +18,10 @@ import (
 // restrict revokes the WAL functions and the watchdog's roles, and reinstalls Leasehold without them.
 func (s *site) restrict() {
 	s.t.Helper()
-	db := s.on(s.db.Cluster)
-	functions := s.sql(db.cluster, `SELECT string_agg(oid::regprocedure::text, ', ') FROM pg_proc
+	db := s.primary()
+	functions := db.SQL(`SELECT string_agg(oid::regprocedure::text, ', ') FROM pg_proc
 		WHERE pronamespace = 'pg_catalog'::regnamespace AND proname ~ '^pg_(.*wal|control_|logical_emit|terminate_)'`)
-	s.sql(db.cluster, `REVOKE EXECUTE ON FUNCTION `+functions+` FROM PUBLIC`, `REVOKE pg_signal_backend, pg_read_all_stats FROM leasehold_owner`)
+	db.SQL(`REVOKE EXECUTE ON FUNCTION `+functions+` FROM PUBLIC`, `REVOKE pg_signal_backend, pg_read_all_stats FROM leasehold_owner`)
 	_, err := migrations.Up(s.t.Context(), db.DSN("superuser"),
 		migrations.Options{Repair: true, Without: migrations.Without{WAL: true, Watchdog: true}})
 	if err != nil {
@@ -36,7 +36,7 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.restrict()
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
 	w := lab.NewWorld(t, primary, &programs)
 	run := w.Submit(store.NewTask{Workflow: "unserved"})
 	old := w.AcquireRun(w.Open("worker", nil), run, waitLimit)
@@ -45,10 +45,10 @@ func TestWithoutWALFunctionsAPromotionStillFencesTheLostHistory(t *testing.T) {
 	s.awaitBeats(2)
 	stop()
 	beat := `SELECT beat FROM leasehold.contract_beat`
-	s.until("the standby has the last heartbeat", func() bool { return s.sql(standby.cluster, beat) == s.sql(primary.cluster, beat) })
-	s.cutOff(standby.cluster)
+	s.until("the standby has the last heartbeat", func() bool { return standby.SQL(beat) == primary.SQL(beat) })
+	standby.StopReplication()
 	sent := old.Plan("mail", once, "lost")
-	s.promote(standby.cluster)
+	standby.Promote()
 
 	after := lab.NewWorld(t, standby, &programs)
 	if answer, err := s.open(standby, "reconciler").ReopenAfterRestart(t.Context(), witnessBeat(t, s)); answer != store.ReopenPromoted || err != nil {
@@ -78,7 +78,7 @@ func TestWithoutWALFunctionsTheBarrierWaitsForTheStandby(t *testing.T) {
 	s := newSite(t)
 	s.restrict()
 	standby := s.on(s.db.Standby(t))
-	s.synchronous()
+	s.primary().RequireStandby()
 	thaw := s.freezeReceiver(standby)
 	pool := s.db.Pool(t, "worker")
 	var work sync.WaitGroup
@@ -92,6 +92,6 @@ func TestWithoutWALFunctionsTheBarrierWaitsForTheStandby(t *testing.T) {
 		}
 	})
 	s.until("the barrier waits", func() bool {
-		return s.sql(s.db.Cluster, `SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = 'test_worker'`) == "1"
+		return s.primary().SQL(`SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND usename = 'test_worker'`) == "1"
 	})
 }

@@ -31,7 +31,7 @@ func TestEveryRoleReconnectsAfterPasswordAndCARotation(t *testing.T) {
 			}
 			u.User = url.UserPassword(u.User.Username(), password)
 			u.RawQuery = "sslmode=verify-full&sslrootcert=" + url.QueryEscape(filepath.Join(dir, "ca.crt"))
-			s.sql(s.db.Cluster, fmt.Sprintf(`ALTER ROLE %s PASSWORD '%s'`, u.User.Username(), password))
+			s.primary().SQL(fmt.Sprintf(`ALTER ROLE %s PASSWORD '%s'`, u.User.Username(), password))
 			wiretest.Replace(t, filepath.Join(dir, role), []byte(u.String()))
 		}
 	}

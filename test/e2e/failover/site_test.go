@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/internal/contract"
 	"github.com/leasehold/leasehold/internal/localpg"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
@@ -23,9 +21,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// waitLimit bounds every wait. It is long because the machine may be busy.
+// waitLimit is a timeout or TTL that should not expire, even on a busy machine.
 const waitLimit = 60 * time.Second
 
 // site is a ledger on a private server, with a witness file.
@@ -47,26 +46,18 @@ func newSiteOn(t *testing.T, db *pgtest.DB) *site {
 	return &site{t: t, db: db, witness: contract.NewFile(file), file: file}
 }
 
-// at is the ledger's database on one server; it is a lab.Database.
-type at struct {
-	cluster *localpg.Cluster
-	name    string
-}
+// on returns the site's database on one server.
+func (s *site) on(c *localpg.Cluster) labtest.Server { return labtest.NewServer(s.t, s.db, c) }
 
-// DSN implements lab.Database.
-func (a at) DSN(role string) string {
-	if role == "superuser" {
-		role = localpg.Superuser
-	} else {
-		role = "test_" + role
-	}
-	return a.cluster.DSN(a.name, role)
-}
+func (s *site) primary() labtest.Server { return s.on(s.db.Cluster) }
 
-func (s *site) on(c *localpg.Cluster) at { return at{c, s.db.Name} }
+func (s *site) until(what string, met func() bool) {
+	s.t.Helper()
+	lab.Until(s.t, what, met)
+}
 
 // multiHost is a database whose DSN lists several servers and selects the writable one.
-type multiHost []at
+type multiHost []labtest.Server
 
 // DSN implements lab.Database.
 func (a multiHost) DSN(role string) string {
@@ -113,75 +104,6 @@ func (s *site) startKeeper(db lab.Database, change func(*contract.Config)) (stop
 	stop = sync.OnceFunc(func() { cancel(); work.Wait() })
 	s.t.Cleanup(stop)
 	return stop
-}
-
-// sql executes statements on a server as the superuser, and returns what the last
-// one said.
-func (s *site) sql(c *localpg.Cluster, statements ...string) string {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
-	defer cancel()
-	conn, err := pgx.Connect(ctx, c.DSN(s.db.Name, localpg.Superuser))
-	if err != nil {
-		s.t.Fatalf("connect: %v", err)
-	}
-	defer conn.Close(context.WithoutCancel(ctx))
-	var text string
-	for _, sql := range statements {
-		rows, err := conn.Query(ctx, sql, pgx.QueryExecModeSimpleProtocol)
-		if err != nil {
-			s.t.Fatalf("%s: %v", sql, err)
-		}
-		for rows.Next() {
-			if v, err := rows.Values(); err == nil && len(v) == 1 {
-				text = fmt.Sprint(v[0])
-			}
-		}
-		if err := rows.Err(); err != nil {
-			s.t.Fatalf("%s: %v", sql, err)
-		}
-	}
-	return text
-}
-
-// until waits for a condition, within patience.
-func (s *site) until(what string, met func() bool) {
-	s.t.Helper()
-	limit, tick := time.After(waitLimit), time.NewTicker(20*time.Millisecond)
-	defer tick.Stop()
-	for !met() {
-		select {
-		case <-tick.C:
-		case <-limit:
-			s.t.Fatalf("not within %s: %s", waitLimit, what)
-		}
-	}
-}
-
-// synchronous has commits of the primary wait for its standby.
-func (s *site) synchronous() {
-	s.t.Helper()
-	s.sql(s.db.Cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
-	s.until("the standby is synchronous", func() bool {
-		return s.sql(s.db.Cluster, `SELECT coalesce(string_agg(sync_state, ','), '') FROM pg_stat_replication`) == "sync"
-	})
-}
-
-// cutOff has a standby receive nothing more.
-func (s *site) cutOff(standby *localpg.Cluster) {
-	s.t.Helper()
-	s.sql(standby, `ALTER SYSTEM SET primary_conninfo = ''`, `SELECT pg_reload_conf()`)
-	s.until("the standby receives nothing more", func() bool {
-		return s.sql(standby, `SELECT count(*) FROM pg_stat_wal_receiver`) == "0"
-	})
-}
-
-// promote makes a standby a primary; it returns when it takes writes.
-func (s *site) promote(standby *localpg.Cluster) {
-	s.t.Helper()
-	if got := s.sql(standby, `SELECT pg_promote(true, 60)`); got != "true" {
-		s.t.Fatalf("promote: %s", got)
-	}
 }
 
 // beat returns the number of the witness's latest heartbeat.
@@ -239,9 +161,9 @@ func (s *site) status(w *lab.World, db lab.Database) (status, int) {
 
 // freezeReceiver stops a standby's WAL receiver, and returns a function that resumes it. The
 // replication connection stays open.
-func (s *site) freezeReceiver(standby at) (thaw func()) {
+func (s *site) freezeReceiver(standby labtest.Server) (thaw func()) {
 	s.t.Helper()
-	pid, err := strconv.Atoi(s.sql(standby.cluster, `SELECT pid FROM pg_stat_wal_receiver`))
+	pid, err := strconv.Atoi(standby.SQL(`SELECT pid FROM pg_stat_wal_receiver`))
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -45,25 +45,25 @@ func (s *site) claimable(w *lab.World, n int) func() ([]store.ClaimedOperation, 
 func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
 	s.awaitBeats(3)
 	w := lab.NewWorld(t, primary, &programs)
 	claim := s.claimable(w, 20)
 	s.until("an operation is claimed", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
 
-	if err := standby.cluster.Crash(t.Context()); err != nil {
+	if err := standby.Cluster.Crash(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	gone := s.sql(primary.cluster, `SELECT clock_timestamp()::text`)
+	gone := primary.SQL(`SELECT clock_timestamp()::text`)
 	refused := func(what string) {
 		t.Helper()
 		s.until("a claim is refused: "+what, func() bool { _, err := claim(); return errors.Is(err, protocol.ErrGateClosed) })
 	}
 	refused("no standby streams")
-	if n := s.sql(primary.cluster, `SELECT count(*) FROM leasehold.operation_journal
-		WHERE kind = 'claim' AND created_at > '`+gone+`'::timestamptz + interval '2 s'`); n != "0" {
+	if n := primary.SQL(`SELECT count(*) FROM leasehold.operation_journal
+		WHERE kind = 'claim' AND created_at > '` + gone + `'::timestamptz + interval '2 s'`); n != "0" {
 		t.Errorf("%s operations were claimed when no standby had been there for 2 s", n)
 	}
 	// An administrator cancels a write's wait for the standby. PostgreSQL then reports success.
@@ -79,20 +79,20 @@ func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 		outcome <- err
 	})
 	s.until("the write waits for the standby", func() bool {
-		return s.sql(primary.cluster, `SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
+		return primary.SQL(`SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
 			WHERE wait_event = 'SyncRep' AND application_name = 'test operator' AND query LIKE '%create_tasks%'`) != "0"
 	})
 	if err := <-outcome; !errors.Is(err, protocol.ErrOutcomeUnknown) {
 		t.Errorf("a write that only this server has: %v", err)
 	}
 	work.Wait()
-	if n := s.sql(primary.cluster, `SELECT count(*) FROM leasehold.agent_tasks WHERE task_id = 'ghost'`); n != "1" {
+	if n := primary.SQL(`SELECT count(*) FROM leasehold.agent_tasks WHERE task_id = 'ghost'`); n != "1" {
 		t.Errorf("the write is not there, so the test proves nothing: %s", n)
 	}
 	refused("the wait of others was cancelled")
 
 	// With the setting cleared, commits succeed at once and without a warning.
-	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)
+	primary.SQL(`ALTER SYSTEM SET synchronous_standby_names = ''`, `SELECT pg_reload_conf()`)
 	s.until("every write is refused", func() bool {
 		_, err := s.task(operator, "alone")
 		return errors.Is(err, protocol.ErrGateClosed)
@@ -104,11 +104,11 @@ func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 	}
 	// A reconciler that is configured for synchronous durability raises it again.
 	s.until("it is asked for again", func() bool {
-		return s.sql(primary.cluster, `SELECT durability FROM leasehold.database_gate`) == "synchronous"
+		return primary.SQL(`SELECT durability FROM leasehold.database_gate`) == "synchronous"
 	})
 	// Restore the setting and the standby.
-	s.sql(primary.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
-	if err := standby.cluster.Restart(t.Context()); err != nil {
+	primary.SQL(`ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
+	if err := standby.Cluster.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.until("an operation is claimed again", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
@@ -119,20 +119,20 @@ func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 func TestHungStandbyStopsDispatch(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
 	s.awaitBeats(3)
 	w := lab.NewWorld(t, primary, &programs)
 	claim := s.claimable(w, 20)
 	s.until("an operation is claimed", func() bool { got, err := claim(); return len(got) == 1 && err == nil })
 	thaw := s.freezeReceiver(standby)
-	before := s.sql(primary.cluster, `SELECT proven_at::text FROM leasehold.contract_beat`)
+	before := primary.SQL(`SELECT proven_at::text FROM leasehold.contract_beat`)
 	s.until("a claim is refused", func() bool { _, err := claim(); return errors.Is(err, protocol.ErrGateClosed) })
-	if n := s.sql(primary.cluster, `SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'`); n != "1" {
+	if n := primary.SQL(`SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'`); n != "1" {
 		t.Errorf("the connection has ended, so the test proves nothing: %s", n)
 	}
-	if after := s.sql(primary.cluster, `SELECT proven_at::text FROM leasehold.contract_beat`); after < before {
+	if after := primary.SQL(`SELECT proven_at::text FROM leasehold.contract_beat`); after < before {
 		t.Errorf("proven at %s and then at %s", before, after)
 	}
 	thaw()
@@ -144,7 +144,7 @@ func TestHungStandbyStopsDispatch(t *testing.T) {
 func TestPoolDropsReadOnlyConnections(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	db := s.on(s.db.Cluster)
+	db := s.primary()
 	st := s.open(multiHost{db, db}, "operator")
 	// Open more connections than one call would retry on.
 	var idle []*pgxpool.Conn
@@ -164,15 +164,15 @@ func TestPoolDropsReadOnlyConnections(t *testing.T) {
 	heard := make(chan error, 1)
 	work.Go(func() { heard <- st.Listen(listening, store.ChannelRuns, func(store.Hint) {}) })
 	s.until("it listens", func() bool {
-		return s.sql(db.cluster, `SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'UNLISTEN%'`) == "1"
+		return db.SQL(`SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'UNLISTEN%'`) == "1"
 	})
 	connected := `SELECT coalesce(string_agg(pid::text, ',' ORDER BY pid), '') FROM pg_stat_activity WHERE application_name LIKE 'test operator%'`
-	before := s.sql(db.cluster, connected)
+	before := db.SQL(connected)
 	// This makes existing sessions read-only too.
-	s.sql(db.cluster, `ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
+	db.SQL(`ALTER SYSTEM SET default_transaction_read_only = on`, `SELECT pg_reload_conf()`)
 	s.until("a write is refused", func() bool { _, err := s.task(st, "refused"); return err != nil })
 	s.until("every connection from before is gone", func() bool {
-		return s.sql(db.cluster, `SELECT count(*) FROM pg_stat_activity WHERE pid IN (`+before+`)`) == "0"
+		return db.SQL(`SELECT count(*) FROM pg_stat_activity WHERE pid IN (`+before+`)`) == "0"
 	})
 	select {
 	case err := <-heard:
@@ -182,7 +182,7 @@ func TestPoolDropsReadOnlyConnections(t *testing.T) {
 	case <-time.After(waitLimit):
 		t.Error("the listener stays")
 	}
-	s.sql(db.cluster, `ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
+	db.SQL(`ALTER SYSTEM RESET default_transaction_read_only`, `SELECT pg_reload_conf()`)
 	s.until("writes go on", func() bool { _, err := s.task(st, "afterwards"); return err == nil })
 	work.Wait()
 }

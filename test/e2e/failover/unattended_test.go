@@ -97,18 +97,18 @@ func TestLosslessPromotionResumesWorkWithoutAnOperator(t *testing.T) {
 			if c.restricted {
 				s.restrict()
 			}
-			primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+			primary, standby := s.primary(), s.on(s.db.Standby(t))
 			// This server follows the standby, and confirms its commits after the promotion.
-			(&pgtest.DB{Cluster: standby.cluster}).Standby(t)
-			s.sql(standby.cluster, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
-			s.synchronous()
+			(&pgtest.DB{Cluster: standby.Cluster}).Standby(t)
+			standby.SQL(`ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`)
+			s.primary().RequireStandby()
 			f := s.startFleet(multiHost{primary, standby}, store.DurabilitySynchronous)
 			next := witnessBeat(t, s).Incarnation + 1
 
-			if err := c.stop(primary.cluster, t.Context()); err != nil {
+			if err := c.stop(primary.Cluster, t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			s.promote(standby.cluster)
+			standby.Promote()
 			promoted, before := f.Text(`SELECT clock_timestamp()::text`), f.submitted.Load()
 			var took int64
 			s.until("a task submitted after the promotion succeeds", func() bool {
@@ -144,12 +144,12 @@ func TestLosslessPromotionResumesWorkWithoutAnOperator(t *testing.T) {
 func TestPossibleLossKeepsTheGateClosedAlthoughThePlatformFences(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
 	f := s.startFleet(multiHost{primary, standby}, store.DurabilityAsynchronous)
-	if err := primary.cluster.Stop(t.Context()); err != nil {
+	if err := primary.Cluster.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	claims := `SELECT count(*) FROM leasehold.operation_journal WHERE kind = 'claim'`
 	before := f.Number(claims)
 	for _, p := range f.reconcilers {
@@ -170,18 +170,18 @@ func TestPossibleLossKeepsTheGateClosedAlthoughThePlatformFences(t *testing.T) {
 func TestLosslessPromotionKeepsAnOperatorsRestriction(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	primary, standby := s.on(s.db.Cluster), s.on(s.db.Standby(t))
-	s.synchronous()
+	primary, standby := s.primary(), s.on(s.db.Standby(t))
+	s.primary().RequireStandby()
 	stop := s.startKeeper(primary, func(c *contract.Config) { c.Durability = store.DurabilitySynchronous })
 	s.awaitBeats(2)
 	if err := s.open(primary, "operator").SetGate(t.Context(), "no_dispatch", store.Actor{Name: "ann", Reason: "incident"}); err != nil {
 		t.Fatal(err)
 	}
 	stop()
-	if err := primary.cluster.Stop(t.Context()); err != nil {
+	if err := primary.Cluster.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s.promote(standby.cluster)
+	standby.Promote()
 	w := lab.NewWorld(t, standby, &programs)
 	w.Override(map[string]string{"contract.witness_file": s.file, "contract.reopen": "lossless", "contract.platform_fences": "true"})
 	p := w.Start("reconciler")

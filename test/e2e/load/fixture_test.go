@@ -59,7 +59,7 @@ type fixture struct {
 	*lab.World
 
 	t        *testing.T
-	payments payments
+	payments lab.Payments
 	config   string
 }
 
@@ -67,9 +67,9 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	s := &fixture{World: labtest.New(t, &programs), t: t}
 	dir := t.TempDir()
-	s.payments = s.startPayments(dir)
+	s.payments = s.StartPayments(filepath.Join(dir, "payments.jsonl"))
 	s.config = filepath.Join(dir, "leasehold.yaml")
-	if err := os.WriteFile(s.config, fmt.Appendf(nil, settings, s.payments.url), 0o600); err != nil {
+	if err := os.WriteFile(s.config, fmt.Appendf(nil, settings, s.payments.URL), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return s

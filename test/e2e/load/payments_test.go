@@ -1,57 +1,10 @@
 package load_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"path/filepath"
-	"strings"
+
+	"github.com/leasehold/leasehold/test/lab"
 )
-
-// payments is the service's address, for its own ledger.
-type payments struct{ url string }
-
-// entry is what is compared of a line of that ledger.
-type entry struct {
-	Kind        string `json:"kind"`
-	OperationID string `json:"operation_id"`
-	RunID       string `json:"run_id"`
-	EffectID    string `json:"effect_id"`
-}
-
-func (s *fixture) startPayments(dir string) payments {
-	s.t.Helper()
-	p := s.StartOther("payments", "-addr", "127.0.0.1:0", "-ledger", filepath.Join(dir, "payments.jsonl"))
-	var url string
-	s.Until("the payments service has said where it listens", func() bool {
-		for _, line := range p.Log() {
-			if at, found := strings.CutPrefix(line, "listening on "); found {
-				url = at
-			}
-		}
-		return url != ""
-	})
-	return payments{url}
-}
-
-func (s *fixture) paymentsLedger() []entry {
-	s.t.Helper()
-	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.payments.url+"/ledger", nil)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	var body struct{ Entries []entry }
-	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
-		s.t.Fatal(err)
-	}
-	return body.Entries
-}
 
 // compare checks that every operation has succeeded with exactly one effect and has stored its id,
 // and that every effect has an operation. It returns the numbers of operations and requests.
@@ -74,8 +27,8 @@ func (s *fixture) compare() (operations, arrivals int) {
 	if rows.Err() != nil {
 		s.t.Fatal(rows.Err())
 	}
-	effects := map[string][]entry{}
-	for _, e := range s.paymentsLedger() {
+	effects := map[string][]lab.Payment{}
+	for _, e := range s.payments.Ledger() {
 		if e.Kind != "effect" {
 			arrivals++
 			continue

@@ -1,12 +1,9 @@
 package tools_test
 
 import (
-	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -33,7 +30,7 @@ func TestCustomAdapterResolvesLostResponseByQuery(t *testing.T) {
 	w := labtest.New(t, &programs)
 	desk := w.StartOther("desk", "-listen", "127.0.0.1:0", "-lose", "1")
 	w.AddToolOfKind("tickets.open", "ticket", map[string]any{
-		"address": deskAddress(w, desk), "timeout": "1s", "max_request": "1s",
+		"address": desk.AwaitLog(`127\.0\.0\.1:\d+`), "timeout": "1s", "max_request": "1s",
 	})
 	for _, role := range []string{"worker", "reconciler", "dispatcher"} {
 		w.Start("customadapter", w.As(role))
@@ -54,32 +51,7 @@ func TestCustomAdapterResolvesLostResponseByQuery(t *testing.T) {
 			t.Errorf("%s: %+v, want %s by %q", c.run, got, c.ticket, c.resolvedBy)
 		}
 	}
-	opened := 0
-	for _, line := range desk.Log() {
-		if strings.Contains(line, `line="OPEN `) {
-			opened++
-		}
+	if opened := desk.Count(`line="OPEN `); opened != 2 {
+		t.Errorf("%d tickets were requested, want 2: a lost response must not cause a resend", opened)
 	}
-	if opened != 2 {
-		t.Errorf("%d tickets were asked for, want 2: a lost answer is asked about and not sent again", opened)
-	}
-}
-
-var deskLine = regexp.MustCompile(`address=(\S+)`)
-
-// deskAddress waits for the desk to say where it is.
-func deskAddress(w *lab.World, desk *lab.Process) (address string) {
-	w.T.Helper()
-	w.Until("the desk is open", func() bool {
-		for _, line := range desk.Log() {
-			if m := deskLine.FindStringSubmatch(line); m != nil {
-				address = m[1]
-			}
-		}
-		return address != ""
-	})
-	if _, _, err := net.SplitHostPort(address); err != nil {
-		w.T.Fatal(err)
-	}
-	return address
 }

@@ -62,8 +62,8 @@ func TestSecretsReachToolButNoOutputLogMetricOrDump(t *testing.T) {
 	// Create and rotate keys. Processes that decrypt get the new key before any process encrypts
 	// with it.
 	first, second := t.TempDir(), t.TempDir()
-	mustSucceed(t, w.Leasehold(nil, "keys", "new", "--dir", first))
-	mustSucceed(t, w.Leasehold(nil, "keys", "rotate", "--open", filepath.Join(first, "open_keyset"), "--dir", second))
+	w.Leasehold(nil, "keys", "new", "--dir", first).Must(t)
+	w.Leasehold(nil, "keys", "rotate", "--open", filepath.Join(first, "open_keyset"), "--dir", second).Must(t)
 	public := func(dir string) []string {
 		return []string{
 			"LEASEHOLD_DATA_SEAL_KEYSET_FILE=" + filepath.Join(dir, "seal_keyset"),
@@ -87,7 +87,7 @@ func TestSecretsReachToolButNoOutputLogMetricOrDump(t *testing.T) {
 	operator := func(dir string, args ...string) string {
 		t.Helper()
 		a := w.Leasehold(append(append(w.AsOperator(), public(dir)...), "LEASEHOLD_CONFIG="+config), args...)
-		mustSucceed(t, a)
+		a.Must(t)
 		return a.Out + a.Errors
 	}
 	var shown []string
@@ -111,16 +111,7 @@ input:
 		if again := operator(dir, "task", "create", "-f", file, "-o", "json"); !strings.Contains(again, `"existed": true`) {
 			t.Errorf("the same task again: %s", again)
 		}
-		var id string
-		if err := w.Probe.QueryRow(w.Ctx, `SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`,
-			fmt.Sprintf("planted-%d", i)).Scan(&id); err != nil {
-			t.Fatal(err)
-		}
-		run, err := protocol.ParseRunID(id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		runs = append(runs, run)
+		runs = append(runs, w.ActiveRun(protocol.TaskID(fmt.Sprintf("planted-%d", i))))
 	}
 	for i, run := range runs {
 		w.UntilRun(run, protocol.RunSucceeded)
@@ -166,13 +157,6 @@ input:
 	}
 	if !strings.Contains(dump, plantedName) || !strings.Contains(dump, "12/29") || !strings.Contains(dump, "$sealed") {
 		t.Error("the dump lacks what is stored: it is no dump of this ledger")
-	}
-}
-
-func mustSucceed(t *testing.T, a lab.CommandResult) {
-	t.Helper()
-	if a.Code != 0 {
-		t.Fatalf("exit code %d: %s%s", a.Code, a.Out, a.Errors)
 	}
 }
 

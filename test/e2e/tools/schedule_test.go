@@ -17,7 +17,7 @@ func TestScheduledPlanFollowsTheDataPolicy(t *testing.T) {
 	w, service, keys := labtest.New(t, &programs), lab.NewTool(t), t.TempDir()
 	w.AddTool("pay", service, tools.ClassNone, nil)
 	w.Policy("pay", map[string]any{"request": map[string]any{"/card": "encrypt", "/holder": "omit-from-logs"}})
-	mustSucceed(t, w.Leasehold(nil, "keys", "new", "--dir", keys))
+	w.Leasehold(nil, "keys", "new", "--dir", keys).Must(t)
 	key := func(name string) string {
 		return "LEASEHOLD_DATA_" + strings.ToUpper(name) + "_KEYSET_FILE=" + filepath.Join(keys, name+"_keyset")
 	}
