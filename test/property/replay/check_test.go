@@ -45,8 +45,8 @@ func checkEffects(t *trial, endings []ending) (v violations) {
 		v.unless(slices.Contains(known, end.Status), "a run ends", end.Status)
 		// Only a deploy, or a retry of an error that the code has acted on, is a reason to block.
 		// A mixed trial is blocked only if neither release fits.
-		// The retry after an interruption also retries a child whose failure its parent had yet to read.
-		retried := i > 0 || (t.mode == interrupted || t.mode == mixed) && t.hasFailed.Load()
+		// The retry after an interruption also resumes a child whose failure its parent had yet to read.
+		retried := i > 0 || (t.mode == interrupted || t.mode == mixed) && t.blockedOnChildRetry.Load()
 		v.unless(end.Status != "blocked" || retried || t.mode == deployed, "unchanged code is not blocked", "")
 		for _, intent := range end.Report.Done {
 			v.unless(counts[intent] > 0 && counts[intent+".undo"] == 0, "each intent of a succeeded run has its effect", intent)

@@ -67,8 +67,9 @@ type trial struct {
 	perturbation uint64
 	// onBegin, if not nil, is called at the start of each execution.
 	onBegin func(protocol.RunID)
-	// hasFailed reports that a run of the family has failed on PostgreSQL.
-	hasFailed atomic.Bool
+	// blockedOnChildRetry reports that every blocked run is the retry of a failed child. Such a run
+	// blocks when it skips the calls that handled its error. The reason varies with its next step.
+	blockedOnChildRetry atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	release int

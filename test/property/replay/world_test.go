@@ -40,6 +40,8 @@ type world struct {
 // fleet has the numbers of live and of blocked runs by tenant.
 type fleet struct {
 	Live, Blocked map[string]int
+	// ChildRetries counts the blocked runs that trial.blockedOnChildRetry describes.
+	ChildRetries map[string]int
 	// read is when the query began, and next is closed when a newer state exists.
 	read time.Time
 	next chan struct{}
@@ -137,9 +139,6 @@ func (w *world) Commit(ctx context.Context, write store.Write) store.WriteResult
 	withdraws := write.Kind == store.WriteNote && bytes.Contains(write.Payload, []byte(`"retry"`)) && !bytes.Contains(write.Payload, []byte(`"final"`))
 	if known && (withdraws || write.Kind == store.WriteRetry || write.Kind == store.WriteFail) {
 		found.(*trial).attemptEnded(run)
-	}
-	if known && write.Kind == store.WriteFail {
-		found.(*trial).hasFailed.Store(true)
 	}
 	if known && found.(*trial).passOn(write) {
 		write.Payload, write.Wait.Timeout = nil, time.Millisecond
@@ -246,8 +245,12 @@ func (w *world) sweep() {
 // observe publishes the state of all trials, and does what their questions ask for.
 func (w *world) observe() {
 	read := time.Now()
-	now := query[fleet](w, `SELECT json_build_object('Live', json_object_agg(tenant_id, live), 'Blocked', json_object_agg(tenant_id, blocked))
-		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked FROM (
+	now := query[fleet](w, `SELECT json_build_object('Live', json_object_agg(tenant_id, live), 'Blocked', json_object_agg(tenant_id, blocked),
+			'ChildRetries', json_object_agg(tenant_id, child_retries))
+		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked, count(*) FILTER (WHERE EXISTS (
+			SELECT FROM leasehold.agent_runs r JOIN leasehold.agent_runs earlier USING (task_id)
+			WHERE r.run_id = b.run_id AND r.task_id LIKE 'child/%' AND earlier.status = 'failed')) AS child_retries
+		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
 		) x LEFT JOIN leasehold.blocked_runs() b USING (run_id) GROUP BY 1) y`)
@@ -298,6 +301,7 @@ func (w *world) settle(t *trial) string {
 	for limit := time.After(time.Minute + 100*t.unit); ; {
 		switch f := w.fleet.Load(); {
 		case f.read.After(began) && f.Blocked[t.name] > 0:
+			t.blockedOnChildRetry.Store(f.ChildRetries[t.name] == f.Blocked[t.name])
 			return "blocked"
 		case f.read.After(began) && f.Live[t.name] == 0:
 			return ""
