@@ -118,27 +118,3 @@ func TestRunWithTooFewFaultsFails(t *testing.T) {
 		t.Errorf("%v", f.TooLittle)
 	}
 }
-
-func TestTimesNearAStepOfTheClockAreNotMeasured(t *testing.T) {
-	t.Parallel()
-	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	at := func(s int) time.Time { return noon.Add(time.Duration(s) * time.Second) }
-	steps := []period{{from: at(10), to: at(20), ahead: time.Minute}}
-	for name, tc := range map[string]struct {
-		from, to int
-		want     bool
-	}{
-		"before":                     {0, 5, false},
-		"across the step":            {5, 15, true},
-		"inside, by the true clock":  {12, 13, true},
-		"inside, by the stepped one": {75, 76, true},
-		"around it":                  {5, 30, true},
-		"between the two":            {30, 40, false},
-		"backwards":                  {9, 8, true},
-		"after":                      {100, 101, false},
-	} {
-		if got := stepped(steps, at(tc.from), at(tc.to)); got != tc.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
-}

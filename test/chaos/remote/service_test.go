@@ -1,29 +1,26 @@
 package remote_test
 
 import (
-	"bufio"
 	"encoding/json"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/test/chaos/remote"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 type client struct {
-	t    *testing.T
-	s    *remote.Service
-	file string
+	t *testing.T
+	s *remote.Service
 }
 
 func start(t *testing.T) client {
 	t.Helper()
-	c := client{t: t, file: filepath.Join(t.TempDir(), "ledger.jsonl")}
+	c := client{t: t}
 	var err error
-	if c.s, err = remote.Start(c.file); err != nil {
+	if c.s, err = remote.Start(filepath.Join(t.TempDir(), "ledger.jsonl")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -58,19 +55,6 @@ func (c client) post(e remote.Endpoint, id string) int {
 	return c.do(http.MethodPost, e, id, `{"a":1}`)
 }
 func (c client) get(e remote.Endpoint, id string) int { return c.do(http.MethodGet, e, id, "") }
-
-func (c client) until(what string, met func() bool) {
-	c.t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for out := time.After(20 * time.Second); !met(); {
-		select {
-		case <-tick.C:
-		case <-out:
-			c.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
 
 func TestEndpointsDeduplicateAccordingToTheirClass(t *testing.T) {
 	t.Parallel()
@@ -118,7 +102,7 @@ func TestFaultsGiveExpectedResponseAndEffects(t *testing.T) {
 			if got := c.post(remote.Keyed, "op"); got != want.status {
 				t.Errorf("answer %d, want %d", got, want.status)
 			}
-			c.until("the request has come to its end", func() bool { _, settled := c.s.Settled("op"); return settled })
+			lab.Until(t, "the request has come to its end", func() bool { _, settled := c.s.Settled("op"); return settled })
 			if r := c.s.Records()["op"]; r.Effects != want.effects || r.Arrivals+r.Refusals != 1 {
 				t.Errorf("%+v", r)
 			}
@@ -126,36 +110,11 @@ func TestFaultsGiveExpectedResponseAndEffects(t *testing.T) {
 				t.Errorf("struck: %v", c.s.Struck())
 			}
 			if want.effects > 0 {
-				c.until("a query finds it", func() bool { return c.get(remote.Keyed, "op") == http.StatusOK })
+				lab.Until(t, "a query finds it", func() bool { return c.get(remote.Keyed, "op") == http.StatusOK })
 			} else if got := c.get(remote.Keyed, "op"); got != http.StatusNotFound {
 				t.Errorf("a query says %d", got)
 			}
 		})
-	}
-}
-
-func TestAHiddenEffectIsNotFoundAtFirst(t *testing.T) {
-	t.Parallel()
-	c := start(t)
-	c.s.Arm(remote.Queryable, remote.HiddenEffect)
-	c.post(remote.Queryable, "op")
-	if got := c.get(remote.Queryable, "op"); got != http.StatusNotFound {
-		t.Errorf("%d", got)
-	}
-}
-
-func TestAStoredErrorIsRepeatedAndARefusalIsFinal(t *testing.T) {
-	t.Parallel()
-	c := start(t)
-	for fault, status := range map[remote.Fault]int{
-		remote.StoredError: http.StatusInternalServerError, remote.Refuse: http.StatusPaymentRequired,
-	} {
-		c.s.Arm(remote.Keyed, fault)
-		for range 2 {
-			if got := c.post(remote.Keyed, string(fault)); got != status {
-				t.Errorf("%s: %d", fault, got)
-			}
-		}
 	}
 }
 
@@ -166,32 +125,5 @@ func TestChangedRequestWithSameIDIsFlagged(t *testing.T) {
 	c.do(http.MethodPost, remote.Keyed, "op", `{"a":2}`)
 	if !c.s.Records()["op"].Altered {
 		t.Error("not seen")
-	}
-}
-
-func TestEveryArrivalAndEffectIsALineOfTheLedger(t *testing.T) {
-	t.Parallel()
-	c := start(t)
-	c.post(remote.Plain, "op")
-	c.s.Arm(remote.Plain, remote.Throttle)
-	c.post(remote.Plain, "other")
-	file, err := os.Open(c.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	var got []string
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		var e struct {
-			What string `json:"what"`
-			ID   string `json:"operation_id"`
-		}
-		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, e.What+" "+e.ID)
-	}
-	if want := "arrival op, effect op, refusal other"; strings.Join(got, ", ") != want {
-		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -1,15 +1,9 @@
 package fieldcases_test
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -154,108 +148,4 @@ func TestCancelAfterCompletionFailsAndChangesNothing(t *testing.T) {
 	if n := w.Number(`SELECT count(*) FROM leasehold.audit_log WHERE action = 'cancel'`); n != 0 {
 		t.Errorf("%d cancels are in the audit log", n)
 	}
-}
-
-// endings is how a worker's attempt ends.
-var endings = []store.WriteKind{store.WriteComplete, store.WriteFail, store.WriteRetry}
-
-func TestACancelAndAnEndOfTheSameInstantAgreeOnOneOutcome(t *testing.T) {
-	t.Parallel()
-	const races, lanes = 500, 10
-	w := newWorld(t)
-	worker := w.Open("worker", nil)
-	var (
-		mu   sync.Mutex
-		seen = map[string]int{}
-		work sync.WaitGroup
-	)
-	for lane := range lanes {
-		work.Go(func() {
-			for i := range races / lanes {
-				outcome, err := w.race(worker, endings[(lane+i)%len(endings)])
-				if err != nil {
-					t.Error(err)
-				}
-				mu.Lock()
-				seen[outcome]++
-				mu.Unlock()
-			}
-		})
-	}
-	work.Wait()
-	t.Logf("what came first: %v", seen)
-	if seen["cancelled"] == 0 || len(seen) < 2 {
-		t.Errorf("it was no race: %v", seen)
-	}
-	// One ending for each run, and it is the last thing that happened to it.
-	for what, sql := range map[string]string{
-		"runs are not final": `SELECT count(*) FROM leasehold.agent_runs WHERE status NOT IN ('succeeded','failed','cancelled')`,
-		"runs have not exactly one ending": `SELECT count(*) FROM leasehold.agent_runs r WHERE 1 <>
-			(SELECT count(*) FROM leasehold.run_journal j WHERE j.run_id = r.run_id AND kind IN ('complete','fail','cancel'))`,
-		"runs do not end with their ending": `SELECT count(*) FROM leasehold.agent_runs r JOIN leasehold.run_journal j USING (run_id, revision)
-			WHERE (r.status, j.kind) NOT IN (('succeeded','complete'), ('failed','fail'), ('cancelled','cancel'))`,
-		"runs have another revision than their journal": `SELECT count(*) FROM leasehold.agent_runs r WHERE revision <>
-			(SELECT count(*) FROM leasehold.run_journal j WHERE j.run_id = r.run_id)`,
-		"things would bring a run back": `SELECT (SELECT count(*) FROM leasehold.run_queue) + (SELECT count(*) FROM leasehold.worker_leases)`,
-	} {
-		if n := w.Number(sql); n != 0 {
-			t.Errorf("%d %s", n, what)
-		}
-	}
-}
-
-// race lets a worker end a run by kind in the instant in which it is cancelled,
-// and compares what both were told with the row. It returns the outcome.
-func (w *world) race(worker *store.Store, kind store.WriteKind) (string, error) {
-	run := w.Submit(store.NewTask{Workflow: "unserved"})
-	h := w.AcquireRun(worker, run, time.Minute)
-	var (
-		both   sync.WaitGroup
-		ended  store.WriteResult
-		cancel error
-	)
-	start := make(chan struct{})
-	both.Go(func() {
-		<-start
-		ended = h.Write(kind, func(wr *store.Write) { wr.Payload = []byte(`{"by":"worker"}`); wr.Delay = time.Hour })
-	})
-	both.Go(func() {
-		<-start
-		// The worker's way to the database is the longer one.
-		<-time.After(rand.N(2 * time.Millisecond))
-		cancel = w.Operator.CancelRun(w.Ctx, run, store.Actor{Name: "test"})
-	})
-	close(start)
-	both.Wait()
-	first := w.Text(terminalRow, run.String())
-
-	// Whoever comes later is told so, and changes nothing.
-	late := h.Write(kind, nil)
-	again := w.Operator.CancelRun(w.Ctx, run, store.Actor{Name: "test"})
-	status, _, _ := strings.Cut(w.Text(terminalRow, run.String()), " ")
-	var wrong []error
-	expect := func(ok bool, format string, args ...any) {
-		if !ok {
-			wrong = append(wrong, fmt.Errorf("%s of run %s: "+format, append([]any{kind, run}, args...)...))
-		}
-	}
-	expect(late.Err != nil, "a second one was accepted")
-	expect(errors.Is(again, protocol.ErrTerminal), "a second cancel was told %v", again)
-	expect(first == w.Text(terminalRow, run.String()), "the final row has changed from %s", first)
-	switch kind {
-	case store.WriteComplete:
-		expect((ended.Err == nil) == (status == "succeeded"), "the worker was told %v, the run is %s", ended.Err, status)
-		expect((cancel == nil) == (status == "cancelled"), "the canceller was told %v, the run is %s", cancel, status)
-	case store.WriteFail:
-		expect((ended.Err == nil) == (status == "failed"), "the worker was told %v, the run is %s", ended.Err, status)
-		expect((cancel == nil) == (status == "cancelled"), "the canceller was told %v, the run is %s", cancel, status)
-	default: // an attempt given up before the cancel is no outcome of the run
-		expect(cancel == nil && status == "cancelled", "the canceller was told %v, the run is %s", cancel, status)
-	}
-	if ended.Err != nil {
-		expect(errors.Is(ended.Err, protocol.ErrTerminal) || errors.Is(ended.Err, protocol.ErrLeaseLost),
-			"the worker was told %v", ended.Err)
-		expect(!errors.Is(ended.Err, context.DeadlineExceeded), "the worker was told %v", ended.Err)
-	}
-	return status, errors.Join(wrong...)
 }

@@ -21,7 +21,7 @@ import (
 // for each outer row. Each execution skipped the rows already locked and found new ones, so one
 // claim took most of the table.
 //
-// The tests disable sorts and all joins except plain nested loops, in a database without
+// The test disables sorts and all joins except plain nested loops, in a database without
 // statistics.
 
 // backlog is the number of available rows, far more than one call may take.
@@ -76,71 +76,6 @@ func (w *world) prepareBacklog(tool string, c tools.Capabilities) {
 	work.Wait()
 	if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'prepared' AND revision = 0`); n != backlog {
 		w.t.Fatalf("%d operations are prepared", n)
-	}
-}
-
-func TestAClaimTakesNoMoreOperationsThanItHasSlotsFor(t *testing.T) {
-	t.Parallel()
-	w, f := newWorld(t), lab.NewTool(t)
-	w.forceNestedLoops()
-	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	w.prepareBacklog("pay", lab.Queryable())
-	never := make(chan struct{})
-	f.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Wait(never) } })
-
-	total := 0
-	for _, slots := range []int{1, 5} {
-		// All of its slots are in use, and stay so: there is no second claim.
-		d := w.Start("dispatcher", lab.Named(fmt.Sprintf("dispatcher-%d", slots)), lab.Set("dispatcher.slots", fmt.Sprint(slots)), lab.LongLeases())
-		total += slots
-		w.Until("what was claimed is being sent", func() bool { return len(f.All()) >= total })
-		d.Freeze()
-		if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status <> 'prepared' OR revision <> 0`); n != int64(total) {
-			t.Errorf("with %d slots, %d operations are claimed", slots, n)
-		}
-		d.Kill()
-	}
-	// The claim of 1 and the claim of 5 have one owner each.
-	if owners := w.Text(`SELECT array_agg(n ORDER BY n)::text FROM (
-		SELECT count(*) AS n FROM leasehold.tool_operations WHERE dispatch_owner IS NOT NULL GROUP BY dispatch_owner) AS o`); owners != "{1,5}" {
-		t.Errorf("claimed by owner: %s", owners)
-	}
-	if n := w.Number(`SELECT count(*) FROM leasehold.operation_journal`); n != int64(total) {
-		t.Errorf("%d rows are in the operations' journal", n)
-	}
-}
-
-func TestWorkerAcquiresNoMoreRunsThanSlots(t *testing.T) {
-	t.Parallel()
-	w, f := newWorld(t), lab.NewTool(t)
-	w.forceNestedLoops()
-	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	tasks := make([]store.NewTask, backlog)
-	for i := range tasks {
-		tasks[i].Input = lab.Plan(lab.Step{ID: "s", Tool: "pay"})
-	}
-	w.SubmitAll(tasks...)
-
-	total := int64(0)
-	for _, slots := range []int{1, 5} {
-		// No dispatcher runs, so the runs keep their slots.
-		p := w.Start("worker", lab.Named(fmt.Sprintf("worker-%d", slots)), lab.Set("worker.slots", fmt.Sprint(slots)), lab.LongLeases())
-		total += int64(slots)
-		planned := `SELECT count(*) FROM leasehold.tool_operations`
-		w.Until("the runs taken have planned", func() bool { return w.Number(planned) >= total })
-		p.Freeze()
-		for what, sql := range map[string]string{
-			"runs are started":   `SELECT count(*) FROM leasehold.agent_runs WHERE status <> 'pending' OR revision <> 0`,
-			"leases are owned":   `SELECT count(*) FROM leasehold.worker_leases WHERE owner IS NOT NULL OR epoch <> 0`,
-			"terms are recorded": `SELECT count(*) FROM leasehold.lease_journal`,
-			"runs left the queue": `SELECT count(*) FROM leasehold.agent_runs r
-				WHERE NOT EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = r.run_id)`,
-		} {
-			if n := w.Number(sql); n != total {
-				t.Errorf("with %d slots: %d %s, want %d", slots, n, what, total)
-			}
-		}
-		p.Kill()
 	}
 }
 

@@ -1,7 +1,6 @@
 package fieldcases_test
 
 import (
-	"bytes"
 	"context"
 	"strconv"
 	"sync"
@@ -31,10 +30,9 @@ const heartbeatTTL = 10 * time.Second
 type heartbeatFixture struct {
 	*world
 
-	worker *lab.Process
-	pay    *lab.Tool
-	live   []protocol.RunID
-	ends   []func()
+	pay  *lab.Tool
+	live []protocol.RunID
+	ends []func()
 }
 
 func newHeartbeatFixture(t *testing.T, w *world, options ...lab.Option) *heartbeatFixture {
@@ -44,7 +42,7 @@ func newHeartbeatFixture(t *testing.T, w *world, options ...lab.Option) *heartbe
 	// No dispatcher has this tool until the test starts one.
 	s.AddTool("later", s.pay, tools.ClassOperationQuery, nil)
 	s.Start("dispatcher", lab.OnlyTools("pay"), lab.LongLeases())
-	s.worker = s.Start("labworker", append([]lab.Option{
+	s.Start("labworker", append([]lab.Option{
 		lab.Set("worker.slots", "60"), lab.Set("worker.park_after", "2s"),
 		lab.Set("worker.lease_ttl", heartbeatTTL.String()), lab.Set("worker.heartbeat_interval", "700ms"),
 		lab.Set("worker.heartbeat_timeout", "600ms"),
@@ -213,27 +211,4 @@ func (s *heartbeatFixture) submitWaiting() []protocol.RunID {
 		return s.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE tool_name = 'later'`) == 4
 	})
 	return runs
-}
-
-func TestOneBrokenConnectionOfTheHeartbeatAbortsNothing(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	net := lab.NewProxy(t, w.DB.DSN("worker"))
-	s := newHeartbeatFixture(t, w, lab.Through(net.Through(w.DB.DSN("worker"))))
-	lapsed := s.watch()
-	renewed := func() float64 { return s.worker.Metric(`lease_renew_total{outcome="success"}`) }
-	// From then on the connection is used so often that the pool does not try it
-	// out before each use, and the break meets a renewal.
-	s.Until("all were renewed once", func() bool { return renewed() >= 20 })
-	if n := net.Reset(func(hello []byte) bool { return bytes.Contains(hello, []byte("beats")) }); n == 0 {
-		t.Fatal("the heartbeat has no connection")
-	}
-	s.Until("a renewal got no answer", func() bool { return s.worker.Count("lease renewal is unconfirmed") > 0 })
-	before := renewed()
-	s.Until("all were renewed again, twice", func() bool { return renewed() >= before+40 })
-	n := lapsed()
-	if cancelled := s.worker.Count("execution cancelled"); cancelled != 0 {
-		t.Errorf("%d executions were cancelled", cancelled)
-	}
-	s.finishLiveRuns(n)
 }

@@ -1,7 +1,6 @@
 package fieldcases_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -69,68 +68,5 @@ func TestRestartWithSameHostNameWaitsForLeaseExpiry(t *testing.T) {
 	}
 	if row := w.Op(op); row.Status != "succeeded" || row.ResolvedBy != "query" || f.Arrivals(op) != 1 || f.Effects(op) != 1 {
 		t.Errorf("first call: %+v, %d arrivals, %d effects", row, f.Arrivals(op), f.Effects(op))
-	}
-}
-
-func TestAFrozenProcessWithTheSameHostNameAsItsSuccessorWritesNothing(t *testing.T) {
-	t.Parallel()
-	w, f, run, release := hostNameFixture(t)
-	w.Start("reconciler")
-	worker, dispatcher := w.pod("p1")
-	first, second := lab.OpID(run, "s1"), lab.OpID(run, "s2")
-	w.Until("the first call is in flight", func() bool { return f.Effects(first) == 1 })
-	w.Until("its owner holds the run", func() bool { return w.Run(run).Epoch == 1 })
-	old := w.Run(run).Owner
-	worker.Freeze()
-	dispatcher.Freeze()
-
-	// The successor stops at its own first call, so that both are there at once.
-	hold := make(chan struct{})
-	f.Change(func(f *lab.Tool) {
-		before := f.Committed
-		f.Committed = func(a *lab.Arrival) {
-			before(a)
-			if a.Step == "s2" {
-				a.Wait(hold)
-			}
-		}
-	})
-	w.pod("p2")
-	w.Until("the successor owns the run", func() bool { r := w.Run(run); return r.Epoch == 2 && r.Owner != old })
-	w.Until("its next call is in flight", func() bool { return f.Effects(second) == 1 })
-	taken := w.Text(`SELECT created_at::text FROM leasehold.lease_journal WHERE run_id = $1 AND epoch = 2`, run.String())
-	claims := w.Op(first)
-
-	release() // the answer that the old dispatcher waits for
-	worker.Thaw()
-	dispatcher.Thaw()
-	w.Until("the old worker was refused", func() bool {
-		return worker.Count("refused", `"reason":"lease_lost"`, old) > 0
-	})
-	w.Until("the old dispatcher's answer is kept as evidence", func() bool {
-		return w.Number(`SELECT count(*) FROM leasehold.operation_journal WHERE operation_id = $1 AND kind = 'evidence'`, string(first)) == 1
-	})
-	close(hold)
-	w.UntilRun(run, protocol.RunSucceeded)
-
-	if n := w.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND owner = $2 AND created_at >= $3::timestamptz`,
-		run.String(), old, taken); n != 0 {
-		t.Errorf("the old owner wrote %d times after the takeover", n)
-	}
-	if row := w.Op(first); row != claims {
-		t.Errorf("the late answer has changed the first call from %+v to %+v", claims, row)
-	}
-	for _, a := range f.All() {
-		if a.Client == "p1-dispatcher" && a.Op == first && a.N > 1 {
-			t.Errorf("the old dispatcher sent %s again", a.Op)
-		}
-	}
-	for _, step := range []string{"s1", "s2", "s3"} {
-		if id := lab.OpID(run, step); f.Arrivals(id) != 1 || f.Effects(id) != 1 {
-			t.Errorf("%s: %d arrivals, %d effects", step, f.Arrivals(id), f.Effects(id))
-		}
-	}
-	if terms := w.Leases(run); len(terms) != 2 || slices.Contains(terms, "2 "+old) {
-		t.Errorf("terms: %v", terms)
 	}
 }

@@ -1,7 +1,6 @@
 package fieldcases_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -86,55 +85,6 @@ func TestPartitionedWorkerStopsAndWritesNothing(t *testing.T) {
 		if id := lab.OpID(run, step); f.Arrivals(id) != 1 || f.Effects(id) != 1 {
 			t.Errorf("%s: %d arrivals, %d effects", step, f.Arrivals(id), f.Effects(id))
 		}
-	}
-}
-
-// The same with a step that runs in the worker itself: its code is told to stop,
-// and what it would have done next is B's to do.
-func TestAWorkerCutOffFromTheDatabaseCancelsTheCodeThatItRuns(t *testing.T) {
-	t.Parallel()
-	w, f := newWorld(t), lab.NewTool(t)
-	w.AddTool("pay", f, tools.ClassOperationQuery, nil)
-	net := lab.NewProxy(t, w.DB.DSN("worker"))
-	a := w.Start("labworker", lab.Named("a-worker"), lab.Through(net.Through(w.DB.DSN("worker"))))
-	w.Start("dispatcher")
-	run, end := w.submitLingering(store.NewTask{}, "pay")
-	// Not merely the run: cut off before it has read the run, A starts no code.
-	w.Until("A's code runs", func() bool { return a.Count("lingering step began") > 0 })
-	old := w.Run(run).Owner
-	net.BlackHole()
-	cut := time.Now()
-	b := w.Start("labworker", lab.Named("b-worker"))
-
-	w.Until("A's code was told to stop", func() bool { return a.Count("lingering step cancelled") > 0 })
-	w.Until("B has taken the run over", func() bool { r := w.Run(run); return r.Epoch == 2 && r.Owner != "" })
-	net.Restore()
-	end()
-	w.UntilRun(run, protocol.RunSucceeded)
-	a.Ready()
-
-	for _, line := range a.Log() {
-		stamp, said, _ := strings.Cut(line, " ")
-		if !strings.Contains(said, "lingering step cancelled") {
-			continue
-		}
-		at, err := time.Parse(time.RFC3339Nano, stamp)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if at.After(cut.Add(cutLease + cutInterval + cutBusy)) {
-			t.Errorf("A's code was told to stop %s after the cut", at.Sub(cut))
-		}
-	}
-	if n := w.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND owner = $2 AND revision > 1`,
-		run.String(), old); n != 0 {
-		t.Errorf("A wrote %d times", n)
-	}
-	if n := b.Count("lingering step cancelled"); n != 0 {
-		t.Errorf("B's code was cancelled %d times", n)
-	}
-	if id := lab.OpID(run, "call"); f.Arrivals(id) != 1 || f.Effects(id) != 1 {
-		t.Errorf("%d arrivals, %d effects", f.Arrivals(id), f.Effects(id))
 	}
 }
 

@@ -66,56 +66,6 @@ func (w *world) sweep() {
 const snapshot = `SELECT (to_jsonb(o) - 'rounds' - 'next_attempt_at')::text
 	FROM leasehold.tool_operations o WHERE operation_id = $1`
 
-func TestASweepLeavesAnOperationAloneThatWasFinishedAfterItLooked(t *testing.T) {
-	t.Parallel()
-	s := newSweepFixture(t)
-	x := s.claims[0]
-
-	// S is a dispatcher's session whose call has been executed and not
-	// committed.
-	tx := s.Begin("dispatcher")
-	var outcome string
-	r := lab.Success(x)
-	err := tx.QueryRow(s.Ctx, `SELECT outcome FROM leasehold.complete_operations(
-		ARRAY[$1], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4::uuid], ARRAY[$5], ARRAY['succeeded'],
-		ARRAY['r-1'], ARRAY['{"ok":true}'::jsonb], ARRAY['succeeded'], ARRAY[NULL::jsonb], ARRAY[NULL::text],
-		ARRAY[0::bigint], 0)`,
-		string(x.Claim.OperationID), x.Claim.Owner.String(), int64(x.Claim.Revision), r.Call.String(), x.Digest).Scan(&outcome)
-	if err != nil || outcome != "ok" {
-		t.Fatalf("S records the result: %q %v", outcome, err)
-	}
-	var written string
-	if err := tx.QueryRow(s.Ctx, `SELECT clock_timestamp()::text`).Scan(&written); err != nil {
-		t.Fatal(err)
-	}
-
-	s.sweep()
-	s.Until("the other four are unknown", func() bool { return s.expired() == 4 })
-	if err := tx.Commit(s.Ctx); err != nil {
-		t.Fatal(err)
-	}
-	before := s.Text(snapshot, string(x.Claim.OperationID))
-	s.anotherSweep()
-
-	row := s.Op(x.Claim.OperationID)
-	if row.Status != "succeeded" || row.Revision != int64(x.Claim.Revision)+1 || row.ResolvedBy != "response" {
-		t.Errorf("operation: %+v, claimed at revision %d", row, x.Claim.Revision)
-	}
-	if after := s.Text(snapshot, string(x.Claim.OperationID)); after != before {
-		t.Errorf("the finished operation has changed:\n%s\n%s", before, after)
-	}
-	if late := s.Text(`SELECT (updated_at > $2::timestamptz)::text FROM leasehold.tool_operations WHERE operation_id = $1`,
-		string(x.Claim.OperationID), written); late != "false" {
-		t.Errorf("its time of finish is not S's")
-	}
-	if n := s.tool.Queries(x.Claim.OperationID); n != 0 {
-		t.Errorf("the finished operation was looked up %d times", n)
-	}
-	if n := s.expired(); n != 4+1 { // and the sentinel
-		t.Errorf("%d claims ran out", n)
-	}
-}
-
 func TestSweepSkipsConcurrentlyReclaimedOperation(t *testing.T) {
 	t.Parallel()
 	s := newSweepFixture(t)

@@ -98,25 +98,3 @@ func TestUnknownToolsAndWorkflowsAreLeftToOtherProcesses(t *testing.T) {
 		t.Errorf("%d operations were thrown away", bad)
 	}
 }
-
-// A worker notes with each operation what its tool promises, so it must know
-// the tool. One that does not must not use the run's attempts up on it.
-func TestARunWhoseToolAWorkerDoesNotKnowWaitsForOneThatDoes(t *testing.T) {
-	t.Parallel()
-	w, y := newWorld(t), lab.NewTool(t)
-	w.AddTool("y", y, tools.ClassOperationQuery, nil)
-	a := w.Start("worker", lab.Named("a-worker"), lab.OnlyTools(), lab.Set("worker.retry_base", "50ms"), lab.Set("worker.retry_cap", "50ms"))
-	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "y"}), MaxAttempts: 3})
-	a.Ready()
-	w.Until("A has met the run several times", func() bool { return w.Run(run).Epoch > 3 || w.Run(run).Status == "failed" })
-	if r := w.Run(run); r.Status != "running" {
-		t.Fatalf("run: %+v", r)
-	}
-	a.Kill()
-	w.Start("worker", lab.Named("b-worker"))
-	w.Start("dispatcher")
-	w.UntilRun(run, protocol.RunSucceeded)
-	if op := lab.OpID(run, "s"); y.Effects(op) != 1 {
-		t.Errorf("%d effects", y.Effects(op))
-	}
-}

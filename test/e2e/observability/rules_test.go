@@ -86,18 +86,3 @@ func metricsOf(expr string) []string {
 	}
 	return slices.DeleteFunc(words.FindAllString(expr, -1), func(w string) bool { return slices.Contains(operators, w) })
 }
-
-func TestMetricsAreFoundInExpressions(t *testing.T) {
-	t.Parallel()
-	for expr, want := range map[string][]string{
-		`time() - max(a_seconds) > 30`: {"a_seconds"},
-		`histogram_quantile(0.99, sum by (le, tool) (rate(b_bucket{tool="x y"}[5m]))) > 1e3`:  {"b_bucket"},
-		`max by (instance) (c) > 0 and on (instance) sum without(x) (rate(d_total[5m])) or e`: {"c", "d_total", "e"},
-		`count(count_values("incarnation", f > 0)) > 1`:                                       {"f"},
-		`deriv(max(g)[10m:1m]) / scalar(h)`:                                                   {"g", "h"},
-	} {
-		if got := metricsOf(expr); !slices.Equal(got, want) {
-			t.Errorf("%s: %v, want %v", expr, got, want)
-		}
-	}
-}

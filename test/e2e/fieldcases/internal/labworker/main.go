@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"syscall"
 	"time"
@@ -39,12 +38,7 @@ func linger(ctx context.Context, r *workflow.Run) (any, error) {
 		return nil, workflow.Fail(err)
 	}
 	_, err := r.Do(ctx, "linger", func(ctx context.Context) (any, error) {
-		fmt.Fprintf(os.Stderr, "%s run %s: lingering step began\n", time.Now().Format(time.RFC3339Nano), r.RunID())
-		err := appeared(ctx, in.File)
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "%s run %s: lingering step cancelled: %v\n", time.Now().Format(time.RFC3339Nano), r.RunID(), err)
-		}
-		return true, err
+		return true, appeared(ctx, in.File)
 	})
 	if err != nil || in.Tool == "" {
 		return nil, err
