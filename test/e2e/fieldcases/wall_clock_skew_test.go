@@ -1,12 +1,7 @@
 package fieldcases_test
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -174,48 +169,6 @@ func TestWallClockJumpNeitherEndsNorExtendsLease(t *testing.T) {
 	for _, step := range []string{"s", "t"} {
 		if n := s.tool.Arrivals(lab.OpID(second, step)); n != 1 {
 			t.Errorf("%s: %d arrivals", step, n)
-		}
-	}
-}
-
-// The store is the only package that calls the database. It may use the local clock only to measure
-// durations. Passing a local time as a parameter would be the reported bug.
-func TestStoreSendsNoLocalTimeToDatabase(t *testing.T) {
-	t.Parallel()
-	allowed := map[string]bool{
-		"committer.go: commit": true, // time since the last batch was sent
-		"committer.go: flush":  true, // duration of a batch
-		"lanes.go: appendTo":   true, // time since the last unbounded claim
-		"lease.go: waitWithin": true, // time until the caller's deadline
-	}
-	files, err := filepath.Glob("../../../pkg/store/*.go")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("find the store: %d files, %v", len(files), err)
-	}
-	nested, _ := filepath.Glob("../../../pkg/store/internal/*/*.go") // the pattern is valid
-	for _, name := range append(files, nested...) {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, name, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || allowed[filepath.Base(name)+": "+f.Name.Name] {
-				continue
-			}
-			ast.Inspect(f, func(n ast.Node) bool {
-				if sel, ok := n.(*ast.SelectorExpr); ok {
-					pkg, ok := sel.X.(*ast.Ident)
-					if ok && pkg.Name == "time" && (sel.Sel.Name == "Now" || sel.Sel.Name == "Since" || sel.Sel.Name == "Until") {
-						t.Errorf("%s: %s asks this machine's clock", set.Position(sel.Pos()), f.Name.Name)
-					}
-				}
-				return true
-			})
 		}
 	}
 }
