@@ -140,7 +140,7 @@ func TestB_CallBlockedOnRowLockPastExpiryIsRefused(t *testing.T) {
 func TestB_WriteCommittedBeforeTakeoverIsKept(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "B", "SIGSTOP of A while its write is validated and not committed; commit; takeover; SIGCONT",
-		"A is told of that write, B continues from it, and all else of A is refused")
+		"A learns of that write, B continues from it, and A's other calls are refused")
 	w := newWorld(t)
 	refused := 0
 	for _, do := range []string{"checkpoint", "plan"} {

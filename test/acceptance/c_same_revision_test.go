@@ -50,7 +50,7 @@ func TestC_OneOfTwoWritesAtSameRevisionWins(t *testing.T) {
 			}
 		}
 		if won == nil {
-			t.Fatalf("round %d: nobody won", round)
+			t.Fatalf("round %d: no write won", round)
 		}
 		wins[won.name]++
 		a.revision++

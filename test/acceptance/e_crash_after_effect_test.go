@@ -92,7 +92,7 @@ func (s crashFixture) checkLedgers(t *testing.T, e *evidence, undecidable bool) 
 		if (class == tools.ClassOperationQuery || class == tools.ClassNone) && arrivals != 1 {
 			t.Errorf("%s: sent %d times", class, arrivals)
 		}
-		e.observe(string(class), fmt.Sprintf("%s by %s, %d effect(s) of %d arrival(s)", op.Status, cmp.Or(op.ResolvedBy, "nobody"), effects, arrivals))
+		e.observe(string(class), fmt.Sprintf("%s by %s, %d effect(s) of %d arrival(s)", op.Status, cmp.Or(op.ResolvedBy, "none"), effects, arrivals))
 	}
 }
 
@@ -172,7 +172,7 @@ func TestE_DispatcherKilledBeforeStoringResultCausesOneEffect(t *testing.T) {
 // alone must resolve the operation.
 func TestE_DispatcherKilledBeforeCommitReplyKeepsResult(t *testing.T) {
 	t.Parallel()
-	e := experiment(t, "E", "SIGKILL of the dispatcher after its record of class none was committed, before it was told",
+	e := experiment(t, "E", "SIGKILL of the dispatcher after its record of class none was committed, before the reply",
 		"one effect each, all succeeded; class none by the response, sent once")
 	responded, died := make(chan struct{}), make(chan struct{})
 	s := newCrashFixture(t, func(a *lab.Arrival) {

@@ -59,7 +59,7 @@ func TestF_CancelAffectsOnlyPreparedOperations(t *testing.T) {
 	victim.Kill()
 	close(died)
 	reconciler := w.Open("reconciler", nil)
-	w.Until("the victim's claim has become a doubt", func() bool {
+	w.Until("the victim's claim has expired", func() bool {
 		if _, err := reconciler.ExpireClaims(w.Ctx, 10); err != nil {
 			t.Fatalf("expire claims: %v", err)
 		}
@@ -166,7 +166,7 @@ func TestF_CancelRacingCompletionLeavesOneTerminalState(t *testing.T) {
 	t.Parallel()
 	const rounds = 500
 	e := experiment(t, "F", "500 cancels race the owner's completion, from two processes",
-		"one terminal state each, of whom was first; the other is told so")
+		"one terminal state each, that of the first; the other is refused")
 	w := newWorld(t)
 	list := make([]store.NewTask, rounds)
 	for i := range list {

@@ -89,7 +89,7 @@ func cancelAndRetry(t *testing.T, w *lab.World, old protocol.RunID, op protocol.
 		t.Fatalf("cancel the old run: %v", err)
 	}
 	// The decision is refused while a request may still be in flight.
-	w.Until("a person may decide", func() bool {
+	w.Until("the decision is accepted", func() bool {
 		_, err := w.Operator.DecideOperation(w.Ctx, store.Decision{
 			OperationID: op, Revision: protocol.Revision(w.Op(op).Revision), Status: protocol.OperationFailedFinal,
 			Actor: store.Actor{Name: "acceptance", Reason: "the remote says it never came"},
@@ -149,7 +149,7 @@ func TestG_FrozenDispatchersLateResponseIsKeptAsEvidence(t *testing.T) {
 		t.Errorf("the new run was\n%s\nand is\n%s", before, after)
 	}
 	if got := w.Op(op).Status; got != "failed_final" {
-		t.Errorf("the old operation, decided by a person, is %s", got)
+		t.Errorf("the old operation, decided by an operator, is %s", got)
 	}
 	kinds := w.Text(`SELECT string_agg(kind || ' ' || coalesce(to_status, '?'), ', ')`+lateSQL, string(op))
 	for _, id := range []protocol.OperationID{op, lab.OpID(next, "pay")} {

@@ -187,7 +187,7 @@ func TestH_SynchronousFailoverLosesNoAcknowledgedWrite(t *testing.T) {
 			acked = r.Revision
 		}
 	})
-	s.w.Until("the client has been told of writes", func() bool { return s.w.Run(own).Revision > 50 })
+	s.w.Until("the client has acknowledged writes", func() bool { return s.w.Run(own).Revision > 50 })
 	before, known := measure(s.w, s.f), transitions(t, s.w)
 	sent := s.f.All()
 	after := s.fail(t)
@@ -197,7 +197,7 @@ func TestH_SynchronousFailoverLosesNoAcknowledgedWrite(t *testing.T) {
 	atPromotion := measure(after, s.f)
 
 	if got := after.Run(own).Revision; got < int64(acked) || acked == 0 {
-		t.Errorf("the client was told of revision %d, the new primary has %d", acked, got)
+		t.Errorf("revision %d was acknowledged, but the new primary has %d", acked, got)
 	}
 	have := transitions(t, after)
 	lost := 0

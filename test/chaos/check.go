@@ -105,7 +105,7 @@ func illegalStates(findings []store.Finding, clockStepped bool) []violation {
 
 func attentionText(s *string) string {
 	if s == nil {
-		return "which nobody is told of"
+		return "not flagged for review"
 	}
 	return *s
 }

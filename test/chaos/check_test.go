@@ -70,7 +70,7 @@ func TestCheckLedgersFindsEachViolation(t *testing.T) {
 		"a request that changed": {func(_ *snapshot, r map[string]remote.Record, _ *workload) {
 			r["done"] = remote.Record{Endpoint: remote.Keyed, Arrivals: 2, Effects: 1, Altered: true}
 		}, illegal},
-		"a doubt that nobody ended": {func(a *snapshot, _ map[string]remote.Record, _ *workload) {
+		"an unresolved operation": {func(a *snapshot, _ map[string]remote.Record, _ *workload) {
 			a.Operations[0].Status = "unknown"
 		}, unsettled},
 		"a run that still runs": {func(a *snapshot, _ map[string]remote.Record, w *workload) {

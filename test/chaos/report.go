@@ -136,10 +136,10 @@ func (f *figures) floors() {
 		{"agents succeeded", f.Agents, per(3)},
 		{"repeats stopped", f.Stopped, per(10)},
 		{"takeovers", f.Takeovers, per(10)},
-		{"doubts found to be done", f.Found, per(20)},
+		{"unknown operations found to have succeeded", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},
-		{"answers after their claim", f.LateResponses, per(1) / 2},
-		{"questions for a person", f.ByOperator, per(5)},
+		{"late responses", f.LateResponses, per(1) / 2},
+		{"operator decisions", f.ByOperator, per(5)},
 		{"stale writes refused", f.StaleWrites, per(2)},
 		{"replies cut after their commit", f.Cut, per(10)},
 	} {
@@ -186,12 +186,12 @@ func (f *figures) print(w io.Writer) {
 		f.Tasks, f.Runs, f.Succeeded, f.Failed, f.Cancelled, f.Retried)
 	row("operations", "%d (%d claims, %d sent again, %d stopped as repeats)", f.Operations, f.Claims, f.Resent, f.Stopped)
 	row("remote", "%d requests, %d effects", f.Arrivals, f.Effects)
-	row("doubts", "%d (%d converged, %d of them done; %d decided by a person)", f.Unknown, f.Converged, f.Found, f.ByOperator)
+	row("unknown operations", "%d (%d converged, %d of them done; %d decided by an operator)", f.Unknown, f.Converged, f.Found, f.ByOperator)
 	row("takeovers", "%d, p50 %s, p99 %s after the lease ended", f.Takeovers, short(f.Takeover[0]), short(f.Takeover[1]))
 	row("time to converge", "p50 %s, p99 %s", short(f.Converge[0]), short(f.Converge[1]))
 	row("settled after the last fault", "%s", short(f.SettleTime))
 	row("stale writes refused", "%d", f.StaleWrites)
-	row("answers after their claim", "%d kept as evidence (%d seen by their dispatcher)", f.LateResponses, f.StaleResults)
+	row("late responses", "%d kept as evidence (%d seen by their dispatcher)", f.LateResponses, f.StaleResults)
 	row("processes that gave up themselves", "%d", f.Restarts)
 	_, _ = fmt.Fprintln(w, "\nverdict")
 	row("duplicates", "%d", f.Duplicates)

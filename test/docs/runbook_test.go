@@ -153,7 +153,7 @@ func (r *site) checkAudit(seen string, lost protocol.OperationID) {
 	r.t.Helper()
 	before, _, ok := strings.Cut(seen, "+ leasehold failover acknowledge")
 	if !ok || !strings.Contains(before, string(lost)+"\tkey\torphan") || !strings.Contains(before, "-\tmail\tunauditable") {
-		r.t.Errorf("before the gate was opened nobody saw that %s was lost, or that mail has no list:\n%s", lost, before)
+		r.t.Errorf("before the acknowledgement, the audit did not report that %s was lost, or that mail has no list:\n%s", lost, before)
 	}
 }
 

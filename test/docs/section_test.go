@@ -60,7 +60,7 @@ func script(t *testing.T, text string) string {
 			}
 			fmt.Fprintf(&b, "shows %s\n", strings.Join(patterns(content), " "))
 		case language != "sh":
-			t.Fatalf("nobody is told what to do with %q", m[0])
+			t.Fatalf("unsupported code block %q", m[0])
 		case i+1 < len(blocks) && blocks[i+1][1] == "text":
 			fmt.Fprintf(&b, "page() {\n%s}\n", content)
 		default:

@@ -50,7 +50,7 @@ func TestBackwardDatabaseClockJumpDoesNotExtendLease(t *testing.T) {
 		return w.Number(`SELECT count(*) FROM leasehold.worker_leases WHERE expires_at <= clock_timestamp() + interval '6 s'`) == 1
 	})
 	if n := w.Number(`SELECT count(*) FROM leasehold.audit_log WHERE action = 'clamp'`); n == 0 {
-		t.Error("it was shortened by nobody")
+		t.Error("the audit log has no clamp")
 	}
 	w.Until("it is counted", func() bool {
 		return reconciler.Metric(`leasehold_leases_clamped_total`) > 0 && reconciler.Metric(`leasehold_database_clock_steps_total{direction="back"}`) > 0

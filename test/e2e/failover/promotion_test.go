@@ -49,7 +49,7 @@ func TestLossyPromotionStopsDispatchUntilAcknowledged(t *testing.T) {
 	standby.Promote()
 	for _, p := range []*lab.Process{worker, dispatcher, reconciler} {
 		s.until(p.Name+" has seen another server", func() bool { return p.Metric(`leasehold_contract_broken{reason="identity"}`) == 1 })
-		// The probe caches its answer for a second.
+		// The probe caches its result for a second.
 		s.until(p.Name+" is not ready", func() bool { code, _ := p.Get("/readyz"); return code == 503 })
 	}
 	after := lab.NewWorld(t, standby, &programs)

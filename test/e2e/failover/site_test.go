@@ -120,7 +120,7 @@ func (s *site) beat() int64 {
 func (s *site) awaitBeats(n int64) {
 	s.t.Helper()
 	from := s.beat()
-	s.until("the witness is told of beats", func() bool { return s.beat() >= from+n })
+	s.until("the witness has more heartbeats", func() bool { return s.beat() >= from+n })
 }
 
 // task creates a task and returns its run.

@@ -97,7 +97,7 @@ func TestSynchronousLedgerSendsNothingWithoutStandby(t *testing.T) {
 		_, err := s.task(operator, "alone")
 		return errors.Is(err, protocol.ErrGateClosed)
 	})
-	refused("nobody is waited for")
+	refused("synchronous_standby_names is empty")
 	// An operator lowers the required durability.
 	if a := s.command(w, primary, "failover", "durability", "asynchronous", "--reason", "the standby is lost"); a.Code != 0 {
 		t.Fatalf("%+v", a)
@@ -177,7 +177,7 @@ func TestPoolDropsReadOnlyConnections(t *testing.T) {
 	select {
 	case err := <-heard:
 		if err == nil {
-			t.Error("the listener ended as if it had been told to")
+			t.Error("the listener ended without an error")
 		}
 	case <-time.After(waitLimit):
 		t.Error("the listener stays")

@@ -69,10 +69,10 @@ func TestBatchesOfAllRolesNeverDeadlock(t *testing.T) {
 		(SELECT count(*) FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id AND j.entry = 0)`); n != 0 {
 		t.Errorf("%d operations have moved without a journal row or twice for one", n)
 	}
-	t.Logf("renewals %d, plans %d, results %d, doubts settled %d, operations %d",
+	t.Logf("renewals %d, plans %d, results %d, resolved %d, operations %d",
 		s.renewals.Load(), s.plans.Load(), s.results.Load(), s.settled.Load(), w.Number(`SELECT count(*) FROM leasehold.tool_operations`))
 	for what, n := range map[string]int64{
-		"renewal": s.renewals.Load(), "plan": s.plans.Load(), "result": s.results.Load(), "doubt": s.settled.Load(),
+		"renewal": s.renewals.Load(), "plan": s.plans.Load(), "result": s.results.Load(), "resolution": s.settled.Load(),
 	} {
 		if n == 0 {
 			t.Errorf("there was no %s: the test proves nothing", what)
@@ -257,7 +257,7 @@ func (s *contention) reconcile(ctx context.Context, st *store.Store) {
 	_, err = st.RequeueExpired(ctx, 100)
 	s.failed(ctx, "requeue", err)
 	reconciled, err := st.TakeDoubts(ctx, protocol.NewOwner(), map[string]int{"pay": 50}, 10*time.Second)
-	s.failed(ctx, "take doubts", err)
+	s.failed(ctx, "claim unknown operations", err)
 	if len(reconciled) == 0 {
 		return
 	}

@@ -132,7 +132,7 @@ func TestCancelAfterCompletionFailsAndChangesNothing(t *testing.T) {
 
 	a := <-told
 	if a.Code != 4 || !strings.Contains(a.Errors, "succeeded") {
-		t.Errorf("the caller was told %+v", a)
+		t.Errorf("cancel returned %+v", a)
 	}
 	row := w.UntilRun(run, protocol.RunSucceeded)
 	before := w.Text(terminalRow, run.String())

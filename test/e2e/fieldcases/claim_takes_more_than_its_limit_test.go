@@ -121,10 +121,10 @@ func TestSweepTakesNoMoreThanItsBatchSize(t *testing.T) {
 		total += int64(n)
 		got, err := reconciler.TakeDoubts(w.Ctx, protocol.NewOwner(), map[string]int{"pay": n}, time.Minute)
 		if err != nil || len(got) != n {
-			t.Errorf("took up %d doubts, want %d: %v", len(got), n, err)
+			t.Errorf("claimed %d unknown operations, want %d: %v", len(got), n, err)
 		}
 		if got := w.Number(reconciled); got != total {
-			t.Errorf("%d doubts are taken up, want %d", got, total)
+			t.Errorf("%d unknown operations are claimed, want %d", got, total)
 		}
 	}
 }

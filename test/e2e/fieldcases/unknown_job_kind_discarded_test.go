@@ -53,7 +53,7 @@ func TestUnknownToolsAndWorkflowsAreLeftToOtherProcesses(t *testing.T) {
 		}
 	}
 	if row := w.Op(stale); row != unknown {
-		t.Errorf("the doubt was %+v and is %+v", unknown, row)
+		t.Errorf("the unknown operation was %+v and is %+v", unknown, row)
 	}
 	if n := y.Arrivals(stale) + y.Queries(stale); n != 0 {
 		t.Errorf("A has called y %d times", n)
@@ -85,14 +85,14 @@ func TestUnknownToolsAndWorkflowsAreLeftToOtherProcesses(t *testing.T) {
 	w.UntilRun(foreign, protocol.RunSucceeded)
 	// The expired operation was never sent. B's query finds nothing, which is no proof for this
 	// tool. So it stays unknown and is queried again.
-	w.Until("B asks about the doubt", func() bool { return y.Queries(stale) >= 2 })
+	w.Until("B queries the unknown operation", func() bool { return y.Queries(stale) >= 2 })
 	if row := w.Op(stale); row.Status != "unknown" || y.Arrivals(stale) != 0 {
-		t.Errorf("the doubt: %+v, %d arrivals", row, y.Arrivals(stale))
+		t.Errorf("the unknown operation: %+v, %d arrivals", row, y.Arrivals(stale))
 	}
 	// Now let the query find it.
 	y.AddEffect(stale, json.RawMessage(fmt.Sprintf(`{"id":"r-%s"}`, stale)))
 	if row := w.UntilOp(stale, protocol.OperationSucceeded); row.ResolvedBy != "query" || !strings.HasPrefix(row.RemoteID, "r-") {
-		t.Errorf("the doubt ended as %+v", row)
+		t.Errorf("the unknown operation ended as %+v", row)
 	}
 	if bad := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status IN ('failed_final','cancelled')`); bad != 0 {
 		t.Errorf("%d operations were thrown away", bad)

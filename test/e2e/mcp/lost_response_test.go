@@ -107,7 +107,7 @@ tools:
 		t.Errorf("the server remembers %d things", n)
 	}
 	if n := w.Number(`SELECT count(*) FROM leasehold.operation_journal WHERE operation_id = $1 AND to_status = 'unknown'`, string(lab.OpID(run, "remember"))); n == 0 {
-		t.Error("it was never in doubt")
+		t.Error("it was never unknown")
 	}
 }
 
@@ -137,7 +137,7 @@ tools:
 func decideUnknown(t *testing.T, w *lab.World, run protocol.RunID, step string) {
 	t.Helper()
 	id := lab.OpID(run, step)
-	w.Within(2*time.Minute, time.Second/4, "a doubt for a person", func() bool {
+	w.Within(2*time.Minute, time.Second/4, "the operation needs manual review", func() bool {
 		return w.Number(`SELECT count(*) FROM leasehold.tool_operations
 		  WHERE operation_id = $1 AND status = 'unknown' AND attention IS NOT NULL`, string(id)) == 1
 	})

@@ -83,7 +83,7 @@ func TestRunHasOneTraceAcrossTakeoverAndReconciliation(t *testing.T) {
 	w.UntilRun(run, protocol.RunSucceeded)
 
 	// These gauges are updated periodically.
-	w.Until("the pauses are told", func() bool {
+	w.Until("the pauses are exported", func() bool {
 		_, body := all[0].Get("/metrics")
 		return strings.Contains(body, `leasehold_queue_paused{queue="bulk"} 1`) && strings.Contains(body, `leasehold_tool_paused{tool="ship"} 1`)
 	})
@@ -213,7 +213,7 @@ func checkMetrics(t *testing.T, exported map[string]bool) {
 				}
 			}
 			if !exported[family] {
-				t.Errorf("%s: no process tells %s", who, name)
+				t.Errorf("%s: no process exports %s", who, name)
 			}
 			shown[family] = true
 		}
@@ -228,7 +228,7 @@ func checkMetrics(t *testing.T, exported map[string]bool) {
 	}
 	for name := range exported {
 		if !shown[name] && !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") && !strings.HasPrefix(name, "pgxpool_") {
-			t.Errorf("%s is told, and on no dashboard", name)
+			t.Errorf("%s is exported, but on no dashboard", name)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestSQLToolExecutesOrRejectsStatement(t *testing.T) {
 	}
 	if n := w.Number(`SELECT count(*) FROM leasehold.tool_operations o JOIN leasehold.run_journal j USING (run_id)
 		WHERE operation_id = $1 AND j.kind = 'plan' AND result ->> 'fence' = '1 ' || j.epoch`, string(op)); n != 1 {
-		t.Error("the statement was not told the incarnation, and the epoch of the write that planned it")
+		t.Error("the statement did not get the incarnation and the epoch of the write that planned it")
 	}
 	run, _ = debit(w, "71")
 	w.UntilRun(run, protocol.RunFailed)

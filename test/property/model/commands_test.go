@@ -48,7 +48,7 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 		{"repeat result", 1, results, m.repeatResult},
 		{"evidence", 1, claims, m.evidence},
 		{"expire", 2, always, m.expire},
-		{"doubts", 4, always, m.takeUnknown},
+		{"claim unknown", 4, always, m.takeUnknown},
 		{"grant", 3, claims, m.grant},
 		{"repeat grant", 1, grants, m.repeatGrant},
 		{"resolve", 4, claims, m.resolve},

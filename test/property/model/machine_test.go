@@ -181,7 +181,7 @@ func (e *env) wantCoverage(t *testing.T) {
 		"acquire: ok", "acquire: held", "acquire: terminal", "take from queue: ok", "renew: ok", "renew: lease lost",
 		"release: ok", "requeue: ok", "step: ok", "step: lease lost", "plan: ok", "plan: lease lost", "plan: conflict",
 		"park: ok", "retry: ok", "complete: ok", "fail: ok", "repeat write: ok", "repeat write: lease lost", "cancel: ok",
-		"claim: ok", "result: ok", "result: claim lost", "expire: ok", "evidence: ok", "doubts: ok", "grant: claim lost",
+		"claim: ok", "result: ok", "result: claim lost", "expire: ok", "evidence: ok", "claim unknown: ok", "grant: claim lost",
 		"resolve: ok", "resolve: claim lost", "retry task: ok", "retry task: run live", "create: created",
 		"create: task conflict", "read: ok", "read: lease lost",
 	} {

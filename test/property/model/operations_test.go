@@ -171,15 +171,15 @@ func (m *machine) takeUnknown(rt *rapid.T) {
 	for i, d := range got {
 		taken[i] = m.w.operation(d.Claim.OperationID)
 	}
-	m.oldest(rt, "doubts taken", m.w.dueUnknown(t), taken, n, func(o *operation) int { return o.due.since })
+	m.oldest(rt, "unknown operations claimed", m.w.dueUnknown(t), taken, n, func(o *operation) int { return o.due.since })
 	for i, o := range taken {
 		m.w.claimUnknown(o, owner, live)
 		d := got[i]
-		m.same(rt, "doubt", []any{o.revision, o.attempts, o.run.alive(), o.basis(), o.noneExecuted(), o.inFlight()},
+		m.same(rt, "unknown operation", []any{o.revision, o.attempts, o.run.alive(), o.basis(), o.noneExecuted(), o.inFlight()},
 			[]any{d.Claim.Revision, d.Attempt, d.RunLive, d.LastBasis, d.NoneExecuted, d.ResendAfter > 0})
 		m.claims = append(m.claims, d.ClaimedOperation)
 	}
-	m.agree(rt, "doubts", okIfAny(len(taken)), okIfAny(len(got)), len(got))
+	m.agree(rt, "claim unknown", okIfAny(len(taken)), okIfAny(len(got)), len(got))
 }
 
 func (m *machine) grant(rt *rapid.T) {
@@ -219,7 +219,7 @@ func (m *machine) resolve(rt *rapid.T) {
 		v.Basis = oneOf(rt, "basis", "absent", "unknown", "not_sent", "not_executed", "key_conflict")
 		v.Attention, v.NextAttempt = m.putBack(rt)
 	}
-	switch rapid.IntRange(0, 11).Draw(rt, "whose doubt") {
+	switch rapid.IntRange(0, 11).Draw(rt, "whose reconciler claim") {
 	case 9:
 		v.Claim.Owner = protocol.NewOwner()
 	case 10:

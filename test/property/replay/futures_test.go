@@ -126,7 +126,7 @@ func waitables(futures []started) (list []workflow.Waitable) {
 	return list
 }
 
-// selectOne replaces each losing call or child that it is told has had no effect.
+// selectOne replaces each losing call or child that Select reports as unsent.
 func (e *execution) selectOne(ctx context.Context, path string, s statement, futures []started) error {
 	e.use("Select")
 	first, err := workflow.Select(ctx, e.run, workflow.StepID(path), waitables(futures)...)
