@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // Views are read by operators and auditors, with plain SELECTs under those roles' grants. Lists are
@@ -231,115 +230,6 @@ func one[T any](what string, list []T, err error) (T, error) {
 		return zero, fmt.Errorf("%s: %w", what, protocol.ErrNotFound)
 	}
 	return list[0], nil
-}
-
-// RunFilter narrows a list of runs; zero fields match everything.
-type RunFilter struct {
-	Status   protocol.RunStatus
-	TaskID   protocol.TaskID
-	Workflow string
-	// Labels, as "key=value,key=value", must all be on the task.
-	Labels string
-}
-
-// otherRuns selects the other runs of r's task as x. Continue-as-new ends one run and creates the
-// next with one timestamp.
-const otherRuns = `(SELECT ` + runRow + ` FROM leasehold.agent_runs x UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x) x
-     WHERE $6 AND x.task_id = r.task_id AND x.run_id <> r.run_id`
-
-// unreceivedSignals and standingEffects are the RunView fields of a run r, as JSON.
-const (
-	unreceivedSignals = `SELECT jsonb_object_agg(s.name, s.n) FROM (
-      SELECT x.name, count(*) AS n FROM (
-        SELECT y.name, y.child_run_id FROM leasehold.run_events y WHERE y.run_id = r.run_id AND NOT y.received
-        UNION ALL SELECT y.name, y.child_run_id FROM leasehold.archived_run_events y
-        WHERE y.task_id = r.task_id AND y.run_id = r.run_id AND NOT y.received) x
-      WHERE x.child_run_id IS NULL GROUP BY 1) s`
-	standingEffects = `SELECT jsonb_agg(x) FROM leasehold.uncompensated_effects(r.run_id) x WHERE x.standing`
-)
-
-// -- name: ListRuns
-const listRunsSQL = selectRuns + ` AND $7::uuid IS NULL ORDER BY r.created_at DESC, r.run_id DESC LIMIT $2`
-
-// With the id under an OR, a cached generic plan would read every run.
-//
-// -- name: GetRun
-const getRunSQL = selectRuns + ` AND r.run_id = $7 LIMIT $2`
-
-const selectRuns = `SELECT ` + browse.RunColumns + `, r.resumed_from,
-       CASE WHEN $6 THEN r.input END, CASE WHEN $6 THEN r.result END, r.failure, CASE WHEN $6 THEN r.checkpoint END,
-    t.compensates,
-    (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id), a.archived_at,
-    (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE $6 AND c.task_id = r.task_id),
-    (SELECT x.run_id FROM ` + otherRuns + ` AND x.finished_at = r.created_at AND x.result ? 'continued_with' LIMIT 1),
-    (SELECT x.run_id FROM ` + otherRuns + ` AND x.created_at = r.finished_at AND r.result ? 'continued_with' LIMIT 1),
-    CASE WHEN $6 AND e.kind = 'retry' THEN e.payload -> 'error' END,
-    coalesce(t.concurrency_key, ''), coalesce(t.concurrency_limit, 0),
-    CASE WHEN $6 AND r.finished_at IS NOT NULL THEN (` + unreceivedSignals + `) END,
-    CASE WHEN $6 AND r.status IN ('failed','cancelled') THEN (` + standingEffects + `) END
-  FROM (SELECT ` + runRow + ` FROM leasehold.agent_runs x
-        UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x WHERE $8) r
-  JOIN leasehold.agent_tasks t ON t.task_id = r.task_id
-  LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
-  LEFT JOIN leasehold.worker_leases l USING (run_id)
-  LEFT JOIN leasehold.run_queue q USING (run_id)
-  LEFT JOIN leasehold.run_waits w USING (run_id)` + browse.LastEntry + `
-  LEFT JOIN LATERAL (
-    SELECT max(x.epoch) AS epoch FROM (
-      SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = r.run_id
-      UNION ALL SELECT y.epoch FROM leasehold.archived_lease_journal y WHERE $8 AND y.run_id = r.run_id) x) j ON true
-  WHERE r.created_at <= $1 AND (r.created_at, r.run_id) < ($1, $9::uuid)
-    AND ($3 = '' OR r.status = $3) AND ($4 = '' OR r.task_id = $4) AND ($5 = '' OR r.workflow = $5)
-    AND ($10::jsonb IS NULL OR t.labels @> $10)`
-
-// ListRuns lists runs without their bodies. It includes archived runs only if f.TaskID is set.
-func (s *Store) ListRuns(ctx context.Context, f RunFilter, p Page) ([]RunView, error) {
-	before, limit := p.bounds()
-	return s.runs(ctx, "list runs", before, limit, f, false, nil)
-}
-
-// GetRun reads one run with its bodies. The error wraps ErrNotFound.
-func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) {
-	before, _ := Page{}.bounds()
-	u := uuid.UUID(id)
-	list, err := s.runs(ctx, "read run", before, 1, RunFilter{}, true, &u)
-	return one("run "+id.String(), list, err)
-}
-
-func (s *Store) runs(
-	ctx context.Context, verb string, before Cursor, limit int, f RunFilter, bodies bool, id *uuid.UUID,
-) ([]RunView, error) {
-	last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
-	args, err := withLabelFilter(f.Labels, before.At, limit, string(f.Status), string(f.TaskID), f.Workflow, bodies, id, id != nil || f.TaskID != "", last)
-	if err != nil {
-		return nil, err
-	}
-	sql := listRunsSQL
-	if id != nil {
-		sql = getRunSQL
-	}
-	return query(ctx, s, retried(verb, sql, args...), scanRunView)
-}
-
-// runTargets returns the scan targets of browse.RunColumns.
-func runTargets(r *RunView) []any {
-	return []any{
-		(*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority, (*string)(&r.Status),
-		(*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &r.Owner, (*int64)(&r.Epoch), &r.ExpiresAt, &r.Why,
-		&r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &r.Blocked,
-	}
-}
-
-func scanRunView(row pgx.CollectableRow) (r RunView, err error) {
-	var resumed, compensates, compensatedBy, parent, previous, next *uuid.UUID
-	err = row.Scan(append(runTargets(&r), &resumed,
-		(*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure), (*[]byte)(&r.Checkpoint), &compensates, &compensatedBy,
-		&r.ArchivedAt, &parent, &previous, &next, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
-		&r.UnreceivedSignals, &r.StandingEffects)...)
-	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
-	r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
-	r.ResumedFrom, r.Compensates, r.CompensatedBy = (*protocol.RunID)(resumed), (*protocol.RunID)(compensates), (*protocol.RunID)(compensatedBy)
-	return r, err
 }
 
 // -- name: RunJournal

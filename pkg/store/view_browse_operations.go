@@ -58,12 +58,8 @@ func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (Operati
 }
 
 func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage, error) {
-	list, err := query(ctx, s, retried("browse open operations", browse.OpenSQL, string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit+1),
-		func(row pgx.CollectableRow) (OperationView, error) {
-			var o OperationView
-			err := row.Scan(operationTargets(&o)...)
-			return o, err
-		})
+	list, err := query(ctx, s, retried("browse open operations", browse.OpenSQL,
+		browse.Summary, string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit+1), scanOperationView)
 	page := OperationPage{Operations: list}
 	if len(list) > q.Limit {
 		page.Operations = list[:q.Limit]
@@ -75,11 +71,6 @@ func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage
 
 // maxOperationsPerPage is the size at which a page ends inside a run.
 const maxOperationsPerPage = 1000
-
-type operationOfRun struct {
-	view OperationView
-	run  Cursor
-}
 
 func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPage, error) {
 	// The cursor names the last run of the previous page, or its last operation.
@@ -97,20 +88,16 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 		walk = q.Limit + 2 // with the cursor's run
 	}
 	rows, err := query(ctx, s, retried("browse operations", browse.ByRunSQL,
-		q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, maxOperationsPerPage, within.At, within.ID,
-	), func(row pgx.CollectableRow) (o operationOfRun, err error) {
-		err = row.Scan(append(operationTargets(&o.view), &o.run.At)...)
-		o.run.ID = o.view.RunID.String()
-		return o, err
-	})
+		browse.Summary, q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, maxOperationsPerPage, within.At, within.ID,
+	), scanListedOperation)
 	if err != nil {
 		return OperationPage{}, err
 	}
-	list := mapSlice(rows, func(o operationOfRun) OperationView { return o.view })
+	list := mapSlice(rows, func(o listedOperation) OperationView { return o.OperationView })
 	// End the page at the first run boundary at or after the limit.
 	for i := q.Limit; i < len(rows); i++ {
-		if rows[i].run != rows[i-1].run {
-			return OperationPage{Operations: list[:i], Next: rows[i-1].run}, nil
+		if last := rows[i-1]; rows[i].RunID != last.RunID {
+			return OperationPage{Operations: list[:i], Next: Cursor{*last.runCreatedAt, last.RunID.String()}}, nil
 		}
 	}
 	if len(list) == maxOperationsPerPage {
@@ -140,10 +127,9 @@ func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor,
 // kind. If asleep is true, it includes snoozed ones. For archived operations, use
 // [Store.ListOperations] with Contradicted.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
-	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
-		var i InboxItem
-		err := row.Scan(append([]any{(*string)(&i.Waiting)}, operationTargets(&i.OperationView)...)...)
-		return i, err
+	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, browse.Summary, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
+		l, err := scanListedOperation(row)
+		return l.InboxItem, err
 	})
 }
 

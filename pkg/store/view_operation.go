@@ -33,90 +33,50 @@ type OperationFilter struct {
 	Awake bool
 }
 
-// -- name: ListOperations
-const listOperationsSQL = `SELECT ` + browse.OperationColumns + `,
-       coalesce((SELECT j.basis FROM (
-                SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
-                UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x
-                WHERE $15 AND x.operation_id = o.operation_id) j
-              WHERE j.trusted AND j.basis IS NOT NULL
-              ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
-    CASE WHEN o.status = 'unknown' AND (o.capabilities ->> 'second_person')::boolean THEN (
-      SELECT p.evidence FROM (
-        SELECT j.evidence FROM leasehold.operation_journal j
-        WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'
-        ORDER BY j.entry DESC LIMIT 1) p
-      WHERE (p.evidence ->> 'until')::timestamptz > clock_timestamp()) END,
-    a.archived_at, o.capabilities -> 'hidden', CASE WHEN $7 THEN o.request_body END, CASE WHEN $7 THEN o.result END
-  FROM (SELECT ` + operationRow + ` FROM leasehold.tool_operations x
-        UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x WHERE $15) o
-  JOIN (SELECT x.run_id, x.task_id FROM leasehold.agent_runs x
-        UNION ALL SELECT x.run_id, x.task_id FROM leasehold.archived_runs x WHERE $15) r ON r.run_id = o.run_id
-  LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id
-  LEFT JOIN (SELECT ` + operationDeskRow + ` FROM leasehold.operation_desk x
-             UNION ALL SELECT ` + operationDeskRow + ` FROM leasehold.archived_operation_desk x WHERE $15) k ON k.operation_id = o.operation_id
-  WHERE (o.created_at, o.operation_id) < ($1, $16)
-    AND ($3 = '' OR o.status = $3) AND ($4 = '' OR o.tool_name = $4) AND ($5::uuid IS NULL OR o.run_id = $5)
-    AND (NOT $6 OR (` + browse.NeedsDecision + `))
-   AND (NOT $14 OR o.settled_at IS NOT NULL)
-    AND ($8 = '' OR o.operation_id = $8)
-    AND (NOT $9 OR (` + browse.NeedsApproval + `))
-    AND (NOT $10 OR o.operation_id IN (
-      SELECT c.operation_id FROM leasehold.operation_journal c
-      WHERE c.kind = 'contradiction' AND NOT EXISTS (
-        SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)))
-    AND ($11 = '' OR (k.assigned_to = $11 AND o.status IN ('prepared','unknown')))
-    AND (NOT $12 OR (k.assigned_to IS NULL AND ((o.status = 'unknown' AND o.attention IS NOT NULL)
-      OR (` + browse.NeedsApproval + `))))
-    AND (NOT $13 OR o.status NOT IN ('prepared','unknown') OR k.snoozed_until IS NULL
-      OR k.snoozed_until <= clock_timestamp())
-  ORDER BY o.created_at DESC, o.operation_id DESC LIMIT $2`
-
 // ListOperations lists operations without their bodies. It includes archived operations only if
 // f.RunID or f.Contradicted is set.
 func (s *Store) ListOperations(ctx context.Context, f OperationFilter, p Page) ([]OperationView, error) {
 	before, limit := p.bounds()
-	return s.operations(ctx, "list operations", before, limit, f, false, "")
+	var run *uuid.UUID
+	if !f.RunID.IsZero() {
+		run = new(uuid.UUID(f.RunID))
+	}
+	return query(ctx, s, retried("list operations", browse.FilteredOperationsSQL, browse.Listed, before.At, before.ID,
+		string(f.Status), f.Tool, run, f.NeedsPerson, f.Settled, f.NeedsApproval, f.Contradicted, f.AssignedTo, f.Unassigned, f.Awake,
+		run != nil || f.Contradicted, limit,
+	), scanOperationView)
 }
 
-// GetOperation reads one operation with its bodies. The error wraps
-// ErrNotFound.
+// GetOperation reads one operation with its bodies. The error wraps ErrNotFound.
 func (s *Store) GetOperation(ctx context.Context, id protocol.OperationID) (OperationView, error) {
-	before, _ := Page{}.bounds()
-	list, err := s.operations(ctx, "read operation", before, min(1, len(id)), OperationFilter{}, true, id) // an empty id matches none
+	list, err := query(ctx, s, retried("read operation", browse.OperationSQL, browse.Whole, string(id)), scanOperationView)
 	return one("operation "+string(id), list, err)
 }
 
-func (s *Store) operations(
-	ctx context.Context, verb string, before Cursor, limit int, f OperationFilter, bodies bool,
-	id protocol.OperationID,
-) ([]OperationView, error) {
-	var run *uuid.UUID
-	if !f.RunID.IsZero() {
-		u := uuid.UUID(f.RunID)
-		run = &u
-	}
-	return query(ctx, s, retried(verb, listOperationsSQL,
-		before.At, limit, string(f.Status), f.Tool, run, f.NeedsPerson, bodies, string(id), f.NeedsApproval, f.Contradicted,
-		f.AssignedTo, f.Unassigned, f.Awake, f.Settled, id != "" || run != nil || f.Contradicted, before.ID,
-	), func(row pgx.CollectableRow) (OperationView, error) {
-		var o OperationView
-		err := row.Scan(append(operationTargets(&o),
-			&o.Proposal, &o.ArchivedAt, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), (*[]byte)(&o.Result))...)
-		decode(&o.Result)
-		return o, err
-	})
+// listedOperation is a row of one of the operation queries of package browse.
+type listedOperation struct {
+	InboxItem
+
+	runCreatedAt *time.Time // in a list by run
 }
 
-// operationTargets returns the scan targets of browse.OperationColumns, followed by LastBasis.
-func operationTargets(o *OperationView) []any {
-	return []any{
+func scanListedOperation(row pgx.CollectableRow) (l listedOperation, err error) {
+	o := &l.OperationView
+	err = row.Scan(
 		(*string)(&o.OperationID), (*uuid.UUID)(&o.RunID), (*string)(&o.TaskID), (*string)(&o.StepID),
 		&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
 		&o.Attention, &o.ResolvedBy, &o.RemoteID, &o.FirstSendAt, &o.UnknownSince, &o.NextAttemptAt, &o.Digest,
 		&o.CreatedAt, &o.UpdatedAt, &o.ApprovedUntil, &o.Amended, &o.SettledAt, &o.AssignedTo, &o.SnoozedUntil,
 		&o.Repeats, &o.Follows, &o.RepeatAllowed, &o.LastBasis,
-	}
+		&o.Proposal, &o.ArchivedAt, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), (*[]byte)(&o.Result),
+		&l.runCreatedAt, (*string)(&l.Waiting))
+	decode(&o.Result)
+	return l, err
+}
+
+func scanOperationView(row pgx.CollectableRow) (OperationView, error) {
+	l, err := scanListedOperation(row)
+	return l.OperationView, err
 }
 
 // eventColumns are the columns of an OperationEvent, from a journal row e.

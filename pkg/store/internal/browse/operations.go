@@ -1,37 +1,91 @@
 package browse
 
-// OperationColumns are the columns that all operation lists share, from an operation o, its run r
-// and its inbox row k.
-const OperationColumns = `o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
+// readOperations is the query behind every list of operations, and behind a single operation. It
+// follows the common table expression page, which has their ids and positions (n). Its column run_at
+// is the creation time of the run, in lists by run, and waiting is the reason for an inbox entry.
+const readOperations = `
+  SELECT o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
        coalesce(o.capabilities ->> 'class', ''), o.status, o.revision, o.attempts, coalesce(o.hold, ''), coalesce(o.attention, ''),
        coalesce(o.resolved_by, ''), coalesce(o.remote_id, ''), o.first_send_at, o.unknown_since, o.next_attempt_at,
        o.request_digest, o.created_at, o.updated_at, o.approved_until, coalesce(o.amended_version, 0), o.settled_at,
        coalesce(k.assigned_to, ''), k.snoozed_until,
        coalesce(CASE WHEN o.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(o.operation_id) END, ''),
        coalesce((SELECT i.follows FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), ''),
-       coalesce((SELECT i.repeat_allowed FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), false)`
+       coalesce((SELECT i.repeat_allowed FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), false),
+       coalesce((SELECT j.basis FROM (
+                   SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
+                   UNION ALL SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.archived_operation_journal x
+                   WHERE a.archived_at IS NOT NULL AND x.operation_id = o.operation_id) j
+                 WHERE j.trusted AND j.basis IS NOT NULL ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
+       CASE WHEN ` + listed + ` AND o.status = 'unknown' AND (o.capabilities ->> 'second_person')::boolean THEN (
+         SELECT x.evidence FROM (
+           SELECT j.evidence FROM leasehold.operation_journal j
+           WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'
+           ORDER BY j.entry DESC LIMIT 1) x
+         WHERE (x.evidence ->> 'until')::timestamptz > clock_timestamp()) END,
+       a.archived_at, CASE WHEN ` + listed + ` THEN o.capabilities -> 'hidden' END,
+       CASE WHEN ` + whole + ` THEN o.request_body END, CASE WHEN ` + whole + ` THEN o.result END, p.run_at, p.waiting
+  FROM page p
+  CROSS JOIN LATERAL (SELECT * FROM ` + allOperations + ` WHERE x.operation_id = p.operation_id LIMIT 1) o
+  CROSS JOIN LATERAL (SELECT x.task_id FROM ` + allRuns + ` WHERE x.run_id = o.run_id LIMIT 1) r
+  LEFT JOIN LATERAL (SELECT x.archived_at FROM leasehold.archived_tasks x WHERE x.task_id = r.task_id OFFSET 0) a ON true
+  LEFT JOIN LATERAL (SELECT * FROM ` + allAssignments + ` WHERE x.operation_id = o.operation_id LIMIT 1) k ON true
+  ORDER BY p.n`
 
-// NeedsDecision and NeedsApproval say why an operation o waits for an operator. A settled operation
-// needs a decision only while its run waits for it.
 const (
-	NeedsDecision = `o.status = 'unknown' AND o.attention IS NOT NULL AND (o.settled_at IS NULL OR EXISTS (
-         SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))`
-	NeedsApproval = `o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())`
+	operationRow = `x.operation_id, x.run_id, x.step_id, x.effect_version, x.tool_name, x.request_digest, x.request_body,
+    x.created_at, x.capabilities, x.status, x.remote_id, x.result, x.revision, x.amended_version, x.updated_at, x.hold,
+    x.approved_until, x.attempts, x.first_send_at, x.unknown_since, x.next_attempt_at, x.attention, x.settled_at, x.resolved_by`
+	allOperations = `(SELECT ` + operationRow + ` FROM leasehold.tool_operations x
+    UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x) x`
+	allAssignments = `(SELECT x.operation_id, x.assigned_to, x.snoozed_until FROM leasehold.operation_desk x
+    UNION ALL SELECT x.operation_id, x.assigned_to, x.snoozed_until FROM leasehold.archived_operation_desk x) x`
+	// ungrouped are the last columns of a page that is neither by run nor the inbox.
+	ungrouped = `NULL::timestamptz AS run_at, '' AS waiting`
 )
 
-// browsedOperation adds the latest trusted basis, without reading the archive.
-const browsedOperation = OperationColumns + `,
-       coalesce((SELECT j.basis FROM leasehold.operation_journal j
-                  WHERE j.operation_id = o.operation_id AND j.trusted AND j.basis IS NOT NULL
-                  ORDER BY j.revision DESC, j.entry DESC LIMIT 1), '')`
+// needsDecision and needsApproval say why an operation o waits for an operator. A settled operation
+// needs a decision only while its run waits for it.
+const (
+	needsDecision = `o.status = 'unknown' AND o.attention IS NOT NULL AND (o.settled_at IS NULL OR EXISTS (
+         SELECT FROM leasehold.run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))`
+	needsApproval = `o.status = 'prepared' AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= clock_timestamp())`
+)
 
-const besideOperation = `
-  CROSS JOIN LATERAL (SELECT x.task_id FROM leasehold.agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
-  LEFT JOIN LATERAL (SELECT x.assigned_to, x.snoozed_until FROM leasehold.operation_desk x
-                     WHERE x.operation_id = o.operation_id OFFSET 0) k ON true`
+// OperationSQL reads one operation, live or archived.
+//
+// -- name: GetOperation
+const OperationSQL = `WITH page AS (SELECT $2::text AS operation_id, 1 AS n, ` + ungrouped + `)` + readOperations
+
+// FilteredOperationsSQL reads a page of the operations that match a store.OperationFilter, newest
+// first. It includes archived ones if $14 is true.
+//
+// -- name: ListOperations
+const FilteredOperationsSQL = `WITH matching AS MATERIALIZED (
+  SELECT o.operation_id, o.created_at
+  FROM (SELECT ` + operationRow + ` FROM leasehold.tool_operations x
+        UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x WHERE $14) o
+  LEFT JOIN leasehold.operation_desk k ON k.operation_id = o.operation_id
+  WHERE (o.created_at, o.operation_id) < ($2, $3)
+    AND ($4 = '' OR o.status = $4) AND ($5 = '' OR o.tool_name = $5) AND ($6::uuid IS NULL OR o.run_id = $6)
+    AND (NOT $7 OR (` + needsDecision + `))
+    AND (NOT $8 OR o.settled_at IS NOT NULL)
+    AND (NOT $9 OR (` + needsApproval + `))
+    AND (NOT $10 OR o.operation_id IN (
+      SELECT c.operation_id FROM leasehold.operation_journal c
+      WHERE c.kind = 'contradiction' AND NOT EXISTS (
+        SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)))
+    AND ($11 = '' OR (k.assigned_to = $11 AND o.status IN ('prepared','unknown')))
+    AND (NOT $12 OR (k.assigned_to IS NULL AND ((o.status = 'unknown' AND o.attention IS NOT NULL)
+      OR (` + needsApproval + `))))
+    AND (NOT $13 OR o.status NOT IN ('prepared','unknown') OR k.snoozed_until IS NULL
+      OR k.snoozed_until <= clock_timestamp())
+  ORDER BY o.created_at DESC, o.operation_id DESC LIMIT $15),
+  page AS (SELECT m.operation_id, row_number() OVER (ORDER BY m.created_at DESC, m.operation_id DESC) AS n, ` + ungrouped + `
+           FROM matching m)` + readOperations
 
 const newestOpen = `
-      AND (x.created_at, x.operation_id) < ($3, $4) ORDER BY x.created_at DESC, x.operation_id DESC LIMIT $5`
+      AND (x.created_at, x.operation_id) < ($4, $5) ORDER BY x.created_at DESC, x.operation_id DESC LIMIT $6`
 
 // OpenSQL reads a page of open operations. Each branch matches a partial index. The branches for
 // other statuses are not executed.
@@ -39,75 +93,69 @@ const newestOpen = `
 // -- name: BrowseOpenOperations
 const OpenSQL = `WITH found AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.next_attempt_at IS NOT NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
+    WHERE $2 = 'unknown' AND x.status = 'unknown' AND x.next_attempt_at IS NOT NULL AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
   attended AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'unknown' AND x.status = 'unknown' AND x.attention IS NOT NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
+    WHERE $2 = 'unknown' AND x.status = 'unknown' AND x.attention IS NOT NULL AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
   sent AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'dispatching' AND x.status = 'dispatching' AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
+    WHERE $2 = 'dispatching' AND x.status = 'dispatching' AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
   prepared AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'prepared' AND x.status = 'prepared' AND x.hold IS NULL AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
+    WHERE $2 = 'prepared' AND x.status = 'prepared' AND x.hold IS NULL AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
   waiting AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
-    WHERE $1 = 'prepared' AND x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL)
-      AND ($2 = '' OR x.tool_name = $2)` + newestOpen + `),
+    WHERE $2 = 'prepared' AND x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL)
+      AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
   page AS MATERIALIZED (
-    SELECT u.operation_id, u.created_at FROM (
+    SELECT u.operation_id, row_number() OVER (ORDER BY u.created_at DESC, u.operation_id DESC) AS n, ` + ungrouped + ` FROM (
       SELECT * FROM found UNION SELECT * FROM attended UNION SELECT * FROM sent
       UNION SELECT * FROM prepared UNION SELECT * FROM waiting) u
-    ORDER BY u.created_at DESC, u.operation_id DESC LIMIT $5)
-  SELECT ` + browsedOperation + `
-  FROM page p
-  CROSS JOIN LATERAL (SELECT x.* FROM leasehold.tool_operations x WHERE x.operation_id = p.operation_id OFFSET 0) o` +
-	besideOperation + `
-  ORDER BY o.created_at DESC, o.operation_id DESC`
+    ORDER BY n LIMIT $6)` + readOperations
 
-// newestRuns selects up to $3 runs of each status, from the run ($1, $2) backwards.
-const newestRuns = `
+// newestRuns selects up to limit runs of each status, from the run (at, id) backwards. Its arguments
+// are placeholders.
+func newestRuns(at, id, limit string) string {
+	return `
     SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $1 AND (x.created_at, x.run_id) <= ($1, $2::uuid)
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $3) s`
+      WHERE x.status = t.status AND x.created_at <= ` + at + ` AND (x.created_at, x.run_id) <= (` + at + `, ` + id + `::uuid)
+      ORDER BY x.created_at DESC, x.run_id DESC LIMIT ` + limit + `) s`
+}
 
-// ByRunSQL reads a page of operations, grouped by run. It continues in run ($1, $2), after
-// operation ($7, $8).
+// ByRunSQL reads a page of operations, grouped by run. It continues in run ($2, $3), after
+// operation ($8, $9).
 //
 // -- name: BrowseOperationsByRun
-const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
-    ORDER BY s.created_at DESC, s.run_id DESC LIMIT $3),
-  fitting AS MATERIALIZED (
-    SELECT w.created_at AS run_at, x.operation_id, x.created_at FROM walked w
+var ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns("$2", "$3", "$4") + `
+    ORDER BY s.created_at DESC, s.run_id DESC LIMIT $4),
+  page AS MATERIALIZED (
+    SELECT x.operation_id, row_number() OVER (ORDER BY w.created_at DESC, w.run_id DESC, x.created_at DESC, x.operation_id DESC) AS n,
+           w.created_at AS run_at, '' AS waiting FROM walked w
     CROSS JOIN LATERAL (
       SELECT y.operation_id, y.created_at, y.status, y.tool_name FROM leasehold.tool_operations y
       WHERE y.run_id = w.run_id OFFSET 0) x
-    WHERE ($4 = '' OR x.status = $4) AND ($5 = '' OR x.tool_name = $5)
-      AND (w.run_id <> $2 OR (x.created_at, x.operation_id) < ($7, $8))
-    ORDER BY w.created_at DESC, w.run_id DESC, x.created_at DESC, x.operation_id DESC LIMIT $6)
-  SELECT ` + browsedOperation + `, p.run_at
-  FROM fitting p
-  CROSS JOIN LATERAL (SELECT x.* FROM leasehold.tool_operations x WHERE x.operation_id = p.operation_id OFFSET 0) o` +
-	besideOperation + `
-  ORDER BY p.run_at DESC, o.run_id DESC, o.created_at DESC, o.operation_id DESC`
+    WHERE ($5 = '' OR x.status = $5) AND ($6 = '' OR x.tool_name = $6)
+      AND (w.run_id <> $3 OR (x.created_at, x.operation_id) < ($8, $9))
+    ORDER BY n LIMIT $7)` + readOperations
 
 // RunsEdgeSQL finds the last run that ByRunSQL scans.
 //
 // -- name: BrowseRunsEdge
-const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
+var RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns("$1", "$2", "$3") + `) w
   ORDER BY w.created_at DESC, w.run_id DESC OFFSET $3 - 1 LIMIT 1`
 
 // InboxSQL lists the operations that need an operator, longest waiting first.
 //
 // -- name: BrowseInbox
-const InboxSQL = `WITH doubts AS MATERIALIZED (
+const InboxSQL = `WITH decisions AS MATERIALIZED (
     SELECT o.operation_id, o.unknown_since AS since FROM leasehold.tool_operations o
-     WHERE ` + NeedsDecision + `
+     WHERE ` + needsDecision + `
      ORDER BY o.unknown_since LIMIT 1000),
   approvals AS MATERIALIZED (
     SELECT o.operation_id, o.created_at AS since FROM leasehold.tool_operations o
-     WHERE (o.hold IS NOT NULL OR o.approved_until IS NOT NULL) AND ` + NeedsApproval + `
+     WHERE (o.hold IS NOT NULL OR o.approved_until IS NOT NULL) AND ` + needsApproval + `
      ORDER BY o.created_at LIMIT 1000),
   contradictions AS MATERIALIZED (
     SELECT c.operation_id, min(c.created_at) AS since FROM (
@@ -115,18 +163,13 @@ const InboxSQL = `WITH doubts AS MATERIALIZED (
       WHERE y.kind = 'contradiction' ORDER BY y.created_at DESC LIMIT 1000) c
     WHERE NOT EXISTS (SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)
     GROUP BY c.operation_id),
-  listed AS MATERIALIZED (
-    SELECT w.* FROM (
-      SELECT 'decision' AS waiting, d.* FROM doubts d UNION ALL
+  page AS MATERIALIZED (
+    SELECT w.operation_id, row_number() OVER (ORDER BY w.since, w.operation_id) AS n, NULL::timestamptz AS run_at, w.waiting FROM (
+      SELECT 'decision' AS waiting, d.* FROM decisions d UNION ALL
       SELECT 'approval', a.* FROM approvals a UNION ALL
       SELECT 'contradiction', c.* FROM contradictions c) w
     LEFT JOIN LATERAL (SELECT x.snoozed_until FROM leasehold.operation_desk x WHERE x.operation_id = w.operation_id OFFSET 0) k ON true
-    WHERE $1 OR w.waiting = 'contradiction' OR k.snoozed_until IS NULL OR k.snoozed_until <= clock_timestamp())
-  SELECT l.waiting, ` + browsedOperation + `
-  FROM listed l
-  CROSS JOIN LATERAL (SELECT x.* FROM leasehold.tool_operations x WHERE x.operation_id = l.operation_id OFFSET 0) o` +
-	besideOperation + `
-  ORDER BY l.since, o.operation_id`
+    WHERE $2 OR w.waiting = 'contradiction' OR k.snoozed_until IS NULL OR k.snoozed_until <= clock_timestamp())` + readOperations
 
 // RequestsSQL reads the request bodies of the given operations.
 // Large bodies are skipped, since a list shows only a summary.

@@ -1,7 +1,7 @@
-// Package browse holds the console's queries. Package store binds their parameters and scans
-// their rows into its exported types.
+// Package browse holds the queries of runs, operations and the console's pages. Package store binds
+// their parameters and scans their rows into its exported types.
 //
-// No query counts or sorts a whole table: lists follow an index from a cursor, and related rows
+// Only FilteredOperationsSQL may sort a whole table. Other lists follow an index from a cursor, and related rows
 // are read by key. Counts are not exact beyond store.MaxCounted.
 package browse
 

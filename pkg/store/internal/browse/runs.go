@@ -1,11 +1,61 @@
 package browse
 
-// RunColumns are the columns that all run lists share, from a run r, its lease l, latest lease
-// journal entry j, wait w, queue row q and LastEntry e.
-const RunColumns = `r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
-       r.attempts, r.max_attempts, r.deadline, coalesce(l.owner, '') AS owner, coalesce(l.epoch, j.epoch, 0) AS epoch,
-       CASE WHEN l.owner <> '' THEN l.expires_at END AS expires_at, coalesce(` + runActivity + `, '') AS why,
-       r.created_at, r.updated_at, r.finished_at, e.payload -> 'blocked' AS blocked`
+// readRuns is the query behind every list of runs, and behind a single run. It follows two common
+// table expressions: page has the run ids, and edge has the position at which their scan stopped,
+// if any. An empty page returns one row without a run, which carries the edge.
+const readRuns = `
+  SELECT r.*, (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
+  FROM (VALUES (true)) always(row)
+  LEFT JOIN (
+    SELECT r.run_id, r.task_id, r.tenant_id, r.workflow, r.queue, r.priority, r.status, r.revision,
+      r.attempts, r.max_attempts, r.deadline, coalesce(l.owner, ''), coalesce(l.epoch, j.epoch, 0),
+      CASE WHEN l.owner <> '' THEN l.expires_at END, coalesce(` + runActivity + `, ''),
+      r.created_at, r.updated_at, r.finished_at, e.payload -> 'blocked', r.resumed_from,
+      CASE WHEN ` + whole + ` THEN r.input END, CASE WHEN ` + whole + ` THEN r.result END,
+      CASE WHEN ` + listed + ` THEN r.failure END, CASE WHEN ` + whole + ` THEN r.checkpoint END, t.compensates,
+      (SELECT c.active_run_id FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id),
+      (SELECT a.archived_at FROM leasehold.archived_tasks a WHERE a.task_id = r.task_id),
+      (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE ` + whole + ` AND c.task_id = r.task_id),
+      (SELECT x.run_id FROM ` + otherRuns + ` AND x.finished_at = r.created_at AND x.result ? 'continued_with' LIMIT 1) AS continued_from,
+      (SELECT x.run_id FROM ` + otherRuns + ` AND x.created_at = r.finished_at AND r.result ? 'continued_with' LIMIT 1) AS continued_as,
+      CASE WHEN ` + whole + ` AND e.kind = 'retry' THEN e.payload -> 'error' END,
+      coalesce(t.concurrency_key, ''), coalesce(t.concurrency_limit, 0),
+      CASE WHEN ` + whole + ` AND r.finished_at IS NOT NULL THEN (` + unreceivedSignals + `) END,
+      CASE WHEN ` + whole + ` AND r.status IN ('failed','cancelled') THEN (` + standingEffects + `) END
+    FROM page p
+    CROSS JOIN LATERAL (SELECT * FROM ` + allRuns + ` WHERE x.run_id = p.run_id LIMIT 1) r
+    CROSS JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = r.task_id OFFSET 0) t
+    LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true
+    LEFT JOIN LATERAL (SELECT * FROM leasehold.worker_leases x WHERE x.run_id = p.run_id OFFSET 0) l ON true
+    LEFT JOIN LATERAL (SELECT * FROM leasehold.run_queue x WHERE x.run_id = p.run_id OFFSET 0) q ON true
+    LEFT JOIN LATERAL (SELECT * FROM leasehold.run_waits x WHERE x.run_id = p.run_id OFFSET 0) w ON true
+    CROSS JOIN LATERAL (SELECT coalesce((SELECT max(x.epoch) FROM leasehold.lease_journal x WHERE x.run_id = p.run_id),
+                                        (SELECT max(x.epoch) FROM leasehold.archived_lease_journal x WHERE x.run_id = p.run_id))) j(epoch)
+  ) r ON true
+  ORDER BY r.created_at DESC, r.run_id DESC`
+
+// runRow lists its columns, because x.* would break the union when one table gains a column.
+const (
+	runRow = `x.run_id, x.task_id, x.status, x.revision, x.checkpoint, x.created_at, x.updated_at, x.tenant_id,
+    x.workflow, x.queue, x.priority, x.input, x.result, x.failure, x.attempts, x.max_attempts,
+    x.deadline, x.resumed_from, x.finished_at`
+	allRuns = `(SELECT ` + runRow + ` FROM leasehold.agent_runs x UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x) x`
+)
+
+// otherRuns selects the other runs of r's task as x. Continue-as-new ends one run and creates the
+// next with one timestamp.
+const otherRuns = allRuns + ` WHERE ` + whole + ` AND x.task_id = r.task_id AND x.run_id <> r.run_id`
+
+// unreceivedSignals and standingEffects are the RunView fields of a run r, as JSON.
+const (
+	unreceivedSignals = `SELECT jsonb_object_agg(s.name, s.n) FROM (
+      SELECT x.name, count(*) AS n FROM (
+        SELECT y.name, y.child_run_id FROM leasehold.run_events y WHERE y.run_id = r.run_id AND NOT y.received
+        UNION ALL SELECT y.name, y.child_run_id FROM leasehold.archived_run_events y
+        WHERE y.task_id = r.task_id AND y.run_id = r.run_id AND NOT y.received) x
+      WHERE x.child_run_id IS NULL GROUP BY 1) s`
+	standingEffects = `SELECT jsonb_agg(x) FROM leasehold.uncompensated_effects(r.run_id) x WHERE x.standing`
+)
 
 // runActivity is RunView.Why.
 const runActivity = `CASE
@@ -43,50 +93,50 @@ const awaited = `SELECT CASE
               count(*) FILTER (WHERE id LIKE '%/%/%/%' AND id NOT LIKE 'compensated/child/%') AS calls
             FROM unnest(w.operations) id) k`
 
-// LastEntry joins the latest journal entry of a running run r as e.
-const LastEntry = `
-  LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true`
+const noEdge = `, edge AS (SELECT NULL::timestamptz AS created_at, NULL::uuid AS run_id)`
 
-// RunsSQL reads a page of runs. It scans the index of each status for at most $4 rows, merges the
+// RunSQL reads one run, live or archived.
+//
+// -- name: GetRun
+const RunSQL = `WITH page AS (SELECT $2::uuid AS run_id)` + noEdge + readRuns
+
+// TaskRunsSQL reads a page of the live and archived runs of task $2.
+//
+// -- name: ListTaskRuns
+const TaskRunsSQL = `WITH page AS MATERIALIZED (
+    SELECT x.run_id FROM ` + allRuns + `
+    WHERE x.task_id = $2 AND x.created_at <= $3 AND (x.created_at, x.run_id) < ($3, $4::uuid)
+      AND ($5 = '' OR x.status = $5) AND ($6 = '' OR x.workflow = $6)
+      AND ($8::jsonb IS NULL OR EXISTS (SELECT FROM leasehold.agent_tasks k WHERE k.task_id = $2 AND k.labels @> $8))
+    ORDER BY x.created_at DESC, x.run_id DESC LIMIT $7)` + noEdge + readRuns
+
+// RunsSQL reads a page of runs. It scans the index of each status for at most $5 rows, merges the
 // scans and applies the filters. edge is the newest position at which a scan reached its limit.
 // Older runs are left for the next page.
 //
 // -- name: BrowseRuns
-const RunsSQL = runsWalk + ` AND $10::jsonb IS NULL` + runsPage
+const RunsSQL = runsWalk + ` AND $11::jsonb IS NULL` + runsPage
 
-// LabelledRunsSQL is RunsSQL for the tasks that have the labels $10. It is a separate statement
+// LabelledRunsSQL is RunsSQL for the tasks that have the labels $11. It is a separate statement
 // because PostgreSQL cannot turn a subquery under OR into a join.
 //
 // -- name: BrowseLabelledRuns
 const LabelledRunsSQL = runsWalk + `
-        AND x.task_id IN (SELECT k.task_id FROM leasehold.agent_tasks k WHERE k.labels @> $10::jsonb)` + runsPage
+        AND x.task_id IN (SELECT k.task_id FROM leasehold.agent_tasks k WHERE k.labels @> $11::jsonb)` + runsPage
 
 const runsWalk = `WITH walked AS MATERIALIZED (
-    SELECT s.* FROM unnest($1::text[]) t(status) CROSS JOIN LATERAL (
+    SELECT s.* FROM unnest($2::text[]) t(status) CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at, x.workflow, x.queue, x.tenant_id,
         row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
       FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= $2 AND (x.created_at, x.run_id) < ($2, $3::uuid)
-        AND x.created_at >= coalesce(now() - $9::bigint * interval '1 millisecond', '-infinity')`
+      WHERE x.status = t.status AND x.created_at <= $3 AND (x.created_at, x.run_id) < ($3, $4::uuid)
+        AND x.created_at >= coalesce(now() - $10::bigint * interval '1 millisecond', '-infinity')`
 
 const runsPage = `
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $4) s),
-  edge AS (SELECT w.created_at, w.run_id FROM walked w WHERE w.n = $4 ORDER BY w.created_at DESC, w.run_id DESC LIMIT 1),
-  fitting AS MATERIALIZED (
+      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $5) s),
+  edge AS (SELECT w.created_at, w.run_id FROM walked w WHERE w.n = $5 ORDER BY w.created_at DESC, w.run_id DESC LIMIT 1),
+  page AS MATERIALIZED (
     SELECT w.run_id, w.created_at FROM walked w
-    WHERE ($5 = '' OR w.workflow = $5) AND ($6 = '' OR w.queue = $6) AND ($7 = '' OR w.tenant_id = $7)
+    WHERE ($6 = '' OR w.workflow = $6) AND ($7 = '' OR w.queue = $7) AND ($8 = '' OR w.tenant_id = $8)
       AND NOT EXISTS (SELECT FROM edge e WHERE (w.created_at, w.run_id) < (e.created_at, e.run_id))
-    ORDER BY w.created_at DESC, w.run_id DESC LIMIT $8)
-  SELECT r.*, (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
-  FROM (VALUES (true)) always(row)
-  LEFT JOIN (
-    SELECT ` + RunColumns + `
-        FROM fitting f
-    CROSS JOIN LATERAL (SELECT y.* FROM leasehold.agent_runs y WHERE y.run_id = f.run_id OFFSET 0) r` + LastEntry + `
-    LEFT JOIN LATERAL (SELECT y.owner, y.epoch, y.expires_at FROM leasehold.worker_leases y WHERE y.run_id = f.run_id OFFSET 0) l ON true
-    LEFT JOIN LATERAL (SELECT y.run_id, y.ready, y.available_at FROM leasehold.run_queue y WHERE y.run_id = f.run_id OFFSET 0) q ON true
-    LEFT JOIN LATERAL (SELECT y.run_id, y.remaining, y.operations FROM leasehold.run_waits y WHERE y.run_id = f.run_id OFFSET 0) w ON true
-    LEFT JOIN LATERAL (SELECT y.epoch FROM leasehold.lease_journal y WHERE y.run_id = f.run_id
-                       ORDER BY y.epoch DESC LIMIT 1) j ON true
-  ) r ON true
-  ORDER BY r.created_at DESC, r.run_id DESC`
+    ORDER BY w.created_at DESC, w.run_id DESC LIMIT $9)` + readRuns

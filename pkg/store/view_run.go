@@ -1,0 +1,167 @@
+package store
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/browse"
+)
+
+// RunFilter narrows a list of runs; zero fields match everything.
+type RunFilter struct {
+	Status   protocol.RunStatus
+	TaskID   protocol.TaskID
+	Workflow string
+	// Labels, as "key=value,key=value", must all be on the task.
+	Labels string
+}
+
+// RunQuery narrows a list of runs; zero fields match everything.
+type RunQuery struct {
+	// Status is a run status, or "live" for pending and running runs.
+	Status   string
+	Workflow string
+	Queue    string
+	Tenant   string
+	// Since keeps the runs that are at most this old.
+	Since time.Duration
+	After Cursor
+	Limit int // 0 means 50, at most 200
+	// Labels, as "key=value,key=value", must all be on the task.
+	Labels string
+}
+
+// RunPage is a page of runs, newest first, without their bodies.
+type RunPage struct {
+	Runs []RunView
+	// Next is the start of the next page. It is zero on the last page.
+	Next Cursor
+	// Partial reports that the page ended at the scan limit, before it was full.
+	Partial bool
+}
+
+func (q RunQuery) statuses() []string {
+	switch q.Status {
+	case "":
+		return []string{"pending", "running", "succeeded", "failed", "cancelled"}
+	case "live":
+		return []string{"pending", "running"}
+	}
+	return []string{q.Status}
+}
+
+// BrowseRuns lists runs that are not in the archive. An unknown status lists none.
+func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
+	limit := browseLimit(q.Limit)
+	runs, edge, err := s.newestRuns(ctx, browse.Summary, q, q.After.runID(), limit+1)
+	if len(runs) > limit {
+		last := runs[limit-1]
+		return RunPage{Runs: runs[:limit], Next: Cursor{last.CreatedAt, last.RunID.String()}}, nil
+	}
+	return RunPage{Runs: runs, Next: edge, Partial: !edge.IsZero()}, err
+}
+
+// ListRuns lists runs without their bodies. Unlike [Store.BrowseRuns], it scans until the page is
+// full. It includes archived runs only if f.TaskID is set.
+func (s *Store) ListRuns(ctx context.Context, f RunFilter, p Page) ([]RunView, error) {
+	before, limit := p.bounds()
+	last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
+	if f.TaskID != "" {
+		args, err := withLabelFilter(f.Labels, browse.Listed, string(f.TaskID), before.At, last, string(f.Status), f.Workflow, limit)
+		if err != nil {
+			return nil, err
+		}
+		runs, _, err := s.readRuns(ctx, retried("list runs", browse.TaskRunsSQL, args...))
+		return runs, err
+	}
+	list := []RunView{}
+	if f.Status == "live" { // a value of RunQuery, but not a status
+		return list, nil
+	}
+	q := RunQuery{Status: string(f.Status), Workflow: f.Workflow, Labels: f.Labels, After: before}
+	for !q.After.IsZero() && len(list) < limit {
+		runs, edge, err := s.newestRuns(ctx, browse.Listed, q, last, limit-len(list))
+		if err != nil {
+			return nil, err
+		}
+		list, q.After, last = append(list, runs...), edge, edge.runID()
+	}
+	return list, nil
+}
+
+// GetRun reads one run with its bodies. The error wraps ErrNotFound.
+func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) {
+	runs, _, err := s.readRuns(ctx, retried("read run", browse.RunSQL, browse.Whole, uuid.UUID(id)))
+	return one("run "+id.String(), runs, err)
+}
+
+// newestRuns reads up to limit runs that match q and precede the run last at the time of q.After.
+func (s *Store) newestRuns(ctx context.Context, detail browse.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
+	walk := limit
+	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" {
+		walk = runScanLimit
+	}
+	var since *int64
+	if q.Since > 0 {
+		since = new(q.Since.Milliseconds())
+	}
+	args, err := withLabelFilter(q.Labels, detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since)
+	if err != nil {
+		return nil, Cursor{}, err
+	}
+	sql := browse.RunsSQL
+	if strings.TrimSpace(q.Labels) != "" {
+		sql = browse.LabelledRunsSQL
+	}
+	return s.readRuns(ctx, retried("list runs", sql, args...))
+}
+
+// readRuns executes one of the run queries of package browse. edge is where its scan stopped, or
+// zero if it reached the end.
+func (s *Store) readRuns(ctx context.Context, c call) (runs []RunView, edge Cursor, err error) {
+	rows, err := query(ctx, s, c, scanRun)
+	runs = make([]RunView, 0, len(rows))
+	for _, r := range rows {
+		if edge = r.edge; !r.view.RunID.IsZero() {
+			runs = append(runs, r.view)
+		}
+	}
+	return runs, edge, err
+}
+
+type runAndEdge struct {
+	view RunView
+	edge Cursor
+}
+
+func scanRun(row pgx.CollectableRow) (out runAndEdge, err error) {
+	var (
+		r                                                           = &out.view
+		resumed, compensates, compensatedBy, parent, previous, next *uuid.UUID
+		edgeAt                                                      *time.Time
+		edgeID                                                      *uuid.UUID
+	)
+	targets := []any{
+		(*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority, (*string)(&r.Status),
+		(*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &r.Owner, (*int64)(&r.Epoch), &r.ExpiresAt, &r.Why,
+		&r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &r.Blocked, &resumed,
+		(*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure), (*[]byte)(&r.Checkpoint), &compensates, &compensatedBy,
+		&r.ArchivedAt, &parent, &previous, &next, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
+		&r.UnreceivedSignals, &r.StandingEffects,
+	}
+	if row.RawValues()[0] == nil { // the row of an empty page
+		clear(targets)
+	}
+	if err = row.Scan(append(targets, &edgeAt, &edgeID)...); edgeAt != nil && edgeID != nil {
+		out.edge = Cursor{*edgeAt, edgeID.String()}
+	}
+	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
+	r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
+	r.ResumedFrom, r.Compensates, r.CompensatedBy = (*protocol.RunID)(resumed), (*protocol.RunID)(compensates), (*protocol.RunID)(compensatedBy)
+	return out, err
+}
