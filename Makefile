@@ -1,4 +1,4 @@
-# Everything a contributor types. Each target does its own set-up.
+# Commands for contributors. Each target does its own set-up.
 .DEFAULT_GOAL := help
 SHELL := bash
 
@@ -8,8 +8,7 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-# Static and reproducible, as in deploy/Dockerfile: the same commit gives the
-# same program on every machine.
+# The build is static and reproducible, as in deploy/Dockerfile.
 GO_BUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false \
 	-ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$(VERSION)"
 PROGRAMS = ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of the module, each for FUZZTIME (default 20s), with two
-# workers. An input that fails is written to testdata/fuzz beside its target:
-# keep it, it is the test of the fix.
+# Runs each fuzz target for FUZZTIME (default 20s) with two workers. A failing input is saved in
+# testdata/fuzz beside its target. Commit it as a regression test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,7 +15,7 @@ for folder in $(grep -rlE --include='*_test.go' '^func Fuzz' . | xargs -n1 dirna
 	for target in $(grep '^Fuzz' <<<"$listed" || true); do
 		echo "== $folder $target, $fuzztime"
 		ran=$((ran + 1))
-		# No other test of the package runs beside it.
+		# -run '^$' skips the package's other tests.
 		go test -run '^$' -fuzz "^$target\$" -fuzztime "$fuzztime" -parallel 2 "$folder" || failed+=("$folder $target")
 	done
 done

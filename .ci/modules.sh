@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lists the folders of the modules with code, the root first. tools/ has none.
+# Lists the folder of each module that contains code, starting with the root. tools/ contains none.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 find . -name go.mod -not -path './tools/*' -not -path '*/testdata/*' -not -path './bin/*' \

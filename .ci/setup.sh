@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# Installs what tests and demo need and a bare Debian machine lacks:
+# Installs the programs that a goal needs on a bare Debian machine:
 #
 #   .ci/setup.sh demo    a PostgreSQL server
-#   .ci/setup.sh k8s     the same, and openssl
+#   .ci/setup.sh k8s     PostgreSQL and openssl
 #   .ci/setup.sh bench   PostgreSQL and redis-server
-#   .ci/setup.sh test    the same, a C compiler (for the race detector), npm
-#                        (fetches MCP servers and the checker of the console's pages),
-#                        curl and openssl (the documented commands are executed),
-#                        pgbouncer (effects go through it), redis-server (the
-#                        prefilter's; it is stopped and emptied), promtool (alerts and
-#                        dashboards are checked by it), pg_dump (secrets are
-#                        looked for in what it writes) and chromium (the console
-#                        is looked at in it)
+#   .ci/setup.sh test    all of those, and:
+#                          a C compiler  for the race detector
+#                          npm           to fetch MCP servers and the checker of the console's pages
+#                          curl          to run the documented commands
+#                          pgbouncer     to test through a connection pooler
+#                          promtool      to check alerts and dashboards
+#                          pg_dump       to search dumps for secrets
+#                          chromium      to test the console
 #
-# As root with apt-get it installs what is missing. Otherwise it lists it and fails.
-# PostgreSQL alone is no reason to fail: the program that needs it fetches it.
+# It installs only as root with apt-get. Otherwise it lists the missing programs and fails.
+# It does not fail if only PostgreSQL is missing, because the tests and the demo can download it.
 set -euo pipefail
 goal=${1:-test}
 
@@ -54,15 +54,14 @@ fi
 
 echo "setup: installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
-# Debian's package would also create and start a server of its own, which nobody
-# asked for.
+# Keep Debian's package from creating and starting its own server.
 quiet=/etc/postgresql-common/createcluster.d/leasehold-setup.conf
 if [[ " ${missing[*]} " == *" postgresql "* ]]; then
 	mkdir -p "$(dirname "$quiet")"
 	echo 'create_main_cluster = false' >"$quiet"
 	trap 'rm -f "$quiet"' EXIT
 fi
-# The same for those of pgbouncer, prometheus and redis.
+# Keep the pgbouncer, prometheus and redis packages from starting their services.
 policy=/usr/sbin/policy-rc.d
 if [[ " ${missing[*]} " =~ " "(pgbouncer|prometheus|redis-server)" " && ! -e $policy ]]; then
 	printf '#!/bin/sh\nexit 101\n' >"$policy"

@@ -1,7 +1,6 @@
 # syntax=docker/dockerfile:1
 #
-# One image for each program, nothing in it but the program and the public
-# certificate authorities. Built from the repository's root:
+# Each image contains one program and the public root certificates. Build from the repository's root:
 #
 #   docker build -f deploy/Dockerfile --target worker --build-arg VERSION=v1.2.3 \
 #     --build-arg REVISION=$(git rev-parse HEAD) -t leasehold-worker:v1.2.3 .
@@ -12,18 +11,18 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETOS TARGETARCH VERSION=unknown
-# Static: the final images hold no C library and no loader. The Makefile builds
-# the same way; deploy/test holds the two together.
+# The programs are static, because the images have no C library or loader. deploy/test checks that the
+# Makefile uses the same flags.
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false \
     -ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$VERSION" \
     -o /out/ ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
 
 FROM scratch AS base
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
-# A number, since there is no /etc/passwd to look a name up in, and Kubernetes
-# can only prove a number not to be root.
+# The user is numeric, because the image has no /etc/passwd and Kubernetes can verify runAsNonRoot only
+# for a number.
 USER 65532:65532
-# What a registry and a scanner show of it. An ARG ends with its stage.
+# Labels for registries and scanners. ARG is repeated because its scope is one stage.
 ARG VERSION=unknown REVISION=unknown
 LABEL org.opencontainers.image.version=$VERSION \
     org.opencontainers.image.revision=$REVISION \
@@ -50,7 +49,7 @@ LABEL org.opencontainers.image.title=leasehold
 COPY --from=build /out/leasehold /leasehold
 ENTRYPOINT ["/leasehold"]
 
-# A service to call, for trying it out: k8s/overlays/dev runs it.
+# The example service, which k8s/overlays/dev runs.
 FROM base AS payments
 LABEL org.opencontainers.image.title=leasehold-payments
 COPY --from=build /out/payments /payments

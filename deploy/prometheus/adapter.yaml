@@ -1,11 +1,11 @@
-# Rules of prometheus-adapter for the HorizontalPodAutoscalers in
-# deploy/k8s/components/hpa. They go into its configuration file (with its Helm
-# chart: rules.external). The ServiceMonitor adds the labels `namespace` and `job`.
+# prometheus-adapter rules for the HorizontalPodAutoscalers in deploy/k8s/components/hpa. Add them to its
+# configuration file (rules.external in its Helm chart). The ServiceMonitor adds the labels `namespace`
+# and `job`.
 #
-# All reconcilers measure the same ledger, hence the maximum over them. Where no
-# worker or dispatcher runs, nothing is under way.
+# All reconcilers measure the same ledger, so the queries take their maximum. Active work counts as zero
+# when no worker or dispatcher runs.
 externalRules:
-  # Only runs that these workers can take count: more of them would not drain another queue.
+  # Count only runs that these workers serve, because more workers would not drain another queue.
   - seriesQuery: 'leasehold_runs_queued{namespace!=""}'
     resources:
       overrides:
@@ -16,7 +16,7 @@ externalRules:
       (sum(max by (workflow, queue) (leasehold_runs_ready{<<.LabelMatchers>>})
       and on (workflow, queue) leasehold_worker_serves{<<.LabelMatchers>>,job="leasehold-worker"}) or vector(0))
       + (sum(leasehold_worker_slots_in_use{<<.LabelMatchers>>,job="leasehold-worker"}) or vector(0))
-  # Calls under way are those that end in a second times how long they take.
+  # The number of calls in flight is their rate multiplied by their duration.
   - seriesQuery: 'leasehold_operations_prepared{namespace!=""}'
     resources:
       overrides:

@@ -1,5 +1,5 @@
-# promtool test rules rules_test.yaml: each alert fires on the series that it is for,
-# not before its time, and none on a healthy installation.
+# Run with `promtool test rules rules_test.yaml`. Each alert must fire on its series, only after its
+# delay, and never on a healthy installation.
 rule_files: [rules.yaml]
 evaluation_interval: 10s
 tests:

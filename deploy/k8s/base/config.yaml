@@ -1,10 +1,9 @@
-# What differs from the defaults in a cluster. Every key is explained in
-# config.example.yaml; what belongs to one process only (its connection string,
-# its admin address) is in that process's environment.
+# The settings that differ from the defaults in a cluster. config.example.yaml explains every key.
+# Per-process settings, such as the connection string and admin address, are environment variables.
 
 worker:
-  # Each Deployment's terminationGracePeriodSeconds exceeds its drain_timeout
-  # and the 15s in which leases are handed back and answers stored.
+  # Each Deployment's terminationGracePeriodSeconds must exceed its drain_timeout plus 15s for releasing
+  # leases and storing results.
   drain_timeout: 30s
 
 dispatcher:
@@ -19,5 +18,5 @@ log:
   level: info
   format: json
 
-# The tools of this site go into an overlay's own config.yaml.
+# Define your tools in an overlay's config.yaml.
 tools: []

@@ -11,13 +11,12 @@ metadata:
   labels:
     app.kubernetes.io/name: leasehold-console
 spec:
-  # Sessions are sealed cookies, so people may come to either.
+  # Sessions are encrypted cookies, so any replica can serve any user.
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: leasehold-console
-  # Longer than a new pod may wait for the schema: a roll-out that waits for the
-  # migration has not failed.
+  # This exceeds a new pod's wait for the schema, so a slow migration does not fail the rollout.
   progressDeadlineSeconds: 1500
   strategy:
     type: RollingUpdate
@@ -30,10 +29,11 @@ spec:
         app.kubernetes.io/name: leasehold-console
     spec:
       serviceAccountName: leasehold-console
-      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
+      # settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # The preStop pause, then 5s for requests under way, and 15s to end.
+      # This covers the preStop pause, 5s for requests in flight and 15s for shutdown.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -43,7 +43,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
-        # One lost node or zone should not take all of them.
+        # Spread the pods, so that some survive the loss of a node or zone.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -59,8 +59,8 @@ spec:
               app.kubernetes.io/name: leasehold-console
           matchLabelKeys: [pod-template-hash]
       initContainers:
-        # Waits for the migration Job of this version, with this process's own login:
-        # it has no right to change the schema.
+        # This waits for the migration Job of this version. It uses the process's own login, which cannot
+        # change the schema.
         - name: schema
           image: leasehold
           args: [migrate, status, --wait, 20m]
@@ -110,14 +110,14 @@ spec:
               containerPort: 9105
             - name: http
               containerPort: 8080
-          # It is taken out of the Service at the same time as it is told to stop:
-          # requests go on coming for a moment, and find it listening.
+          # The pod leaves the Service while it is being stopped, so requests still arrive for a moment.
+          # The pause keeps it listening.
           lifecycle:
             preStop:
               sleep:
                 seconds: 5
-          # Alive: its loops make progress. The database is not asked, so that
-          # an outage does not restart every pod, at boot or later.
+          # Liveness means that the loops make progress. It does not query the database, so an outage
+          # restarts no pod, at start-up or later.
           startupProbe:
             httpGet:
               path: /livez
@@ -131,8 +131,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Ready: the database answers and its schema fits. Not that it may be written:
-          # people come here when it may not.
+          # Readiness means that the database is reachable and has a compatible schema. It need not be
+          # writable, because operators use the console during such outages.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -144,7 +144,7 @@ spec:
             requests:
               cpu: 100m
               memory: 64Mi
-            # No limit on CPU, as for the others.
+            # There is no CPU limit, as for the other processes.
             limits:
               memory: 256Mi
           securityContext:
@@ -170,12 +170,12 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              # It decides for people, so it logs in as the operator.
+              # The console performs operator actions, so it uses the operator's login.
               - secret: {name: leasehold-operator-database}
               - configMap: {name: leasehold-database-ca, optional: true}
         - name: console
           secret:
-            # Who may come in, and what seals their sessions.
+            # The console's users, tokens and cookie keys.
             secretName: leasehold-console
             defaultMode: 0440
 ---
@@ -184,8 +184,7 @@ kind: Service
 metadata:
   name: leasehold-console
 spec:
-  # Plain HTTP: whatever brings people here ends TLS, and console.public_url is
-  # its address.
+  # This is plain HTTP. The ingress terminates TLS, and console.public_url is its address.
   selector:
     app.kubernetes.io/name: leasehold-console
   ports:
@@ -198,7 +197,7 @@ kind: PodDisruptionBudget
 metadata:
   name: leasehold-console
 spec:
-  # A drained node takes one at a time; a pod that is not ready holds up no drain.
+  # A node drain evicts one pod at a time. An unready pod does not block the drain.
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:

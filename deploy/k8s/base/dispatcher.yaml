@@ -15,8 +15,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: leasehold-dispatcher
-  # Longer than a new pod may wait for the schema: a roll-out that waits for the
-  # migration has not failed.
+  # This exceeds a new pod's wait for the schema, so a slow migration does not fail the rollout.
   progressDeadlineSeconds: 1500
   strategy:
     type: RollingUpdate
@@ -29,11 +28,12 @@ spec:
         app.kubernetes.io/name: leasehold-dispatcher
     spec:
       serviceAccountName: leasehold-dispatcher
-      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
+      # settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # dispatcher.drain_timeout, and time to store the answers. Killed earlier,
-      # each request in flight becomes a doubt.
+      # This covers dispatcher.drain_timeout and the storing of results. After an earlier kill, each
+      # operation in flight becomes unknown.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -43,7 +43,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
-        # One lost node or zone should not take all of them.
+        # Spread the pods, so that some survive the loss of a node or zone.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -59,8 +59,8 @@ spec:
               app.kubernetes.io/name: leasehold-dispatcher
           matchLabelKeys: [pod-template-hash]
       initContainers:
-        # Waits for the migration Job of this version, with this process's own login:
-        # it has no right to change the schema.
+        # This waits for the migration Job of this version. It uses the process's own login, which cannot
+        # change the schema.
         - name: schema
           image: leasehold
           args: [migrate, status, --wait, 20m]
@@ -99,8 +99,8 @@ spec:
           ports:
             - name: admin
               containerPort: 9102
-          # Alive: its loops make progress. The database is not asked, so that
-          # an outage does not restart every pod, at boot or later.
+          # Liveness means that the loops make progress. It does not query the database, so an outage
+          # restarts no pod, at start-up or later.
           startupProbe:
             httpGet:
               path: /livez
@@ -114,7 +114,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Ready: the database answers, its schema fits, and it may be written.
+          # Readiness means that the database is reachable, writable and has a compatible schema.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -126,8 +126,7 @@ spec:
             requests:
               cpu: 100m
               memory: 128Mi
-            # No limit on CPU: a throttled process misses renewals and deadlines
-            # that it had the time for.
+            # There is no CPU limit, because a throttled process misses renewals and deadlines.
             limits:
               memory: 512Mi
           securityContext:
@@ -157,8 +156,8 @@ spec:
               - configMap: {name: leasehold-database-ca, optional: true}
         - name: tools
           secret:
-            # Credentials of the tools, one file each, which the tools' settings
-            # name. Only the processes that send mount them.
+            # Tool credentials, one file each, named in the tools' settings. Only dispatchers and
+            # reconcilers mount them.
             secretName: leasehold-tools
             defaultMode: 0440
             optional: true
@@ -168,7 +167,7 @@ kind: PodDisruptionBudget
 metadata:
   name: leasehold-dispatcher
 spec:
-  # A drained node takes one at a time; a pod that is not ready holds up no drain.
+  # A node drain evicts one pod at a time. An unready pod does not block the drain.
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:

@@ -1,6 +1,5 @@
-# Everything that runs in a cluster but the database. An overlay adds a version
-# (the images), the settings of its site, and the
-# Secrets that the README of this folder lists.
+# Every process, without the database. An overlay adds the image version, your settings and the Secrets
+# listed in ../README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 
@@ -9,7 +8,7 @@ namespace: leasehold
 labels:
   - pairs:
       app.kubernetes.io/part-of: leasehold
-    includeTemplates: true # network.yaml goes by it
+    includeTemplates: true # network.yaml selects pods by this label
 
 resources:
   - namespace.yaml
@@ -21,9 +20,9 @@ resources:
   - network.yaml
 
 configMapGenerator:
-  # One file for all: dispatcher and reconciler must see the same tools, and
-  # several settings of one process are bounded by those of another. The name
-  # gets a hash of the content, so a changed file rolls the pods.
+  # All processes share one file, because dispatchers and reconcilers must see the same tools and some
+  # settings of one process limit those of another. The name includes a hash of the content, so a change
+  # restarts the pods.
   - name: leasehold-config
     files:
       - config.yaml

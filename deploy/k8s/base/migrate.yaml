@@ -15,12 +15,12 @@ metadata:
   annotations:
     # Kustomize appends the hash after all overlays, as for a generated ConfigMap.
     internal.config.kubernetes.io/needsHashSuffix: enabled
-    # With Argo CD a Job that has succeeded is not drift.
+    # This keeps Argo CD from reporting a finished Job as drift.
     argocd.argoproj.io/hook: Sync
     argocd.argoproj.io/hook-delete-policy: BeforeHookCreation
 spec:
-  # Several may run at once and each may be killed at any moment: they take
-  # turns by a lock in the database, and each migration is one transaction.
+  # Migrations can run concurrently and be killed at any time. A database lock serializes them, and each
+  # is one transaction.
   backoffLimit: 6
   activeDeadlineSeconds: 900
   ttlSecondsAfterFinished: 86400
@@ -67,6 +67,6 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              # The only role that may change the schema; no process has it.
+              # This is the only login that can change the schema. No other process has it.
               - secret: {name: leasehold-migrator-database}
               - configMap: {name: leasehold-database-ca, optional: true}

@@ -1,8 +1,7 @@
-# Workers reach no tool, so a stale one cannot cause an effect. Probes
-# come from the node, which no policy stops.
+# Workers cannot reach tools, so a stale worker cannot cause an effect. Probes come from the node, which
+# policies do not block.
 #
-# These need a network plugin that knows NetworkPolicy; others pass them over
-# without a word.
+# The network plugin must support NetworkPolicy. Other plugins silently ignore these objects.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -23,7 +22,7 @@ spec:
         - namespaceSelector:
             matchLabels:
               kubernetes.io/metadata.name: kube-system
-        # The cache for names on each node, where there is one.
+        # The node-local DNS cache, if the cluster has one.
         - ipBlock:
             cidr: 169.254.20.10/32
       ports:
@@ -42,7 +41,7 @@ spec:
       app.kubernetes.io/part-of: leasehold
   policyTypes: [Egress]
   egress:
-    # Wherever it is: an overlay that knows names it.
+    # The database at any address. An overlay can restrict this.
     - ports:
         - port: 5432
           protocol: TCP

@@ -11,14 +11,13 @@ metadata:
   labels:
     app.kubernetes.io/name: leasehold-reconciler
 spec:
-  # The second one takes over at once when the first is lost; both work, and
-  # share by row locks. Backlog is no reason for more.
+  # Both replicas work, and row locks divide the work between them. If one is lost, the other takes over
+  # at once. A backlog is no reason to add more.
   replicas: 2
   selector:
     matchLabels:
       app.kubernetes.io/name: leasehold-reconciler
-  # Longer than a new pod may wait for the schema: a roll-out that waits for the
-  # migration has not failed.
+  # This exceeds a new pod's wait for the schema, so a slow migration does not fail the rollout.
   progressDeadlineSeconds: 1500
   strategy:
     type: RollingUpdate
@@ -31,10 +30,11 @@ spec:
         app.kubernetes.io/name: leasehold-reconciler
     spec:
       serviceAccountName: leasehold-reconciler
-      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
+      # settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # reconciler.drain_timeout, and time to store what the remotes said.
+      # This covers reconciler.drain_timeout and the storing of results.
       terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
@@ -44,7 +44,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
-        # One lost node or zone should not take all of them.
+        # Spread the pods, so that some survive the loss of a node or zone.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -60,8 +60,8 @@ spec:
               app.kubernetes.io/name: leasehold-reconciler
           matchLabelKeys: [pod-template-hash]
       initContainers:
-        # Waits for the migration Job of this version, with this process's own login:
-        # it has no right to change the schema.
+        # This waits for the migration Job of this version. It uses the process's own login, which cannot
+        # change the schema.
         - name: schema
           image: leasehold
           args: [migrate, status, --wait, 20m]
@@ -100,8 +100,8 @@ spec:
           ports:
             - name: admin
               containerPort: 9103
-          # Alive: its loops make progress. The database is not asked, so that
-          # an outage does not restart every pod, at boot or later.
+          # Liveness means that the loops make progress. It does not query the database, so an outage
+          # restarts no pod, at start-up or later.
           startupProbe:
             httpGet:
               path: /livez
@@ -115,7 +115,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Ready: the database answers, its schema fits, and it may be written.
+          # Readiness means that the database is reachable, writable and has a compatible schema.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -127,8 +127,7 @@ spec:
             requests:
               cpu: 100m
               memory: 64Mi
-            # No limit on CPU: a throttled process misses renewals and deadlines
-            # that it had the time for.
+            # There is no CPU limit, because a throttled process misses renewals and deadlines.
             limits:
               memory: 256Mi
           securityContext:
@@ -158,8 +157,8 @@ spec:
               - configMap: {name: leasehold-database-ca, optional: true}
         - name: tools
           secret:
-            # Credentials of the tools, one file each, which the tools' settings
-            # name. Only the processes that send mount them.
+            # Tool credentials, one file each, named in the tools' settings. Only dispatchers and
+            # reconcilers mount them.
             secretName: leasehold-tools
             defaultMode: 0440
             optional: true
@@ -169,7 +168,7 @@ kind: PodDisruptionBudget
 metadata:
   name: leasehold-reconciler
 spec:
-  # A drained node takes one at a time; a pod that is not ready holds up no drain.
+  # A node drain evicts one pod at a time. An unready pod does not block the drain.
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:

@@ -15,8 +15,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: leasehold-worker
-  # Longer than a new pod may wait for the schema: a roll-out that waits for the
-  # migration has not failed.
+  # This exceeds a new pod's wait for the schema, so a slow migration does not fail the rollout.
   progressDeadlineSeconds: 1500
   strategy:
     type: RollingUpdate
@@ -29,12 +28,12 @@ spec:
         app.kubernetes.io/name: leasehold-worker
     spec:
       serviceAccountName: leasehold-worker
-      # Only components/witness-configmap needs the Kubernetes API. A Service's variables are not settings.
+      # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
+      # settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # worker.drain_timeout, and time to hand the leases back. Killed earlier,
-      # its runs stand still until their leases expire. Nobody sends it requests,
-      # so there is no preStop to wait for them to stop coming.
+      # This covers worker.drain_timeout and the release of leases. After an earlier kill, runs stall
+      # until their leases expire. A worker receives no requests, so it needs no preStop pause.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
@@ -44,7 +43,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
-        # One lost node or zone should not take all of them.
+        # Spread the pods, so that some survive the loss of a node or zone.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -60,8 +59,8 @@ spec:
               app.kubernetes.io/name: leasehold-worker
           matchLabelKeys: [pod-template-hash]
       initContainers:
-        # Waits for the migration Job of this version, with this process's own login:
-        # it has no right to change the schema.
+        # This waits for the migration Job of this version. It uses the process's own login, which cannot
+        # change the schema.
         - name: schema
           image: leasehold
           args: [migrate, status, --wait, 20m]
@@ -100,8 +99,8 @@ spec:
           ports:
             - name: admin
               containerPort: 9101
-          # Alive: its loops make progress. The database is not asked, so that
-          # an outage does not restart every pod, at boot or later.
+          # Liveness means that the loops make progress. It does not query the database, so an outage
+          # restarts no pod, at start-up or later.
           startupProbe:
             httpGet:
               path: /livez
@@ -115,7 +114,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # Ready: the database answers, its schema fits, and it may be written.
+          # Readiness means that the database is reachable, writable and has a compatible schema.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -127,8 +126,7 @@ spec:
             requests:
               cpu: 100m
               memory: 128Mi
-            # No limit on CPU: a throttled process misses renewals and deadlines
-            # that it had the time for.
+            # There is no CPU limit, because a throttled process misses renewals and deadlines.
             limits:
               memory: 512Mi
           securityContext:
@@ -159,7 +157,7 @@ kind: PodDisruptionBudget
 metadata:
   name: leasehold-worker
 spec:
-  # A drained node takes one at a time; a pod that is not ready holds up no drain.
+  # A node drain evicts one pod at a time. An unready pod does not block the drain.
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:

@@ -1,6 +1,6 @@
-# Tools that call back: a port of the reconcilers' own, a login that may do nothing but
-# keep what comes, and a Service. Each tool that may has a `callback` section that
-# names its signing secret, a file of leasehold-tools. components/callback-login creates the login.
+# Adds a callback port to the reconcilers, a Service, and a connection whose login can only store
+# callbacks. A tool's `callback` section names its signing secret, which is a file in leasehold-tools.
+# components/callback-login creates the login.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
@@ -42,7 +42,7 @@ patches:
         value:
           name: callbacks
           containerPort: 9104
-      # Messages go on coming for a moment after it has been told to stop.
+      # Callbacks still arrive for a moment after the pod starts to terminate.
       - op: add
         path: /spec/template/spec/containers/0/lifecycle
         value:

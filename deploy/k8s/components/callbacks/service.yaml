@@ -4,7 +4,7 @@ metadata:
   name: leasehold-callbacks
   namespace: leasehold
 spec:
-  # Plain HTTP: whatever brings messages here ends TLS.
+  # This is plain HTTP. The ingress terminates TLS.
   selector:
     app.kubernetes.io/name: leasehold-reconciler
   ports:

@@ -11,14 +11,14 @@ spec:
   minReplicas: 2
   maxReplicas: 10
   metrics:
-    # Operations that wait to be sent and calls under way.
+    # The metric counts queued operations and calls in flight.
     - type: External
       external:
         metric:
           name: leasehold_dispatcher_demand
         target:
           type: AverageValue
-          # What one process has in flight at once: at most the sum of its tools' slots.
+          # The target number of calls per pod. It must not exceed the sum of the tools' slots.
           averageValue: "50"
   behavior:
     scaleUp:

@@ -1,6 +1,6 @@
-# Workers and dispatchers by what waits and what is under way, with metrics that
-# prometheus-adapter serves by the rules of deploy/prometheus/adapter.yaml. The
-# reconciler is not scaled: a backlog of doubts is not cured by more of them.
+# Scales workers and dispatchers by their queued and active work. prometheus-adapter serves the metrics
+# with the rules in deploy/prometheus/adapter.yaml. Reconcilers are not scaled, because more of them do
+# not reduce a backlog of unknown operations.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
@@ -9,7 +9,7 @@ resources:
   - dispatcher.yaml
 
 patches:
-  # Else each `kubectl apply` would set the number back.
+  # Remove the replica count, or each `kubectl apply` would reset it.
   - target:
       kind: Deployment
       name: leasehold-(worker|dispatcher)

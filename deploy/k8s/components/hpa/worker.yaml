@@ -11,15 +11,15 @@ spec:
   minReplicas: 2
   maxReplicas: 20
   metrics:
-    # Runs that wait and runs that are executed: by the queue alone, workers that
-    # are all busy would be taken away as soon as nothing waits.
+    # The metric counts queued and executing runs. With the queue alone, busy workers would be removed as
+    # soon as it was empty.
     - type: External
       external:
         metric:
           name: leasehold_worker_demand
         target:
           type: AverageValue
-          # Below worker.slots: some are free when a worker is lost.
+          # This is below worker.slots, so that slots are free when a worker is lost.
           averageValue: "80"
   behavior:
     scaleUp:
@@ -27,7 +27,7 @@ spec:
         - type: Pods
           value: 4
           periodSeconds: 60
-    # Taking a worker away is safe, and costs its runs a take-over.
+    # Removing a worker is safe, but other workers must take over its runs.
     scaleDown:
       stabilizationWindowSeconds: 600
       policies:

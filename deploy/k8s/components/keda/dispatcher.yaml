@@ -6,11 +6,11 @@ metadata:
 spec:
   scaleTargetRef:
     name: leasehold-dispatcher
-  # Not 0: what nobody serves would wait for the next look before anybody starts.
+  # With zero replicas, new work would wait for KEDA's next poll.
   minReplicaCount: 2
   maxReplicaCount: 10
   pollingInterval: 15
-  # Prometheus cannot be asked: enough to go on, and not one for each error.
+  # If Prometheus is unreachable, run a fixed number of pods that keeps work going.
   fallback:
     failureThreshold: 4
     replicas: 4

@@ -1,4 +1,4 @@
-# The same as the component hpa, where KEDA is and prometheus-adapter is not.
+# Scales like components/hpa, with KEDA instead of prometheus-adapter.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
@@ -7,7 +7,7 @@ resources:
   - dispatcher.yaml
 
 patches:
-  # Else each `kubectl apply` would set the number back.
+  # Remove the replica count, or each `kubectl apply` would reset it.
   - target:
       kind: Deployment
       name: leasehold-(worker|dispatcher)

@@ -1,5 +1,4 @@
-# For the Prometheus operator: what to scrape, and the alerts of
-# deploy/prometheus/rules.yaml.
+# Scrape targets and the alerts of deploy/prometheus/rules.yaml, for the Prometheus operator.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 

@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # A process that is not ready is the one to look at.
+  # Scrape unready pods too, because their metrics matter most.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: leasehold-worker
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # A process that is not ready is the one to look at.
+  # Scrape unready pods too, because their metrics matter most.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: leasehold-dispatcher
@@ -46,7 +46,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # A process that is not ready is the one to look at.
+  # Scrape unready pods too, because their metrics matter most.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: leasehold-reconciler
@@ -65,7 +65,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # A process that is not ready is the one to look at.
+  # Scrape unready pods too, because their metrics matter most.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: leasehold-console

@@ -1,6 +1,5 @@
-# The logins of the processes, made by the migration Job before it migrates, with
-# passwords from the Secret leasehold-passwords: for a site whose database belongs to
-# whoever deploys. Where an administrator makes logins, leave it out.
+# The migration Job creates the processes' logins before it migrates, with passwords from the Secret
+# leasehold-passwords. Omit this component if a database administrator creates the logins.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 

@@ -1,5 +1,5 @@
-# The way to a collector of traces inside the cluster, which takes OTLP over HTTP at port
-# 4318. The overlay's config.yaml names it:
+# Allows egress to an in-cluster trace collector that accepts OTLP over HTTP on port 4318. Set its
+# address in the overlay's config.yaml:
 #
 #   tracing: {endpoint: "http://collector.observability.svc:4318"}
 apiVersion: kustomize.config.k8s.io/v1alpha1

@@ -14,7 +14,7 @@ spec:
         - namespaceSelector:
             matchLabels:
               leasehold-traces: allowed
-      # The collector's own port, wherever its Service has it.
+      # This is the port of the collector's pod, which may differ from that of its Service.
       ports:
         - port: 4318
           protocol: TCP

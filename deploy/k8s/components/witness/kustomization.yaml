@@ -1,6 +1,6 @@
-# The file that remembers, outside the database, how far the database had come
-# (contract.witness_file). Its storage must be shared by all pods, not be the
-# database's, and have locks that hold between machines: NFSv4, CephFS and the like.
+# Keeps the witness, a record of the database's progress, in a file (contract.witness_file). All pods
+# must share its storage, which must be separate from the database's and support locks across machines,
+# as NFSv4 and CephFS do.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
@@ -8,7 +8,7 @@ resources:
   - storage.yaml
 
 patches:
-  # The file takes the place of the ConfigMap that the production overlays use.
+  # The file replaces the ConfigMap that the production overlays use.
   - patch: |
       apiVersion: apps/v1
       kind: Deployment
@@ -72,8 +72,8 @@ patches:
         value:
           name: LEASEHOLD_CONTRACT_WITNESS_FILE
           value: /var/lib/leasehold/witness/beat.json
-  # These write: the reconciler keeps it, and people acknowledge a failover with the
-  # program that is in the console's pod.
+  # These pods write the file. Reconcilers advance it, and operators acknowledge a failover with the CLI
+  # in the console's pod.
   - target:
       kind: Deployment
       name: leasehold-(reconciler|console)

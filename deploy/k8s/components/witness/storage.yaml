@@ -4,7 +4,7 @@ metadata:
   name: leasehold-witness
   namespace: leasehold
 spec:
-  # storageClassName is the site's: its default is seldom one that can be shared.
+  # Set storageClassName. The default class rarely supports shared access.
   accessModes: [ReadWriteMany]
   resources:
     requests:

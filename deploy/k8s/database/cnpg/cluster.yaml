@@ -12,9 +12,8 @@ spec:
   primaryUpdateMethod: switchover
 
   postgresql:
-    # A commit is acknowledged when a standby has it too, and not otherwise: with
-    # one standby left commits go on, with none they wait. A server that might lack
-    # some of them is not made the primary.
+    # A commit is acknowledged only after a standby has it. Commits continue with one standby and wait
+    # with none. A server that may lack commits is never promoted.
     synchronous:
       method: any
       number: 1
@@ -22,9 +21,9 @@ spec:
       failoverQuorum: true
     parameters:
       synchronous_commit: "on"
-      # 14 for each process, at the most that the autoscalers make of them.
+      # This allows 14 connections per process at the autoscalers' maximum.
       max_connections: "600"
-      # A client that has gone is noticed before its lease is.
+      # Detect a dead client before its lease expires.
       tcp_keepalives_idle: "10"
       tcp_keepalives_interval: "5"
       tcp_keepalives_count: "3"
@@ -34,7 +33,7 @@ spec:
   bootstrap:
     initdb:
       database: leasehold
-      # Whoever migrates owns the database and may make roles; no process has it.
+      # The migrator owns the database and can create roles. No other process has this login.
       owner: migrator
       secret:
         name: leasehold-db-migrator
@@ -56,8 +55,7 @@ spec:
     limits:
       memory: 2Gi
 
-  # Backups are the site's: spec.plugins names where they go. A restore needs the
-  # witness from before.
+  # Configure backups in spec.plugins. Keep the existing witness when you restore one.
   storage:
     size: 50Gi
   walStorage:

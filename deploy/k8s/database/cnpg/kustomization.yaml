@@ -1,4 +1,4 @@
-# A PostgreSQL of three, in a namespace of its own, kept by the CloudNativePG operator.
+# A three-server PostgreSQL cluster in its own namespace, managed by the CloudNativePG operator.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 

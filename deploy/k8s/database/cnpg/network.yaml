@@ -13,7 +13,7 @@ metadata:
   name: leasehold-db
   namespace: leasehold-database
 spec:
-  # Its Jobs (initdb, join) too.
+  # This also selects the cluster's Jobs (initdb, join).
   podSelector:
     matchLabels:
       cnpg.io/cluster: leasehold-db
@@ -33,7 +33,7 @@ spec:
       ports:
         - port: 5432
           protocol: TCP
-    # Replication, and the operator's looks at each instance.
+    # Replication, and the operator's status checks of each instance.
     - from:
         - podSelector:
             matchLabels:
@@ -77,8 +77,8 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
-    # Each instance asks the Kubernetes API who is the primary; its address is the
-    # site's, so only its ports are named here.
+    # Each instance reads the current primary from the Kubernetes API. The API's address differs between
+    # clusters, so only its ports are listed.
     - ports:
         - port: 443
           protocol: TCP

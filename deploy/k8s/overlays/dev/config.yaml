@@ -1,4 +1,4 @@
-# The base's settings, with times that suit somebody who watches.
+# The base settings, with intervals that suit interactive use.
 worker:
   lease_ttl: 10s
   heartbeat_interval: 2s
@@ -20,7 +20,7 @@ log:
   level: debug
   format: json
 
-# The three of examples/quickstart, in the cluster.
+# The three tools of examples/quickstart, at their in-cluster addresses.
 tools:
   - name: charge
     kind: http

@@ -1,6 +1,5 @@
-# One of each process, for a cluster on a laptop, with a PostgreSQL and a service to
-# call: from an empty cluster to a first run (docs/operations/deploy.md). The passwords below
-# protect nothing.
+# One replica of each process, PostgreSQL and an example service, for a cluster on a laptop
+# (docs/operations/deploy.md). The passwords below are not secret.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 

@@ -1,4 +1,4 @@
-# A service to call (examples/payments). Its ledger lives as long as its pod.
+# The example service (examples/payments). Its ledger is lost with its pod.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -28,7 +28,7 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: payments
-  # Two of them would be two ledgers.
+  # Two pods would keep two separate ledgers.
   strategy:
     type: Recreate
   template:

@@ -1,5 +1,4 @@
-# One PostgreSQL that is lost with its pod's volume: to try Leasehold out, and for
-# nothing else.
+# A single PostgreSQL server whose data is lost with its volume. Use it only to try Leasehold.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

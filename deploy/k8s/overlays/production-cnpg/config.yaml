@@ -1,4 +1,4 @@
-# production's settings, and the contract with this database.
+# The production settings, plus the durability and failover settings for this database.
 worker:
   drain_timeout: 30s
 
@@ -11,7 +11,7 @@ reconciler:
   drain_timeout: 45s
 
 contract:
-  # Nothing is claimed while no standby confirms commits.
+  # Operations are claimed only while a standby confirms commits.
   durability: synchronous
   # CloudNativePG stops the old primary, which cannot commit without a standby anyway.
   # Work resumes by itself after a promotion that lost nothing.
@@ -19,14 +19,14 @@ contract:
   platform_fences: true
 
 console:
-  # Where browsers reach it.
+  # The console's address as browsers see it.
   public_url: https://leasehold.example.com
 
 log:
   level: info
   format: json
 
-# The tools of this site. Their credentials are files of the Secret leasehold-tools.
+# Your tools. Their credentials are files in the Secret leasehold-tools.
 tools:
   - name: charge
     kind: http

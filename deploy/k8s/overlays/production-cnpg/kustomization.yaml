@@ -1,4 +1,5 @@
-# production, on a CloudNativePG cluster with synchronous commits. Needs the operator.
+# The production overlay on a CloudNativePG cluster with synchronous commits. It needs the CloudNativePG
+# operator.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 
@@ -8,7 +9,7 @@ resources:
 
 components:
   - ../../components/roles
-  - ../../components/version # for what the others have added
+  - ../../components/version # applies to the images that the other components add
 
 configMapGenerator:
   - name: leasehold-config
@@ -18,7 +19,7 @@ configMapGenerator:
       - config.yaml
 
 patches:
-  # The database is known here, so nobody may reach another.
+  # Restrict database egress to this cluster.
   - target:
       kind: NetworkPolicy
       name: leasehold-database

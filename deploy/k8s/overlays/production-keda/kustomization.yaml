@@ -1,4 +1,4 @@
-# production, scaled by KEDA.
+# The production overlay, scaled by KEDA.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 

@@ -1,4 +1,4 @@
-# The base's settings, and what only a site knows.
+# The base settings, plus placeholders for your own.
 worker:
   drain_timeout: 30s
 
@@ -11,14 +11,14 @@ reconciler:
   drain_timeout: 45s
 
 console:
-  # Where browsers reach it.
+  # The console's address as browsers see it.
   public_url: https://leasehold.example.com
 
 log:
   level: info
   format: json
 
-# The tools of this site. Their credentials are files of the Secret leasehold-tools.
+# Your tools. Their credentials are files in the Secret leasehold-tools.
 tools:
   - name: charge
     kind: http

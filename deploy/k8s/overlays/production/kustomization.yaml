@@ -1,5 +1,5 @@
-# What a site starts from. It brings no Secrets and no database: the README of ../..
-# lists what must be there. The version is in ../../components/version.
+# A starting point for production. It includes no database and no Secrets; ../../README.md lists the
+# required ones. ../../components/version sets the version.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 
