@@ -35,7 +35,7 @@ product=(./pkg/store ./pkg/worker ./internal/cli ./pkg/... ./internal/... ./cmd/
 
 quick() {
 	flags+=(-p "$(($(getconf _NPROCESSORS_ONLN) + 1))")
-	step packages testcluster -- go test "${flags[@]}" $(packages '' "${product[@]}" ./test/{e2e/install,architecture,e2e/conformance,property/mutants})
+	step packages testcluster -- go test "${flags[@]}" $(packages '' "${product[@]}" ./test/{e2e/install,docs/repo,e2e/conformance,property/mutants})
 }
 
 slow() {
@@ -51,7 +51,7 @@ slow() {
 	heavy=$(grep -rlx --include='*_test.go' '//go:build full && !race' ./pkg ./internal)
 	step "product tests without the race detector" testcluster -- go test "${flags[@]}" -run "$(tests_in $heavy)" $(dirname $heavy | sort -u)
 
-	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|architecture|e2e/(conformance|install|observability)|property/mutants)'
+	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|docs/repo|e2e/(conformance|install|observability)|property/mutants)'
 	# TestGeneratedPrograms is `make programs`.
 	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGeneratedPrograms$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
 

@@ -1,2 +1,0 @@
-// Package architecture tests the repository's layout, import rules and source rules.
-package architecture
