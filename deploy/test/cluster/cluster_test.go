@@ -20,16 +20,16 @@ import (
 )
 
 const (
-	// patience bounds each wait and each block of the guide.
-	patience = 4 * time.Minute
-	poll     = 400 * time.Millisecond
+	// waitLimit bounds each wait and each command block of the guide.
+	waitLimit = 4 * time.Minute
+	poll      = 400 * time.Millisecond
 
 	overlay = "deploy/k8s/overlays/production-cnpg"
 )
 
 var roles = []string{"worker", "dispatcher", "reconciler", "console"}
 
-// site is one cluster and its user.
+// site is one cluster, with the user's shell and the simulated services.
 type site struct {
 	*shell
 
@@ -77,7 +77,8 @@ func setup(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	api := startControlPlane(t, logs)
-	// One proxy is the database's Service. PGPORT leads to it, so the guide's DSNs stay as they are.
+	// A proxy stands in for the database's Service. PGPORT points to it, so the guide's DSNs work
+	// unchanged.
 	service := lab.NewProxy(t, "127.0.0.1:1")
 	_, port, _ := net.SplitHostPort(strings.TrimPrefix(service.Through(""), "//"))
 	images := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo))))
@@ -185,7 +186,7 @@ func (s *site) awaitReady() {
 }
 
 func (s *site) scale() {
-	// The manifests leave the other two counts to the autoscalers, which do not run here.
+	// The autoscalers, which do not run here, normally set the worker and dispatcher counts.
 	s.edit(overlay+"/kustomization.yaml", "\npatches:",
 		"\nreplicas: [{name: leasehold-reconciler, count: 3}, {name: leasehold-console, count: 3}]\npatches:")
 	s.run("kubectl apply -k " + overlay + "; kubectl -n leasehold scale deployment leasehold-worker leasehold-dispatcher --replicas 3")
@@ -193,7 +194,7 @@ func (s *site) scale() {
 }
 
 func (s *site) upgrade() {
-	// A Job is immutable, yet the same tag from another registry must apply.
+	// A Job is immutable, but applying the same tag from another registry must still succeed.
 	s.run(`mkdir mirror; printf 'resources: [../%s]\nimages: [{name: "%s/leasehold", newName: mirror.example/leasehold}]\n' ` +
 		overlay + ` "$registry" >mirror/kustomization.yaml
 kubectl apply -k mirror --dry-run=server | grep 'job.batch/leasehold-migrate-.* created'`)

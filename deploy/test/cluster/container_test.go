@@ -27,7 +27,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// anyAddress is a listen address that the pods would compete for, since they share the network.
+// anyAddress matches a listen address without a host. Pods share one network, so such addresses
+// would collide.
 var anyAddress = regexp.MustCompile(`^:\d+$`)
 
 // prepare builds a container's root folder, and a script that runs its arguments there with the
@@ -99,7 +100,7 @@ func (n *node) unpack(reference, dir string) (entrypoint []string, _ error) {
 	}
 	var image v1.Image
 	switch {
-	case strings.HasPrefix(reference, "registry.k8s.io/kubectl:"): // this machine's, with its libraries
+	case strings.HasPrefix(reference, "registry.k8s.io/kubectl:"): // use the local kubectl and its libraries
 		return []string{"/kubectl"}, runProgram("sh", "-ec", `program=$(command -v kubectl); cp -L "$program" "$1/kubectl"
 			for library in /lib*/ld-*.so* $(ldd "$program" | grep -o '/[^ ]*'); do [ ! -e "$library" ] || cp -L --parents "$library" "$1"; done`, "sh", dir)
 	case strings.HasPrefix(reference, "127.0.0.1:"):
@@ -116,7 +117,8 @@ func (n *node) unpack(reference, dir string) (entrypoint []string, _ error) {
 	}
 	content := mutate.Extract(image)
 	defer content.Close()
-	// A program that this process wrote could be "text file busy" because of a concurrent fork.
+	// Extract with tar, because a concurrent fork could make a program written by this process fail
+	// with "text file busy".
 	tar := exec.Command("tar", "-x", "-C", dir)
 	tar.Stdin = content
 	return config.Config.Entrypoint, tar.Run()

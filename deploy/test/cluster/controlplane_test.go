@@ -47,7 +47,7 @@ func startControlPlane(t *testing.T, logs string) *controlPlane {
 		t.Cleanup(func() { _ = cmd.Process.Kill(); <-done })
 	}
 
-	// Sockets in the file system cannot lose a race for a port. etcd wants them named like an address.
+	// Unix sockets avoid races for free ports. etcd requires their names to look like host:port.
 	start("etcd", "--data-dir=data", "--unsafe-no-fsync", "--log-level=warn",
 		"--listen-client-urls=unix://localhost:1", "--advertise-client-urls=unix://localhost:1", "--listen-peer-urls=unix://localhost:2")
 	c.port = freePort(t)
@@ -128,7 +128,7 @@ func freePort(t *testing.T) string {
 // until polls a condition until it returns nil.
 func until(t *testing.T, what string, condition func() error) {
 	t.Helper()
-	limit, tick := time.After(patience), time.Tick(poll)
+	limit, tick := time.After(waitLimit), time.Tick(poll)
 	for {
 		err := condition()
 		if err == nil {
@@ -140,7 +140,7 @@ func until(t *testing.T, what string, condition func() error) {
 		select {
 		case <-tick:
 		case <-limit:
-			t.Fatalf("not within %s: %s: %v", patience, what, err)
+			t.Fatalf("not within %s: %s: %v", waitLimit, what, err)
 		}
 	}
 }

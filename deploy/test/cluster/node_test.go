@@ -47,7 +47,7 @@ type pod struct {
 	corev1.Pod
 
 	ip netip.Addr
-	// stopping ends when the pod is deleted, and gone when it has been removed from the API.
+	// stopping is cancelled when the pod's deletion starts, and gone when the pod has left the API.
 	stopping, gone context.Context
 	stop, remove   context.CancelFunc
 	token          []byte
@@ -190,7 +190,7 @@ func (n *node) runContainer(p *pod, c corev1.Container) error {
 			}
 			return err
 		case <-tick:
-			_ = n.mount(p, c) // after an object's deletion, its files stay
+			_ = n.mount(p, c) // keep the files if their object was deleted
 			if c.ReadinessProbe != nil && (!ready || i%10 == 0) && (n.probe(p, c) == nil) != ready {
 				ready, served = !ready, true
 				n.setStatus(p, corev1.PodRunning, ready)

@@ -39,7 +39,7 @@ func startBank(t *testing.T) *bank {
 		b.mu.Lock()
 		b.orders[r.Header.Get("Idempotency-Key")], b.token = charge.Order, r.Header.Get("Authorization")
 		b.mu.Unlock()
-		pause(r.Context(), 200*time.Millisecond) // every event finds calls in flight
+		pause(r.Context(), 200*time.Millisecond) // keeps calls in flight during each disruption
 		fmt.Fprintf(w, `{"id": %q}`, charge.Order)
 	})
 	mux.HandleFunc("GET /v1/charges/by-key/{key...}", func(w http.ResponseWriter, r *http.Request) {
@@ -116,7 +116,7 @@ func (l *load) stop(t *testing.T) int {
 	l.finish.Store(true)
 	select {
 	case <-l.done:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		t.Fatal("the last batch was not accepted")
 	}
 	return int(l.accepted.Load())

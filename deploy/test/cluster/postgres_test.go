@@ -55,7 +55,7 @@ func address(server *localpg.Cluster) string {
 // sql executes statements as the superuser, and returns the last value.
 func sql(t *testing.T, server *localpg.Cluster, database string, statements ...string) (value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, server.DSN(database, localpg.Superuser))
 	if err != nil {

@@ -37,7 +37,7 @@ type shell struct {
 	t   *testing.T
 	dir string
 	env []string
-	// blocks are the guide's commands by heading. Taking one removes it.
+	// blocks holds the guide's command blocks that have not run yet, by heading.
 	blocks map[string][]string
 }
 
@@ -96,13 +96,13 @@ func (s *shell) run(script string) string {
 }
 
 func (s *shell) try(script string) (string, error) {
-	limit := patience
+	limit := waitLimit
 	if strings.Contains(script, "make images") {
 		limit *= 4 // it may compile everything
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
 	defer cancel()
-	go func() { // after a container has crashed, waiting is pointless
+	go func() { // stop waiting once the test has failed, such as after a container crash
 		for pause(ctx, poll) {
 			if s.t.Failed() {
 				cancel()
