@@ -20,7 +20,7 @@ IMAGES = $(CURDIR)/dist/images
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
@@ -87,9 +87,13 @@ fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
 lint: ## Run go vet and golangci-lint
 	@.ci/lint.sh
 
+.PHONY: lint-k8s
+lint-k8s: ## Run kube-linter on the manifests; compiling it takes several minutes
+	go test -C deploy/test -tags k8s -count=1 -vet=off -timeout 30m -run KubeLinter
+
 .PHONY: vuln
 vuln: ## Check for reachable vulnerabilities (SECURITY.md lists accepted ones)
-	@go run ./test/vulncheck
+	@.ci/vuln.sh
 
 .PHONY: build
 build: ## Build the programs into bin/
@@ -98,11 +102,11 @@ build: ## Build the programs into bin/
 
 .PHONY: release
 release: ## Build archives, SBOMs and checksums for VERSION in dist/ (ANYWAY=1: trial build)
-	@go run -C deploy/release . -root '$(CURDIR)' -out '$(CURDIR)/dist' -version '$(VERSION)' $(if $(ANYWAY),-anyway)
+	@VERSION='$(VERSION)' ANYWAY='$(ANYWAY)' .ci/release.sh
 
 .PHONY: images
 images: ## Build OCI images for VERSION in dist/images (REGISTRY=prefix: push; PROGRAM=dir: your own main; ARCH=amd64,arm64)
-	@go run -C deploy/release . images -root '$(CURDIR)' -out '$(IMAGES)' -version '$(VERSION)' -registry '$(REGISTRY)' \
+	@go run -C deploy/images . -root '$(CURDIR)' -out '$(IMAGES)' -version '$(VERSION)' -registry '$(REGISTRY)' \
 		-program '$(if $(filter /%,$(firstword $(PROGRAM))),,$(if $(PROGRAM),$(CURDIR)/))$(PROGRAM)' $(if $(ARCH),-arch '$(ARCH)')
 
 .PHONY: fmt

@@ -2,7 +2,6 @@ package deploy_test
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,70 +9,37 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-var update = flag.Bool("update", false, "rewrite what is generated")
+var update = flag.Bool("update", false, "rewrite the generated PrometheusRule")
 
-// monitoringFaults: every process is scraped, once.
-func monitoringFaults(m *manifest) (list []string) {
-	if len(m.monitors) == 0 {
-		return nil
-	}
-	for _, w := range m.workloads() {
-		if !w.ours() || w.isJob() {
-			continue
-		}
-		found := 0
+func TestEachProcessIsScrapedOnce(t *testing.T) {
+	t.Parallel()
+	m := overlay(t, "production")
+	monitor := m.monitors[0].Spec
+	for _, d := range m.deployments {
+		var scraped []string
 		for _, s := range m.services {
-			if s.Namespace != w.namespace || !slices.Contains(serviceOf(m, s), w.name) {
+			if !selects(&monitor.Selector, s.Labels) || !selects(&metav1.LabelSelector{MatchLabels: s.Spec.Selector}, d.Spec.Template.Labels) {
 				continue
 			}
-			for _, monitor := range m.monitors {
-				if monitor.Namespace != s.Namespace || !selects(&monitor.Spec.Selector, s.Labels) {
-					continue
-				}
-				for _, e := range monitor.Spec.Endpoints {
-					i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Name == e.Port })
-					switch {
-					case i < 0 || s.Spec.Ports[i].TargetPort.StrVal != "admin":
-						list = append(list, fmt.Sprintf("monitor %s asks %s of service %s", monitor.Name, e.Port, s.Name))
-					case e.Path != "/metrics":
-						list = append(list, fmt.Sprintf("monitor %s asks for %s", monitor.Name, e.Path))
-					default:
-						found++
-					}
+			for _, e := range monitor.Endpoints {
+				if i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Name == e.Port }); i >= 0 {
+					scraped = append(scraped, s.Spec.Ports[i].TargetPort.StrVal+e.Path)
 				}
 			}
 		}
-		if found != 1 {
-			list = append(list, fmt.Sprintf("%s is scraped %d times", w.name, found))
+		if !slices.Equal(scraped, []string{"admin/metrics"}) {
+			t.Errorf("%s is scraped at %q", d.Name, scraped)
 		}
 	}
-	return list
 }
 
-// serviceOf are the workloads whose pods a Service finds.
-func serviceOf(m *manifest, s *corev1.Service) (names []string) {
-	for _, w := range m.workloads() {
-		matches := len(s.Spec.Selector) > 0
-		for key, value := range s.Spec.Selector {
-			matches = matches && w.pod.Labels[key] == value
-		}
-		if matches {
-			names = append(names, w.name)
-		}
-	}
-	return names
-}
-
-// The operator's object cannot include a file, so it holds the alerts a second time.
-func TestThePrometheusRulesAreThoseOfTheFile(t *testing.T) {
+// A PrometheusRule cannot include a file, so it contains a copy of the alerts.
+func TestPrometheusRulesMatchRulesFile(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("../prometheus/rules.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, groups, ok := strings.Cut(string(source), "\ngroups:\n")
+	_, groups, ok := strings.Cut(read(t, "../prometheus/rules.yaml"), "\ngroups:\n")
 	if !ok {
 		t.Fatal("deploy/prometheus/rules.yaml has no groups")
 	}
@@ -92,11 +58,7 @@ func TestThePrometheusRulesAreThoseOfTheFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	have, err := os.ReadFile(target)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(have) != b.String() {
+	if read(t, target) != b.String() {
 		t.Errorf("%s is out of date: run go test -C deploy/test -run Rules -update", target)
 	}
 }

@@ -1,59 +1,59 @@
 package deploy_test
 
 import (
-	"fmt"
 	"net/netip"
-	"net/url"
-	"os"
+	"regexp"
+	"slices"
 	"strconv"
-	"strings"
+	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
-
-	"github.com/leasehold/leasehold/internal/config"
 )
 
-// party is one end of a connection: a pod, or an address outside the cluster.
-type party struct {
-	name      string
-	namespace string // "": outside
-	home      map[string]string
-	labels    map[string]string
-	ports     map[string]int32 // by name
-	address   netip.Addr
+// endpoint is one end of a connection: a pod, or an address outside the cluster.
+// The tests only evaluate policies, and never connect to one.
+type endpoint struct {
+	name            string
+	namespace       string // "" outside the cluster
+	namespaceLabels map[string]string
+	labels          map[string]string
+	ports           map[string]int32 // by name
+	address         netip.Addr       // set outside the cluster
 }
 
-// Strangers, and those whom a cluster has beside us.
 var (
-	internet   = party{name: "the internet", address: netip.MustParseAddr("203.0.113.7")}
-	metadata   = party{name: "the cloud's metadata", address: netip.MustParseAddr("169.254.169.254")}
-	private    = party{name: "a private address", address: netip.MustParseAddr("172.20.1.1")}
-	apiServer  = party{name: "the API server", address: netip.MustParseAddr("192.0.2.1")}
-	neighbour  = elsewhere("somebody else's pod", "somewhere", nil)
-	names      = elsewhere("DNS", "kube-system", map[string]string{"k8s-app": "kube-dns"})
-	prometheus = elsewhere("Prometheus", "monitoring", nil)
-	operator   = elsewhere("the database's operator", "cnpg-system", map[string]string{"app.kubernetes.io/name": "cloudnative-pg"})
+	internet   = endpoint{name: "the internet", address: netip.MustParseAddr("203.0.113.7")}
+	metadata   = endpoint{name: "the cloud's metadata service", address: netip.MustParseAddr("169.254.169.254")}
+	private    = endpoint{name: "a private address", address: netip.MustParseAddr("172.20.1.1")}
+	apiServer  = endpoint{name: "the API server", address: netip.MustParseAddr("192.0.2.1")}
+	unrelated  = pod("an unrelated pod", "other", nil)
+	dns        = pod("DNS", "kube-system", map[string]string{"k8s-app": "kube-dns"})
+	prometheus = pod("Prometheus", "monitoring", nil)
+	operator   = pod("the database operator", "cnpg-system", map[string]string{"app.kubernetes.io/name": "cloudnative-pg"})
 )
 
-func elsewhere(name, namespace string, labels map[string]string) party {
-	return party{
-		name: name, namespace: namespace, home: map[string]string{"kubernetes.io/metadata.name": namespace},
-		labels: labels, address: netip.MustParseAddr("10.9.8.7"),
-	}
+func pod(name, namespace string, podLabels map[string]string) endpoint {
+	return endpoint{name: name, namespace: namespace, namespaceLabels: map[string]string{"kubernetes.io/metadata.name": namespace}, labels: podLabels}
 }
 
-// let is a namespace that the site has labelled to be let in.
-func let(label string) party {
-	p := elsewhere("an ingress", "ingress", nil)
-	p.home[label] = "allowed"
+// admitted returns a pod in a namespace that has the label with the value "allowed".
+func admitted(label string) endpoint {
+	p := pod("a pod admitted by "+label, "admitted", nil)
+	p.namespaceLabels[label] = "allowed"
 	return p
 }
 
-func (m *manifest) party(w workload) party {
-	p := elsewhere(w.name, w.namespace, w.pod.Labels)
+func selects(selector *metav1.LabelSelector, set map[string]string) bool {
+	s, err := metav1.LabelSelectorAsSelector(selector)
+	return err == nil && s.Matches(labels.Set(set))
+}
+
+func (w workload) endpoint() endpoint {
+	p := pod(w.name, w.namespace, w.pod.Labels)
 	p.ports = map[string]int32{}
 	for _, c := range w.container().Ports {
 		p.ports[c.Name] = c.ContainerPort
@@ -62,20 +62,20 @@ func (m *manifest) party(w workload) party {
 }
 
 // reaches reports whether the policies let from open a connection to a port of to.
-func (m *manifest) reaches(from, to party, port int32, protocol corev1.Protocol) bool {
-	return m.lets(networkingv1.PolicyTypeEgress, from, to, to, port, protocol) &&
-		m.lets(networkingv1.PolicyTypeIngress, to, from, to, port, protocol)
+func (m *manifest) reaches(from, to endpoint, port int32, protocol corev1.Protocol) bool {
+	return m.allows(networkingv1.PolicyTypeEgress, from, to, to, port, protocol) &&
+		m.allows(networkingv1.PolicyTypeIngress, to, from, to, port, protocol)
 }
 
-// lets judges one direction, as it is specified: policies add up, and a pod that
-// some policy selects is closed but for what they allow.
-func (m *manifest) lets(direction networkingv1.PolicyType, self, peer, server party, port int32, protocol corev1.Protocol) bool {
-	closed := false
+// allows evaluates one direction as Kubernetes specifies. A pod that no policy selects allows all
+// connections. Otherwise it allows the union of what its policies allow.
+func (m *manifest) allows(direction networkingv1.PolicyType, self, peer, server endpoint, port int32, protocol corev1.Protocol) bool {
+	isolated := false
 	for _, p := range m.policies {
-		if self.namespace != p.Namespace || !selects(&p.Spec.PodSelector, self.labels) || !has(p.Spec.PolicyTypes, direction) {
+		if self.namespace != p.Namespace || !selects(&p.Spec.PodSelector, self.labels) || !slices.Contains(p.Spec.PolicyTypes, direction) {
 			continue
 		}
-		closed = true
+		isolated = true
 		if direction == networkingv1.PolicyTypeEgress {
 			for _, rule := range p.Spec.Egress {
 				if peersMatch(rule.To, p.Namespace, peer) && portsMatch(rule.Ports, server, port, protocol) {
@@ -90,29 +90,20 @@ func (m *manifest) lets(direction networkingv1.PolicyType, self, peer, server pa
 			}
 		}
 	}
-	return !closed
+	return !isolated
 }
 
-func has(list []networkingv1.PolicyType, t networkingv1.PolicyType) bool {
-	for _, x := range list {
-		if x == t {
-			return true
-		}
-	}
-	return false
-}
-
-func peersMatch(peers []networkingv1.NetworkPolicyPeer, home string, p party) bool {
+func peersMatch(peers []networkingv1.NetworkPolicyPeer, namespace string, p endpoint) bool {
 	for _, peer := range peers {
 		switch {
 		case peer.IPBlock != nil:
-			// Whether a block takes in pods is the plugin's; here it does not.
+			// Plugins differ in whether an ipBlock matches pods. Here it does not.
 			if p.namespace == "" && inBlock(peer.IPBlock, p.address) {
 				return true
 			}
 		case p.namespace == "":
-		case peer.NamespaceSelector == nil && p.namespace != home:
-		case peer.NamespaceSelector != nil && !selects(peer.NamespaceSelector, p.home):
+		case peer.NamespaceSelector == nil && p.namespace != namespace:
+		case peer.NamespaceSelector != nil && !selects(peer.NamespaceSelector, p.namespaceLabels):
 		case peer.PodSelector != nil && !selects(peer.PodSelector, p.labels):
 		default:
 			return true
@@ -134,7 +125,7 @@ func inBlock(b *networkingv1.IPBlock, a netip.Addr) bool {
 	return in(b.CIDR)
 }
 
-func portsMatch(ports []networkingv1.NetworkPolicyPort, server party, port int32, protocol corev1.Protocol) bool {
+func portsMatch(ports []networkingv1.NetworkPolicyPort, server endpoint, port int32, protocol corev1.Protocol) bool {
 	for _, p := range ports {
 		same := p.Protocol == nil && protocol == corev1.ProtocolTCP || p.Protocol != nil && *p.Protocol == protocol
 		if !same {
@@ -148,108 +139,73 @@ func portsMatch(ports []networkingv1.NetworkPolicyPort, server party, port int32
 	return len(ports) == 0
 }
 
-// networkFaults: what each process needs is let, and nothing that would be a way to
-// an effect, to another's data, or in.
-func networkFaults(m *manifest, configs map[config.Role]*config.Config) (list []string) {
-	check := func(want bool, from, to party, port int32, protocol corev1.Protocol) {
-		if m.reaches(from, to, port, protocol) != want {
-			list = append(list, fmt.Sprintf("%s may reach port %d of %s: %v, want %v", from.name, port, to.name, !want, want))
+// The cluster test has no network plugin, so this test evaluates the policies itself.
+func TestNetworkPoliciesAllowOnlyRequiredConnections(t *testing.T) {
+	t.Parallel()
+	toolURL := regexp.MustCompile(`\burl: *["']?http://([a-z0-9.-]+):(\d+)/`)
+	eachManifest(t, func(t *testing.T, m *manifest) {
+		check := func(want bool, from, to endpoint, port int32) {
+			if m.reaches(from, to, port, corev1.ProtocolTCP) != want {
+				t.Errorf("%s can reach port %d of %s: %v, want %v", from.name, port, to.name, !want, want)
+			}
 		}
-	}
-	const tcp = corev1.ProtocolTCP
-	for _, n := range m.namespaces {
-		stray := elsewhere("any pod of "+n.Name, n.Name, nil)
-		check(false, stray, internet, 443, tcp)
-		check(false, neighbour, stray, 80, tcp)
-	}
-	for _, w := range m.workloads() {
-		cfg := configs[roleOf(w)]
-		if !w.ours() || cfg == nil {
-			continue
+		for _, n := range m.namespaces {
+			other := pod("any pod in "+n.Name, n.Name, nil)
+			check(false, other, internet, 443)
+			check(false, unrelated, other, 80)
 		}
-		self := m.party(w)
-		check(true, self, names, 53, corev1.ProtocolUDP)
-		check(true, self, names, 53, tcp)
-		check(false, self, metadata, 80, tcp)
-		check(false, self, neighbour, 443, tcp)
-		check(false, self, private, 443, tcp)
-		check(cfg.Contract.WitnessConfigMap != "", self, apiServer, 6443, tcp)
-		check(w.volume("models") != nil, self, let("leasehold-models"), 8000, tcp)
-		for _, database := range m.databases(roleOf(w), cfg) {
-			check(true, self, database.party, database.port, tcp)
+		for _, c := range m.clusters {
+			db := c.endpoint()
+			check(true, db, db, 5432)
+			check(true, db, db, 8000)
+			check(true, operator, db, 8000)
+			check(true, db, internet, 443) // the Kubernetes API
+			check(true, db, dns, 53)
+			check(false, unrelated, db, 5432)
+			check(false, internet, db, 5432)
 		}
-		if len(m.clusters) > 0 {
-			check(false, self, internet, 5432, tcp)
+		for _, w := range m.processes() {
+			self, cfg := w.endpoint(), loadConfig(t, m, w)
+			if !m.reaches(self, dns, 53, corev1.ProtocolUDP) {
+				t.Errorf("%s cannot reach DNS over UDP", w.name)
+			}
+			check(true, self, dns, 53)
+			check(false, self, metadata, 80)
+			check(false, self, unrelated, 443)
+			check(false, self, private, 443)
+			check(w.callsTools(), self, internet, 443)
+			check(cfg.Contract.WitnessConfigMap != "", self, apiServer, 6443)
+			check(w.volume("models") != nil, self, admitted("leasehold-models"), 8000)
+			if cfg.Tracing.Endpoint != "" {
+				check(true, self, admitted("leasehold-traces"), 4318)
+			}
+			if len(m.clusters) > 0 {
+				check(true, self, m.clusters[0].endpoint(), 5432)
+				check(false, self, internet, 5432)
+			} else {
+				db, port := m.resolve("postgres.leasehold.svc", 5432)
+				check(true, self, db, port)
+			}
+			for _, c := range m.configMaps {
+				for _, url := range toolURL.FindAllStringSubmatch(c.Data["config.yaml"], -1) {
+					number, _ := strconv.Atoi(url[2])
+					tool, port := m.resolve(url[1], int32(number))
+					check(w.callsTools(), self, tool, port)
+				}
+			}
+			for name, port := range self.ports {
+				check(name == "admin", prometheus, self, port)
+				check(name == "http", admitted("leasehold-console"), self, port)
+				check(name == "callbacks", admitted("leasehold-callbacks"), self, port)
+				check(false, unrelated, self, port)
+				check(false, internet, self, port)
+			}
 		}
-		calls := roleOf(w) == config.RoleDispatcher || roleOf(w) == config.RoleReconciler
-		check(calls, self, internet, 443, tcp)
-		for _, address := range toolAddresses(cfg) {
-			host, text, _ := strings.Cut(address, ":")
-			port, _ := strconv.Atoi(text)
-			to, at := m.resolve(host, int32(port))
-			check(calls, self, to, at, tcp)
-		}
-		if cfg.Console.OIDC.Issuer != "" && roleOf(w) == config.RoleOperator {
-			check(true, self, internet, 443, tcp)
-		}
-		if cfg.Tracing.Endpoint != "" {
-			to, port := collectorOf(cfg.Tracing.Endpoint)
-			check(true, self, to, port, tcp)
-		}
-		for name, port := range self.ports {
-			check(name == "admin", prometheus, self, port, tcp)
-			check(name == "http", let("leasehold-console"), self, port, tcp)
-			check(name == "callbacks", let("leasehold-callbacks"), self, port, tcp)
-			check(false, neighbour, self, port, tcp)
-			check(false, internet, self, port, tcp)
-		}
-	}
-	return list
+	})
 }
 
-// collectorOf is who takes the traces: in the cluster, in a namespace that the site has
-// labelled for it, or outside.
-func collectorOf(endpoint string) (party, int32) {
-	u, err := url.Parse(endpoint)
-	if err != nil {
-		return internet, 0
-	}
-	port, err := strconv.Atoi(u.Port())
-	if err != nil {
-		port = map[string]int{"http": 80, "https": 443}[u.Scheme]
-	}
-	if !strings.HasSuffix(u.Hostname(), ".svc") {
-		return internet, int32(port)
-	}
-	collector := let("leasehold-traces")
-	collector.name = "the collector"
-	return collector, int32(port)
-}
-
-type database struct {
-	party
-	port int32
-}
-
-// databases are where a role's connection string leads, if it is known.
-func (m *manifest) databases(role config.Role, cfg *config.Config) (list []database) {
-	for _, c := range m.clusters {
-		list = append(list, database{c.party(), 5432})
-	}
-	dsn, err := os.ReadFile(cfg.Database.DSNFile)
-	if err != nil || len(m.clusters) > 0 {
-		return list
-	}
-	u, err := url.Parse(string(dsn))
-	if err != nil {
-		return list
-	}
-	to, port := m.resolve(u.Hostname(), 5432)
-	return append(list, database{to, port})
-}
-
-// resolve finds the pods behind the name of a Service, and their port.
-func (m *manifest) resolve(host string, port int32) (party, int32) {
+// resolve returns the pod and port behind the host name of a Service. Any other host is on the internet.
+func (m *manifest) resolve(host string, port int32) (endpoint, int32) {
 	for _, s := range m.services {
 		if host != s.Name+"."+s.Namespace+".svc" {
 			continue
@@ -258,7 +214,7 @@ func (m *manifest) resolve(host string, port int32) (party, int32) {
 			if w.namespace != s.Namespace || !selects(&metav1.LabelSelector{MatchLabels: s.Spec.Selector}, w.pod.Labels) {
 				continue
 			}
-			p := m.party(w)
+			p := w.endpoint()
 			for _, sp := range s.Spec.Ports {
 				if sp.Port == port && sp.TargetPort.Type == intstr.String {
 					return p, p.ports[sp.TargetPort.StrVal]

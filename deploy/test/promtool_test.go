@@ -11,19 +11,18 @@ import (
 	"testing"
 )
 
-// Both ways of scaling ask the same; and the answer is what was meant: the ledger
-// once, however many measure it, and what is under way.
-func TestTheDemandForWorkersAndDispatchersIsWhatWaitsAndWhatIsUnderWay(t *testing.T) {
+// KEDA and the adapter must use the same queries. Queued work counts once, however many reconcilers report it.
+func TestScalingQueriesCountQueuedAndActiveWork(t *testing.T) {
 	t.Parallel()
 	queries := adapterQueries(t)
 	m := overlay(t, "production-keda")
 	for _, s := range m.allScalers(t) {
-		if want := queries[strings.ReplaceAll(s.name, "-", "_")+"_demand"]; s.query != want || want == "" {
-			t.Errorf("KEDA asks %q, the adapter %q", s.query, want)
+		if want := queries[strings.ReplaceAll(s.target, "-", "_")+"_demand"]; s.query != want || want == "" {
+			t.Errorf("KEDA's query is %q, the adapter's %q", s.query, want)
 		}
 	}
-	// Two reconcilers measure 30 queued runs; 10 and 20 are executed. 7 operations
-	// wait (those of another's tool do not count); 2 calls a second of 1.5s each.
+	// Two reconcilers each report 30 queued runs, and two workers execute 10 and 20. Seven operations
+	// are queued, apart from those of the tool "other". Calls in flight add 3 seconds per second.
 	test := `
 rule_files: [rules.yaml]
 evaluation_interval: 30s

@@ -1,7 +1,9 @@
-// Package deploy_test renders every overlay and component, and checks what a cluster does not:
-// that policies, timeouts, Secrets and scalers fit each other and the product's configuration.
+// Package deploy_test checks that the manifests fit the product: timeouts, ports, Secrets, network
+// policies and autoscalers. It also tests `make release`.
 //
-// The test in the folder cluster proves that a cluster admits and starts them.
+// kube-linter makes the generic checks (`make lint-k8s`), and the test in ./cluster runs the manifests
+// (`make test-k8s`). The checks here remain because kube-linter cannot read Leasehold's configuration,
+// and the cluster test has no network plugin, autoscaler or database operator.
 package deploy_test
 
 import (
@@ -19,7 +21,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/json"
 	"sigs.k8s.io/kustomize/api/krusty"
@@ -34,29 +35,22 @@ const (
 
 // manifest is one rendered kustomization.
 type manifest struct {
-	name        string
 	namespaces  []*corev1.Namespace
-	accounts    []*corev1.ServiceAccount
 	configMaps  []*corev1.ConfigMap
 	secrets     []*corev1.Secret
 	services    []*corev1.Service
-	claims      []*corev1.PersistentVolumeClaim
 	deployments []*appsv1.Deployment
 	sets        []*appsv1.StatefulSet
 	jobs        []*batchv1.Job
-	budgets     []*policyv1.PodDisruptionBudget
 	scalers     []*autoscalingv2.HorizontalPodAutoscaler
 	policies    []*networkingv1.NetworkPolicy
 	monitors    []*monitoringv1.ServiceMonitor
 	rules       []*monitoringv1.PrometheusRule
 	scaled      []*scaledObject
 	clusters    []*postgresCluster
-	// homes are the namespaces of all objects that live in one, by kind and name.
-	homes map[string]string
 }
 
-// eachManifest runs check on every kustomization, and on the base with each
-// component, so that one that no overlay uses is judged as well.
+// eachManifest runs check on the base, on each overlay, and on the base with each component.
 func eachManifest(t *testing.T, check func(t *testing.T, m *manifest)) {
 	t.Helper()
 	texts, err := rendered()
@@ -66,31 +60,21 @@ func eachManifest(t *testing.T, check func(t *testing.T, m *manifest)) {
 	for name, text := range texts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m, err := decode(name, text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			check(t, m)
+			check(t, decode(t, text))
 		})
 	}
 }
 
-// overlay is one of them.
 func overlay(t *testing.T, name string) *manifest {
 	t.Helper()
 	texts, err := rendered()
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := decode(name, texts[name])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
+	return decode(t, texts[name])
 }
 
-// rendered are the texts of all kustomizations by name, made once. They are found and
-// not listed, so that a new one is judged from its first day.
+// rendered returns the output of each kustomization, by name.
 var rendered = sync.OnceValues(func() (map[string]string, error) {
 	texts := map[string]string{}
 	base := filepath.Join(k8sDir, "base")
@@ -120,8 +104,8 @@ var rendered = sync.OnceValues(func() (map[string]string, error) {
 	return texts, nil
 })
 
-// usedBy are the configurations without which a component is of no use.
-var usedBy = map[string]string{
+// componentConfig holds the configuration that a component needs in order to take effect.
+var componentConfig = map[string]string{
 	"callbacks": "tools: [{name: ship, kind: http, callback: {secrets: [{file: /run/secrets/leasehold/tools/ship}]}, " +
 		"config: {url: 'https://ship.example.com/orders', capabilities: {class: none, max_request: 30s}}}]\n",
 	"tracing": "tracing: {endpoint: 'http://collector.observability.svc:4318'}\n",
@@ -149,7 +133,7 @@ func renderWith(base, component string) (string, error) {
 		dirs[1] = filepath.Join(dirs[1], "..", "roles") + ", " + dirs[1]
 	}
 	text := fmt.Sprintf("kind: Kustomization\napiVersion: kustomize.config.k8s.io/v1beta1\nresources: [%s]\ncomponents: [%s]\n", dirs[0], dirs[1])
-	if cfg, ok := usedBy[filepath.Base(component)]; ok {
+	if cfg, ok := componentConfig[filepath.Base(component)]; ok {
 		text += "configMapGenerator: [{name: leasehold-config, namespace: leasehold, behavior: replace, files: [config.yaml]}]\n"
 		if err := os.WriteFile(filepath.Join(root, "config.yaml"), []byte(cfg), 0o600); err != nil {
 			return "", err
@@ -170,40 +154,30 @@ func render(dir string) (string, error) {
 	return string(text), err
 }
 
-// decode refuses a field that the API does not have: a cluster would drop it
-// and run without what was meant.
-func decode(name, text string) (*manifest, error) {
-	m := &manifest{name: name, homes: map[string]string{}}
+func decode(t *testing.T, text string) *manifest {
+	t.Helper()
+	m := &manifest{}
 	for doc := range strings.SplitSeq(text, "\n---\n") {
 		var meta metav1.PartialObjectMetadata
 		if err := yaml.Unmarshal([]byte(doc), &meta); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if meta.Kind != "Namespace" {
-			m.homes[meta.Kind+" "+meta.Name] = meta.Namespace
+			t.Fatal(err)
 		}
 		var err error
 		switch meta.APIVersion + " " + meta.Kind {
 		case "v1 Namespace":
 			m.namespaces, err = add(m.namespaces, doc)
-		case "v1 ServiceAccount":
-			m.accounts, err = add(m.accounts, doc)
 		case "v1 ConfigMap":
 			m.configMaps, err = add(m.configMaps, doc)
 		case "v1 Secret":
 			m.secrets, err = add(m.secrets, doc)
 		case "v1 Service":
 			m.services, err = add(m.services, doc)
-		case "v1 PersistentVolumeClaim":
-			m.claims, err = add(m.claims, doc)
 		case "apps/v1 Deployment":
 			m.deployments, err = add(m.deployments, doc)
 		case "apps/v1 StatefulSet":
 			m.sets, err = add(m.sets, doc)
 		case "batch/v1 Job":
 			m.jobs, err = add(m.jobs, doc)
-		case "policy/v1 PodDisruptionBudget":
-			m.budgets, err = add(m.budgets, doc)
 		case "autoscaling/v2 HorizontalPodAutoscaler":
 			m.scalers, err = add(m.scalers, doc)
 		case "networking.k8s.io/v1 NetworkPolicy":
@@ -218,14 +192,15 @@ func decode(name, text string) (*manifest, error) {
 			m.clusters, err = addPart(m.clusters, doc)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w in\n%s", name, err, doc)
+			t.Fatalf("%v in\n%s", err, doc)
 		}
 	}
-	return m, nil
+	return m
 }
 
+// add decodes an object as strictly as the API server does. The cluster test has no schemas
+// for the Prometheus operator's kinds, so only this finds their unknown fields.
 func add[T any](list []*T, doc string) ([]*T, error) {
-	// By the reader of the API's own server, which does not take another letter case.
 	text, err := yaml.YAMLToJSONStrict([]byte(doc))
 	if err != nil {
 		return list, err

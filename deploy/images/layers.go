@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -23,14 +25,14 @@ import (
 )
 
 const (
-	// imageUser is numeric, because Kubernetes can only prove that a number is not root.
+	// imageUser is numeric, because Kubernetes can verify runAsNonRoot only for a number.
 	imageUser = "65532:65532"
 	rootsPath = "/etc/ssl/certs/ca-certificates.crt"
 )
 
 // builder assembles images from two layers: the root certificates and one program.
 type builder struct {
-	release
+	root, version string
 
 	labels map[string]string   // without the prefix org.opencontainers.image.
 	layers map[string]v1.Layer // programs, by package and architecture
@@ -70,8 +72,13 @@ func (b builder) program(ctx context.Context, r recipe, arch string) (_ v1.Layer
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 	file := filepath.Join(temp, "program")
 	// Without -buildmode, a package that is not main would give an archive and no error.
-	if err := b.compile(ctx, target{os: "linux", arch: arch}, file, "-buildmode=exe", r.pkg); err != nil {
-		return nil, err
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-mod=readonly", "-buildmode=exe",
+		"-ldflags=-s -w -X github.com/leasehold/leasehold/internal/app.Version="+b.version, "-o", file, r.pkg)
+	build.Dir = b.root
+	// The builder's own Go settings would change the output.
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOFLAGS=", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=")
+	if out, err := build.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	content, err := os.ReadFile(file)
 	if err != nil {

@@ -35,18 +35,19 @@ func smallProgram(t *testing.T, source string) string {
 
 const emptyMain = "package main\n\nfunc main() {}\n"
 
-func TestImagesAreReproducibleAndHoldOnlyProgramAndRoots(t *testing.T) {
+func TestImagesAreReproducibleAndContainOnlyProgramAndCertificates(t *testing.T) {
 	t.Parallel()
 	outs := []string{t.TempDir(), t.TempDir()}
 	for _, out := range outs {
-		if err := run(t.Context(), []string{"images", "-version", "v1", "-out", out, "-program", smallProgram(t, emptyMain)}, io.Discard); err != nil {
+		if err := run(t.Context(), []string{"-version", "v1", "-out", out, "-program", smallProgram(t, emptyMain)}, io.Discard); err != nil {
 			t.Fatal(err)
 		}
 	}
-	first, second := made(t, outs[0]), made(t, outs[1])
 	for _, r := range recipes(true, false) {
-		if file := r.name + ".tar"; len(first[file]) == 0 || !bytes.Equal(first[file], second[file]) {
-			t.Errorf("%s is missing, or differs between builds", file)
+		first, _ := os.ReadFile(filepath.Join(outs[0], r.name+".tar"))
+		second, _ := os.ReadFile(filepath.Join(outs[1], r.name+".tar"))
+		if len(first) == 0 || !bytes.Equal(first, second) {
+			t.Errorf("%s is missing, or differs between builds", r.name)
 		}
 	}
 
@@ -87,7 +88,7 @@ func TestImagesArePushedForEachArchitecture(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo))))
 	defer server.Close()
 	var out strings.Builder
-	args := []string{"images", "-version", "v1", "-arch", "arm64,amd64", "-registry", server.Listener.Addr().String() + "/shop/", "-program", smallProgram(t, emptyMain)}
+	args := []string{"-version", "v1", "-arch", "arm64,amd64", "-registry", server.Listener.Addr().String() + "/shop/", "-program", smallProgram(t, emptyMain)}
 	if err := run(t.Context(), args, &out); err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +120,7 @@ func TestImagesArePushedForEachArchitecture(t *testing.T) {
 	}
 }
 
-func TestImagesRefuseBadInput(t *testing.T) {
+func TestImagesRejectInvalidFlags(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ flag, value, want string }{
 		{"-version", "v1+build", "is not a tag"},
@@ -129,7 +130,7 @@ func TestImagesRefuseBadInput(t *testing.T) {
 		{"-program", filepath.Join(t.TempDir(), "missing"), "program: "},
 		{"-program", smallProgram(t, "package library\n"), "main package"},
 	} {
-		err := run(t.Context(), []string{"images", "-version", "v1", "-out", t.TempDir(), tt.flag, tt.value}, io.Discard)
+		err := run(t.Context(), []string{"-version", "v1", "-out", t.TempDir(), tt.flag, tt.value}, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s %s: error %v, want %q", tt.flag, tt.value, err, tt.want)
 		}

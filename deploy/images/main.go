@@ -1,3 +1,9 @@
+// Command images builds the container images without a daemon, and writes or pushes them: `make images`.
+// The same sources, version and Go toolchain give the same digests.
+//
+// It uses go-containerregistry directly, because ko cannot build these images. ko 0.18 needs a base
+// image from a registry, and always sets the entrypoint to /ko-app/NAME without arguments. The
+// deployment guide runs /leasehold, and a custom program needs the arguments "process ROLE".
 package main
 
 import (
@@ -8,10 +14,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -22,6 +31,19 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
+
+// validTag also keeps quotes and spaces out of the linker's flags.
+var validTag = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z.-]{0,63}$`)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:], os.Stdout)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "images:", err)
+		os.Exit(1)
+	}
+}
 
 // recipe describes one image.
 type recipe struct {
@@ -50,8 +72,8 @@ func recipes(custom, examples bool) []recipe {
 	return list
 }
 
-// runImages builds the images, and writes them as archives or pushes them.
-func runImages(ctx context.Context, args []string, out io.Writer) error {
+// run builds the images, and writes them as archives or pushes them.
+func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("images", flag.ContinueOnError)
 	root := flags.String("root", ".", "folder of the sources")
 	to := flags.String("out", "dist/images", "folder for the archives")
@@ -62,7 +84,7 @@ func runImages(ctx context.Context, args []string, out io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if !versionForm.MatchString(*version) || strings.Contains(*version, "+") {
+	if !validTag.MatchString(*version) {
 		return fmt.Errorf("version %q is not a tag like v1.2.3", *version)
 	}
 	arches := slices.Compact(slices.Sorted(strings.SplitSeq(*arch, ",")))
@@ -86,8 +108,8 @@ func runImages(ctx context.Context, args []string, out io.Writer) error {
 		}
 	}
 
-	b := builder{release: release{root: *root, version: *version}, layers: map[string]v1.Layer{}, labels: map[string]string{
-		"source": "https://" + product, "licenses": "Apache-2.0",
+	b := builder{root: *root, version: *version, layers: map[string]v1.Layer{}, labels: map[string]string{
+		"source": "https://github.com/leasehold/leasehold", "licenses": "Apache-2.0",
 	}}
 	if *program != "" {
 		if _, err := os.Stat(*program); err != nil {
