@@ -69,6 +69,7 @@ type trial struct {
 	onBegin func(protocol.RunID)
 	// blockedOnChildRetry reports that every blocked run is the retry of a failed child. Such a run
 	// blocks when it skips the calls that handled its error. The reason varies with its next step.
+	// A child that was cancelled between its final note and its failure counts as failed.
 	blockedOnChildRetry atomic.Bool
 
 	mu      sync.Mutex // guards the fields below

@@ -249,7 +249,8 @@ func (w *world) observe() {
 			'ChildRetries', json_object_agg(tenant_id, child_retries))
 		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked, count(*) FILTER (WHERE EXISTS (
 			SELECT FROM leasehold.agent_runs r JOIN leasehold.agent_runs earlier USING (task_id)
-			WHERE r.run_id = b.run_id AND r.task_id LIKE 'child/%' AND earlier.status = 'failed')) AS child_retries
+			JOIN leasehold.run_journal j ON j.run_id = earlier.run_id
+			WHERE r.run_id = b.run_id AND r.task_id LIKE 'child/%' AND (j.kind = 'fail' OR j.payload -> 'note' ? 'final'))) AS child_retries
 		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
