@@ -12,25 +12,26 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-// sqlFiles returns the matching files under migrations, by name.
-func sqlFiles(t *testing.T, p *tree, pattern string) map[string]string {
+// sqlFiles returns the SQL files at or below a path in migrations, by name.
+func sqlFiles(t *testing.T, p *tree, root string) map[string]string {
 	t.Helper()
-	dir := filepath.Join(p.Root, "migrations")
-	names, err := fs.Glob(os.DirFS(dir), pattern)
-	if err != nil || len(names) == 0 {
-		t.Fatalf("no %s in %s: %v", pattern, dir, err)
-	}
-	files := map[string]string{}
-	for _, name := range names {
-		files[name] = readFile(t, dir, name)
+	dir, files := filepath.Join(p.Root, "migrations"), map[string]string{}
+	err := fs.WalkDir(os.DirFS(dir), root, func(name string, _ fs.DirEntry, err error) error {
+		if err == nil && filepath.Ext(name) == ".sql" {
+			files[name] = readFile(t, dir, name)
+		}
+		return err
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no SQL in %s of %s: %v", root, dir, err)
 	}
 	return files
 }
 
 func TestReleasedSchemaFilesAreUnchanged(t *testing.T) {
 	t.Parallel()
-	now := sqlFiles(t, current, "schema/*.sql")
-	for name, content := range sqlFiles(t, latest, "schema/*.sql") {
+	now := sqlFiles(t, current, "schema")
+	for name, content := range sqlFiles(t, latest, "schema") {
 		if now[name] != content {
 			t.Errorf("migrations/%s is released and was changed: restore it and add a migration", name)
 		}
@@ -40,9 +41,9 @@ func TestReleasedSchemaFilesAreUnchanged(t *testing.T) {
 func TestProtocolIsRaisedWhenSQLChanged(t *testing.T) {
 	t.Parallel()
 	released := latest.protocol(t)
-	for _, pattern := range []string{"roles.sql", "schema/*.sql", "functions/*.sql"} {
-		if migrations.Protocol <= released && !maps.Equal(sqlFiles(t, latest, pattern), sqlFiles(t, current, pattern)) {
-			t.Errorf("migrations/%s changed: raise migrations.Protocol above %d", pattern, released)
+	for _, root := range []string{"roles.sql", "schema", "functions"} {
+		if migrations.Protocol <= released && !maps.Equal(sqlFiles(t, latest, root), sqlFiles(t, current, root)) {
+			t.Errorf("migrations/%s changed: raise migrations.Protocol above %d", root, released)
 		}
 	}
 	if migrations.MinProtocol > released {
