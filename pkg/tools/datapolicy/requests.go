@@ -21,7 +21,7 @@ type Requests struct {
 }
 
 // intentPurpose is what a value in a once_within intent is encrypted for, so that equal values of a
-// tenant have equal digests. The SQL function named_in accepts no other.
+// tenant have equal digests. The SQL function value_at_pointer accepts no other.
 const intentPurpose = "once#"
 
 // NewRequests returns a Requests for the given policies, keyed by tool name.
