@@ -110,7 +110,7 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 
 // lastScannedRun returns the n-th run from a cursor, or the zero Cursor if there are fewer.
 func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor, error) {
-	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, from.at(), from.runID(), n),
+	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, n-1, from.at(), from.runID(), n),
 		func(row pgx.CollectableRow) (c Cursor, err error) {
 			var id uuid.UUID
 			err = row.Scan(&c.At, &id)

@@ -113,22 +113,19 @@ const OpenSQL = `WITH found AS MATERIALIZED (
       UNION SELECT * FROM prepared UNION SELECT * FROM waiting) u
     ORDER BY n LIMIT $6)` + readOperations
 
-// newestRuns selects up to limit runs of each status, from the run (at, id) backwards. Its arguments
-// are placeholders.
-func newestRuns(at, id, limit string) string {
-	return `
+// newestRuns selects up to $4 runs of each status, from the run ($2, $3) backwards.
+const newestRuns = `
     SELECT s.run_id, s.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
-      WHERE x.status = t.status AND x.created_at <= ` + at + ` AND (x.created_at, x.run_id) <= (` + at + `, ` + id + `::uuid)
-      ORDER BY x.created_at DESC, x.run_id DESC LIMIT ` + limit + `) s`
-}
+      WHERE x.status = t.status AND x.created_at <= $2 AND (x.created_at, x.run_id) <= ($2, $3::uuid)
+      ORDER BY x.created_at DESC, x.run_id DESC LIMIT $4) s`
 
 // ByRunSQL reads a page of operations, grouped by run. It continues in run ($2, $3), after
 // operation ($8, $9).
 //
 // -- name: BrowseOperationsByRun
-var ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns("$2", "$3", "$4") + `
+const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
     ORDER BY s.created_at DESC, s.run_id DESC LIMIT $4),
   page AS MATERIALIZED (
     SELECT x.operation_id, row_number() OVER (ORDER BY w.created_at DESC, w.run_id DESC, x.created_at DESC, x.operation_id DESC) AS n,
@@ -140,11 +137,11 @@ var ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns("$2", "$3", "$4") + 
       AND (w.run_id <> $3 OR (x.created_at, x.operation_id) < ($8, $9))
     ORDER BY n LIMIT $7)` + readOperations
 
-// RunsEdgeSQL finds the last run that ByRunSQL scans.
+// RunsEdgeSQL finds the last run that ByRunSQL scans. $1 is $4 - 1.
 //
 // -- name: BrowseRunsEdge
-var RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns("$1", "$2", "$3") + `) w
-  ORDER BY w.created_at DESC, w.run_id DESC OFFSET $3 - 1 LIMIT 1`
+const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
+  ORDER BY w.created_at DESC, w.run_id DESC OFFSET $1 LIMIT 1`
 
 // InboxSQL lists the operations that need an operator, longest waiting first.
 //

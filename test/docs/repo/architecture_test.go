@@ -1,0 +1,56 @@
+package repo_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func architecturePage(t *testing.T) string {
+	t.Helper()
+	return files(t, "docs/design/architecture.md")["docs/design/architecture.md"]
+}
+
+func TestArchitecturePageLinksFunctionsToTheirFiles(t *testing.T) {
+	t.Parallel()
+	links := regexp.MustCompile("\\[`(?:\\w+\\.)?(\\w+)`\\]\\(([^)]+\\.(?:go|sql))\\)").FindAllStringSubmatch(architecturePage(t), -1)
+	if len(links) == 0 {
+		t.Fatal("the page links no function")
+	}
+	for _, link := range links {
+		source, err := os.ReadFile(filepath.Join("docs/design", link[2]))
+		if err != nil || !regexp.MustCompile(`(?m)^(func (\(.*\) )?|CREATE OR REPLACE FUNCTION leasehold\.)`+link[1]+`[\[(]`).Match(source) {
+			t.Errorf("%s does not define %s: %v", link[2], link[1], err)
+		}
+	}
+}
+
+func TestImportsPointDownTheArchitectureTable(t *testing.T) {
+	t.Parallel()
+	_, table, _ := strings.Cut(architecturePage(t), "\n## Packages\n")
+	rows := map[string]int{}
+	for i, row := range regexp.MustCompile(`(?m)^\| (\x60[^|]+) \|`).FindAllStringSubmatch(table, -1) {
+		for path := range strings.SplitSeq(row[1], ", ") {
+			rows[strings.Trim(path, "`")] = i
+		}
+	}
+	rowOf := func(pkg string) int {
+		for path := strings.TrimPrefix(pkg, module); path != "."; path = filepath.Dir(path) {
+			if row, ok := rows[path]; ok {
+				return row
+			}
+		}
+		t.Fatalf("%s is not in the table", pkg)
+		return 0
+	}
+	for line := range strings.Lines(goList(t, "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/...", "./pkg/...", "./internal/...", "./migrations")) {
+		pkgs := strings.Fields(line)
+		for _, imported := range pkgs[1:] {
+			if strings.HasPrefix(imported, module) && !strings.Contains(pkgs[0], "/testutil/") && rowOf(imported) < rowOf(pkgs[0]) {
+				t.Errorf("%s imports %s, which is above it", pkgs[0], imported)
+			}
+		}
+	}
+}
