@@ -18,6 +18,8 @@ CREATE TABLE leasehold.operation_intents (
   repeat_allowed boolean NOT NULL,
   -- It was registered with a compensation.
   compensable    boolean NOT NULL,
+  -- It is a workflow's own call of a compensation.
+  undoes         boolean NOT NULL,
   -- The hold that it gets back when it stops waiting.
   hold           text,
   created_at     timestamptz NOT NULL

@@ -8,7 +8,8 @@ CREATE TYPE leasehold.locked_run AS (
   deadline timestamptz, resumed_from uuid
 );
 
--- One protected write (run/commit.sql).
+-- One protected write (run/commit.sql). Its payload stays in the call's array, at index item, because
+-- each unnest of this type would copy it.
 CREATE TYPE leasehold.run_write AS (
   item         integer,  -- its position in the call
   run_id       uuid,
@@ -18,7 +19,6 @@ CREATE TYPE leasehold.run_write AS (
   call_id      uuid,
   kind         text,
   step_id      text,
-  payload      jsonb,
   ttl_ms       bigint,   -- renews the lease, unless it is null
   delay_ms     bigint,   -- when a parked or retried run is due
   action       text,     -- entry_action of kind and step_id
@@ -90,5 +90,8 @@ CREATE TYPE leasehold.operation_result AS (
   resolved_by  text
 );
 
--- The operation is a workflow's own call of a compensation.
-ALTER TABLE leasehold.operation_intents ADD COLUMN undoes boolean NOT NULL DEFAULT false;
+-- A row of operation_intents that is about to be inserted (operation/repeat.sql).
+CREATE TYPE leasehold.new_intent AS (
+  operation_id text, tenant_id text, tool_name text, intent text, turn integer, follows text,
+  compensable boolean, undoes boolean, hold text
+);

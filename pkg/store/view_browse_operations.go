@@ -124,8 +124,7 @@ func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor,
 }
 
 // BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 of each
-// kind. If asleep is true, it includes snoozed ones. For archived operations, use
-// [Store.ListOperations] with Contradicted.
+// kind. If asleep is true, it includes snoozed ones.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
 	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, browse.Summary, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
 		l, err := scanListedOperation(row)

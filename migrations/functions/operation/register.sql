@@ -7,8 +7,9 @@ $$ SELECT p_tenant || '/' || p_run::pg_catalog.text || '/' || p_step || '/' || p
 
 -- check_plans returns the refusals of writes that register operations, the most serious first.
 -- p_locked are the operations that the caller has locked.
-CREATE OR REPLACE FUNCTION leasehold.check_plans(p_writes leasehold.run_write[], p_operations leasehold.new_operation[], p_locked text[])
-RETURNS leasehold.refusal[]
+CREATE OR REPLACE FUNCTION leasehold.check_plans(
+  p_writes leasehold.run_write[], p_payloads jsonb[], p_operations leasehold.new_operation[], p_locked text[]
+) RETURNS leasehold.refusal[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN ARRAY(
@@ -21,7 +22,7 @@ BEGIN
           OR (o.capabilities ? 'resource_key' AND resource_of(o.capabilities, o.request_body) IS NULL) THEN 'invalid'
         WHEN p_writes[o.item].run.resumed_from IS NOT NULL
           OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = o.run_id AND x.step_id = o.step_id OFFSET 0)
-          THEN check_known_step(o, p_writes[o.item], p_locked) END AS outcome
+          THEN check_known_step(o, p_writes[o.item].run.resumed_from, p_payloads[o.item], p_locked) END AS outcome
       FROM unnest(p_operations) o
       UNION ALL
       -- One write has two requests or two versions for a step.
@@ -34,7 +35,8 @@ END $$;
 
 -- check_known_step compares a new operation with the other operations of its step, in this run and
 -- in the runs that it resumes. It returns the outcome of a refusal, or null.
-CREATE OR REPLACE FUNCTION leasehold.check_known_step(p leasehold.new_operation, p_write leasehold.run_write, p_locked text[]) RETURNS text
+CREATE OR REPLACE FUNCTION leasehold.check_known_step(p leasehold.new_operation, p_resumed_from uuid, p_plan jsonb, p_locked text[])
+RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (
@@ -45,14 +47,14 @@ BEGIN
       -- A step cannot go back to a version that it has skipped.
       WHEN max(t.effect_version) > p.effect_version AND NOT bool_or(t.operation_id = p.operation_id) THEN 'intent_mismatch'
       -- A resumed run owns the effects of the earlier runs. A new id would repeat one.
-      WHEN (p_write.run).resumed_from IS NOT NULL AND EXISTS (
-        SELECT FROM run_ancestry((p_write.run).resumed_from) a
+      WHEN p_resumed_from IS NOT NULL AND EXISTS (
+        SELECT FROM run_ancestry(p_resumed_from) a
         JOIN tool_operations e ON e.run_id = a.run_id AND e.step_id = p.step_id AND e.effect_version >= p.effect_version
         WHERE e.status = 'succeeded') THEN 'intent_mismatch'
       WHEN bool_or(t.effect_version < p.effect_version AND t.status IN ('dispatching','unknown')) THEN 'open_operations'
       -- "once": the worker read the step as unsent, and it has been sent since.
       WHEN p.effect_version > 1 AND bool_or(t.status IN ('dispatching','unknown','succeeded'))
-        AND p_write.payload -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
+        AND p_plan -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
         THEN 'open_operations'
       WHEN bool_or(t.effect_version < p.effect_version AND t.status = 'prepared' AND t.operation_id <> ALL (p_locked)) THEN 'busy' END
     FROM tool_operations t WHERE t.run_id = p.run_id AND t.step_id = p.step_id);

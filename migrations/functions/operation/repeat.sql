@@ -26,14 +26,13 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 DECLARE
   -- Advisory locks fill a shared table of fixed size.
   v_max_locks CONSTANT integer := 200;
-  v_new       operation_intents[];
+  v_new       new_intent[];
   v_waiting   text[];
 BEGIN
   v_new := ARRAY(
     SELECT ROW(n.id, n.tenant, n.tool_name, n.intent,
                CASE WHEN n.rank > 1 OR n.i > v_max_locks THEN NULL WHEN lock_intent(n.tenant, n.tool_name, n.intent) THEN 1 END,
-               NULL, n.call ->> 'follows', false, coalesce(n.call ? 'compensate', false), n.hold, p_at,
-               coalesce(n.call ? 'undoes', false))::operation_intents
+               n.call ->> 'follows', coalesce(n.call ? 'compensate', false), coalesce(n.call ? 'undoes', false), n.hold)::new_intent
     FROM (
       SELECT q.id, q.i, o.*, row_number() OVER (PARTITION BY o.tenant, o.tool_name, o.intent ORDER BY q.i) AS rank,
              jsonb_path_query_first(p_plans[q.item], '$.calls[*] ? (@.operation_id == $id)', jsonb_build_object('id', q.id)) AS call

@@ -40,7 +40,7 @@ BEGIN
   PERFORM check_batch(p_run, p_ttl_ms);
 
   -- Lock leases, runs and operations. Then read the clock.
-  v_writes := lock_writes(p_run, p_owner, p_epoch, p_expected, p_call, p_kind, p_step, p_payload, p_ttl_ms, p_delay_ms,
+  v_writes := lock_writes(p_run, p_owner, p_epoch, p_expected, p_call, p_kind, p_step, p_ttl_ms, p_delay_ms,
                           p_wait_item, p_wait_op, v_wait_ms);
   PERFORM enter_gate(false);
   IF cardinality(p_op_id) > 0 THEN
@@ -54,16 +54,16 @@ BEGIN
   v_at := clock_timestamp();
 
   -- Check. The first refusal of a write is its outcome.
-  v_refused := check_writes(v_writes, v_wait_ms > 0, v_at);
+  v_refused := check_writes(v_writes, p_payload, v_wait_ms > 0, v_at);
   IF cardinality(p_op_id) > 0 THEN
-    v_refused := v_refused || check_plans(v_writes, v_operations, v_locked);
+    v_refused := v_refused || check_plans(v_writes, p_payload, v_operations, v_locked);
   END IF;
   IF p_kind && '{complete,fail}' THEN
     v_refused := v_refused || check_ends(v_writes, v_locked);
   END IF;
   IF 'park' = ANY (p_kind) OR cardinality(p_wait_op) > 0 THEN
-    v_waits := open_waits(v_writes);
-    v_refused := v_refused || check_parks(v_writes, v_waits, v_locked);
+    v_waits := open_waits(v_writes, p_payload);
+    v_refused := v_refused || check_parks(v_writes, p_payload, v_waits, v_locked);
   END IF;
   IF cardinality(v_refused) > 0 THEN
     v_writes := ARRAY(SELECT w FROM unnest(v_writes) w WHERE w.item NOT IN (SELECT r.item FROM unnest(v_refused) r));
@@ -101,7 +101,7 @@ END $$;
 -- lock_writes locks the lease and run of each write, and returns the writes with those rows.
 CREATE OR REPLACE FUNCTION leasehold.lock_writes(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_expected bigint[], p_call uuid[], p_kind text[], p_step text[],
-  p_payload jsonb[], p_ttl_ms bigint[], p_delay_ms bigint[], p_wait_item integer[], p_wait_op text[], p_wait_ms integer
+  p_ttl_ms bigint[], p_delay_ms bigint[], p_wait_item integer[], p_wait_op text[], p_wait_ms integer
 ) RETURNS leasehold.run_write[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -113,13 +113,13 @@ BEGIN
   END IF;
   v_runs := try_lock_runs(p_run);
   RETURN ARRAY(
-    SELECT ROW(q.i, q.run_id, q.owner, q.epoch, q.expected, q.call_id, q.kind, q.step_id, q.payload, q.ttl_ms, q.delay_ms,
+    SELECT ROW(q.i, q.run_id, q.owner, q.epoch, q.expected, q.call_id, q.kind, q.step_id, q.ttl_ms, q.delay_ms,
                entry_action(q.kind, q.step_id),
                CASE WHEN q.i = ANY (p_wait_item) THEN
                  ARRAY(SELECT a.id FROM unnest(p_wait_item, p_wait_op) AS a(item, id) WHERE a.item = q.i) END,
                v_runs[q.i])::run_write
-    FROM unnest(p_run, p_owner, p_epoch, p_expected, p_call, p_kind, p_step, p_payload, p_ttl_ms, p_delay_ms) WITH ORDINALITY
-           AS q(run_id, owner, epoch, expected, call_id, kind, step_id, payload, ttl_ms, delay_ms, i));
+    FROM unnest(p_run, p_owner, p_epoch, p_expected, p_call, p_kind, p_step, p_ttl_ms, p_delay_ms) WITH ORDINALITY
+           AS q(run_id, owner, epoch, expected, call_id, kind, step_id, ttl_ms, delay_ms, i));
 END $$;
 
 -- affected_operations lists the operations that the writes must lock: those that a park waits for,
@@ -138,7 +138,7 @@ BEGIN
 END $$;
 
 -- check_writes applies the fence, and the checks that need only the run.
-CREATE OR REPLACE FUNCTION leasehold.check_writes(p_writes leasehold.run_write[], p_alone boolean, p_at timestamptz) RETURNS leasehold.refusal[]
+CREATE OR REPLACE FUNCTION leasehold.check_writes(p_writes leasehold.run_write[], p_payloads jsonb[], p_alone boolean, p_at timestamptz) RETURNS leasehold.refusal[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN ARRAY(
@@ -149,13 +149,13 @@ BEGIN
              WHEN w.kind IN ('plan','event') AND (w.run).deadline <= p_at THEN 'deadline'
              -- These wait for further locks, which a batch must not do.
              WHEN NOT p_alone AND (w.action = 'continue'
-                  OR (w.kind = 'event' AND (w.payload ? 'cancel' OR w.payload -> 'child' ? 'adopt'))) THEN 'busy' END) AS outcome
+                  OR (w.kind = 'event' AND (p_payloads[w.item] ? 'cancel' OR p_payloads[w.item] -> 'child' ? 'adopt'))) THEN 'busy' END) AS outcome
       FROM unnest(p_writes) w OFFSET 0) c
     WHERE c.outcome IS NOT NULL);
 END $$;
 
 -- apply_writes makes writes that have passed all checks. start, step, checkpoint and note need only
--- their journal entry. p_kinds lists at least the kinds that occur, and p_payloads is indexed by item.
+-- their journal entry. p_kinds lists at least the kinds that occur.
 CREATE OR REPLACE FUNCTION leasehold.apply_writes(
   p_writes leasehold.run_write[], p_kinds text[], p_operations leasehold.new_operation[], p_payloads jsonb[],
   p_waits leasehold.open_wait[], p_at timestamptz
@@ -165,17 +165,17 @@ BEGIN
   IF 'fail' = ANY (p_kinds) THEN  -- first, because a run cannot end with prepared operations
     PERFORM cancel_prepared(ARRAY(SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'fail'), p_at);
   END IF;
-  PERFORM append_entries(p_writes, p_at);
+  PERFORM append_entries(p_writes, p_payloads, p_at);
   IF cardinality(p_operations) > 0 THEN PERFORM write_plans(p_operations, p_payloads, p_at); END IF;
-  IF 'park' = ANY (p_kinds) THEN PERFORM write_parks(p_writes, p_waits, p_at); END IF;
+  IF 'park' = ANY (p_kinds) THEN PERFORM write_parks(p_writes, p_payloads, p_waits, p_at); END IF;
   IF p_kinds && '{park,retry}' THEN PERFORM write_handbacks(p_writes, p_at); END IF;
-  IF 'event' = ANY (p_kinds) THEN PERFORM apply_event(w.run_id, w.payload, p_at) FROM unnest(p_writes) w WHERE w.kind = 'event'; END IF;
-  IF 'complete' = ANY (p_kinds) THEN PERFORM write_completions(p_writes, p_at); END IF;
+  IF 'event' = ANY (p_kinds) THEN PERFORM apply_event(w.run_id, p_payloads[w.item], p_at) FROM unnest(p_writes) w WHERE w.kind = 'event'; END IF;
+  IF 'complete' = ANY (p_kinds) THEN PERFORM write_completions(p_writes, p_payloads, p_at); END IF;
   IF 'fail' = ANY (p_kinds) THEN PERFORM write_failures(p_writes, p_at); END IF;
 END $$;
 
 -- append_entries journals each write, advances its run by one revision and renews its lease.
-CREATE OR REPLACE FUNCTION leasehold.append_entries(p_writes leasehold.run_write[], p_at timestamptz) RETURNS void
+CREATE OR REPLACE FUNCTION leasehold.append_entries(p_writes leasehold.run_write[], p_payloads jsonb[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_renews boolean;
@@ -183,21 +183,21 @@ BEGIN
   INSERT INTO run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at)
   SELECT w.run_id, (w.run).revision + 1, w.kind, w.step_id,
          -- A child's input is stored with the child. Replay needs only its digest.
-         CASE w.kind WHEN 'event' THEN w.payload #- '{child,input}' ELSE w.payload END,
+         CASE w.kind WHEN 'event' THEN p_payloads[w.item] #- '{child,input}' ELSE p_payloads[w.item] END,
          w.owner, w.epoch, w.call_id, p_at
   FROM unnest(p_writes) w;
   WITH advanced AS (
     UPDATE agent_runs r
     SET revision    = r.revision + 1,
         status      = CASE w.kind WHEN 'complete' THEN 'succeeded' WHEN 'fail' THEN 'failed' ELSE 'running' END,
-        checkpoint  = CASE w.kind WHEN 'checkpoint' THEN coalesce(w.payload, 'null') ELSE r.checkpoint END,
-        result      = CASE w.kind WHEN 'complete' THEN coalesce(w.payload, 'null') END,
-        failure     = CASE w.kind WHEN 'fail' THEN coalesce(w.payload, 'null') END,
+        checkpoint  = CASE w.kind WHEN 'checkpoint' THEN coalesce(p_payloads[w.item], 'null') ELSE r.checkpoint END,
+        result      = CASE w.kind WHEN 'complete' THEN coalesce(p_payloads[w.item], 'null') END,
+        failure     = CASE w.kind WHEN 'fail' THEN coalesce(p_payloads[w.item], 'null') END,
         finished_at = CASE WHEN w.kind IN ('complete','fail') THEN p_at END,
         -- Progress resets the attempts, and a park returns the current one.
         attempts    = CASE WHEN w.action IN ('step','plan','checkpoint','event') THEN 0
                            WHEN w.kind = 'park' THEN greatest(r.attempts - 1, 0) ELSE r.attempts END,
-        journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND w.payload ? 'events')
+        journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND p_payloads[w.item] ? 'events')
                               THEN greatest(r.journal_format, 2) ELSE r.journal_format END,
         updated_at  = p_at
     FROM unnest(p_writes) w WHERE r.run_id = ANY (ARRAY[w.run_id])

@@ -66,16 +66,16 @@ BEGIN
 END $$;
 
 -- open_waits returns the open keys of each park that waits for more than a time.
-CREATE OR REPLACE FUNCTION leasehold.open_waits(p_writes leasehold.run_write[]) RETURNS leasehold.open_wait[]
+CREATE OR REPLACE FUNCTION leasehold.open_waits(p_writes leasehold.run_write[], p_payloads jsonb[]) RETURNS leasehold.open_wait[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN ARRAY(SELECT ROW(w.item, open_keys(w.run_id, w.awaits, w.payload))::open_wait FROM unnest(p_writes) w
-               WHERE w.kind = 'park' AND (w.awaits IS NOT NULL OR w.payload ? 'events'));
+  RETURN ARRAY(SELECT ROW(w.item, open_keys(w.run_id, w.awaits, p_payloads[w.item]))::open_wait FROM unnest(p_writes) w
+               WHERE w.kind = 'park' AND (w.awaits IS NOT NULL OR p_payloads[w.item] ? 'events'));
 END $$;
 
 -- check_parks refuses parks that are invalid, or whose wait is already over ('ready'). p_locked are
 -- the operations that the caller has locked.
-CREATE OR REPLACE FUNCTION leasehold.check_parks(p_writes leasehold.run_write[], p_waits leasehold.open_wait[], p_locked text[])
+CREATE OR REPLACE FUNCTION leasehold.check_parks(p_writes leasehold.run_write[], p_payloads jsonb[], p_waits leasehold.open_wait[], p_locked text[])
 RETURNS leasehold.refusal[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -88,19 +88,20 @@ BEGIN
         WHEN NOT w.awaits <@ p_locked THEN 'busy'
         WHEN ROW(w.item, '{}')::open_wait = ANY (p_waits) THEN 'ready'
         -- Nothing would ever wake this run.
-        WHEN w.awaits IS NULL AND w.delay_ms IS NULL AND (w.payload ? 'events') IS NOT TRUE THEN 'invalid' END AS outcome
+        WHEN w.awaits IS NULL AND w.delay_ms IS NULL AND (p_payloads[w.item] ? 'events') IS NOT TRUE THEN 'invalid' END AS outcome
       FROM unnest(p_writes) w WHERE w.kind = 'park' OR w.awaits IS NOT NULL OFFSET 0) c
     WHERE c.outcome IS NOT NULL);
 END $$;
 
 -- write_parks records what parked runs wait for.
-CREATE OR REPLACE FUNCTION leasehold.write_parks(p_writes leasehold.run_write[], p_waits leasehold.open_wait[], p_at timestamptz) RETURNS void
+CREATE OR REPLACE FUNCTION leasehold.write_parks(p_writes leasehold.run_write[], p_payloads jsonb[], p_waits leasehold.open_wait[], p_at timestamptz)
+RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  INSERT INTO run_blocks (run_id) SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'park' AND w.payload ? 'blocked'
+  INSERT INTO run_blocks (run_id) SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'park' AND p_payloads[w.item] ? 'blocked'
   ON CONFLICT DO NOTHING;
   INSERT INTO run_waits (run_id, operations, remaining, questions, created_at)
-  SELECT w.run_id, k.keys, CASE WHEN w.payload ? 'any' THEN 1 ELSE cardinality(k.keys) END, w.payload -> 'questions', p_at
+  SELECT w.run_id, k.keys, CASE WHEN p_payloads[w.item] ? 'any' THEN 1 ELSE cardinality(k.keys) END, p_payloads[w.item] -> 'questions', p_at
   FROM unnest(p_writes) w JOIN unnest(p_waits) k ON k.item = w.item ORDER BY w.run_id;
 END $$;
 
