@@ -24,7 +24,7 @@ const readRuns = `
       CASE WHEN ` + whole + ` AND r.status IN ('failed','cancelled') THEN (` + standingEffects + `) END
     FROM page p
     CROSS JOIN LATERAL (SELECT * FROM ` + allRuns + ` WHERE x.run_id = p.run_id LIMIT 1) r
-    CROSS JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = r.task_id OFFSET 0) t
+    LEFT JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = r.task_id OFFSET 0) t ON true
     LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true
     LEFT JOIN LATERAL (SELECT * FROM leasehold.worker_leases x WHERE x.run_id = p.run_id OFFSET 0) l ON true
     LEFT JOIN LATERAL (SELECT * FROM leasehold.run_queue x WHERE x.run_id = p.run_id OFFSET 0) q ON true
