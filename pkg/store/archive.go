@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -24,12 +25,7 @@ type RetentionRule struct {
 
 // Ends reports whether any task is ever archived.
 func (r Retention) Ends() bool {
-	for _, rule := range r {
-		if rule.After > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r, func(rule RetentionRule) bool { return rule.After > 0 })
 }
 
 // columns returns the rules as array arguments.
@@ -68,18 +64,12 @@ func (s *Store) ArchiveTasks(
 ) (moved Archived, next protocol.RunID, err error) {
 	tenants, workflows, queues, ages := r.columns()
 	type row struct {
-		next  *uuid.UUID
-		moved Archived
+		Next *protocol.RunID
+		Archived
 	}
-	rows, err := query(ctx, s, retried("archive tasks", archiveTasksSQL, uuid.UUID(after), limit, tenants, workflows, queues, ages, by),
-		func(r pgx.CollectableRow) (got row, err error) {
-			err = r.Scan(&got.next, &got.moved.Tasks, &got.moved.Runs, &got.moved.Entries)
-			return got, err
-		})
-	if err != nil {
-		return Archived{}, protocol.RunID{}, err
-	}
-	return rows[0].moved, protocol.RunID(deref(rows[0].next)), nil
+	got, err := queryRow(ctx, s, retried("archive tasks", archiveTasksSQL, uuid.UUID(after), limit, tenants, workflows, queues, ages, by),
+		pgx.RowToStructByPos[row])
+	return got.Archived, deref(got.Next), err
 }
 
 // ArchiveState describes the size and age of the archive.

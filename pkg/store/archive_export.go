@@ -37,11 +37,7 @@ const findArchivedTasksSQL = `SELECT a.task_id, a.archived_at, a.digest
 
 // FindArchivedTasks returns the tasks among ids that are archived.
 func (s *Store) FindArchivedTasks(ctx context.Context, ids []protocol.TaskID) ([]ArchivedTask, error) {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = string(id)
-	}
-	return query(ctx, s, retried("find archived tasks", findArchivedTasksSQL, names), pgx.RowToStructByPos[ArchivedTask])
+	return query(ctx, s, retried("find archived tasks", findArchivedTasksSQL, textArray(ids)), pgx.RowToStructByPos[ArchivedTask])
 }
 
 // ArchivedRow is one row of an archived task, as it was when the task was archived.

@@ -21,6 +21,11 @@ func mapSlice[T, U any](in []T, f func(T) U) []U {
 	return out
 }
 
+// textArray converts ids for a text[] parameter.
+func textArray[T ~string](ids []T) []string {
+	return mapSlice(ids, func(id T) string { return string(id) })
+}
+
 func nullText(s string) *string {
 	if s == "" {
 		return nil
@@ -40,6 +45,13 @@ func nullTime(t time.Time) *time.Time {
 		return nil
 	}
 	return &t
+}
+
+func nullRun(id protocol.RunID) *uuid.UUID {
+	if id.IsZero() {
+		return nil
+	}
+	return new(uuid.UUID(id))
 }
 
 // parseOwner parses an owner column. Leasehold writes only UUIDs. Any other value yields the zero
@@ -65,6 +77,15 @@ func deref[T any](p *T) T {
 
 func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+// milliseconds is a time.Duration that scans a number of milliseconds. NULL is zero.
+type milliseconds time.Duration
+
+// ScanInt64 implements pgtype.Int64Scanner.
+func (d *milliseconds) ScanInt64(ms pgtype.Int8) error {
+	*d = milliseconds(millis(ms.Int64))
+	return nil
+}
 
 // uuidElement converts id for a uuid[] parameter. pgtype.UUID is the only type whose arrays pgx can
 // send without querying the parameter's type.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -101,19 +102,12 @@ func (s *Store) Contract(ctx context.Context) (Contract, error) {
 	return rows[0], nil
 }
 
-func scanContract(row pgx.CollectableRow) (Contract, error) {
-	var (
-		c                                                Contract
-		difference, standby, timeline, lsn, replayed, at *string
-		ageMS                                            int64
-	)
-	err := row.Scan(&c.State, &c.Reason, &c.Drained, &difference, (*int64)(&c.Incarnation), &c.Durability, &standby, &c.Stuck,
-		&c.Known.System, &c.Known.Timeline, &c.Known.Start, &c.Live.System, &timeline, &c.Live.Start,
-		&c.Standby, &c.ReadOnly, &lsn, &replayed, &c.Beat.Number, &c.Beat.Nonce, &at, &ageMS,
-		(*int64)(&c.Beat.TopEpoch), &c.At)
-	c.Difference, c.StandbyTrouble, c.Live.Timeline = deref(difference), deref(standby), deref(timeline)
-	c.LSN, c.Replayed, c.Beat.LSN = deref(lsn), deref(replayed), deref(at)
-	c.BeatAge = millis(ageMS)
+func scanContract(row pgx.CollectableRow) (c Contract, err error) {
+	err = row.Scan(&c.State, &c.Reason, &c.Drained, (*zeronull.Text)(&c.Difference), (*int64)(&c.Incarnation), &c.Durability,
+		(*zeronull.Text)(&c.StandbyTrouble), &c.Stuck, &c.Known.System, &c.Known.Timeline, &c.Known.Start,
+		&c.Live.System, (*zeronull.Text)(&c.Live.Timeline), &c.Live.Start, &c.Standby, &c.ReadOnly,
+		(*zeronull.Text)(&c.LSN), (*zeronull.Text)(&c.Replayed), &c.Beat.Number, &c.Beat.Nonce,
+		(*zeronull.Text)(&c.Beat.LSN), (*milliseconds)(&c.BeatAge), (*int64)(&c.Beat.TopEpoch), &c.At)
 	c.Beat.Incarnation, c.Beat.System, c.Beat.Timeline = c.Incarnation, c.Known.System, c.Known.Timeline
 	c.Beat.At = c.At.Add(-c.BeatAge)
 	return c, err
@@ -130,11 +124,7 @@ const beatContractSQL = `SELECT incarnation, system_identifier, timeline, beat, 
 // The call is not retried, because a heartbeat whose reply was lost proves nothing. The error wraps
 // ErrGateClosed if the server differs from the one recorded in the gate.
 func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measure bool) (Beat, error) {
-	var since *time.Time
-	if !proven.IsZero() {
-		since = &proven
-	}
-	rows, err := query(ctx, s, once("beat", beatContractSQL, uuid.New(), since, string(d), measure),
+	rows, err := query(ctx, s, once("beat", beatContractSQL, uuid.New(), nullTime(proven), string(d), measure),
 		func(row pgx.CollectableRow) (Beat, error) {
 			var b Beat
 			err := row.Scan((*int64)(&b.Incarnation), &b.System, &b.Timeline, &b.Number, &b.Nonce, &b.LSN, &b.At,

@@ -169,7 +169,7 @@ const heldEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status, true, o.cr
 // LedgerEntries returns the entries of the operations among ids that exist. The role must be able
 // to read all tables.
 func (s *Store) LedgerEntries(ctx context.Context, ids []protocol.OperationID) ([]LedgerEntry, error) {
-	return s.entries(ctx, ledgerEntriesSQL, mapSlice(ids, func(id protocol.OperationID) string { return string(id) }))
+	return s.entries(ctx, ledgerEntriesSQL, textArray(ids))
 }
 
 // HeldSinceFailover returns the operations of a tool that are held since a failover.

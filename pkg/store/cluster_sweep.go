@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 )
 
 // -- name: EndStuckBackends
@@ -23,16 +24,8 @@ const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), 
 // LookForWork checks in one round trip which sweeps have work for a reconciler with these tools.
 // The result is advisory: each sweep checks again.
 func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error) {
-	type row struct {
-		Claims, Leases, Doubts bool
-		SilentMS               int64
-		At                     time.Time
-		Schedule               *time.Time
-	}
-	rows, err := query(ctx, s, retried("poll for work", lookForWorkSQL, append([]string{}, tools...)), pgx.RowToStructByPos[row])
-	if err != nil {
-		return WorkDue{}, err
-	}
-	r := rows[0]
-	return WorkDue{Claims: r.Claims, Leases: r.Leases, Doubts: r.Doubts, Silent: millis(r.SilentMS), At: r.At, Schedule: deref(r.Schedule)}, nil
+	return queryRow(ctx, s, retried("poll for work", lookForWorkSQL, orEmpty(tools)), func(row pgx.CollectableRow) (w WorkDue, err error) {
+		err = row.Scan(&w.Claims, &w.Leases, &w.Doubts, (*milliseconds)(&w.Silent), &w.At, (*zeronull.Timestamptz)(&w.Schedule))
+		return w, err
+	})
 }

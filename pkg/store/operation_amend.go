@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -19,34 +17,21 @@ const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.a
 // The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does
 // not match), ErrNotAllowed (the operation is dispatching or unknown) or ErrInvalid.
 func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.OperationID, error) {
-	type row struct {
-		Outcome string
-		Status  *string
-		ID      *string
-	}
 	verb := fmt.Sprintf("amend operation %s", a.OperationID)
 	body, digest, err := protocol.DigestRequest(a.Request)
 	if err != nil {
 		return "", fmt.Errorf("%s: request: %w", verb, err)
 	}
-	rows, err := query(ctx, s, once(verb, amendOperationSQL,
-		string(a.OperationID), a.Digest, jsonText(body), digest, a.Actor.Name, a.Actor.Reason,
-	), pgx.RowToStructByPos[row])
-	if err != nil {
+	r, err := s.act(ctx, verb, amendOperationSQL, string(a.OperationID), a.Digest, jsonText(body), digest, a.Actor.Name, a.Actor.Reason)
+	switch {
+	case err != nil:
 		return "", err
-	}
-	switch r := rows[0]; r.Outcome {
-	case "ok":
-		s.notifier.send(ChannelResults)
-		s.notifier.send(ChannelOperations)
-		return protocol.OperationID(deref(r.ID)), nil
-	case "missing":
-		return "", fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	case "terminal":
-		return "", fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
-	case "conflict":
+	case r.Outcome == "conflict":
 		return "", fmt.Errorf("%s: %w: the request digest does not match", verb, protocol.ErrConflict)
-	default:
-		return "", fmt.Errorf("%s: %w: it is %s", verb, protocol.ErrNotAllowed, deref(r.Status))
+	case r.Outcome != "ok":
+		return "", r.err(verb, "it is "+string(r.Status))
 	}
+	s.notifier.send(ChannelResults)
+	s.notifier.send(ChannelOperations)
+	return protocol.OperationID(r.OperationID), nil
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -26,34 +24,21 @@ func (s *Store) DenyOperation(ctx context.Context, a Approval) error {
 }
 
 func (s *Store) decideApproval(ctx context.Context, verb string, approve bool, a Approval) error {
-	type row struct {
-		Outcome  string
-		Status   *string
-		Revision *int64
-	}
 	verb = fmt.Sprintf("%s operation %s", verb, a.OperationID)
-	rows, err := query(ctx, s, once(verb, judgeApprovalSQL,
-		string(a.OperationID), a.Digest, approve, a.ValidFor.Milliseconds(), a.Actor.Name, a.Actor.Reason,
-	), pgx.RowToStructByPos[row])
-	if err != nil {
+	r, err := s.act(ctx, verb, judgeApprovalSQL,
+		string(a.OperationID), a.Digest, approve, a.ValidFor.Milliseconds(), a.Actor.Name, a.Actor.Reason)
+	switch {
+	case err != nil:
 		return err
-	}
-	switch r := rows[0]; r.Outcome {
-	case "ok":
-		if approve {
-			s.notifier.send(ChannelOperations)
-		} else {
-			s.notifier.send(ChannelResults)
-			s.notifier.send(ChannelRuns)
-		}
-		return nil
-	case "missing":
-		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	case "terminal":
-		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
-	case "conflict":
+	case r.Outcome == "conflict":
 		return fmt.Errorf("%s: %w: the request digest does not match", verb, protocol.ErrConflict)
+	case r.Outcome != "ok":
+		return r.err(verb, fmt.Sprintf("the operation is %s and does not need approval", r.Status))
+	case approve:
+		s.notifier.send(ChannelOperations)
 	default:
-		return fmt.Errorf("%s: %w: the operation is %s and does not need approval", verb, protocol.ErrNotAllowed, deref(r.Status))
+		s.notifier.send(ChannelResults)
+		s.notifier.send(ChannelRuns)
 	}
+	return nil
 }

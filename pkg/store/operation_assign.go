@@ -1,11 +1,10 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -35,28 +34,9 @@ type Snooze struct {
 	Actor Actor
 }
 
-// assignmentRow is the result of an assignment or a snooze. Now is the current assignee or the end of the
-// snooze.
-type assignmentRow[T any] struct {
-	Outcome  string
-	Status   *string
-	Revision *int64
-	Now      *T
-}
-
-func (r assignmentRow[T]) err(verb string) error {
-	switch r.Outcome {
-	case "ok":
-		return nil
-	case "missing":
-		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	case "terminal":
-		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
-	case "conflict":
-		return fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, deref(r.Revision))
-	default:
-		return fmt.Errorf("%s: %w: the operation is %s and does not need an operator", verb, protocol.ErrNotAllowed, deref(r.Status))
-	}
+// notInInbox explains the refusal of an assignment or a snooze.
+func (r actionRow) notInInbox() string {
+	return fmt.Sprintf("the operation is %s and does not need an operator", r.Status)
 }
 
 // -- name: AssignOperation
@@ -68,20 +48,15 @@ const assignOperationSQL = `SELECT outcome, status, revision, assigned_to
 // operator is needed) or ErrInvalid.
 func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 	verb := fmt.Sprintf("assign operation %s", a.OperationID)
-	rows, err := query(ctx, s, once(verb, assignOperationSQL,
-		string(a.OperationID), int64(a.Revision), nullText(a.From), nullText(a.To), a.Actor.Name, a.Actor.Reason,
-	), pgx.RowToStructByPos[assignmentRow[string]])
+	r, err := s.act(ctx, verb, assignOperationSQL,
+		string(a.OperationID), int64(a.Revision), nullText(a.From), nullText(a.To), a.Actor.Name, a.Actor.Reason)
 	if err != nil {
 		return err
 	}
-	if r := rows[0]; r.Outcome == "assigned" {
-		who := deref(r.Now)
-		if who == "" {
-			who = "nobody"
-		}
-		return fmt.Errorf("%s: %w: the operation is now assigned to %s", verb, protocol.ErrConflict, who)
+	if r.Outcome == "assigned" {
+		return fmt.Errorf("%s: %w: the operation is now assigned to %s", verb, protocol.ErrConflict, cmp.Or(r.AssignedTo, "nobody"))
 	}
-	return rows[0].err(verb)
+	return r.err(verb, r.notInInbox())
 }
 
 // -- name: SnoozeOperation
@@ -97,21 +72,14 @@ func (s *Store) SnoozeOperation(ctx context.Context, z Snooze) (time.Time, error
 	if z.Until.IsZero() == (z.For == 0) {
 		return time.Time{}, fmt.Errorf("%s: %w: exactly one of until and for must be given", verb, protocol.ErrInvalid)
 	}
-	var (
-		until *time.Time
-		forMS *int64
-	)
-	if z.Until.IsZero() {
-		ms := z.For.Milliseconds()
-		forMS = &ms
-	} else {
-		until = &z.Until
+	var forMS *int64
+	if z.For != 0 {
+		forMS = new(z.For.Milliseconds())
 	}
-	rows, err := query(ctx, s, once(verb, snoozeOperationSQL,
-		string(z.OperationID), int64(z.Revision), until, forMS, z.Actor.Name, z.Actor.Reason,
-	), pgx.RowToStructByPos[assignmentRow[time.Time]])
+	r, err := s.act(ctx, verb, snoozeOperationSQL,
+		string(z.OperationID), int64(z.Revision), nullTime(z.Until), forMS, z.Actor.Name, z.Actor.Reason)
 	if err != nil {
 		return time.Time{}, err
 	}
-	return deref(rows[0].Now), rows[0].err(verb)
+	return time.Time(r.SnoozedUntil), r.err(verb, r.notInInbox())
 }

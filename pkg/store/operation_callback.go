@@ -64,7 +64,7 @@ type CallbackAnswer struct {
 }
 
 // -- name: ReceiveCallback
-const receiveCallbackSQL = `SELECT outcome, status, revision
+const receiveCallbackSQL = `SELECT outcome, coalesce(status, ''), coalesce(revision, 0)
   FROM leasehold.receive_callback($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
 // ReceiveCallback stores a callback as evidence, and changes no status. It also works while the
@@ -73,21 +73,8 @@ const receiveCallbackSQL = `SELECT outcome, status, revision
 // The error wraps ErrBusy, ErrInvalid or ErrOutcomeUnknown. The message may then not be stored, and
 // must be delivered again until a call returns an outcome.
 func (s *Store) ReceiveCallback(ctx context.Context, c Callback) (CallbackAnswer, error) {
-	type row struct {
-		Outcome  string
-		Status   *string
-		Revision *int64
-	}
-	rows, err := query(ctx, s, retried(fmt.Sprintf("receive callback for %s", c.OperationID), receiveCallbackSQL,
+	return queryRow(ctx, s, retried(fmt.Sprintf("receive callback for %s", c.OperationID), receiveCallbackSQL,
 		string(c.OperationID), uuid.UUID(c.RunID), c.Tool, nullText(c.Digest), string(c.Status),
 		nullText(c.RemoteID), jsonText(c.Result), jsonText(c.Evidence), c.Message,
-	), pgx.RowToStructByPos[row])
-	if err != nil {
-		return CallbackAnswer{}, err
-	}
-	r := rows[0]
-	return CallbackAnswer{
-		Outcome: CallbackOutcome(r.Outcome), Status: protocol.OperationStatus(deref(r.Status)),
-		Revision: protocol.Revision(deref(r.Revision)),
-	}, nil
+	), pgx.RowToStructByPos[CallbackAnswer])
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -17,21 +15,10 @@ const acknowledgeContradictionSQL = `SELECT outcome, contradictions FROM leaseho
 // state. The error wraps ErrNotFound, ErrNotAllowed (there is no unacknowledged contradiction) or
 // ErrInvalid.
 func (s *Store) AcknowledgeContradiction(ctx context.Context, id protocol.OperationID, by Actor) (int, error) {
-	type row struct {
-		Outcome        string
-		Contradictions int64
-	}
 	verb := fmt.Sprintf("acknowledge contradiction of operation %s", id)
-	rows, err := query(ctx, s, once(verb, acknowledgeContradictionSQL, string(id), by.Name, by.Reason), pgx.RowToStructByPos[row])
+	r, err := s.act(ctx, verb, acknowledgeContradictionSQL, string(id), by.Name, by.Reason)
 	if err != nil {
 		return 0, err
 	}
-	switch r := rows[0]; r.Outcome {
-	case "ok":
-		return int(r.Contradictions), nil
-	case "missing":
-		return 0, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	default:
-		return 0, fmt.Errorf("%s: %w: the operation has no unacknowledged contradiction", verb, protocol.ErrNotAllowed)
-	}
+	return r.Contradictions, r.err(verb, "the operation has no unacknowledged contradiction")
 }

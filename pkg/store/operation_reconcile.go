@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -24,11 +25,7 @@ type ExpiredClaim struct {
 
 // ExpireClaims marks up to limit operations (at most 100) with expired claims as unknown.
 func (s *Store) ExpireClaims(ctx context.Context, limit int) ([]ExpiredClaim, error) {
-	return query(ctx, s, retried("expire claims", expireClaimsSQL, limit), func(row pgx.CollectableRow) (ExpiredClaim, error) {
-		var e ExpiredClaim
-		err := row.Scan((*string)(&e.ID), (*int64)(&e.Revision), (*uuid.UUID)(&e.RunID), &e.Tool)
-		return e, err
-	})
+	return query(ctx, s, retried("expire claims", expireClaimsSQL, limit), pgx.RowToStructByPos[ExpiredClaim])
 }
 
 // -- name: DueTools
@@ -42,7 +39,7 @@ func (s *Store) DueTools(ctx context.Context) ([]string, error) {
 // -- name: TakeDoubts
 const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name, request_digest,
     attempts, first_send_at, remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
-    run_live, last_basis, none_executed, late_status, taken_at, since_send_ms, cancelling, authorized,
+    run_live, last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
     registered_incarnation, registered_epoch
   FROM leasehold.take_doubts($1, $2, $3, $4)`
 
@@ -78,27 +75,15 @@ func (s *Store) TakeDoubts(
 	return s.readUnknownBodies(ctx, owner, list)
 }
 
-func scanUnknown(row pgx.CollectableRow, owner protocol.Owner) (Doubt, error) {
-	var (
-		d                                          Doubt
-		first                                      *time.Time
-		remote, basis, late                        *string
-		unknownMS, resendMS, retentionMS, settleMS int64
-		sinceSendMS                                *int64
-	)
+func scanUnknown(row pgx.CollectableRow, owner protocol.Owner) (d Doubt, err error) {
 	d.Claim.Owner = owner
-	err := row.Scan((*string)(&d.Claim.OperationID), (*int64)(&d.Claim.Revision), (*uuid.UUID)(&d.RunID),
-		(*string)(&d.StepID), (*int32)(&d.EffectVersion), &d.Tool, &d.Digest, &d.Attempt, &first, &remote, &d.Rounds,
-		&unknownMS, &resendMS, &retentionMS, &settleMS, &d.RunLive, &basis, &d.NoneExecuted, &late,
-		&d.TakenAt, &sinceSendMS, &d.Cancelling, &d.Authorized,
+	err = row.Scan((*string)(&d.Claim.OperationID), (*int64)(&d.Claim.Revision), (*uuid.UUID)(&d.RunID),
+		(*string)(&d.StepID), (*int32)(&d.EffectVersion), &d.Tool, &d.Digest, &d.Attempt,
+		(*zeronull.Timestamptz)(&d.FirstSentAt), (*zeronull.Text)(&d.RemoteID), &d.Rounds,
+		(*milliseconds)(&d.UnknownSince), (*milliseconds)(&d.ResendAfter), (*milliseconds)(&d.RetentionLeft),
+		(*milliseconds)(&d.SettleLeft), &d.RunLive, (*zeronull.Text)(&d.LastBasis), &d.NoneExecuted,
+		&d.TakenAt, (*milliseconds)(&d.SinceSend), &d.Cancelling, &d.Authorized,
 		(*int64)(&d.Fence.Incarnation), (*int64)(&d.Fence.Epoch))
-	d.FirstSentAt, d.RemoteID, d.LastBasis = deref(first), deref(remote), deref(basis)
-	d.UnknownSince, d.ResendAfter = millis(unknownMS), millis(resendMS)
-	d.RetentionLeft, d.SettleLeft = millis(retentionMS), millis(settleMS)
-	d.SinceSend = millis(deref(sinceSendMS))
-	if late != nil {
-		d.Late = &LateAnswer{Status: protocol.OperationStatus(*late)}
-	}
 	return d, err
 }
 
@@ -125,7 +110,7 @@ func (s *Store) readUnknownBodies(ctx context.Context, owner protocol.Owner, lis
 		if !ok {
 			continue // late evidence or an operator has ended the claim
 		}
-		d.Body, d.Capabilities, d.Late = b.Body, b.Capabilities, nil
+		d.Body, d.Capabilities = b.Body, b.Capabilities
 		if b.LateStatus != nil {
 			d.Late = &LateAnswer{protocol.OperationStatus(*b.LateStatus), deref(b.LateRemoteID), b.LateResult, b.CalledBack}
 		}
@@ -177,37 +162,22 @@ const decideOperationSQL = `SELECT outcome, status, revision
 // ErrNotAllowed (the operation is not unknown, or a sender may still be alive), ErrSecondPerson (a
 // second operator must confirm) or ErrInvalid.
 func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revision, error) {
-	type row struct {
-		Outcome  string
-		Status   *string
-		Revision *int64
-	}
 	verb := fmt.Sprintf("decide operation %s", d.OperationID)
-	rows, err := query(ctx, s, once(verb, decideOperationSQL,
+	r, err := s.act(ctx, verb, decideOperationSQL,
 		string(d.OperationID), int64(d.Revision), string(d.Status), nullText(d.RemoteID), jsonText(d.Result),
-		d.Actor.Name, d.Actor.Reason,
-	), pgx.RowToStructByPos[row])
+		d.Actor.Name, d.Actor.Reason)
 	if err != nil {
 		return 0, err
 	}
-	r := rows[0]
-	revision := protocol.Revision(deref(r.Revision))
+	revision := protocol.Revision(r.Revision)
 	switch r.Outcome {
 	case "ok":
 		s.notifier.send(ChannelResults, d.OperationID)
 		s.notifier.send(ChannelRuns)
 		return revision, nil
-	case "missing":
-		return 0, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	case "terminal":
-		return revision, fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
-	case "conflict":
-		return revision, fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, revision)
-	case "proposed":
-		return revision, fmt.Errorf("%s: %w: the proposal is recorded and expires in 24 hours", verb, protocol.ErrSecondPerson)
 	case "same_person":
 		return revision, fmt.Errorf("%s: %w: %s made the proposal", verb, protocol.ErrSecondPerson, d.Actor.Name)
 	default:
-		return revision, fmt.Errorf("%s: %w: the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight", verb, protocol.ErrNotAllowed, deref(r.Status))
+		return revision, r.err(verb, fmt.Sprintf("the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight", r.Status))
 	}
 }

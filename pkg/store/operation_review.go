@@ -36,35 +36,6 @@ func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.Actor.Name, q.Actor.Reason)
 }
 
-func (s *Store) operatorAction(ctx context.Context, verb, sql string, args ...any) error {
-	type row struct {
-		Outcome  string
-		Status   *string
-		Revision *int64
-		Why      *string
-	}
-	rows, err := query(ctx, s, once(verb, sql, args...), pgx.RowToStructByPos[row])
-	if err != nil {
-		return err
-	}
-	switch r := rows[0]; r.Outcome {
-	case "ok":
-		return nil
-	case "missing":
-		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
-	case "terminal":
-		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrTerminal, deref(r.Status))
-	case "conflict":
-		return fmt.Errorf("%s: %w: the operation is now at revision %d", verb, protocol.ErrConflict, deref(r.Revision))
-	case "proposed":
-		return fmt.Errorf("%s: %w: the proposal is recorded and expires in 24 hours", verb, protocol.ErrSecondPerson)
-	case "same_person":
-		return fmt.Errorf("%s: %w: this operator made the proposal", verb, protocol.ErrSecondPerson)
-	default:
-		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrNotAllowed, deref(r.Why))
-	}
-}
-
 // MaxQueried is the most operations that one call of [Store.QueryDoubts] schedules.
 const MaxQueried = 1000
 
@@ -76,8 +47,7 @@ const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, 
 // changes nothing else. It selects ids, or if ids is empty, the operations of tool ("" for all
 // tools).
 func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by Actor) (Queried, error) {
-	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	return queryRow(ctx, s, retried("query unknown operations", queryDoubtsSQL, texts, tool, MaxQueried, by.Name, by.Reason),
+	return queryRow(ctx, s, retried("query unknown operations", queryDoubtsSQL, textArray(ids), tool, MaxQueried, by.Name, by.Reason),
 		pgx.RowToStructByPos[Queried])
 }
 
@@ -89,15 +59,10 @@ const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(l
 // ReadDesk reads the facts that determine which actions an operator may take on an operation. The
 // error wraps ErrNotFound.
 func (s *Store) ReadDesk(ctx context.Context, id protocol.OperationID) (Desk, error) {
-	list, err := query(ctx, s, retried("read operation state", readDeskSQL, string(id)), func(row pgx.CollectableRow) (Desk, error) {
-		var (
-			d                                 Desk
-			resend, retention, inHand, paused int64
-		)
-		err := row.Scan((*string)(&d.Status), (*int64)(&d.Revision), (*[]byte)(&d.Capabilities), &d.RunLive, &d.LastBasis,
-			&d.NoneExecuted, &d.SeenSucceeded, &resend, &retention, &d.Settled, &inHand, &paused, &d.Authorized,
-			&d.NeedsApproval, &d.Contradictions)
-		d.ResendAfter, d.RetentionLeft, d.InHand, d.Paused = millis(resend), millis(retention), millis(inHand), millis(paused)
+	list, err := query(ctx, s, retried("read operation state", readDeskSQL, string(id)), func(row pgx.CollectableRow) (d Desk, err error) {
+		err = row.Scan((*string)(&d.Status), (*int64)(&d.Revision), (*[]byte)(&d.Capabilities), &d.RunLive, &d.LastBasis,
+			&d.NoneExecuted, &d.SeenSucceeded, (*milliseconds)(&d.ResendAfter), (*milliseconds)(&d.RetentionLeft), &d.Settled,
+			(*milliseconds)(&d.InHand), (*milliseconds)(&d.Paused), &d.Authorized, &d.NeedsApproval, &d.Contradictions)
 		return d, err
 	})
 	return one("operation "+string(id), list, err)

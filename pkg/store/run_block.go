@@ -28,10 +28,7 @@ const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, 
 
 // ListBlockedRuns lists up to 1,000 blocked runs, the longest blocked first.
 func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
-	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL), func(row pgx.CollectableRow) (b BlockedRun, err error) {
-		err = row.Scan((*uuid.UUID)(&b.RunID), (*string)(&b.TaskID), &b.Workflow, &b.Blocked, &b.Since)
-		return b, err
-	})
+	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL), pgx.RowToStructByPos[BlockedRun])
 }
 
 // -- name: ContinueRun

@@ -82,8 +82,7 @@ func (s *Store) ReadOperationsWithin(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := columnsOf(leases)
-	texts := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
-	return query(ctx, s, retried("read operations", finishedOperationsSQL, c.runs, c.owners, c.epochs, texts),
+	return query(ctx, s, retried("read operations", finishedOperationsSQL, c.runs, c.owners, c.epochs, textArray(ids)),
 		func(row pgx.CollectableRow) (Operation, error) {
 			op, err := scanOperation(row)
 			if err == nil {

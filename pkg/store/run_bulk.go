@@ -56,8 +56,7 @@ const activeRunsSQL = `SELECT t.active_run_id FROM leasehold.agent_tasks t WHERE
 
 // ActiveRuns returns the latest run of each of the tasks, in no particular order.
 func (s *Store) ActiveRuns(ctx context.Context, tasks []protocol.TaskID) ([]protocol.RunID, error) {
-	ids := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) })
-	return query(ctx, s, retried("read active runs", activeRunsSQL, ids), func(row pgx.CollectableRow) (id protocol.RunID, err error) {
+	return query(ctx, s, retried("read active runs", activeRunsSQL, textArray(tasks)), func(row pgx.CollectableRow) (id protocol.RunID, err error) {
 		err = row.Scan((*uuid.UUID)(&id))
 		return id, err
 	})

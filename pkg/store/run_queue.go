@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -50,17 +51,12 @@ const listQueuesSQL = `WITH waiting AS (
 // ListQueues lists the queues that are paused or have a queued or executing run. Any other queue is
 // only a name, and is not listed.
 func (s *Store) ListQueues(ctx context.Context) ([]QueueView, error) {
-	return query(ctx, s, retried("list queues", listQueuesSQL), func(row pgx.CollectableRow) (QueueView, error) {
-		var (
-			v             QueueView
-			oldest        int64
-			since         *time.Time
-			actor, reason *string
-		)
-		err := row.Scan(&v.Queue, &v.Ready, &oldest, &v.Later, &v.Leases, &since, &actor, &reason)
-		v.OldestReady = millis(oldest)
-		if since != nil {
-			v.Pause = &QueuePause{Since: *since, Actor: deref(actor), Reason: deref(reason)}
+	return query(ctx, s, retried("list queues", listQueuesSQL), func(row pgx.CollectableRow) (v QueueView, err error) {
+		var p QueuePause
+		err = row.Scan(&v.Queue, &v.Ready, (*milliseconds)(&v.OldestReady), &v.Later, &v.Leases,
+			(*zeronull.Timestamptz)(&p.Since), (*zeronull.Text)(&p.Actor), (*zeronull.Text)(&p.Reason))
+		if !p.Since.IsZero() {
+			v.Pause = &p
 		}
 		return v, err
 	})

@@ -130,15 +130,15 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 
 // operatorCall returns the call that sends a checked signal.
 func (g *Signal) operatorCall(data []byte, by Actor) (call, error) {
-	verb, run := fmt.Sprintf("signal task %q", g.TaskID), (*uuid.UUID)(nil)
+	verb := fmt.Sprintf("signal task %q", g.TaskID)
 	if !g.RunID.IsZero() {
-		verb, run = "signal run "+g.RunID.String(), (*uuid.UUID)(&g.RunID)
+		verb = "signal run " + g.RunID.String()
 	}
 	// Every signal has a key, so that the call can be repeated after a lost reply.
 	key := cmp.Or(g.Key, uuid.NewString())
 	if g.Start == nil {
 		return retried(verb, sendSignalSQL,
-			run, string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason), nil
+			nullRun(g.RunID), string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason), nil
 	}
 	t := *g.Start
 	input, digest, err := t.normalise()
@@ -189,8 +189,7 @@ const countQuestionsSQL = `SELECT coalesce(sum(jsonb_array_length(w.questions)),
 
 // CountQuestions counts the open questions of up to MaxCounted runs.
 func (s *Store) CountQuestions(ctx context.Context) (int, error) {
-	counts, err := query(ctx, s, retried("count questions", countQuestionsSQL, MaxCounted), pgx.RowTo[int])
-	return one("question count", counts, err)
+	return queryRow(ctx, s, retried("count questions", countQuestionsSQL, MaxCounted), pgx.RowTo[int])
 }
 
 // -- name: ReadEvents

@@ -84,14 +84,9 @@ const getScheduleSQL = `SELECT ` + scheduleColumns + `, s.input FROM leasehold.s
 // GetSchedule returns a schedule with its input. The error wraps ErrNotFound.
 func (s *Store) GetSchedule(ctx context.Context, name string) (ScheduleView, error) {
 	verb := fmt.Sprintf("get schedule %q", name)
-	if scheduleName.MatchString(name) {
-		rows, err := query(ctx, s, retried(verb, getScheduleSQL, name), scanSchedule)
-		if err != nil {
-			return ScheduleView{}, err
-		}
-		if len(rows) > 0 {
-			return rows[0], nil
-		}
+	if !scheduleName.MatchString(name) {
+		return ScheduleView{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	}
-	return ScheduleView{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
+	list, err := query(ctx, s, retried(verb, getScheduleSQL, name), scanSchedule)
+	return one(verb, list, err)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -139,15 +140,9 @@ func (t *NewTask) Validate() error {
 
 // check fills in the defaults and returns the canonical input.
 func (t *NewTask) check() ([]byte, error) {
-	if t.Tenant == "" {
-		t.Tenant = "default"
-	}
-	if t.Queue == "" {
-		t.Queue = "default"
-	}
-	if t.MaxAttempts == 0 {
-		t.MaxAttempts = 10
-	}
+	t.Tenant = cmp.Or(t.Tenant, "default")
+	t.Queue = cmp.Or(t.Queue, "default")
+	t.MaxAttempts = cmp.Or(t.MaxAttempts, 10)
 	if t.ConcurrencyKey != "" && t.ConcurrencyLimit == 0 {
 		t.ConcurrencyLimit = 1
 	}

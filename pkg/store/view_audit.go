@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -55,25 +54,16 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if q.Before <= 0 {
 		q.Before = 1<<63 - 1
 	}
-	var run *uuid.UUID
-	if !q.RunID.IsZero() {
-		u := uuid.UUID(q.RunID)
-		run = &u
-	}
+	run := nullRun(q.RunID)
 	walk := q.Limit + 1
 	if q.Actor != "" || q.Action != "" || q.TaskID != "" || run != nil || q.OperationID != "" {
 		walk = auditScanLimit
 	}
 	list, err := query(ctx, s, retried("browse the audit log", browse.AuditSQL,
 		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit+1,
-	), func(row pgx.CollectableRow) (AuditEntry, error) {
-		var (
-			a   AuditEntry
-			run *uuid.UUID
-		)
-		err := row.Scan(&a.ID, &a.Actor, &a.Role, &a.Action, (*string)(&a.TaskID), &run, (*string)(&a.OperationID), &a.Reason,
+	), func(row pgx.CollectableRow) (a AuditEntry, err error) {
+		err = row.Scan(&a.ID, &a.Actor, &a.Role, &a.Action, (*string)(&a.TaskID), &a.RunID, (*string)(&a.OperationID), &a.Reason,
 			(*[]byte)(&a.Detail), &a.CreatedAt)
-		a.RunID = (*protocol.RunID)(run)
 		return a, err
 	})
 	if err != nil {

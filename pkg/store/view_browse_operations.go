@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -110,13 +109,7 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 
 // lastScannedRun returns the n-th run from a cursor, or the zero Cursor if there are fewer.
 func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor, error) {
-	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, n-1, from.at(), from.runID(), n),
-		func(row pgx.CollectableRow) (c Cursor, err error) {
-			var id uuid.UUID
-			err = row.Scan(&c.At, &id)
-			c.ID = id.String()
-			return c, err
-		})
+	edges, err := query(ctx, s, retried("browse runs", browse.RunsEdgeSQL, n-1, from.at(), from.runID(), n), pgx.RowToStructByPos[Cursor])
 	if len(edges) == 0 {
 		return Cursor{}, err
 	}
@@ -135,11 +128,7 @@ func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, erro
 // BrowseRequests returns the Request and Hidden fields of the given operations. It omits requests
 // over 32 kB.
 func (s *Store) BrowseRequests(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]OperationView, error) {
-	list := make([]string, len(ids))
-	for i, id := range ids {
-		list[i] = string(id)
-	}
-	rows, err := query(ctx, s, retried("read the requests of a page", browse.RequestsSQL, list),
+	rows, err := query(ctx, s, retried("read the requests of a page", browse.RequestsSQL, textArray(ids)),
 		func(row pgx.CollectableRow) (o OperationView, err error) {
 			err = row.Scan((*string)(&o.OperationID), (*[]byte)(&o.Request), (*[]byte)(&o.Hidden))
 			return o, err

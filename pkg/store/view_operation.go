@@ -37,10 +37,7 @@ type OperationFilter struct {
 // f.RunID or f.Contradicted is set.
 func (s *Store) ListOperations(ctx context.Context, f OperationFilter, p Page) ([]OperationView, error) {
 	before, limit := p.bounds()
-	var run *uuid.UUID
-	if !f.RunID.IsZero() {
-		run = new(uuid.UUID(f.RunID))
-	}
+	run := nullRun(f.RunID)
 	return query(ctx, s, retried("list operations", browse.FilteredOperationsSQL, browse.Listed, before.At, before.ID,
 		string(f.Status), f.Tool, run, f.NeedsPerson, f.Settled, f.NeedsApproval, f.Contradicted, f.AssignedTo, f.Unassigned, f.Awake,
 		run != nil || f.Contradicted, limit,
@@ -137,7 +134,7 @@ const tasksWithHiddenFieldsSQL = `SELECT leasehold.tasks_with_hidden_fields($1)`
 // TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
 // in their own runs or in those of a related task: a parent, child, sibling or compensated task.
 func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error) {
-	return query(ctx, s, retried("find hidden fields", tasksWithHiddenFieldsSQL, mapSlice(ids, func(id protocol.TaskID) string { return string(id) })),
+	return query(ctx, s, retried("find hidden fields", tasksWithHiddenFieldsSQL, textArray(ids)),
 		pgx.RowTo[protocol.TaskID])
 }
 

@@ -54,17 +54,12 @@ type Ledger struct {
 // BrowseOverview reads the overview. It costs about as much as [Store.LedgerStats], so call it
 // every few seconds and share the result among viewers.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
-	rows, err := query(ctx, s, retried("read the overview", browse.OverviewSQL), func(row pgx.CollectableRow) (Overview, error) {
-		var (
-			o     Overview
-			next  int64
-			stats json.RawMessage
-		)
-		if err := row.Scan(&o.At, &o.Later, &o.Parked, &o.Leases, &o.Expired, &next, &o.TakenOver, &o.Dispatching,
-			&o.Writes, &o.Transitions, (*[]byte)(&stats)); err != nil {
+	rows, err := query(ctx, s, retried("read the overview", browse.OverviewSQL), func(row pgx.CollectableRow) (o Overview, err error) {
+		var stats []byte
+		if err := row.Scan(&o.At, &o.Later, &o.Parked, &o.Leases, &o.Expired, (*milliseconds)(&o.NextExpiry), &o.TakenOver,
+			&o.Dispatching, &o.Writes, &o.Transitions, &stats); err != nil {
 			return o, err
 		}
-		o.NextExpiry = millis(next)
 		return o, o.read(stats)
 	})
 	return one("the overview", rows, err)
@@ -157,13 +152,8 @@ func (s *Store) FleetSessions(ctx context.Context) ([]Session, error) {
 
 // WorkerLoads lists the workers that hold leases. It reads at most MaxCounted leases.
 func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
-	return query(ctx, s, retried("list workers", browse.WorkerLoadsSQL), func(row pgx.CollectableRow) (WorkerLoad, error) {
-		var (
-			w    WorkerLoad
-			next int64
-		)
-		err := row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, &next, &w.NewestTerm)
-		w.NextExpiry = millis(next)
+	return query(ctx, s, retried("list workers", browse.WorkerLoadsSQL), func(row pgx.CollectableRow) (w WorkerLoad, err error) {
+		err = row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, (*milliseconds)(&w.NextExpiry), &w.NewestTerm)
 		return w, err
 	})
 }

@@ -141,17 +141,16 @@ type runAndEdge struct {
 
 func scanRun(row pgx.CollectableRow) (out runAndEdge, err error) {
 	var (
-		r                                                           = &out.view
-		resumed, compensates, compensatedBy, parent, previous, next *uuid.UUID
-		edgeAt                                                      *time.Time
-		edgeID                                                      *uuid.UUID
+		r      = &out.view
+		edgeAt *time.Time
+		edgeID *uuid.UUID
 	)
 	targets := []any{
 		(*uuid.UUID)(&r.RunID), (*string)(&r.TaskID), &r.Tenant, &r.Workflow, &r.Queue, &r.Priority, (*string)(&r.Status),
 		(*int64)(&r.Revision), &r.Attempts, &r.MaxAttempts, &r.Deadline, &r.Owner, (*int64)(&r.Epoch), &r.ExpiresAt, &r.Why,
-		&r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &r.Blocked, &resumed,
-		(*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure), (*[]byte)(&r.Checkpoint), &compensates, &compensatedBy,
-		&r.ArchivedAt, &parent, &previous, &next, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
+		&r.CreatedAt, &r.UpdatedAt, &r.FinishedAt, &r.Blocked, &r.ResumedFrom,
+		(*[]byte)(&r.Input), (*[]byte)(&r.Result), (*[]byte)(&r.Failure), (*[]byte)(&r.Checkpoint), &r.Compensates, &r.CompensatedBy,
+		&r.ArchivedAt, &r.Parent, &r.ContinuedFrom, &r.ContinuedAs, (*[]byte)(&r.LastError), &r.ConcurrencyKey, &r.ConcurrencyLimit,
 		&r.UnreceivedSignals, &r.StandingEffects,
 	}
 	if row.RawValues()[0] == nil { // the row of an empty page
@@ -161,7 +160,5 @@ func scanRun(row pgx.CollectableRow) (out runAndEdge, err error) {
 		out.edge = Cursor{*edgeAt, edgeID.String()}
 	}
 	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
-	r.Parent, r.ContinuedFrom, r.ContinuedAs = (*protocol.RunID)(parent), (*protocol.RunID)(previous), (*protocol.RunID)(next)
-	r.ResumedFrom, r.Compensates, r.CompensatedBy = (*protocol.RunID)(resumed), (*protocol.RunID)(compensates), (*protocol.RunID)(compensatedBy)
 	return out, err
 }
