@@ -67,31 +67,24 @@ func (x *Index) child(value []byte, step string) ([]byte, error) {
 	return child(value, step) // for its error
 }
 
-// scan ignores syntax errors: NewIndex has checked the document.
+// scan returns the children of an array or object, and reads them on first use.
 func (x *Index) scan(value []byte) container {
 	c, ok := x.containers[&value[0]]
 	if ok {
 		return c
 	}
-	dec := newLenientDecoder(value)
-	next := func() []byte {
-		raw, _ := dec.ReadValue()
-		end := int(dec.InputOffset())
-		return value[end-len(raw) : end]
-	}
-	_, _ = dec.ReadToken()
-	for value[0] == '[' && dec.PeekKind() != jsontext.KindEndArray {
-		c.elements = append(c.elements, next())
-	}
 	c.members = map[string][]byte{}
-	for dec.PeekKind() == jsontext.KindString {
-		name, err := jsontext.AppendUnquote(nil, next())
-		member := next()
+	for quoted, child := range children(value) {
+		if quoted == nil {
+			c.elements = append(c.elements, child)
+			continue
+		}
+		name, err := jsontext.AppendUnquote(nil, quoted)
 		if _, duplicate := c.members[string(name)]; duplicate {
-			member = nil
+			child = nil
 		}
 		if err == nil { // no pointer can name a lone surrogate
-			c.members[string(name)] = member
+			c.members[string(name)] = child
 		}
 	}
 	x.containers[&value[0]] = c

@@ -38,10 +38,8 @@ func Replace(doc []byte, pointer string, f func(value json.RawMessage) (json.Raw
 	if err != nil {
 		return nil, err
 	}
-	// value is a subslice of doc, so the capacities give its offset.
-	from := cap(doc) - cap(value)
 	out := splice{raw: doc}
-	out.replace(from, from+len(value), with)
+	out.replacePart(value, with)
 	return out.result(), nil
 }
 
@@ -94,41 +92,27 @@ func splitPointer(pointer string) ([]string, error) {
 // child returns the member or element of value that one pointer step selects. value must be valid
 // JSON.
 func child(value []byte, step string) ([]byte, error) {
-	dec := newLenientDecoder(value)
-	switch dec.PeekKind() {
-	case jsontext.KindBeginObject:
-		return childOfObject(value, dec, step)
-	case jsontext.KindBeginArray:
-		return childOfArray(value, dec, step)
+	switch value[0] {
+	case '{':
+		return childOfObject(value, step)
+	case '[':
+		return childOfArray(value, step)
 	}
 	return nil, fmt.Errorf("%w: %q is neither an array's nor an object's", ErrNotFound, step)
 }
 
-func childOfObject(value []byte, dec *jsontext.Decoder, step string) ([]byte, error) {
-	if _, err := dec.ReadToken(); err != nil {
-		return nil, err
-	}
+func childOfObject(value []byte, step string) ([]byte, error) {
 	var found []byte
-	for dec.PeekKind() != jsontext.KindEndObject {
-		quoted, err := dec.ReadValue()
-		if err != nil {
-			return nil, err
-		}
+	for quoted, member := range children(value) {
 		// Skip a name with a lone surrogate. It decodes to U+FFFD and could match the wrong
 		// pointer.
-		name, nameErr := jsontext.AppendUnquote(nil, quoted)
-		raw, err := dec.ReadValue()
-		if err != nil {
-			return nil, err
-		}
-		if nameErr != nil || string(name) != step {
+		if name, err := jsontext.AppendUnquote(nil, quoted); err != nil || string(name) != step {
 			continue
 		}
 		if found != nil {
 			return nil, fmt.Errorf("%w: member %q is there twice", ErrInvalid, step)
 		}
-		end := int(dec.InputOffset())
-		found = value[end-len(raw) : end]
+		found = member
 	}
 	if found == nil {
 		return nil, fmt.Errorf("%w: no member %q", ErrNotFound, step)
@@ -136,24 +120,18 @@ func childOfObject(value []byte, dec *jsontext.Decoder, step string) ([]byte, er
 	return found, nil
 }
 
-func childOfArray(value []byte, dec *jsontext.Decoder, step string) ([]byte, error) {
+func childOfArray(value []byte, step string) ([]byte, error) {
 	// Accept only canonical indexes. "01", "+1" and "-" select no element.
 	index, err := strconv.Atoi(step)
 	if err != nil || strconv.Itoa(index) != step {
 		return nil, fmt.Errorf("%w: %q is no index of an array", ErrNotFound, step)
 	}
-	if _, err := dec.ReadToken(); err != nil {
-		return nil, err
-	}
-	for i := 0; dec.PeekKind() != jsontext.KindEndArray; i++ {
-		raw, err := dec.ReadValue()
-		if err != nil {
-			return nil, err
-		}
+	i := 0
+	for _, element := range children(value) {
 		if i == index {
-			end := int(dec.InputOffset())
-			return value[end-len(raw) : end], nil
+			return element, nil
 		}
+		i++
 	}
 	return nil, fmt.Errorf("%w: the array has no element %d", ErrNotFound, index)
 }

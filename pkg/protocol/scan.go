@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"iter"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -96,11 +96,7 @@ func (s *scanner) syntax(err error) error {
 // invalidAt returns an ErrInvalid located at a JSON Pointer. It truncates the pointer, because
 // member names are untrusted and errors are logged.
 func invalidAt(pointer, what string) error {
-	const limit = 200
-	if len(pointer) > limit {
-		pointer = strings.ToValidUTF8(pointer[:limit], "") + "..."
-	}
-	return fmt.Errorf("%w: JSON at %q: %s", ErrInvalid, pointer, what)
+	return fmt.Errorf("%w: JSON at %q: %s", ErrInvalid, shorten(pointer), what)
 }
 
 // checkText validates raw with the lenient scanner and returns it without surrounding white space.
@@ -119,6 +115,33 @@ func checkText(raw []byte) ([]byte, error) {
 	}
 }
 
+// children yields the members of an object or the elements of an array, as subslices of value. A
+// member's name is still quoted, and an element's is nil. It ignores syntax errors, so value must
+// have passed checkText.
+func children(value []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, child []byte) bool) {
+		if value[0] != '{' && value[0] != '[' {
+			return
+		}
+		dec := newLenientDecoder(value)
+		next := func() []byte {
+			raw, _ := dec.ReadValue()
+			end := int(dec.InputOffset())
+			return value[end-len(raw) : end]
+		}
+		_, _ = dec.ReadToken()
+		for dec.PeekKind() != jsontext.KindEndObject && dec.PeekKind() != jsontext.KindEndArray {
+			var name []byte
+			if value[0] == '{' {
+				name = next()
+			}
+			if !yield(name, next()) {
+				return
+			}
+		}
+	}
+}
+
 // splice builds a copy of raw in which some ranges are replaced.
 type splice struct {
 	raw, out []byte
@@ -131,6 +154,12 @@ func (s *splice) replace(from, to int, with []byte) {
 	s.out = append(s.out, s.raw[s.done:from]...)
 	s.out = append(s.out, with...)
 	s.done, s.changed = to, true
+}
+
+// replacePart is like replace for a subslice of raw. The capacities give its offset.
+func (s *splice) replacePart(part, with []byte) {
+	from := cap(s.raw) - cap(part)
+	s.replace(from, from+len(part), with)
 }
 
 // result returns the output. It never shares memory with raw.

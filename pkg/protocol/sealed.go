@@ -131,50 +131,33 @@ func ReplaceEach(doc []byte, f func(pointer string, value json.RawMessage) (json
 		return nil, err
 	}
 	out := splice{raw: value}
-	if err := replaceEach(value, 0, "", &out, f); err != nil {
+	if err := replaceEach(value, "", &out, f); err != nil {
 		return nil, err
 	}
 	return out.result(), nil
 }
 
-// replaceEach walks value, which must be valid JSON and start at offset in out.raw.
-func replaceEach(
-	value []byte, offset int, pointer string, out *splice, f func(string, json.RawMessage) (json.RawMessage, error),
-) error {
+// replaceEach walks value, which must be valid JSON and a subslice of out.raw.
+func replaceEach(value []byte, pointer string, out *splice, f func(string, json.RawMessage) (json.RawMessage, error)) error {
 	with, err := f(pointer, value)
 	if err != nil {
 		return err
 	}
 	if with != nil {
-		out.replace(offset, offset+len(value), with)
+		out.replacePart(value, with)
 		return nil
 	}
-	dec := newLenientDecoder(value)
-	inObject := dec.PeekKind() == jsontext.KindBeginObject
-	if !inObject && dec.PeekKind() != jsontext.KindBeginArray {
-		return nil
-	}
-	if _, err := dec.ReadToken(); err != nil {
-		return err
-	}
-	for i := 0; dec.PeekKind() != jsontext.KindEndObject && dec.PeekKind() != jsontext.KindEndArray; i++ {
+	i := 0
+	for quoted, child := range children(value) {
 		step := strconv.Itoa(i)
-		if inObject {
-			quoted, err := dec.ReadValue()
-			if err != nil {
-				return err
-			}
+		if quoted != nil {
 			name, _ := jsontext.AppendUnquote(nil, quoted) // a lone surrogate becomes U+FFFD
 			step = strings.ReplaceAll(strings.ReplaceAll(string(name), "~", "~0"), "/", "~1")
 		}
-		raw, err := dec.ReadValue()
-		if err != nil {
+		if err := replaceEach(child, pointer+"/"+step, out, f); err != nil {
 			return err
 		}
-		end := int(dec.InputOffset())
-		if err := replaceEach(value[end-len(raw):end], offset+end-len(raw), pointer+"/"+step, out, f); err != nil {
-			return err
-		}
+		i++
 	}
 	return nil
 }
