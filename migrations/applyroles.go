@@ -91,20 +91,20 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 	if err := prepareSession(ctx, conn, ""); err != nil {
 		return nil, fmt.Errorf("apply roles: %w", err)
 	}
-	missing, err := lines(ctx, tx, missingPrivilegesSQL, groups, names)
+	missing, err := collect(ctx, conn, "check privileges", pgx.RowTo[string], missingPrivilegesSQL, groups, names)
 	if err != nil {
-		return nil, fmt.Errorf("check privileges: %w", err)
+		return nil, err
 	}
 	if len(missing) > 0 {
 		return nil, fmt.Errorf("this login lacks %s: run these statements as an administrator", strings.Join(missing, ", "))
 	}
-	before, err := lines(ctx, tx, roleFactsSQL, names)
+	before, err := collect(ctx, conn, "read roles", pgx.RowTo[string], roleFactsSQL, names)
 	if err != nil {
-		return nil, fmt.Errorf("read roles: %w", err)
+		return nil, err
 	}
 	for _, s := range steps {
 		if err := runScript(ctx, conn, script{name: "the step " + s.title, text: s.sql}); err != nil {
-			return nil, fmt.Errorf("apply roles: %w", explainDenied(conn, err))
+			return nil, fmt.Errorf("apply roles: %w", explainDenied(err))
 		}
 	}
 	var passwords []RoleChange
@@ -113,13 +113,13 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 			continue
 		}
 		if err := setPassword(ctx, tx, l); err != nil {
-			return nil, fmt.Errorf("set password of %s: %w", l.Name, explainDenied(conn, err))
+			return nil, fmt.Errorf("set password of %s: %w", l.Name, explainDenied(err))
 		}
 		passwords = append(passwords, RoleChange{"added", "password of " + l.Name})
 	}
-	after, err := lines(ctx, tx, roleFactsSQL, names)
+	after, err := collect(ctx, conn, "read roles", pgx.RowTo[string], roleFactsSQL, names)
 	if err != nil {
-		return nil, fmt.Errorf("read roles: %w", err)
+		return nil, err
 	}
 	if err := tx.Commit(ctx); err != nil {
 		return nil, fmt.Errorf("apply roles: %w", err)
@@ -128,20 +128,12 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 }
 
 // explainDenied attributes a permission error to the login. PostgreSQL names only the object.
-func explainDenied(conn *pgx.Conn, err error) error {
+func explainDenied(err error) error {
 	var refused *pgconn.PgError
 	if errors.As(err, &refused) && refused.Code == "42501" {
 		return fmt.Errorf("this login lacks a privilege: %w", err)
 	}
 	return err
-}
-
-func lines(ctx context.Context, tx pgx.Tx, sql string, args ...any) ([]string, error) {
-	rows, err := tx.Query(ctx, sql, args...)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
 func difference(before, after []string) []RoleChange {

@@ -100,13 +100,9 @@ FROM unnest(ARRAY['pg_signal_backend', 'pg_read_all_stats']) AS g(name) JOIN pg_
 WHERE $1 AND NOT $2 AND NOT pg_has_role(o.oid, g.name, 'USAGE')`
 
 func findProblems(ctx context.Context, conn *pgx.Conn, w Without, migrating bool) ([]Problem, error) {
-	rows, err := conn.Query(ctx, settingProblemsSQL, !w.Watchdog, migrating)
+	problems, err := collect(ctx, conn, "check server settings", pgx.RowToStructByPos[Problem], settingProblemsSQL, !w.Watchdog, migrating)
 	if err != nil {
-		return nil, fmt.Errorf("check server settings: %w", err)
-	}
-	problems, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Problem])
-	if err != nil {
-		return nil, fmt.Errorf("check server settings: %w", err)
+		return nil, err
 	}
 	for _, f := range serverFunctions() {
 		if slices.Contains(w.names(), f.feature) {

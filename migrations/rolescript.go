@@ -49,11 +49,7 @@ func (w Without) roleSteps(logins []Login) ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
-	grants, err := grantsOf(src)
-	if err != nil {
-		return nil, err
-	}
-	steps := []step{{"group roles and schema", w.apply(src).roles.text}, {"function and table grants", grants}}
+	steps := []step{{"group roles and schema", w.apply(src).roles.text}, {"function and table grants", grantsOf(src)}}
 	for _, l := range logins {
 		steps = append(steps, step{"login " + l.Name + " of role " + l.Group, l.script()})
 	}
@@ -63,7 +59,7 @@ func (w Without) roleSteps(logins []Login) ([]step, error) {
 // grantsOf returns SQL that repeats the GRANT statements of the migrations, to restore any that
 // were revoked manually. The SQL does nothing unless this release's functions are installed; a
 // migration then makes the grants.
-func grantsOf(src source) (string, error) {
+func grantsOf(src source) string {
 	var grants strings.Builder
 	fmt.Fprintf(&grants, `DO $grants$
 DECLARE
@@ -77,22 +73,17 @@ BEGIN
     RETURN;
   END IF;
 `, src.digest)
+	var files []script
 	for _, v := range src.versions {
-		file, err := readScript(src.schema, v.name)
-		if err != nil {
-			return "", err
-		}
-		for _, g := range grantStatement.FindAllString(file.text, -1) {
-			grants.WriteString("  " + g + "\n")
-		}
+		files = append(files, v.script)
 	}
-	for _, file := range src.functions {
+	for _, file := range append(files, src.functions...) {
 		for _, g := range grantStatement.FindAllString(file.text, -1) {
 			grants.WriteString("  " + g + "\n")
 		}
 	}
 	grants.WriteString("END\n$grants$;\n")
-	return grants.String(), nil
+	return grants.String()
 }
 
 // RoleChange is one change that ApplyRoles made.

@@ -112,7 +112,14 @@ func ReadInventory(ctx context.Context, dsn string) (Inventory, error) {
 		return Inventory{}, err
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-	return inventory(ctx, conn)
+	var list Inventory
+	if list.Writers, err = writers(ctx, conn); err != nil {
+		return Inventory{}, err
+	}
+	if list.Sessions, err = sessions(ctx, conn, []string{}); err != nil {
+		return Inventory{}, err
+	}
+	return list, nil
 }
 
 func connectMigrator(ctx context.Context, dsn string) (*pgx.Conn, error) {
@@ -126,42 +133,13 @@ func connectMigrator(ctx context.Context, dsn string) (*pgx.Conn, error) {
 	return conn, nil
 }
 
-func inventory(ctx context.Context, conn *pgx.Conn) (list Inventory, err error) {
-	if list.Writers, err = writers(ctx, conn); err != nil {
-		return Inventory{}, err
-	}
-	if list.Sessions, err = sessions(ctx, conn, nil); err != nil {
-		return Inventory{}, err
-	}
-	return list, nil
-}
-
 func writers(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
-	rows, err := conn.Query(ctx, writersSQL)
-	if err != nil {
-		return nil, fmt.Errorf("list roles with write access: %w", err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Writer])
-	if err != nil {
-		return nil, fmt.Errorf("list roles with write access: %w", err)
-	}
-	return list, nil
+	return collect(ctx, conn, "list roles with write access", pgx.RowToStructByPos[Writer], writersSQL)
 }
 
 // sessions lists the connected clients. Sessions of the roles in also count as writers.
 func sessions(ctx context.Context, conn *pgx.Conn, also []string) ([]Session, error) {
-	if also == nil {
-		also = []string{}
-	}
-	rows, err := conn.Query(ctx, writingSessionsSQL, also)
-	if err != nil {
-		return nil, fmt.Errorf("list sessions: %w", err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Session])
-	if err != nil {
-		return nil, fmt.Errorf("list sessions: %w", err)
-	}
-	return list, nil
+	return collect(ctx, conn, "list sessions", pgx.RowToStructByPos[Session], writingSessionsSQL, also)
 }
 
 // EnforceOptions configures [Enforce].
@@ -311,11 +289,7 @@ SELECT leasehold.write_audit($1, 'enforce', NULL, NULL, NULL, $2, jsonb_build_ob
 
 func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceOptions) error {
 	if len(statements) == 0 {
-		left, err := revocableWriters(ctx, conn)
-		if err != nil {
-			return err
-		}
-		return stillWriting(left)
+		return checkNoWriters(ctx, conn)
 	}
 	tx, err := conn.Begin(ctx)
 	if err != nil {
@@ -324,18 +298,14 @@ func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceO
 	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
 	for _, sql := range statements {
 		if _, err := tx.Exec(ctx, sql); err != nil {
-			return fmt.Errorf("%s: %w", sql, explainDenied(conn, err))
+			return fmt.Errorf("%s: %w", sql, explainDenied(err))
 		}
 	}
-	left, err := revocableWriters(ctx, conn)
-	if err != nil {
-		return err
-	}
-	if err := stillWriting(left); err != nil {
+	if err := checkNoWriters(ctx, conn); err != nil {
 		return err
 	}
 	if _, err := tx.Exec(ctx, auditEnforceSQL, o.Actor, o.Reason, statements, o.Except); err != nil {
-		return fmt.Errorf("write audit entry: %w", explainDenied(conn, err))
+		return fmt.Errorf("write audit entry: %w", explainDenied(err))
 	}
 	if err := tx.Commit(ctx); err != nil {
 		return fmt.Errorf("enforce: %w: %w", protocol.ErrOutcomeUnknown, err)
@@ -343,9 +313,11 @@ func revoke(ctx context.Context, conn *pgx.Conn, statements []string, o EnforceO
 	return nil
 }
 
-func stillWriting(left []Writer) error {
-	if len(left) == 0 {
-		return nil
+// checkNoWriters returns ErrOldWriters if a role other than the migrator can still write.
+func checkNoWriters(ctx context.Context, conn *pgx.Conn) error {
+	left, err := revocableWriters(ctx, conn)
+	if err != nil || len(left) == 0 {
+		return err
 	}
 	names := make([]string, len(left))
 	for i, w := range left {

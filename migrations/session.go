@@ -133,6 +133,16 @@ func onSession(ctx context.Context, conn *sql.Conn, do func(context.Context, *pg
 	})
 }
 
+// collect runs a query and returns its rows. verb prefixes an error.
+func collect[T any](ctx context.Context, conn *pgx.Conn, verb string, scan pgx.RowToFunc[T], query string, args ...any) ([]T, error) {
+	rows, _ := conn.Query(ctx, query, args...) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, scan)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", verb, err)
+	}
+	return list, nil
+}
+
 // runScript executes a file in conn's transaction, or in an implicit one if none is open.
 func runScript(ctx context.Context, conn *pgx.Conn, s script) error {
 	_, err := conn.PgConn().Exec(ctx, s.text).ReadAll()

@@ -31,7 +31,7 @@ type script struct{ name, text string }
 
 type version struct {
 	number int64
-	name   string
+	script
 }
 
 func (s source) target() int64 { return s.versions[len(s.versions)-1].number }
@@ -54,7 +54,11 @@ func readSource(r release) (source, error) {
 		if err != nil {
 			return s, fmt.Errorf("read version of %s: %w", name, err)
 		}
-		s.versions = append(s.versions, version{number: number, name: name})
+		file, err := readScript(s.schema, name)
+		if err != nil {
+			return s, err
+		}
+		s.versions = append(s.versions, version{number, file})
 	}
 	if len(s.versions) == 0 {
 		return s, errors.New("no schema migration is embedded")
@@ -109,11 +113,7 @@ func Digest() (string, error) {
 	hash := sha256.New()
 	fmt.Fprintln(hash, s.digest)
 	for _, v := range s.versions {
-		file, err := readScript(s.schema, v.name)
-		if err != nil {
-			return "", err
-		}
-		fmt.Fprintf(hash, "%s %d\n%s", v.name, len(file.text), file.text)
+		fmt.Fprintf(hash, "%s %d\n%s", v.name, len(v.text), v.text)
 	}
 	return hex.EncodeToString(hash.Sum(nil)), nil
 }

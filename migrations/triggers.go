@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,13 +28,9 @@ WHERE c.relnamespace = 'leasehold'::regnamespace AND NOT t.tgisinternal AND t.tg
 // applyTriggers creates the triggers that are missing, disabled or different. Replacing a
 // trigger blocks writes to its table until the commit, even if nothing changes.
 func applyTriggers(ctx context.Context, conn *pgx.Conn, triggers []script) error {
-	rows, err := conn.Query(ctx, enabledTriggersSQL)
+	installed, err := collect(ctx, conn, "read triggers", pgx.RowTo[string], enabledTriggersSQL)
 	if err != nil {
-		return fmt.Errorf("read triggers: %w", err)
-	}
-	installed, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil {
-		return fmt.Errorf("read triggers: %w", err)
+		return err
 	}
 	for _, trigger := range triggers {
 		definition := strings.Join(strings.Fields(strings.TrimSuffix(trigger.text, ";")), " ")
