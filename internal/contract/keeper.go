@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -42,16 +41,11 @@ func (k *Keeper) Run(ctx context.Context) error {
 	if k.cfg.Witness == nil {
 		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file or witness_configmap)")
 	}
-	defer k.link.start(ctx)()
-	for ctx.Err() == nil {
-		if k.hooks.Beat != nil {
-			k.hooks.Beat(LoopWatch)
-		}
+	k.repeat(ctx, func() {
 		if !k.runOnce(ctx) {
 			k.link.finish()
 		}
-		sleep(ctx, backoff.Spread(k.cfg.Interval))
-	}
+	})
 	return nil
 }
 

@@ -97,15 +97,23 @@ const LoopWatch = "watch contract"
 
 // Run polls the contract until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
+	w.repeat(ctx, func() { w.poll(ctx) })
+	return nil
+}
+
+// repeat calls pass about once an interval until ctx ends. The link to the witness runs meanwhile.
+func (w *Watcher) repeat(ctx context.Context, pass func()) {
 	defer w.link.start(ctx)()
 	for ctx.Err() == nil {
 		if w.hooks.Beat != nil {
 			w.hooks.Beat(LoopWatch)
 		}
-		w.poll(ctx)
-		sleep(ctx, backoff.Spread(w.cfg.Interval))
+		pass()
+		select {
+		case <-ctx.Done():
+		case <-time.After(backoff.Spread(w.cfg.Interval)):
+		}
 	}
-	return nil
 }
 
 func (w *Watcher) poll(ctx context.Context) Report {
@@ -205,13 +213,4 @@ func (w *Watcher) Ready(context.Context) error {
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
