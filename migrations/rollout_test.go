@@ -122,22 +122,12 @@ func (w *oldWorker) stop() {
 	_ = w.cmd.Wait()
 }
 
-// queued creates n queued runs.
-func queued(t *testing.T, conn *pgx.Conn, n int) {
-	t.Helper()
-	mustExec(t, conn, fmt.Sprintf(`SELECT FROM leasehold.create_tasks(
-		ARRAY(SELECT 'task-' || i FROM generate_series(1, %[1]d) AS g(i)), array_fill('t'::text, ARRAY[%[1]d]), array_fill('wf'::text, ARRAY[%[1]d]),
-		array_fill('default'::text, ARRAY[%[1]d]), array_fill('{}'::jsonb, ARRAY[%[1]d]), array_fill('d'::text, ARRAY[%[1]d]),
-		array_fill(0, ARRAY[%[1]d]), array_fill(3, ARRAY[%[1]d]), array_fill(NULL::timestamptz, ARRAY[%[1]d]),
-		array_fill(NULL::timestamptz, ARRAY[%[1]d]), array_fill(NULL::text, ARRAY[%[1]d]), 'test')`, n))
-}
-
 var enforced = migrations.EnforceOptions{Actor: "ada", Reason: "the old workers are stopped", Except: []string{"the test"}}
 
 func TestEnforceWaitsForADirectWriterAndRevokesItsAccess(t *testing.T) {
 	t.Parallel()
 	dsn, root := ownServer(t)
-	queued(t, root, 3)
+	mustExec(t, root, `SELECT leasehold.submit_task('task-' || i, 'wf') FROM generate_series(1, 3) AS g(i)`)
 	mustExec(t, root, `CREATE ROLE old_app NOLOGIN`)
 	mustExec(t, root, `CREATE ROLE old_worker LOGIN PASSWORD 'old' IN ROLE old_app`)
 	mustExec(t, root, `GRANT USAGE ON SCHEMA leasehold TO old_app`)
@@ -202,14 +192,12 @@ func TestEnforceWaitsForADirectWriterAndRevokesItsAccess(t *testing.T) {
 	if got := late.writes(); got != "42501" {
 		t.Errorf("after it was enforced, an old worker got %s", got)
 	}
-	var left int
-	if err := root.QueryRow(t.Context(), `SELECT count(*) FROM leasehold.run_queue`).Scan(&left); err != nil || left != 1 {
-		t.Errorf("%d runs are left in the queue, %v", left, err)
+	if left := query[int](t, root, `SELECT count(*) FROM leasehold.run_queue`); left != 1 {
+		t.Errorf("%d runs are left in the queue", left)
 	}
-	var audit string
-	if err := root.QueryRow(t.Context(), `SELECT actor || ' ' || action || ' ' || (detail -> 'revoked' ->> 0) FROM leasehold.audit_log WHERE action = 'enforce'`).Scan(&audit); err != nil ||
-		!strings.HasPrefix(audit, "ada enforce REVOKE INSERT") {
-		t.Errorf("audit log: %q, %v", audit, err)
+	audit := query[string](t, root, `SELECT actor || ' ' || action || ' ' || (detail -> 'revoked' ->> 0) FROM leasehold.audit_log WHERE action = 'enforce'`)
+	if !strings.HasPrefix(audit, "ada enforce REVOKE INSERT") {
+		t.Errorf("audit log: %q", audit)
 	}
 	// A second call has nothing to revoke, although the late worker is still connected.
 	if again, err := migrations.Enforce(t.Context(), dsn, enforced); err != nil || len(again.Statements) != 0 {

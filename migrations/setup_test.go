@@ -68,9 +68,7 @@ func database(t *testing.T) string {
 	t.Helper()
 	name := fmt.Sprintf("empty_%d", databases.Add(1))
 	admin := connect(t, cluster.DSN("postgres", localpg.Superuser))
-	if _, err := admin.Exec(t.Context(), "CREATE DATABASE "+name); err != nil {
-		t.Fatal(err)
-	}
+	mustExec(t, admin, "CREATE DATABASE "+name)
 	return cluster.DSN(name, localpg.Superuser)
 }
 

@@ -84,7 +84,7 @@ func TestOperationOfLiveRunIsNotCancelled(t *testing.T) {
 	capabilities, change := cancellable(unkeyed(), server.URL)
 	id := b.unknownOperation(t, "pay", capabilities, tools.Unknown, false)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", capabilities, 4, change)))
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	if cancels.Load() != 0 || b.Status(id) != protocol.OperationUnknown {
 		t.Errorf("asked %d times, %s", cancels.Load(), b.Status(id))
 	}

@@ -65,7 +65,7 @@ func TestUnkeyedToolIsResentOnlyIfProvenUnsent(t *testing.T) {
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
 	// The operation that is proven unsent is sent once.
 	b.awaitStatus(proven, protocol.OperationSucceeded)
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d arrivals", b.Status(id), b.remote.Arrivals(id))
 	}
@@ -197,7 +197,7 @@ func TestOperationOfCancelledRunIsNotResent(t *testing.T) {
 	ledgertest.Run(t, b.reconciler(t, fast(), nil,
 		b.remote.Tool(t, "mail", unkeyed(), 4, nil), b.remote.Tool(t, "pay", keyed(), 4, nil)))
 	b.awaitStatus(unsent, protocol.OperationFailedFinal)
-	b.Until("manual review", func() bool { return b.Column(unclear, "attention") != "null" })
+	b.awaitReview(unclear)
 	if b.Status(unclear) != protocol.OperationUnknown || b.remote.Arrivals(unclear) != 1 || b.remote.Arrivals(unsent) != 0 {
 		t.Errorf("%s after %d arrivals; %d of the unsent one", b.Status(unclear), b.remote.Arrivals(unclear), b.remote.Arrivals(unsent))
 	}
@@ -207,15 +207,12 @@ func TestKeyConflictNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
-	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		w.WriteHeader(http.StatusConflict)
-		return false
-	})
+	b.remote.Before(respond(http.StatusConflict))
 	tool := b.remote.Tool(t, "pay", keyed(), 4, func(c *httptool.Config) {
 		c.Answers = []httptool.Rule{{Status: []int{http.StatusConflict}, Means: string(tools.KeyConflict)}}
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, tool))
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	if b.Status(id) != protocol.OperationUnknown || b.Column(id, "next_attempt_at") != "null" {
 		t.Errorf("%s, next attempt %s", b.Status(id), b.Column(id, "next_attempt_at"))
 	}

@@ -18,7 +18,7 @@ func TestLateResponseResolvesOperationWithoutCall(t *testing.T) {
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	claim := b.claim(t, "mail", 50*time.Millisecond)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	out, err := b.Dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claim.Claim, Call: protocol.NewCallID(), Digest: claim.Digest, Status: protocol.OperationSucceeded,
 		Basis: string(tools.Succeeded), RemoteID: "r-1", Result: json.RawMessage(`{"sent":true}`),
@@ -96,7 +96,7 @@ func TestCallbackResolvesOperationBeforeNextPoll(t *testing.T) {
 	r := b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil))
 	ledgertest.Run(t, r)
 	r.Hint()
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {
 		t.Fatal(err)

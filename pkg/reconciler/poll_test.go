@@ -71,7 +71,7 @@ func TestMissingPollAddressNeedsManualReview(t *testing.T) {
 	c.Polls = true
 	id := b.accepted(t, "render", c, b.remote.URL+"/effects")
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "render", c, 4, polls)))
-	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
+	b.awaitReview(id)
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d calls", b.Status(id), b.remote.Arrivals(id))
 	}

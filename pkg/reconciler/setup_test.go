@@ -49,14 +49,11 @@ type bundle struct {
 
 type events struct {
 	mu       sync.Mutex // guards the fields below
-	resolved []string
 	refused  int
 	requeued int
-	expired  int
 	unfired  int
 	other    reconciler.Unrouted
 	stats    store.LedgerStats
-	measured int
 }
 
 func setup(t *testing.T) bundle {
@@ -82,16 +79,11 @@ func (b bundle) reconciler(t *testing.T, cfg reconciler.Config, st reconciler.St
 	x := b.events
 	lock := func() func() { x.mu.Lock(); return x.mu.Unlock }
 	r, err := reconciler.New(cfg, st, ledgertest.Registry(t, list...), logger(t), reconciler.Hooks{
-		Resolved: func(tool, status, by string, _ time.Duration) {
-			defer lock()()
-			x.resolved = append(x.resolved, tool+" "+status+" "+by)
-		},
 		Refused:  func(string) { defer lock()(); x.refused++ },
 		Requeued: func(time.Duration) { defer lock()(); x.requeued++ },
-		Expired:  func(string) { defer lock()(); x.expired++ },
 		Stats: func(s store.LedgerStats, other reconciler.Unrouted) {
 			defer lock()()
-			x.stats, x.other, x.measured = s, other, x.measured+1
+			x.stats, x.other = s, other
 		},
 		ScheduleFailed: func() { defer lock()(); x.unfired++ },
 	})
@@ -144,6 +136,11 @@ func (b bundle) claim(t *testing.T, tool string, ttl time.Duration) store.Claime
 // awaitStatus waits until the operation has the status want.
 func (b bundle) awaitStatus(id protocol.OperationID, want protocol.OperationStatus) {
 	b.Until("status "+string(want), func() bool { return b.Status(id) == want })
+}
+
+// awaitReview waits until the operation needs an operator.
+func (b bundle) awaitReview(id protocol.OperationID) {
+	b.Until("manual review", func() bool { return b.Column(id, "attention") != "null" })
 }
 
 // awaitRounds waits until the operation has had at least this many rounds.

@@ -65,11 +65,7 @@ func (b *bundle) history(live, archived bool) []string {
 // found returns the codes of doctor's findings.
 func (b *bundle) found() (codes []string) {
 	b.t.Helper()
-	list, err := b.operator.Doctor(b.ctx, store.DoctorOptions{})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	for _, f := range list {
+	for _, f := range b.findings("operator") {
 		codes = append(codes, f.Code)
 	}
 	return codes
@@ -81,7 +77,7 @@ func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 	b.scene()
 	undone := b.undone()
 	b.settled()
-	h := b.acquire(protocol.RunID(parse(t, b.compensationRun(undone.run))), ttl)
+	h := b.acquire(parse(t, b.compensationRun(undone.run)), ttl)
 	h.must(store.WriteComplete, nil)
 	b.age("100 hours")
 	before, findings := b.history(true, true), b.found()

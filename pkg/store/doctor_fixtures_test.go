@@ -14,10 +14,7 @@ type spot struct{ task, run, op string }
 
 func (h *held) spot(op protocol.OperationID) spot {
 	h.b.t.Helper()
-	run, err := h.b.operator.GetRun(h.b.ctx, h.lease.RunID)
-	if err != nil {
-		h.b.t.Fatal(err)
-	}
+	run := h.b.view(h.lease.RunID)
 	return spot{task: string(run.TaskID), run: run.RunID.String(), op: string(op)}
 }
 
@@ -59,9 +56,7 @@ func (b *bundle) claimed(capabilities string, d time.Duration) (*held, store.Cla
 func (b *bundle) ended(status protocol.OperationStatus) (*held, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(keyed, ttl)
-	if o := b.complete(result(c, status)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, status)
 	kind := store.WriteComplete
 	if status == protocol.OperationFailedFinal {
 		kind = store.WriteFail
@@ -70,17 +65,21 @@ func (b *bundle) ended(status protocol.OperationStatus) (*held, spot) {
 	return h, s
 }
 
+// awaitClaimExpiry expires claims until the operation is unknown.
+func (b *bundle) awaitClaimExpiry(id protocol.OperationID) {
+	b.t.Helper()
+	b.until("the claim's expiry", func() bool {
+		_, err := b.reconciler.ExpireClaims(b.ctx, 10)
+		b.noError(err)
+		return b.status(id) == "unknown"
+	})
+}
+
 // expiredClaim creates a live run whose operation is unknown because its claim expired.
 func (b *bundle) expiredClaim(capabilities string) (*held, store.ClaimedOperation, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(capabilities, 10*time.Millisecond)
-	b.until("the claim's expiry", func() bool {
-		if _, err := b.reconciler.ExpireClaims(b.ctx, 10); err != nil {
-			b.t.Fatal(err)
-		}
-		op, err := b.operator.GetOperation(b.ctx, c.Claim.OperationID)
-		return err == nil && op.Status == protocol.OperationUnknown
-	})
+	b.awaitClaimExpiry(c.Claim.OperationID)
 	return h, c, s
 }
 
@@ -88,16 +87,11 @@ func (b *bundle) expiredClaim(capabilities string) (*held, store.ClaimedOperatio
 // claim.
 func (b *bundle) resolve(d store.Doubt, claim protocol.Claim, status protocol.OperationStatus, by, basis string) {
 	b.t.Helper()
-	r := store.Resolution{
-		Claim: claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: status, ResolvedBy: by, Basis: basis,
-	}
+	r := resolutionOf(d, claim, status, by, basis)
 	if status != protocol.OperationUnknown {
 		r.Result = json.RawMessage(`{}`)
 	}
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{r})
-	if err != nil || out[0].Err != nil {
-		b.t.Fatalf("resolve: %v %v", err, out)
-	}
+	b.noError(b.conclude(r))
 }
 
 // resent creates an operation that succeeded on a resend.
@@ -105,10 +99,7 @@ func (b *bundle) resent() spot {
 	b.t.Helper()
 	_, c, s := b.expiredClaim(keyed)
 	d := b.take(c.Tool)
-	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	claim := b.grantResend(d, time.Second)
 	b.resolve(d, claim, protocol.OperationSucceeded, "retry", "succeeded")
 	return s
 }
@@ -136,12 +127,7 @@ func (b *bundle) absent() spot {
 func (b *bundle) decided() (store.ClaimedOperation, spot) {
 	b.t.Helper()
 	_, c, s := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: c.Claim.OperationID, Revision: 2, Status: protocol.OperationFailedFinal,
-		Actor: store.Actor{Name: "ann", Reason: "not at the remote"},
-	}); err != nil {
-		b.t.Fatal(err)
-	}
+	b.decideAs(c.Claim.OperationID, 2, protocol.OperationFailedFinal)
 	return c, s
 }
 
@@ -152,10 +138,15 @@ func (b *bundle) cancelled() (prepared, sent spot) {
 	h, c, sent := b.claimed(keyed, ttl)
 	op := h.plan("later", b.tool(), keyed)
 	b.cancel(h.lease.RunID)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	return h.spot(op.ID), sent
+}
+
+// resumed retries a task whose run has ended, and acquires its new run.
+func (b *bundle) resumed(task protocol.TaskID) *held {
+	b.t.Helper()
+	b.noError(b.retry(store.RetryTask{TaskID: task}))
+	return b.acquire(b.activeRun(task), ttl)
 }
 
 // retried creates a run that fails after a successful effect. It returns the resumed run and the
@@ -163,22 +154,15 @@ func (b *bundle) cancelled() (prepared, sent spot) {
 func (b *bundle) retried() (*held, spot) {
 	b.t.Helper()
 	h, c, s := b.claimed(keyed, ttl)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	h.must(store.WriteFail, nil)
-	run, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: protocol.TaskID(s.task), Actor: store.Actor{Name: "ann"}})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return b.acquire(run, ttl), s
+	return b.resumed(protocol.TaskID(s.task)), s
 }
 
 // takenOver creates a live run that was taken over after its first lease expired.
 func (b *bundle) takenOver() *held {
 	b.t.Helper()
-	old := b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(old.lease.RunID) })
+	old := b.lapsed(b.task(nil))
 	h := b.acquire(old.lease.RunID, ttl)
 	for range 2 {
 		h.must(store.WriteStep, func(w *store.Write) { w.StepID = "think" })
@@ -191,9 +175,7 @@ func (b *bundle) threeEpochs() *held {
 	b.t.Helper()
 	run := b.task(nil)
 	for range 2 {
-		if err := b.worker.ReleaseLease(b.ctx, b.acquire(run, ttl).lease); err != nil {
-			b.t.Fatal(err)
-		}
+		b.acquire(run, ttl).release()
 	}
 	h := b.acquire(run, ttl)
 	h.must(store.WriteComplete, nil)
@@ -206,9 +188,7 @@ func (b *bundle) parked() spot {
 	h, tool := b.stepped(), b.tool()
 	first, second := h.plan("a", tool, keyed), h.plan("b", b.tool(), keyed)
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{first.ID, second.ID} })
-	if o := b.complete(result(b.claim(tool, 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finishNext(tool, protocol.OperationSucceeded)
 	return h.spot(second.ID)
 }
 

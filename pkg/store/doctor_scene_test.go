@@ -2,7 +2,6 @@ package store_test
 
 import (
 	"encoding/json"
-	"errors"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -38,24 +37,12 @@ func (b *bundle) sceneOfUnknowns() {
 	// Create one in manual review, one still in progress, and one that an operator decides
 	// succeeded.
 	_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
-	d := b.take(c.Tool)
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown,
-		Basis: "unknown", Attention: "nobody can ask this tool",
-	}})
-	if err != nil || out[0].Err != nil {
-		b.t.Fatal(err, out)
-	}
+	b.sendToReview(b.take(c.Tool))
 	_, c, _ = b.expiredClaim(keyed)
-	d = b.take(c.Tool)
+	d := b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "in_progress")
 	_, c, _ = b.expiredClaim(`{"class":"none","max_request_ms":0}`)
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: c.Claim.OperationID, Revision: 2, Status: protocol.OperationSucceeded,
-		Actor: store.Actor{Name: "ann", Reason: "seen there"},
-	}); err != nil {
-		b.t.Fatal(err)
-	}
+	b.decideAs(c.Claim.OperationID, 2, protocol.OperationSucceeded)
 	// A query reports a rejection.
 	_, c, _ = b.expiredClaim(keyed)
 	d = b.take(c.Tool)
@@ -64,17 +51,12 @@ func (b *bundle) sceneOfUnknowns() {
 	for _, capabilities := range []string{`{"class":"deterministic_id","max_request_ms":0}`, `{"class":"none","read_only":true,"max_request_ms":0}`} {
 		_, c, _ = b.expiredClaim(capabilities)
 		d = b.take(c.Tool)
-		claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		claim := b.grantResend(d, time.Second)
 		b.resolve(d, claim, protocol.OperationSucceeded, "retry", "succeeded")
 	}
 	// A late response resolves the operation.
 	_, c, _ = b.expiredClaim(keyed)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
-		b.t.Fatal(o.Err)
-	}
+	b.respondLate(c, protocol.OperationSucceeded)
 	d = b.take(c.Tool)
 	b.resolve(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")
 	// One callback resolves an operation, and another arrives during the call.
@@ -96,10 +78,7 @@ func (b *bundle) refused() spot {
 	}
 	for range 2 {
 		d := b.take(c.Tool)
-		claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 10*time.Millisecond)
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		claim := b.grantResend(d, 10*time.Millisecond)
 		b.resolve(d, claim, protocol.OperationUnknown, "", "not_executed")
 	}
 	b.cancel(h.lease.RunID)
@@ -111,24 +90,18 @@ func (b *bundle) refused() spot {
 func (b *bundle) sceneOfRuns() {
 	b.t.Helper()
 	// An expired lease uses up the run's last attempt.
-	h := b.acquire(b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 }), time.Millisecond)
-	h.b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+	h := b.lapsed(b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 }))
 	if a, err := b.worker.AcquireLease(b.ctx, h.lease.RunID, protocol.NewOwner(), ttl, "test"); err != nil || !a.Exhausted {
 		b.t.Fatal(a, err)
 	}
 	// One run is retried with a delay, and another is requeued after its lease expires.
 	b.stepped().must(store.WriteRetry, func(w *store.Write) { w.Delay = time.Hour })
-	h = b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
-	if _, err := b.reconciler.RequeueExpired(b.ctx, 100); err != nil {
-		b.t.Fatal(err)
-	}
+	b.lapsed(b.task(nil))
+	b.requeue()
 	// A checkpoint, an operation on hold, and a second effect version after a rejection.
 	h, c, _ := b.claimed(keyed, ttl)
 	h.must(store.WriteCheckpoint, func(w *store.Write) { w.Payload = json.RawMessage(`{"at":1}`) })
-	if o := b.complete(result(c, protocol.OperationFailedFinal)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationFailedFinal)
 	second := h.again(c.Tool, `{"amount":1}`)
 	onHold := h.operation("ask", c.Tool, keyed, `{"amount":1}`)
 	onHold.Hold = "approval"
@@ -137,9 +110,7 @@ func (b *bundle) sceneOfRuns() {
 	})
 	// A different request under a second effect version.
 	h, c, _ = b.claimed(keyed, ttl)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	other := h.again(c.Tool, `{"amount":2}`)
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "charge", []store.NewOperation{other} })
 	// An epoch that was raised, as after a failover.
@@ -162,18 +133,10 @@ func (b *bundle) sceneOfRetries() {
 	b.t.Helper()
 	// A fresh retry repeats an effect on purpose, under another effect version.
 	_, c, s := b.claimed(keyed, ttl)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	b.cancel(c.RunID)
-	run, err := b.operator.RetryTask(b.ctx, store.RetryTask{
-		TaskID: protocol.TaskID(s.task), Fresh: true, RepeatEffects: true,
-		Actor: store.Actor{Name: "ann", Reason: "once more"},
-	})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	h := b.acquire(run, ttl)
+	b.noError(b.retry(store.RetryTask{TaskID: protocol.TaskID(s.task), Fresh: true, RepeatEffects: true}))
+	h := b.acquire(b.activeRun(protocol.TaskID(s.task)), ttl)
 	again := h.again(c.Tool, `{"amount":1}`)
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "charge", []store.NewOperation{again} })
 	// Resumed runs register new operations and repeat a rejected one.
@@ -182,19 +145,12 @@ func (b *bundle) sceneOfRetries() {
 	other := h.again(b.tool(), `{"amount":1}`)
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "charge", []store.NewOperation{other} })
 	_, s = b.ended(protocol.OperationFailedFinal)
-	if run, err = b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: protocol.TaskID(s.task), Actor: store.Actor{Name: "ann"}}); err != nil {
-		b.t.Fatal(err)
-	}
-	b.acquire(run, ttl).plan("charge", b.tool(), keyed)
+	b.resumed(protocol.TaskID(s.task)).plan("charge", b.tool(), keyed)
 	// Evidence for an old run arrives during its retry.
 	_, c, s = b.claimed(keyed, ttl)
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	b.cancel(c.RunID)
-	if _, err = b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: protocol.TaskID(s.task), Actor: store.Actor{Name: "ann"}}); err != nil {
-		b.t.Fatal(err)
-	}
+	b.noError(b.retry(store.RetryTask{TaskID: protocol.TaskID(s.task)}))
 	if err := b.dispatcher.RecordEvidence(b.ctx, []store.OperationResult{result(c, protocol.OperationSucceeded)}); err != nil {
 		b.t.Fatal(err)
 	}

@@ -20,10 +20,7 @@ func TestDoctorFindsNoErrorInAHealthyDatabase(t *testing.T) {
 	b.refused()
 	b.assertEveryState()
 	for _, role := range []string{"auditor", "operator"} {
-		found, err := b.open(role, nil).Doctor(b.ctx, store.DoctorOptions{})
-		if err != nil {
-			t.Fatalf("as %s: %v", role, err)
-		}
+		found := b.findings(role)
 		for _, f := range found {
 			if f.Code != "doubt-for-person" {
 				t.Errorf("as %s: %s %s: %v", role, f.Severity, f.Code, f.Rows)
@@ -76,15 +73,8 @@ func TestWatchdogDoesNotTerminateDoctor(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	auditor, watchdog := b.open("auditor", nil), b.db.Pool(t, "reconciler")
-	tx, err := b.db.Pool(t, "").Begin(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = tx.Rollback(b.ctx) }()
 	// The first checks wait here until the transaction is old.
-	if _, err := tx.Exec(b.ctx, `LOCK TABLE leasehold.agent_runs`); err != nil {
-		t.Fatal(err)
-	}
+	release := b.hold(`LOCK TABLE leasehold.agent_runs`)
 	done := make(chan error, 1)
 	go func() {
 		_, err := auditor.Doctor(b.ctx, store.DoctorOptions{})
@@ -94,9 +84,7 @@ func TestWatchdogDoesNotTerminateDoctor(t *testing.T) {
 		return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database()
 		  AND usename = 'test_auditor' AND xact_start < clock_timestamp() - interval '200 milliseconds'`) == "1"
 	})
-	if err := tx.Rollback(b.ctx); err != nil {
-		t.Fatal(err)
-	}
+	release()
 	for {
 		select {
 		case err := <-done:
@@ -119,14 +107,7 @@ func TestDoctorNamesTimedOutChecksAndRunsTheRest(t *testing.T) {
 	_, s := b.ended(protocol.OperationSucceeded)
 	b.plant(s, `UPDATE leasehold.tool_operations SET attempts = 7 WHERE operation_id = @op`)
 	auditor := b.open("auditor", nil)
-	tx, err := b.db.Pool(t, "").Begin(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = tx.Rollback(b.ctx) }()
-	if _, err := tx.Exec(b.ctx, `LOCK TABLE leasehold.audit_log`); err != nil {
-		t.Fatal(err)
-	}
+	b.hold(`LOCK TABLE leasehold.audit_log`)
 	found, err := auditor.Doctor(b.ctx, store.DoctorOptions{StatementTimeout: 1500 * time.Millisecond})
 	readers := []string{"person-unaudited", "contradiction", "operation-unplanned", "act-unaudited"}
 	if err == nil || strings.Count(err.Error(), "check ") != len(readers) {
@@ -146,14 +127,7 @@ func TestDoctorReportsALostConnection(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	auditor := b.open("auditor", nil)
-	tx, err := b.db.Pool(t, "").Begin(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = tx.Rollback(b.ctx) }()
-	if _, err := tx.Exec(b.ctx, `LOCK TABLE leasehold.worker_leases`); err != nil {
-		t.Fatal(err)
-	}
+	b.hold(`LOCK TABLE leasehold.worker_leases`)
 	done := make(chan error, 1)
 	go func() {
 		_, err := auditor.Doctor(b.ctx, store.DoctorOptions{})
@@ -230,25 +204,9 @@ func TestQuickDoctorDoesNotScanHistory(t *testing.T) {
 		b.ended(protocol.OperationSucceeded)
 	}
 	b.plant(spot{}, `ANALYZE`)
-	pool := b.db.Pool(t, "")
-	read := func() (seq map[string]int64) {
-		rows, err := pool.Query(b.ctx, `SELECT relname, seq_tup_read FROM pg_stat_user_tables WHERE schemaname = 'leasehold'`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer rows.Close()
-		seq = map[string]int64{}
-		for rows.Next() {
-			var (
-				table string
-				n     int64
-			)
-			if err := rows.Scan(&table, &n); err != nil {
-				t.Fatal(err)
-			}
-			seq[table] = n
-		}
-		return seq
+	read := func() (n int64) {
+		b.noError(b.probe.QueryRow(b.ctx, `SELECT seq_tup_read FROM pg_stat_user_tables WHERE relname = 'tool_operations'`).Scan(&n))
+		return n
 	}
 	for _, quick := range []bool{true, false} {
 		auditor := b.open("auditor", nil)
@@ -261,7 +219,7 @@ func TestQuickDoctorDoesNotScanHistory(t *testing.T) {
 		b.until("the auditor's end", func() bool {
 			return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND usename = 'test_auditor'`) == "0"
 		})
-		walked := read()["tool_operations"] - before["tool_operations"]
+		walked := read() - before
 		if walked >= 3000 == quick {
 			t.Errorf("quick %v: %d rows of tool_operations were read by sequential scan", quick, walked)
 		}

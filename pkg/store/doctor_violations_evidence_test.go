@@ -2,7 +2,6 @@ package store_test
 
 import (
 	"encoding/json"
-	"errors"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -112,9 +111,7 @@ func evidenceViolations() []violation {
 		{code: "doubt-for-person", make: onUnknown, subject: "op", sql: []string{setOp(`attention = 'look'`)}},
 		{code: "contradiction", make: func(b *bundle) spot {
 			c, s := b.decided()
-			if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
-				b.t.Fatal(o.Err)
-			}
+			b.respondLate(c, protocol.OperationSucceeded)
 			// Acknowledge the contradiction. The violation deletes this audit entry.
 			b.plant(s, `INSERT INTO leasehold.audit_log (actor, database_role, action, operation_id) VALUES ('ann', 'x', 'acknowledge', @op)`)
 			return s

@@ -1,11 +1,9 @@
 package store_test
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -27,21 +25,12 @@ func withDSN(t *testing.T, b *bundle, dsn func(role string) string) *bundle {
 	return w
 }
 
-func setupWithoutStores(t *testing.T) *bundle {
-	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
-	t.Cleanup(stop)
-	b := &bundle{t: t, ctx: ctx, db: pgtest.New(t)}
-	b.probe = b.db.Pool(t, "")
-	return b
-}
-
 func TestEveryCallWorksInEveryExecMode(t *testing.T) {
 	t.Parallel()
 	for _, mode := range execModes {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			b := setupWithoutStores(t)
+			b := setupWithoutStores(t, pgtest.New(t))
 			withDSN(t, b, func(role string) string {
 				sep := "?"
 				if strings.Contains(b.db.DSN(role), "?") {
@@ -59,12 +48,9 @@ func (b *bundle) exerciseAllCalls() {
 	t := b.t
 	t.Helper()
 	run := b.task(nil)
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"},
-		TTL: ttl, Worker: "w1",
-	})
-	if err != nil || len(got) != 1 || got[0].Lease.RunID != run || got[0].Lease.Epoch != 1 {
-		t.Fatalf("acquired %+v, %v", got, err)
+	got := b.taken("default")
+	if len(got) != 1 || got[0].Lease.RunID != run || got[0].Lease.Epoch != 1 {
+		t.Fatalf("acquired %+v", got)
 	}
 	h := &held{b: b, lease: got[0].Lease, revision: got[0].Revision}
 	h.must(store.WriteStep, func(w *store.Write) {
@@ -85,9 +71,7 @@ func (b *bundle) exerciseAllCalls() {
 	if err != nil || outcomes[0].Err != nil {
 		t.Fatalf("complete and claim: %v, %v", outcomes, err)
 	}
-	if o := b.complete(result(c[0], protocol.OperationUnknown)); o.Err != nil {
-		t.Fatalf("complete as unknown: %v", o.Err)
-	}
+	b.finish(c[0], protocol.OperationUnknown)
 	if _, err := b.reconciler.ExpireClaims(b.ctx, 10); err != nil {
 		t.Fatalf("expire claims: %v", err)
 	}
@@ -95,12 +79,7 @@ func (b *bundle) exerciseAllCalls() {
 	if err != nil || shown.Status != protocol.OperationUnknown {
 		t.Fatalf("operation %+v, %v", shown, err)
 	}
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: uncertain.ID, Revision: shown.Revision, Status: protocol.OperationSucceeded,
-		Actor: store.Actor{Name: "ann", Reason: "seen at the provider"},
-	}); err != nil {
-		t.Fatalf("decide: %v", err)
-	}
+	b.decideAs(uncertain.ID, shown.Revision, protocol.OperationSucceeded)
 	st, err := b.worker.ReadRun(b.ctx, h.lease)
 	if err != nil || st.Operations[sure.ID].Status != protocol.OperationSucceeded ||
 		st.Operations[uncertain.ID].Status != protocol.OperationSucceeded ||

@@ -70,9 +70,7 @@ func TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown(t *testing.T) {
 			first := h.plan("pay", "pay", deterministicID)
 			c := b.claim("pay", 1, time.Minute)[0]
 			if state != protocol.OperationDispatching {
-				if o := b.complete(result(c, state)); o.Err != nil {
-					t.Fatal(o.Err)
-				}
+				b.finish(c, state)
 			}
 			r := h.register(h.version("pay", "pay", 2, `{"n":2}`))
 			if state.Final() != (r.Err == nil) || (r.Err != nil && !errors.Is(r.Err, protocol.ErrOpenOperations)) {
@@ -96,10 +94,7 @@ func amendment(op store.NewOperation, request string) store.Amendment {
 func (b *bundle) amended() spot {
 	b.t.Helper()
 	h, s := b.prepared()
-	old, err := b.operator.GetOperation(b.ctx, protocol.OperationID(s.op))
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	old := b.shown(protocol.OperationID(s.op))
 	id, err := b.operator.AmendOperation(b.ctx, amendment(store.NewOperation{ID: old.OperationID, Digest: old.Digest}, `{"other":true}`))
 	if err != nil {
 		b.t.Fatalf("amend %s of %s: %v", old.OperationID, h.lease.RunID, err)
@@ -134,9 +129,7 @@ func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 			t.Errorf("%s: %s, %v", name, id, err)
 		}
 	}
-	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
-		t.Fatal(err)
-	}
+	b.approve(op)
 	id, err := b.operator.AmendOperation(b.ctx, seen)
 	if err != nil || id != protocol.OperationID("default/"+h.lease.RunID.String()+"/pay/2") {
 		t.Fatalf("amended to %s, %v", id, err)
@@ -163,9 +156,7 @@ func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {
 	if len(c) != 1 || c[0].Claim.OperationID != id {
 		t.Fatalf("claimed %v", c)
 	}
-	if o := b.complete(result(c[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(c[0], protocol.OperationSucceeded)
 	if !b.queued(h.lease.RunID) {
 		t.Error("the run was not woken after the amended operation finished")
 	}
@@ -206,13 +197,8 @@ func TestResumedRunCannotRepeatAnAmendedOperation(t *testing.T) {
 	if o := b.complete(result(b.claim("pay", 1, time.Minute)[0], protocol.OperationSucceeded)); o.Err != nil || b.status(id) != "succeeded" {
 		t.Fatal(o.Err)
 	}
-	task := b.text(`SELECT task_id FROM leasehold.agent_runs WHERE run_id = $1`, h.lease.RunID.String())
 	b.cancel(h.lease.RunID)
-	run, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: protocol.TaskID(task), Actor: store.Actor{Name: "ann", Reason: "again"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	next := b.acquire(run, ttl)
+	next := b.resumed(b.view(h.lease.RunID).TaskID)
 	if r := next.register(next.version("pay", "pay", 1, `{"amount":100}`)); !errors.Is(r.Err, protocol.ErrIntentMismatch) {
 		t.Errorf("the effect was registered again: %v", r.Err)
 	}

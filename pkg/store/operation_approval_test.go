@@ -17,6 +17,11 @@ func approvalOf(op store.NewOperation) store.Approval {
 	}
 }
 
+func (b *bundle) approve(op store.NewOperation) {
+	b.t.Helper()
+	b.noError(b.operator.ApproveOperation(b.ctx, approvalOf(op)))
+}
+
 func TestOperationIsNotClaimedBeforeItsApproval(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -29,9 +34,7 @@ func TestOperationIsNotClaimedBeforeItsApproval(t *testing.T) {
 	if err != nil || len(waiting) != 1 || waiting[0].OperationID != op.ID || waiting[0].Digest != op.Digest {
 		t.Fatalf("waiting: %+v, %v", waiting, err)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
-		t.Fatal(err)
-	}
+	b.approve(op)
 	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("approved twice: %v", err)
 	}
@@ -114,9 +117,7 @@ func TestUnusedApprovalExpires(t *testing.T) {
 		t.Fatalf("waiting: %+v, %v", waiting, err)
 	}
 	owed(1)
-	if err := b.operator.ApproveOperation(b.ctx, approvalOf(op)); err != nil {
-		t.Fatal(err)
-	}
+	b.approve(op)
 	owed(0)
 	if got := b.claim("pay", 1, time.Minute); len(got) != 1 {
 		t.Errorf("claimed %v", got)
@@ -164,11 +165,7 @@ func TestApprovalRequiresAReasonAndABoundedValidity(t *testing.T) {
 // requireHealthy fails the test if doctor reports an error.
 func (b *bundle) requireHealthy() {
 	b.t.Helper()
-	found, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	for _, f := range found {
+	for _, f := range b.findings("auditor") {
 		if f.Severity == store.SeverityError {
 			b.t.Errorf("%s: %v", f.Code, f.Rows)
 		}

@@ -25,15 +25,16 @@ func (b *bundle) listed(f store.OperationFilter) int {
 	return len(list)
 }
 
+// measured reports whether the ledger's statistics mention tool.
+func (b *bundle) measured(tool string) bool {
+	b.t.Helper()
+	return strings.Contains(fmt.Sprintf("%+v", b.stats()), tool)
+}
+
 // waiting creates an operation that needs approval.
 func (b *bundle) waiting() store.OperationView {
 	b.t.Helper()
-	op := b.running().plan("pay", b.tool(), approved)
-	o, err := b.operator.GetOperation(b.ctx, op.ID)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return o
+	return b.shown(b.running().plan("pay", b.tool(), approved).ID)
 }
 
 func TestAssignIsValidatedListedAndAudited(t *testing.T) {
@@ -50,26 +51,22 @@ func TestAssignIsValidatedListedAndAudited(t *testing.T) {
 	if b.listed(store.OperationFilter{Unassigned: true}) != 0 || b.listed(store.OperationFilter{AssignedTo: "bob"}) != 1 {
 		t.Error("it is not listed as bob's")
 	}
-	for name, change := range map[string]func(*store.Assignment){
-		"wrong empty assignee": func(a *store.Assignment) { a.From = "" },
-		"wrong assignee":       func(a *store.Assignment) { a.From = "eve" },
-		"wrong revision":       func(a *store.Assignment) { a.Revision++ },
-		"without a reason":     func(a *store.Assignment) { a.Actor.Reason = "" },
-		"missing operation":    func(a *store.Assignment) { a.OperationID = "default/x/y/1" },
-		"to too long a name":   func(a *store.Assignment) { a.To = strings.Repeat("x", 201) },
+	for name, c := range map[string]struct {
+		change func(*store.Assignment)
+		want   error
+	}{
+		"wrong empty assignee": {func(a *store.Assignment) { a.From = "" }, protocol.ErrConflict},
+		"wrong assignee":       {func(a *store.Assignment) { a.From = "eve" }, protocol.ErrConflict},
+		"wrong revision":       {func(a *store.Assignment) { a.Revision++ }, protocol.ErrConflict},
+		"without a reason":     {func(a *store.Assignment) { a.Actor.Reason = "" }, protocol.ErrInvalid},
+		"missing operation":    {func(a *store.Assignment) { a.OperationID = "default/x/y/1" }, protocol.ErrNotFound},
+		"to too long a name":   {func(a *store.Assignment) { a.To = strings.Repeat("x", 201) }, protocol.ErrInvalid},
 	} {
-		want := map[string]error{
-			"without a reason": protocol.ErrInvalid, "to too long a name": protocol.ErrInvalid,
-			"missing operation": protocol.ErrNotFound,
-		}[name]
-		if want == nil {
-			want = protocol.ErrConflict
-		}
 		a := to
 		a.From, a.To = "bob", "eve"
-		change(&a)
-		if err := b.operator.AssignOperation(b.ctx, a); !errors.Is(err, want) {
-			t.Errorf("%s: %v, want %v", name, err, want)
+		c.change(&a)
+		if err := b.operator.AssignOperation(b.ctx, a); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
 	back := store.Assignment{OperationID: o.OperationID, Revision: o.Revision, From: "bob", Actor: ann}
@@ -113,18 +110,8 @@ func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
-	o, err := b.operator.GetOperation(b.ctx, c.Claim.OperationID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	measured := func() string {
-		t.Helper()
-		stats, err := b.reconciler.LedgerStats(b.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return fmt.Sprint(strings.Contains(fmt.Sprintf("%+v", stats), c.Tool))
-	}
+	o := b.shown(c.Claim.OperationID)
+
 	z := store.Snooze{OperationID: o.OperationID, Revision: o.Revision, For: time.Hour, Actor: ann}
 	for name, c := range map[string]struct {
 		change func(*store.Snooze)
@@ -147,8 +134,8 @@ func TestSnoozeHidesAnOperationFromTheInboxButNotFromMetrics(t *testing.T) {
 	if _, err := b.operator.SnoozeOperation(b.ctx, z); err != nil {
 		t.Fatal(err)
 	}
-	if b.listed(store.OperationFilter{Awake: true}) != 0 || b.listed(store.OperationFilter{}) != 1 || measured() != "true" {
-		t.Errorf("awake %d, all %d, measured %s", b.listed(store.OperationFilter{Awake: true}), b.listed(store.OperationFilter{}), measured())
+	if b.listed(store.OperationFilter{Awake: true}) != 0 || b.listed(store.OperationFilter{}) != 1 || !b.measured(c.Tool) {
+		t.Errorf("awake %d, all %d, measured %t", b.listed(store.OperationFilter{Awake: true}), b.listed(store.OperationFilter{}), b.measured(c.Tool))
 	}
 	// A reconciler can still claim a snoozed operation.
 	b.take(c.Tool)
@@ -166,10 +153,7 @@ func TestAssignAndSnoozeRejectDispatchingAndResolvedOperations(t *testing.T) {
 	_, sent, _ := b.claimed(keyed, ttl)
 	act := func(want error) {
 		t.Helper()
-		o, err := b.operator.GetOperation(b.ctx, sent.Claim.OperationID)
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := b.shown(sent.Claim.OperationID)
 		if err := b.operator.AssignOperation(b.ctx, store.Assignment{OperationID: o.OperationID, Revision: o.Revision, To: "bob", Actor: ann}); !errors.Is(err, want) {
 			t.Errorf("assigned while %s: %v", o.Status, err)
 		}
@@ -178,8 +162,6 @@ func TestAssignAndSnoozeRejectDispatchingAndResolvedOperations(t *testing.T) {
 		}
 	}
 	act(protocol.ErrNotAllowed)
-	if o := b.complete(result(sent, protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(sent, protocol.OperationSucceeded)
 	act(protocol.ErrTerminal)
 }

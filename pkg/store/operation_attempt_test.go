@@ -21,9 +21,7 @@ func (b *bundle) twoAttempts(capabilities string) (first store.ClaimedOperation,
 		b.t.Fatal(err)
 	}
 	second = b.take(first.Tool)
-	if second.Claim, err = b.reconciler.GrantResend(b.ctx, second.Claim, protocol.NewCallID(), ttl); err != nil {
-		b.t.Fatal(err)
-	}
+	second.Claim = b.grantResend(second, ttl)
 	return first, second, s
 }
 
@@ -81,10 +79,8 @@ func TestRejectionMustCoverEveryAttempt(t *testing.T) {
 		if (tc.late != nil || tc.by == "callback") && (d.Late != nil) != tc.covered {
 			t.Errorf("%s: late verdict %+v", name, d.Late)
 		}
-		r := store.Resolution{
-			Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest,
-			Status: protocol.OperationFailedFinal, Basis: "rejected", ResolvedBy: tc.by,
-		}
+		r := resolutionOf(d, d.Claim, protocol.OperationFailedFinal, tc.by, "rejected")
+		r.Call = protocol.NewCallID()
 		if tc.evidence != "" {
 			r.Evidence = json.RawMessage(tc.evidence)
 		}
@@ -163,12 +159,7 @@ func TestLateEvidenceSkipsBackoffOnce(t *testing.T) {
 	first, d, s := b.twoAttempts(keyed)
 	b.rejectLate(first)
 	putBack := func(d store.Doubt) {
-		out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-			Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown, NextAttempt: time.Hour,
-		}})
-		if err != nil || out[0].Err != nil {
-			t.Fatal(out, err)
-		}
+		b.noError(b.conclude(store.Resolution{Claim: d.Claim, Digest: d.Digest, Status: protocol.OperationUnknown, NextAttempt: time.Hour}))
 	}
 	putBack(d)
 	putBack(b.take(first.Tool))
@@ -194,9 +185,8 @@ func TestNothingIsClaimedOrResentAfterRunDeadline(t *testing.T) {
 	h, c, s := b.expiredClaim(keyed)
 	h.plan("next", "next", keyed)
 	b.plant(s, `UPDATE leasehold.agent_runs SET deadline = now()`+ofRun)
-	claims, err := b.dispatcher.ClaimOperations(b.ctx, store.ClaimRequest{Owner: protocol.NewOwner(), Slots: map[string]int{"next": 1}, TTL: ttl})
-	if err != nil || len(claims) != 0 {
-		t.Errorf("%d claims, %v", len(claims), err)
+	if claims := b.claim("next", 1, ttl); len(claims) != 0 {
+		t.Errorf("%d claims", len(claims))
 	}
 	if _, err := b.reconciler.GrantResend(b.ctx, b.take(c.Tool).Claim, protocol.NewCallID(), ttl); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("grant: %v", err)

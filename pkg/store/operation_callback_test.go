@@ -50,14 +50,7 @@ func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 	} {
 		t.Run(string(status), func(t *testing.T) {
 			_, c, _ := b.expiredClaim(`{"class":"none","max_request_ms":0}`)
-			d := b.take(c.Tool)
-			out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-				Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown,
-				Basis: "unknown", Attention: "nobody can ask this tool",
-			}})
-			if err != nil || out[0].Err != nil {
-				t.Fatal(err, out)
-			}
+			b.sendToReview(b.take(c.Tool))
 			a := b.receive(b.callbackFor(c, status))
 			if a.Outcome != store.CallbackRecorded || a.Status != protocol.OperationUnknown || a.Revision != 2 {
 				t.Errorf("response %+v", a)
@@ -65,7 +58,7 @@ func TestCallbackLetsAReconcilerResolveAnUnknownOperation(t *testing.T) {
 			if s := b.status(c.Claim.OperationID); s != "unknown" {
 				t.Fatalf("the callback's role made it %s", s)
 			}
-			d = b.take(c.Tool) // due again, although it was in manual review
+			d := b.take(c.Tool) // due again, although it was in manual review
 			if d.Late == nil || !d.Late.CalledBack || d.Late.Status != status || d.Late.RemoteID != "r-9" {
 				t.Fatalf("late evidence %+v", d.Late)
 			}
@@ -150,11 +143,7 @@ func TestContradictingCallbackIsReportedAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	operation := func(s spot) store.ClaimedOperation {
-		b.t.Helper()
-		op, err := b.operator.GetOperation(b.ctx, protocol.OperationID(s.op))
-		if err != nil {
-			b.t.Fatal(err)
-		}
+		op := b.shown(protocol.OperationID(s.op))
 		return store.ClaimedOperation{
 			Claim: protocol.Claim{OperationID: op.OperationID}, RunID: op.RunID, Tool: op.Tool, Digest: op.Digest,
 		}
@@ -240,9 +229,7 @@ func TestCallbackIsStoredWhileTheGateIsClosed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.expiredClaim(keyed)
-	if _, err := b.db.Pool(t, "operator").Exec(b.ctx, `SELECT leasehold.set_gate('closed', 'test', 'a failover')`); err != nil {
-		t.Fatal(err)
-	}
+	b.noError(b.operator.SetGate(b.ctx, "closed", ann))
 	if a := b.receive(b.callbackFor(c, protocol.OperationSucceeded)); a.Outcome != store.CallbackRecorded {
 		t.Errorf("response %+v", a)
 	}
@@ -304,19 +291,13 @@ func TestResolveByCallbackRequiresARecordedCallback(t *testing.T) {
 	b := setup(t)
 	_, c, _ := b.expiredClaim(keyed)
 	// Record a late response, but no callback.
-	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
-		t.Fatal(o.Err)
-	}
+	b.respondLate(c, protocol.OperationSucceeded)
 	d := b.take(c.Tool)
 	if d.Late == nil || d.Late.CalledBack {
 		t.Errorf("late evidence %+v", d.Late)
 	}
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationSucceeded,
-		Result: json.RawMessage(`{}`), ResolvedBy: "callback", Basis: "succeeded",
-	}})
-	if err != nil || !errors.Is(out[0].Err, protocol.ErrNotAllowed) {
-		t.Errorf("resolved: %v %+v", err, out)
+	if err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationSucceeded, "callback", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("resolved: %v", err)
 	}
 }
 
@@ -324,14 +305,7 @@ func TestCallbackFailsOnALockedRowOrAnInvalidStatus(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, c, _ := b.expiredClaim(keyed)
-	tx, err := b.probe.Begin(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = tx.Rollback(b.ctx) }()
-	if _, err := tx.Exec(b.ctx, `SELECT FROM leasehold.tool_operations WHERE operation_id = $1 FOR UPDATE`, string(c.Claim.OperationID)); err != nil {
-		t.Fatal(err)
-	}
+	b.lockRows(c.Claim.OperationID)
 	if _, err := b.callback.ReceiveCallback(b.ctx, b.callbackFor(c, protocol.OperationSucceeded)); !errors.Is(err, protocol.ErrBusy) {
 		t.Errorf("got %v", err)
 	}

@@ -147,9 +147,7 @@ func TestCancelRequestInvalidatesEarlierEvidenceOfSuccess(t *testing.T) {
 	if err := b.conclude(resolutionOf(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
 		t.Fatal(err)
 	}
-	b.until("the end of the canceller", func() bool {
-		return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)) == "true"
-	})
+	b.awaitLastSender(id)
 	if d = b.take(sent.Tool); !d.Cancelling || d.Late == nil {
 		t.Fatalf("unknown operation %+v", d)
 	}

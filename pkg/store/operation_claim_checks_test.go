@@ -3,7 +3,6 @@ package store_test
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -37,18 +36,6 @@ func TestClaimRereadsTheRunAfterLockingTheOperation(t *testing.T) {
 	}
 }
 
-func TestOperationHeldForApprovalIsNotClaimed(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	h := b.running()
-	op := h.operation("pay", "pay", keyed, `{"amount":1}`)
-	op.Hold = "approval"
-	h.must(store.WritePlan, func(w *store.Write) { w.StepID = op.StepID; w.Operations = []store.NewOperation{op} })
-	if got := b.claim("pay", 1, ttl); len(got) != 0 || b.status(op.ID) != "prepared" {
-		t.Errorf("claimed %+v, operation is %s", got, b.status(op.ID))
-	}
-}
-
 func TestResultRequiresTheClaimsOwnerRevisionAndDigest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -72,9 +59,7 @@ func TestResultRequiresTheClaimsOwnerRevisionAndDigest(t *testing.T) {
 			t.Fatalf("with %s: %v, operation is %s", name, o.Err, b.status(op.ID))
 		}
 	}
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	for _, revision := range []protocol.Revision{1, 2} {
 		r := result(c, protocol.OperationFailedFinal)
 		r.Claim.Revision = revision
@@ -87,12 +72,7 @@ func TestResultRequiresTheClaimsOwnerRevisionAndDigest(t *testing.T) {
 func TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.running().plan("pay", "pay", keyed)
-	c := b.claim("pay", 1, time.Millisecond)[0]
-	b.until("the claim's expiry", func() bool {
-		out, err := b.reconciler.ExpireClaims(b.ctx, 10)
-		return err == nil && len(out) == 1
-	})
+	_, c, _ := b.expiredClaim(keyed)
 	stranger, otherwise := result(c, protocol.OperationSucceeded), result(c, protocol.OperationSucceeded)
 	stranger.Claim.Owner = protocol.NewOwner()
 	otherwise.Digest = "00"

@@ -29,9 +29,7 @@ func TestAClaimTakesExactlyTheRowsItLockedUnderAnyPlan(t *testing.T) {
 	b.running().planMany("pay", 500)
 	for _, role := range []string{"dispatcher", "worker", "reconciler"} {
 		for _, setting := range []string{"enable_hashjoin", "enable_mergejoin", "enable_material", "enable_hashagg", "enable_sort"} {
-			if _, err := b.probe.Exec(b.ctx, fmt.Sprintf(`ALTER ROLE test_%s IN DATABASE %s SET %s = off`, role, b.db.Name, setting)); err != nil {
-				t.Fatal(err)
-			}
+			b.asSuperuser(fmt.Sprintf(`ALTER ROLE test_%s IN DATABASE %s SET %s = off`, role, b.db.Name, setting))
 		}
 	}
 	d := b.open("dispatcher", nil) // connects with the settings
@@ -213,9 +211,7 @@ func TestParkReturnsReadyForAFinishedOperation(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	op := h.plan("charge", "pay", keyed)
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationSucceeded)
 	r := h.write(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{op.ID} })
 	if r.Err != nil || !r.Ready {
 		t.Fatalf("park: %+v", r)

@@ -16,9 +16,7 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 	run := b.task(nil)
 	first := b.acquire(run, ttl)
 	old := first.plan("a", "a", keyed)
-	if err := b.worker.ReleaseLease(b.ctx, first.lease); err != nil {
-		t.Fatal(err)
-	}
+	first.release()
 	second := b.acquire(run, ttl)
 	newer := second.plan("b", "b", keyed)
 	b.text(`UPDATE leasehold.database_gate SET incarnation = 3 RETURNING state`)
@@ -57,9 +55,7 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 		return len(expired) == 1 && expired[0].ID == old.ID
 	})
 	d := b.take("a")
-	if _, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second); err != nil {
-		t.Fatal(err)
-	}
+	b.grantResend(d, time.Second)
 	if want := (protocol.Fence{Incarnation: 1, Epoch: first.lease.Epoch}); d.Fence != want {
 		t.Errorf("sent again with the fence %+v, want %+v", d.Fence, want)
 	}
@@ -71,9 +67,7 @@ func TestRegisteringAnIntentAgainDoesNotRenewItsFence(t *testing.T) {
 	run := b.task(nil)
 	first := b.acquire(run, ttl)
 	op := first.plan("a", "a", keyed)
-	if err := b.worker.ReleaseLease(b.ctx, first.lease); err != nil {
-		t.Fatal(err)
-	}
+	first.release()
 	second := b.acquire(run, ttl)
 	second.must(store.WritePlan, func(w *store.Write) { w.StepID = op.StepID; w.Operations = []store.NewOperation{op} })
 	if got := b.claim("a", 1, ttl)[0]; got.Fence.Epoch != first.lease.Epoch {

@@ -39,9 +39,7 @@ func TestDuplicateOfAnOpenIntentIsHeldUnderAnyStepID(t *testing.T) {
 				c := b.claim("pay", 1, time.Minute)[0]
 				switch state {
 				case "unknown", "succeeded", "failed_final":
-					if o := b.complete(result(c, protocol.OperationStatus(state))); o.Err != nil {
-						t.Fatal(o.Err)
-					}
+					b.finish(c, protocol.OperationStatus(state))
 				}
 			}
 			if state == "cancelled" {
@@ -90,9 +88,7 @@ func TestOperatorApprovesOrDeniesADuplicateIntent(t *testing.T) {
 	if err := b.operator.DenyOperation(b.ctx, approvalOf(third)); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.operator.ApproveOperation(b.ctx, approvalOf(second)); err != nil {
-		t.Fatal(err)
-	}
+	b.approve(second)
 	// Repeating the plan does not restore the hold on an approved operation.
 	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = second.StepID, []store.NewOperation{second} })
 	if got := b.claim("pay", 10, time.Minute); len(got) != 1 || got[0].Claim.OperationID != second.ID {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -46,14 +45,7 @@ func (b *bundle) turns(sizes ...int) string {
 // lockRows locks operations as a park does, until the returned function is called.
 func (b *bundle) lockRows(ids ...protocol.OperationID) (unlock func()) {
 	b.t.Helper()
-	tx, err := b.db.Conn(b.t, "").Begin(b.ctx)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	if _, err := tx.Exec(b.ctx, `SELECT FROM leasehold.tool_operations WHERE operation_id = ANY ($1) FOR NO KEY UPDATE`, texts(ids)); err != nil {
-		b.t.Fatal(err)
-	}
-	return func() { _ = tx.Rollback(b.ctx) }
+	return b.hold(`SELECT FROM leasehold.tool_operations WHERE operation_id = ANY ($1) FOR NO KEY UPDATE`, texts(ids))
 }
 
 func TestClaimsFollowPriority(t *testing.T) {
@@ -204,21 +196,7 @@ func TestOldestOperationOnAResourceGoesFirst(t *testing.T) {
 func TestOperationNotificationNamesToolsAndFollowsAPark(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	heard := make(chan store.Hint, 10)
-	var work sync.WaitGroup
-	t.Cleanup(work.Wait)
-	t.Cleanup(b.dispatcher.Close)
-	work.Go(func() { _ = b.dispatcher.Listen(b.ctx, store.ChannelOperations, func(h store.Hint) { heard <- h }) })
-	hear := func() []string {
-		select {
-		case h := <-heard:
-			return slices.Collect(h.Names())
-		case <-b.ctx.Done():
-			t.Fatal("no notification arrived")
-			return nil
-		}
-	}
-	hear() // the listener is ready
+	hear := b.hearing(b.dispatcher, store.ChannelOperations)
 	h := b.running()
 	ops := h.onResource("pay", `"a"`, `"b"`)
 	if got := hear(); !slices.Equal(got, []string{store.ToolHintName("pay")}) {

@@ -13,8 +13,6 @@ import (
 
 const oncePerInvoice = `{"class":"none","max_request_ms":0,"intent_key":"/invoice","once_within_ms":86400000}`
 
-var operatorAnn = store.Actor{Name: "ann", Reason: "test"}
-
 // refund is an operation of a tool with once_within, in a task of its own.
 type refund struct {
 	*held
@@ -30,10 +28,7 @@ func (b *bundle) refund(members string) refund {
 
 func (h *held) refund(op store.NewOperation, members string) refund {
 	h.b.t.Helper()
-	h.must(store.WritePlan, func(w *store.Write) {
-		w.StepID, w.Operations = op.StepID, []store.NewOperation{op}
-		w.Payload = fmt.Appendf(nil, `{"calls": [{%s}]}`, strings.TrimSuffix(fmt.Sprintf(`"operation_id": %q, %s`, op.ID, members), ", "))
-	})
+	h.planWith(op, members)
 	return refund{h, op}
 }
 
@@ -54,7 +49,7 @@ func (r refund) send(status protocol.OperationStatus) refund {
 	if len(claimed) != 1 || claimed[0].Claim.OperationID != r.ID {
 		b.t.Fatalf("claimed %+v, want only %s", claimed, r.ID)
 	}
-	b.noError(b.complete(result(claimed[0], status)).Err)
+	b.finish(claimed[0], status)
 	return r
 }
 
@@ -92,10 +87,10 @@ func TestRepeatWaitsForTheHolderAndGetsItsResult(t *testing.T) {
 	second.parkOn(second.ID)
 
 	_, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: first.ID, Revision: 2, Status: protocol.OperationSucceeded, Result: []byte(`{"ok":true}`), Actor: operatorAnn,
+		OperationID: first.ID, Revision: 2, Status: protocol.OperationSucceeded, Result: []byte(`{"ok":true}`), Actor: ann,
 	})
 	b.noError(err)
-	if stopped, err := b.worker.DecideRepeats(b.ctx); err != nil || stopped["refund"] != 1 || !b.isQueued(second.lease.RunID) {
+	if stopped, err := b.worker.DecideRepeats(b.ctx); err != nil || stopped["refund"] != 1 || !b.queued(second.lease.RunID) {
 		t.Fatalf("stopped %v, %v; the run must be woken", stopped, err)
 	}
 	second.held = b.acquire(second.lease.RunID, ttl)
@@ -110,7 +105,7 @@ func TestHolderWithoutAnEffectFreesItsIntent(t *testing.T) {
 		"cancelled": func(r refund) { r.b.cancel(r.lease.RunID) },
 		"marked as compensated": func(r refund) {
 			r.send(protocol.OperationUnknown)
-			r.b.noError(r.b.operator.SettleOperation(r.b.ctx, store.Settlement{OperationID: r.ID, Revision: 2, External: "OPS-1", Actor: operatorAnn}))
+			r.b.noError(r.b.operator.SettleOperation(r.b.ctx, store.Settlement{OperationID: r.ID, Revision: 2, External: "OPS-1", Actor: ann}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -245,23 +240,23 @@ func TestOperatorAllowsOneRepeat(t *testing.T) {
 		}
 	}
 	first, stopped := b.refund(""), b.refund("")
-	allow(first, operatorAnn, protocol.ErrNotAllowed)
+	allow(first, ann, protocol.ErrNotAllowed)
 	stopped.wantStopped(first.send(protocol.OperationSucceeded))
 	allow(stopped, store.Actor{Name: "ann"}, protocol.ErrInvalid)
-	allow(refund{NewOperation: store.NewOperation{ID: "none"}}, operatorAnn, protocol.ErrNotFound)
-	allow(stopped, operatorAnn, nil)
-	allow(first, operatorAnn, protocol.ErrNotAllowed)
+	allow(refund{NewOperation: store.NewOperation{ID: "none"}}, ann, protocol.ErrNotFound)
+	allow(stopped, ann, nil)
+	allow(first, ann, protocol.ErrNotAllowed)
 	second := b.refunded("")
 	b.refund("").wantStopped(second)
-	allow(stopped, operatorAnn, protocol.ErrNotAllowed)
+	allow(stopped, ann, protocol.ErrNotAllowed)
 	if got := b.text(`SELECT string_agg(operation_id, ' ') FROM leasehold.audit_log WHERE action = 'allow_repeat'`); got != string(first.ID) {
 		t.Errorf("audited: %s", got)
 	}
 
 	h := b.running()
 	guarded := h.refund(h.operation("s", "large", strings.Replace(oncePerInvoice, "{", `{"second_person":true,`, 1), `{"invoice":1}`), "")
-	allow(guarded.send(protocol.OperationSucceeded), operatorAnn, protocol.ErrSecondPerson)
-	allow(guarded, operatorAnn, protocol.ErrSecondPerson)
+	allow(guarded.send(protocol.OperationSucceeded), ann, protocol.ErrSecondPerson)
+	allow(guarded, ann, protocol.ErrSecondPerson)
 	allow(guarded, store.Actor{Name: "bob", Reason: "test"}, nil)
 	b.requireHealthy()
 }
@@ -328,17 +323,17 @@ func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {
 	op := h.operation("s", "refund", oncePerInvoice, `{"invoice":1}`)
 	op.Hold = "approval"
 	second := h.refund(op, "")
-	if err := b.operator.ApproveOperation(b.ctx, store.Approval{OperationID: op.ID, Digest: op.Digest, ValidFor: ttl, Actor: operatorAnn}); !errors.Is(err, protocol.ErrNotAllowed) {
+	if err := b.operator.ApproveOperation(b.ctx, store.Approval{OperationID: op.ID, Digest: op.Digest, ValidFor: ttl, Actor: ann}); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("approve: %v", err)
 	}
-	b.noError(b.operator.SetGate(b.ctx, "closed", operatorAnn))
-	_, err := b.operator.AcknowledgeFailover(b.ctx, store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: operatorAnn})
+	b.noError(b.operator.SetGate(b.ctx, "closed", ann))
+	_, err := b.operator.AcknowledgeFailover(b.ctx, store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: ann})
 	b.noError(err)
-	_, err = b.operator.ReleaseFailoverHolds(b.ctx, "", operatorAnn)
+	_, err = b.operator.ReleaseFailoverHolds(b.ctx, "", ann)
 	b.noError(err)
 	second.wantWaiting(first)
 
-	second.ID, err = b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":1,"n":2}`), Actor: operatorAnn})
+	second.ID, err = b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":1,"n":2}`), Actor: ann})
 	b.noError(err)
 	second.wantWaiting(first)
 	first.send(protocol.OperationFailedFinal)
@@ -354,7 +349,7 @@ func TestReplacementOfAHolderKeepsItsIntent(t *testing.T) {
 	for name, replace := range map[string]func(*refund){
 		"amended": func(r *refund) {
 			var err error
-			r.ID, err = r.b.operator.AmendOperation(r.b.ctx, store.Amendment{OperationID: r.ID, Digest: r.Digest, Request: []byte(corrected), Actor: operatorAnn})
+			r.ID, err = r.b.operator.AmendOperation(r.b.ctx, store.Amendment{OperationID: r.ID, Digest: r.Digest, Request: []byte(corrected), Actor: ann})
 			r.b.noError(err)
 		},
 		"new effect version": func(r *refund) {

@@ -38,16 +38,17 @@ func (b *bundle) forPerson(capabilities string, live bool) (store.Doubt, store.C
 	return d, c, s
 }
 
+// settle marks an unknown operation as compensated outside Leasehold.
+func (b *bundle) settle(id protocol.OperationID) {
+	b.t.Helper()
+	b.noError(b.operator.SettleOperation(b.ctx, store.Settlement{OperationID: id, Revision: b.shown(id).Revision, External: "ticket 7", Actor: ada}))
+}
+
 // settled creates an unknown operation that an operator has marked as compensated.
 func (b *bundle) settled() spot {
 	b.t.Helper()
 	d, _, s := b.forPerson(promiseless, true)
-	err := b.operator.SettleOperation(b.ctx, store.Settlement{
-		OperationID: d.Claim.OperationID, Revision: d.Claim.Revision, External: "ticket 7", Actor: ada,
-	})
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	b.settle(d.Claim.OperationID)
 	return s
 }
 
@@ -69,7 +70,7 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 		{"a key past its retention, duplicate accepted", `{"class":"idempotency_key","retention_ms":1,"max_request_ms":0}`, true, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d, sent, s := b.forPerson(c.capabilities, c.live)
+			d, sent, _ := b.forPerson(c.capabilities, c.live)
 			id := d.Claim.OperationID
 			err := b.operator.AuthorizeResend(b.ctx, id, d.Claim.Revision, c.duplicate, ada)
 			if c.authorized != (err == nil) || err != nil && !errors.Is(err, protocol.ErrNotAllowed) {
@@ -81,16 +82,11 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 			if d = b.take(sent.Tool); !d.Authorized {
 				t.Fatalf("unknown operation %+v", d)
 			}
-			claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 10*time.Millisecond)
-			if err != nil {
-				t.Fatalf("grant: %v", err)
-			}
+			claim := b.grantResend(d, 10*time.Millisecond)
 			if err := b.conclude(resolutionOf(d, claim, protocol.OperationUnknown, "", "unknown")); err != nil {
 				t.Fatal(err)
 			}
-			b.until("the end of that sender", func() bool {
-				return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, s.op) == "true"
-			})
+			b.awaitLastSender(id)
 			if d = b.take(sent.Tool); d.Authorized {
 				t.Error("the authorization allows a second resend")
 			}
@@ -131,9 +127,8 @@ func TestAuthorizeResendRejectsUnsafeOrInvalidRequests(t *testing.T) {
 	_, sent, _ := b.claimed(promiseless, ttl)
 	refused("dispatching", sent.Claim.OperationID, sent.Claim.Revision, ada, protocol.ErrNotAllowed, "not unknown")
 
-	h, _, s := b.expiredClaim(keyed)
-	_ = h
-	taken := b.take(b.text(`SELECT tool_name FROM leasehold.tool_operations WHERE operation_id = $1`, s.op))
+	_, c, _ = b.expiredClaim(keyed)
+	taken := b.take(c.Tool)
 	r := resolutionOf(taken, taken.Claim, protocol.OperationUnknown, "", "key_conflict")
 	r.Attention = "another's"
 	if err := b.conclude(r); err != nil {
@@ -148,9 +143,7 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 	d, c, _ := b.forPerson(promiseless, false)
 	id := d.Claim.OperationID
 	_, done, _ := b.claimed(keyed, ttl)
-	if o := b.complete(result(done, protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(done, protocol.OperationSucceeded)
 	_, open, _ := b.claimed(keyed, ttl)
 	by := store.Settlement{OperationID: id, Revision: d.Claim.Revision, CompensatedBy: done.Claim.OperationID, Actor: ada}
 	for name, c := range map[string]struct {
@@ -172,23 +165,8 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-	listed := func(f store.OperationFilter) int {
-		t.Helper()
-		list, err := b.operator.ListOperations(b.ctx, f, store.Page{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(list)
-	}
-	stats := func() bool {
-		t.Helper()
-		st, err := b.reconciler.LedgerStats(b.ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.Contains(fmt.Sprintf("%+v", st), c.Tool)
-	}
-	if !stats() || listed(store.OperationFilter{NeedsPerson: true}) != 1 {
+
+	if !b.measured(c.Tool) || b.listed(store.OperationFilter{NeedsPerson: true}) != 1 {
 		t.Fatal("the unsettled operation is missing from the metrics or the inbox")
 	}
 	if err := b.operator.SettleOperation(b.ctx, by); err != nil {
@@ -197,9 +175,9 @@ func TestSettledOperationStaysUnknownButLeavesInboxAndMetrics(t *testing.T) {
 	if err := b.operator.SettleOperation(b.ctx, by); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("settled twice: %v", err)
 	}
-	if b.status(id) != "unknown" || stats() || listed(store.OperationFilter{NeedsPerson: true}) != 0 || listed(store.OperationFilter{Settled: true}) != 1 {
-		t.Errorf("%s, measured %v, for a person %d, settled %d", b.status(id), stats(),
-			listed(store.OperationFilter{NeedsPerson: true}), listed(store.OperationFilter{Settled: true}))
+	if b.status(id) != "unknown" || b.measured(c.Tool) || b.listed(store.OperationFilter{NeedsPerson: true}) != 0 || b.listed(store.OperationFilter{Settled: true}) != 1 {
+		t.Errorf("%s, measured %v, for a person %d, settled %d", b.status(id), b.measured(c.Tool),
+			b.listed(store.OperationFilter{NeedsPerson: true}), b.listed(store.OperationFilter{Settled: true}))
 	}
 	if err := b.operator.AuthorizeResend(b.ctx, id, d.Claim.Revision, true, ada); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("sent again after it was settled: %v", err)

@@ -129,13 +129,7 @@ func TestResendsShareTheFleetSlots(t *testing.T) {
 	if got := b.claimWithin(limits, 5, ttl); len(got.ops) != 0 {
 		t.Fatalf("claimed %d during a resend", len(got.ops))
 	}
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: granted, Call: protocol.NewCallID(), Digest: doubt.Digest,
-		Status: protocol.OperationSucceeded, ResolvedBy: "retry", Basis: "succeeded",
-	}})
-	if err != nil || out[0].Err != nil {
-		t.Fatal(out, err)
-	}
+	b.resolve(doubt, granted, protocol.OperationSucceeded, "retry", "succeeded")
 	if got := b.claimWithin(limits, 5, ttl); len(got.ops) != 1 {
 		t.Errorf("claimed %d after the resend", len(got.ops))
 	}

@@ -33,6 +33,12 @@ func (b *bundle) decide(d store.Decision) error {
 	return err
 }
 
+// decideAs resolves an unknown operation by an operator's decision.
+func (b *bundle) decideAs(id protocol.OperationID, revision protocol.Revision, status protocol.OperationStatus) {
+	b.t.Helper()
+	b.noError(b.decide(store.Decision{OperationID: id, Revision: revision, Status: status, Actor: ann}))
+}
+
 func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -45,10 +51,7 @@ func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 	}
 	proposed := func(step string, err error, who string) {
 		t.Helper()
-		o, e := b.operator.GetOperation(b.ctx, id)
-		if e != nil {
-			t.Fatal(e)
-		}
+		o := b.shown(id)
 		if !errors.Is(err, protocol.ErrSecondPerson) || o.Status != protocol.OperationUnknown || o.Proposal == nil || o.Proposal.Actor != who {
 			t.Fatalf("%s: %v, %s, proposal %+v", step, err, o.Status, o.Proposal)
 		}
@@ -64,10 +67,7 @@ func TestTwoPersonDecisionRequiresADifferentOperator(t *testing.T) {
 	proposed("another, too late", by("bob", done, 2), "bob")
 	// A proposal for an earlier revision does not count either.
 	d := b.take(c.Tool)
-	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), ttl)
-	if err != nil {
-		t.Fatal(err)
-	}
+	claim := b.grantResend(d, ttl)
 	proposed("another, of a later state", by("ann", done, claim.Revision), "ann")
 	if err := by("bob", done, 2); !errors.Is(err, protocol.ErrConflict) {
 		t.Errorf("of the earlier state: %v", err)

@@ -29,10 +29,24 @@ func (b *bundle) unknown(h *held, step, capabilities, basis string) protocol.Ope
 		b.t.Fatalf("mark unknown: %v", o.Err)
 	}
 	// A resend must wait until the original claim has ended.
-	b.until("the end of the last sender", func() bool {
-		return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(op.ID)) == "true"
-	})
+	b.awaitLastSender(op.ID)
 	return op.ID
+}
+
+// awaitLastSender waits until the operation's last claim or grant has ended.
+func (b *bundle) awaitLastSender(id protocol.OperationID) {
+	b.t.Helper()
+	b.until("the end of the last sender", func() bool {
+		return b.text(`SELECT (last_send_until < clock_timestamp())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)) == "true"
+	})
+}
+
+// grantResend gets a grant that lasts for lives, and returns its claim.
+func (b *bundle) grantResend(d store.Doubt, lives time.Duration) protocol.Claim {
+	b.t.Helper()
+	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), lives)
+	b.noError(err)
+	return claim
 }
 
 // take claims the tool's one due unknown operation as a reconciler.
@@ -78,9 +92,7 @@ func TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect(t *testing.T) {
 			tool := fmt.Sprintf("tool%d", i)
 			b.unknown(h, tool, c.capabilities, c.basis)
 			if c.cancelled {
-				if err := b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}); err != nil {
-					t.Fatal(err)
-				}
+				b.cancel(h.lease.RunID)
 			}
 			d := b.take(tool)
 			claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), time.Second)
@@ -110,31 +122,14 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	h := b.running()
 	id := b.unknown(h, "pay", keyed, "unknown") // the first attempt gets no response
 	d := b.take("pay")
-	claim, err := b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 20*time.Millisecond)
-	if err != nil {
-		t.Fatal(err)
-	}
-	putBack := func(c protocol.Claim, basis string) {
-		out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-			Claim: c, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationUnknown, Basis: basis,
-		}})
-		if err != nil || out[0].Err != nil {
-			t.Fatal(out, err)
-		}
-	}
-	putBack(claim, "not_executed") // the second gets a 429
-	if err := b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}); err != nil {
-		t.Fatal(err)
-	}
+	b.resolve(d, b.grantResend(d, 20*time.Millisecond), protocol.OperationUnknown, "", "not_executed") // the second gets a 429
+	b.cancel(h.lease.RunID)
 	if d = b.take("pay"); d.NoneExecuted || d.LastBasis != "not_executed" {
 		t.Fatalf("unknown operation: %+v", d)
 	}
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationFailedFinal,
-		ResolvedBy: "retry", Basis: "not_executed",
-	}})
-	if err != nil || !errors.Is(out[0].Err, protocol.ErrNotAllowed) || b.status(id) != "unknown" {
-		t.Fatalf("concluded from the second attempt: %+v, %v", out, err)
+	err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationFailedFinal, "retry", "not_executed"))
+	if !errors.Is(err, protocol.ErrNotAllowed) || b.status(id) != "unknown" {
+		t.Fatalf("concluded from the second attempt: %v", err)
 	}
 
 	// If neither attempt was executed, there is no effect.
@@ -144,27 +139,19 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	if !d.NoneExecuted {
 		t.Fatalf("unknown operation: %+v", d)
 	}
-	if claim, err = b.reconciler.GrantResend(b.ctx, d.Claim, protocol.NewCallID(), 20*time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
-	putBack(claim, "not_executed")
+	b.resolve(d, b.grantResend(d, 20*time.Millisecond), protocol.OperationUnknown, "", "not_executed")
 	// A throttled query in a later round is not an attempt and changes nothing.
 	if d = b.take("mail"); !d.NoneExecuted {
 		t.Fatalf("unknown operation: %+v", d)
 	}
-	putBack(d.Claim, "unknown")
+	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "unknown")
 	if d = b.take("mail"); !d.NoneExecuted {
 		t.Fatalf("unknown operation: %+v", d)
 	}
-	if err := b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "test"}); err != nil {
-		t.Fatal(err)
-	}
-	out, err = b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationFailedFinal,
-		ResolvedBy: "retry", Basis: "not_executed",
-	}})
-	if err != nil || out[0].Err != nil || b.status(id) != "failed_final" {
-		t.Fatalf("both refused: %+v, %v", out, err)
+	b.cancel(h.lease.RunID)
+	err = b.conclude(resolutionOf(d, d.Claim, protocol.OperationFailedFinal, "retry", "not_executed"))
+	if err != nil || b.status(id) != "failed_final" {
+		t.Fatalf("both refused: %v", err)
 	}
 }
 
@@ -185,12 +172,9 @@ func TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled(t *testing.T) {
 			tool := fmt.Sprintf("tool%d", i)
 			id := b.unknown(h, tool, c.capabilities, "unknown")
 			d := b.take(tool)
-			out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-				Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationFailedFinal,
-				ResolvedBy: "query", Basis: "absent",
-			}})
-			if err != nil || c.allowed != (out[0].Err == nil) || (out[0].Err != nil && !errors.Is(out[0].Err, protocol.ErrNotAllowed)) {
-				t.Fatalf("conclude: %+v, %v", out, err)
+			err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationFailedFinal, "query", "absent"))
+			if c.allowed != (err == nil) || (err != nil && !errors.Is(err, protocol.ErrNotAllowed)) {
+				t.Fatalf("conclude: %v", err)
 			}
 			if want := map[bool]string{true: "failed_final", false: "unknown"}[c.allowed]; b.status(id) != want {
 				t.Fatalf("operation is %s", b.status(id))
@@ -202,16 +186,10 @@ func TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled(t *testing.T) {
 func TestLateResponseAgainstAFinalStatusIsAContradiction(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.running()
-	op := h.plan("pay", "pay", `{"class":"none","max_request_ms":0}`)
-	c := b.claim("pay", 1, 10*time.Millisecond)[0]
-	b.until("the claim's expiry", func() bool {
-		out, err := b.reconciler.ExpireClaims(b.ctx, 10)
-		return err == nil && len(out) == 1
-	})
+	_, c, _ := b.expiredClaim(promiseless)
 	revision := protocol.Revision(2)
 	d := store.Decision{
-		OperationID: op.ID, Revision: revision - 1, Status: protocol.OperationFailedFinal,
+		OperationID: c.Claim.OperationID, Revision: revision - 1, Status: protocol.OperationFailedFinal,
 		Actor: store.Actor{Name: "ann", Reason: "nothing at the provider"},
 	}
 	if _, err := b.operator.DecideOperation(b.ctx, d); !errors.Is(err, protocol.ErrConflict) {
@@ -305,9 +283,7 @@ func TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects(t *testing.T) {
 	if _, err := retry(nil); !errors.Is(err, protocol.ErrOpenOperations) {
 		t.Fatalf("retry with an operation in flight: %v", err)
 	}
-	if o := b.complete(result(c, protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(c, protocol.OperationSucceeded)
 	var effects *store.EffectsExistError
 	if _, err := retry(func(r *store.RetryTask) { r.Fresh = true }); !errors.As(err, &effects) || effects.Effects[0] != op.ID {
 		t.Fatalf("fresh retry over an effect: %v", err)
@@ -334,9 +310,7 @@ func TestResumedRunCannotRepeatASucceededOperation(t *testing.T) {
 	b := setup(t)
 	h := b.acquire(b.task(func(nt *store.NewTask) { nt.TaskID = "t" }), ttl)
 	h.plan("pay", "pay", keyed)
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationSucceeded)
 	h.must(store.WriteFail, nil)
 	retry := func(change func(*store.RetryTask)) *held {
 		r := store.RetryTask{TaskID: "t", Actor: store.Actor{Name: "ann", Reason: "refunded"}}
@@ -348,8 +322,7 @@ func TestResumedRunCannotRepeatASucceededOperation(t *testing.T) {
 		return b.acquire(run, ttl)
 	}
 	plan := func(h *held) error {
-		op := h.operation("pay", "pay", keyed, `{"amount":1}`)
-		return h.write(store.WritePlan, func(w *store.Write) { w.StepID = op.StepID; w.Operations = []store.NewOperation{op} }).Err
+		return h.register(h.operation("pay", "pay", keyed, `{"amount":1}`)).Err
 	}
 	resumed := retry(func(*store.RetryTask) {})
 	if err := plan(resumed); !errors.Is(err, protocol.ErrIntentMismatch) {

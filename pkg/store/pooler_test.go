@@ -19,7 +19,7 @@ func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 	for _, mode := range []string{"cache_describe", "exec", "simple_protocol"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			b := setupWithoutStores(t)
+			b := setupWithoutStores(t, pgtest.New(t))
 			withDSN(t, b, pgtest.NewPooler(t, b.db, mode).DSN).exerciseAllCalls()
 		})
 	}
@@ -29,7 +29,7 @@ func TestEveryCallWorksThroughATransactionPooler(t *testing.T) {
 // there. The resulting errors would be intermittent.
 func TestAnExecModeThatNeedsASessionIsRefusedBehindATransactionPooler(t *testing.T) {
 	t.Parallel()
-	b := setupWithoutStores(t)
+	b := setupWithoutStores(t, pgtest.New(t))
 	for _, mode := range []string{"", "cache_statement", "describe_exec"} {
 		dsn := pgtest.NewPooler(t, b.db, mode).DSN("worker")
 		for range 2 { // the second attempt meets the statements that the first left behind
@@ -72,7 +72,7 @@ func TestListenReportsThatAPoolerDropsNotifications(t *testing.T) {
 	}
 	t.Run("direct", func(t *testing.T) {
 		t.Parallel()
-		b := setupWithoutStores(t)
+		b := setupWithoutStores(t, pgtest.New(t))
 		got, log, err := listen(t, b, b.db.DSN("worker"))
 		if got != (report{store.ChannelRuns, true}) || err != nil || strings.Contains(log, "hints") {
 			t.Errorf("told %+v, logged %q, %v", got, log, err)
@@ -81,7 +81,7 @@ func TestListenReportsThatAPoolerDropsNotifications(t *testing.T) {
 	for _, size := range []string{"1", "10"} {
 		t.Run("a pooler with "+size, func(t *testing.T) {
 			t.Parallel()
-			b := setupWithoutStores(t)
+			b := setupWithoutStores(t, pgtest.New(t))
 			p := pgtest.NewPooler(t, b.db, "exec", pgtest.PoolerSetting("default_pool_size = "+size))
 			got, log, err := listen(t, b, p.DSN("worker"))
 			if got != (report{store.ChannelRuns, false}) || !errors.Is(err, store.ErrNoHints) ||

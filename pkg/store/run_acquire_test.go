@@ -13,16 +13,14 @@ import (
 func TestAcquireRejectsAReusedOwner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+	h := b.lapsed(b.task(nil))
 	again := func(when string) {
 		if _, err := b.worker.AcquireLease(b.ctx, h.lease.RunID, h.lease.Owner, ttl, "w"); !errors.Is(err, protocol.ErrLeaseLost) {
 			t.Fatalf("the same owner again, %s: %v", when, err)
 		}
 	}
 	again("after its lease")
-	b.acquire(h.lease.RunID, time.Millisecond)
-	b.until("the next lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+	b.lapsed(h.lease.RunID)
 	again("after another's")
 }
 
@@ -56,8 +54,7 @@ func TestAcquireChargesAnAttemptAndFailsAnExhaustedRun(t *testing.T) {
 	b := setup(t)
 	run := b.task(func(nt *store.NewTask) { nt.MaxAttempts = 2 })
 	for range 2 {
-		h := b.acquire(run, time.Millisecond)
-		b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+		b.lapsed(run)
 	}
 	a, err := b.worker.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, "w")
 	if err != nil || !a.Exhausted || a.Status != protocol.RunFailed || a.Lease.Epoch != 3 {
@@ -101,11 +98,7 @@ func TestAClosedGateRefusesWritesAndKeepsEvidence(t *testing.T) {
 	h.plan("pay", "pay", keyed)
 	c := b.claim("pay", 1, ttl)[0]
 	h.planMany("pay", 1)
-	set := func(state string) {
-		if _, err := b.db.Pool(t, "operator").Exec(b.ctx, `SELECT leasehold.set_gate($1, 'ann', 'drill')`, state); err != nil {
-			t.Fatal(err)
-		}
-	}
+	set := func(state string) { b.noError(b.operator.SetGate(b.ctx, state, ann)) }
 	set("no_dispatch")
 	h.must(store.WriteStep, nil)
 	if _, err := b.dispatcher.ClaimOperations(b.ctx, store.ClaimRequest{Owner: protocol.NewOwner(), Slots: map[string]int{"pay": 1}, TTL: ttl}); !errors.Is(err, protocol.ErrGateClosed) {

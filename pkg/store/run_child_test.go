@@ -65,7 +65,7 @@ func TestSweepWakesAParentAfterItsLastChild(t *testing.T) {
 	parent.must(store.WritePark, withPayload(fmt.Sprintf(`{"events": [%q, %q]}`, x, y)))
 	for _, child := range []*held{first, last} {
 		child.must(store.WriteComplete, nil)
-		if _, err := b.reconciler.RequeueExpired(b.ctx, 10); err != nil || b.isQueued(parent.lease.RunID) != (child == last) {
+		if _, err := b.reconciler.RequeueExpired(b.ctx, 10); err != nil || b.queued(parent.lease.RunID) != (child == last) {
 			t.Fatalf("last child: %t, %v", child == last, err)
 		}
 	}

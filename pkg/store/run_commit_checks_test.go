@@ -25,13 +25,6 @@ func (b *bundle) queued(run protocol.RunID) bool {
 	return b.text(`SELECT count(*)::text FROM leasehold.run_queue WHERE run_id = $1 AND ready`, run.String()) == "1"
 }
 
-func (b *bundle) asSuperuser(sql string, args ...any) {
-	b.t.Helper()
-	if _, err := b.probe.Exec(b.ctx, sql, args...); err != nil {
-		b.t.Fatalf("%s: %v", sql, err)
-	}
-}
-
 func TestFinishedRunRejectsFurtherWrites(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -55,9 +48,7 @@ func TestOverdueRunFailsAndCancelsItsPreparedOperations(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	op := h.plan("pay", "pay", keyed)
-	if err := b.worker.ReleaseLease(b.ctx, h.lease); err != nil {
-		t.Fatal(err)
-	}
+	h.release()
 	b.plant(spot{}, `UPDATE leasehold.agent_runs SET deadline = clock_timestamp()`)
 	a, err := b.worker.AcquireLease(b.ctx, h.lease.RunID, protocol.NewOwner(), ttl, "w")
 	if err != nil || !a.Exhausted || a.Status != protocol.RunFailed {
@@ -104,21 +95,11 @@ func TestResolveAndDecideBothWakeAWaitingRun(t *testing.T) {
 	queried, decided := b.unknown(h, "pay", keyed, "unknown"), b.unknown(h, "ship", keyed, "unknown")
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{queried, decided} })
 	d := b.take("pay")
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: d.Claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationSucceeded,
-		ResolvedBy: "query", Basis: "succeeded",
-	}})
-	if err != nil || out[0].Err != nil {
-		t.Fatalf("resolve: %+v, %v", out, err)
-	}
+	b.resolve(d, d.Claim, protocol.OperationSucceeded, "query", "succeeded")
 	if b.queued(h.lease.RunID) {
 		t.Fatal("the run was woken by the first of two operations")
 	}
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: decided, Revision: 2, Status: protocol.OperationSucceeded, Actor: store.Actor{Name: "ann", Reason: "seen"},
-	}); err != nil {
-		t.Fatal(err)
-	}
+	b.decideAs(decided, 2, protocol.OperationSucceeded)
 	if !b.queued(h.lease.RunID) {
 		t.Error("the run was not woken")
 	}
@@ -253,20 +234,14 @@ func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 		w.Wait = store.Wait{Operations: []protocol.OperationID{op.ID}, Timeout: time.Millisecond}
 	})
 	// Pause the update of the wait row until another session blocks on it, or for half a second.
-	for _, sql := range []string{
-		`CREATE FUNCTION public.slowly() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	b.asSuperuser(`CREATE FUNCTION public.slowly() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		  FOR i IN 1 .. 50 LOOP
 		    EXIT WHEN EXISTS (SELECT FROM pg_locks l WHERE NOT l.granted AND pg_backend_pid() = ANY (pg_blocking_pids(l.pid)));
 		    PERFORM pg_sleep(0.01);
 		  END LOOP;
 		  RETURN NEW;
-		END $$`,
-		`CREATE TRIGGER slowly BEFORE UPDATE ON leasehold.run_waits FOR EACH ROW EXECUTE FUNCTION public.slowly()`,
-	} {
-		if _, err := b.probe.Exec(b.ctx, sql); err != nil {
-			t.Fatal(err)
-		}
-	}
+		END $$`)
+	b.asSuperuser(`CREATE TRIGGER slowly BEFORE UPDATE ON leasehold.run_waits FOR EACH ROW EXECUTE FUNCTION public.slowly()`)
 	answered := make(chan store.OperationOutcome, 1)
 	go func() { answered <- b.complete(result(claim, protocol.OperationSucceeded)) }()
 	b.until("the result's write", func() bool {

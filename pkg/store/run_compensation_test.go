@@ -1,7 +1,6 @@
 package store_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"testing"
@@ -14,11 +13,7 @@ import (
 func (h *held) undoable(step, tool, capabilities string) store.NewOperation {
 	h.b.t.Helper()
 	op := h.operation(step, tool, capabilities, fmt.Sprintf(`{"do":%q}`, step))
-	h.must(store.WritePlan, func(w *store.Write) {
-		w.StepID, w.Operations = op.StepID, []store.NewOperation{op}
-		w.Payload = json.RawMessage(fmt.Sprintf(
-			`{"calls":[{"step":%q,"operation_id":%q,"compensate":{"tool":"undo","request":{"undo":%q}}}]}`, step, op.ID, step))
-	})
+	h.planWith(op, fmt.Sprintf(`"step": %q, "compensate": {"tool": "undo", "request": {"undo": %[1]q}}`, step))
 	return op
 }
 
@@ -36,9 +31,7 @@ func (b *bundle) undone() spot {
 	b.t.Helper()
 	h, tool := b.running(), b.tool()
 	op := h.undoable("charge", tool, keyed)
-	if o := b.complete(result(b.claim(tool, 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		b.t.Fatal(o.Err)
-	}
+	b.finishNext(tool, protocol.OperationSucceeded)
 	s := h.spot(op.ID)
 	b.cancel(h.lease.RunID)
 	return s
@@ -53,14 +46,10 @@ func TestCompensationListsEffectsInReverseOrder(t *testing.T) {
 			h := b.running()
 			first, second := h.undoable("a", "pay", keyed), h.undoable("b", "pay", keyed)
 			for range 2 {
-				if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-					t.Fatal(o.Err)
-				}
+				b.finishNext("pay", protocol.OperationSucceeded)
 			}
 			refused := h.undoable("c", "pay", keyed)
-			if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationFailedFinal)); o.Err != nil {
-				t.Fatal(o.Err)
-			}
+			b.finishNext("pay", protocol.OperationFailedFinal)
 			want := string(second.ID) + " " + string(first.ID)
 			switch end {
 			case "complete":
@@ -95,9 +84,7 @@ func TestCompensationTargetsTheAmendedOperation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationSucceeded)
 	b.cancel(h.lease.RunID)
 	if got := b.undoing(h.lease.RunID); got != string(id) {
 		t.Errorf("to undo: %q, want %s", got, id)
@@ -110,18 +97,8 @@ func TestSettledOperationIsNotCompensated(t *testing.T) {
 	h := b.running()
 	op := h.undoable("charge", "pay", promiseless)
 	c := b.claim("pay", 1, ttl)[0]
-	if o := b.complete(result(c, protocol.OperationUnknown)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
-	shown, err := b.operator.GetOperation(b.ctx, op.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.operator.SettleOperation(b.ctx, store.Settlement{
-		OperationID: op.ID, Revision: shown.Revision, External: "ticket 7", Actor: ada,
-	}); err != nil {
-		t.Fatal(err)
-	}
+	b.finish(c, protocol.OperationUnknown)
+	b.settle(op.ID)
 	b.cancel(h.lease.RunID)
 	if got := b.undoing(h.lease.RunID); got != "" {
 		t.Errorf("to undo: %s", got)
@@ -145,9 +122,7 @@ func TestExhaustedRunIsCompensated(t *testing.T) {
 	run := b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 })
 	h := b.acquire(run, ttl)
 	op := h.undoable("charge", "pay", keyed)
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationSucceeded)
 	b.asSuperuser(`UPDATE leasehold.worker_leases SET expires_at = clock_timestamp()`)
 	b.asSuperuser(`UPDATE leasehold.agent_runs SET attempts = 1`) // the plan write reset the count
 	a, err := b.worker.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, "w")
@@ -164,15 +139,9 @@ func TestRunningCompensationSkipsSettledOperationsAndBlocksRetry(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	op := h.undoable("charge", "pay", promiseless)
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationUnknown)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationUnknown)
 	b.cancel(h.lease.RunID)
-	undoing, err := protocol.ParseRunID(b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, h.lease.RunID.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	held := b.acquire(undoing, ttl)
+	held := b.compensation(h)
 	seen := func() protocol.OperationStatus {
 		ops, err := b.worker.ReadCompensated(b.ctx, held.lease)
 		if err != nil || len(ops) != 1 || ops[0].ID != op.ID {
@@ -183,23 +152,11 @@ func TestRunningCompensationSkipsSettledOperationsAndBlocksRetry(t *testing.T) {
 	if got := seen(); got != protocol.OperationUnknown {
 		t.Errorf("to undo: %s", got)
 	}
-	shown, err := b.operator.GetOperation(b.ctx, op.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.operator.SettleOperation(b.ctx, store.Settlement{
-		OperationID: op.ID, Revision: shown.Revision, External: "ticket 7", Actor: ada,
-	}); err != nil {
-		t.Fatal(err)
-	}
+	b.settle(op.ID)
 	if got := seen(); got != protocol.OperationCancelled {
 		t.Errorf("to undo once it was settled: %s", got)
 	}
-	if _, err := b.operator.DecideOperation(b.ctx, store.Decision{
-		OperationID: op.ID, Revision: shown.Revision, Status: protocol.OperationSucceeded, Actor: ada,
-	}); err != nil {
-		t.Fatal(err)
-	}
+	b.decideAs(op.ID, b.shown(op.ID).Revision, protocol.OperationSucceeded)
 	task := b.text(`SELECT task_id FROM leasehold.agent_runs WHERE run_id = $1`, h.lease.RunID.String())
 	if _, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: protocol.TaskID(task), Actor: ada}); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("retried: %v", err)

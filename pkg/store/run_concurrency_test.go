@@ -18,12 +18,8 @@ func withKey(key string, limit, priority int) func(*store.NewTask) {
 
 func (b *bundle) poll(workflow string) []store.Acquired {
 	b.t.Helper()
-	owners := make([]protocol.Owner, 10)
-	for i := range owners {
-		owners[i] = protocol.NewOwner()
-	}
 	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: owners, Workflows: []string{workflow}, Queues: []string{"default"}, TTL: time.Hour, Worker: "test",
+		Owners: newOwners(10), Workflows: []string{workflow}, Queues: []string{"default"}, TTL: time.Hour, Worker: "test",
 	})
 	b.noError(err)
 	return got
@@ -97,8 +93,7 @@ func TestASlotIsHeldUntilItsRunEnds(t *testing.T) {
 	// Its worker crashes.
 	b.asSuperuser(`UPDATE leasehold.worker_leases SET expires_at = now() - interval '1 s'`)
 	b.starts()
-	_, err := b.reconciler.RequeueExpired(b.ctx, 10)
-	b.noError(err)
+	b.requeue()
 	b.starts(first)
 
 	b.asSuperuser(`SELECT leasehold.close_gate('test', 'test'); SELECT leasehold.acknowledge_failover(1, 2, true, 0, 0, 'test', 'test')`)
@@ -144,8 +139,7 @@ func TestRunsThatEndWhileWaitingFreeNothingAndAreArchived(t *testing.T) {
 	next := b.task(withKey("k", 0, 0))
 	b.cancel(cancelled)
 	b.cancel(delayed)
-	_, err := b.reconciler.RequeueExpired(b.ctx, 10)
-	b.noError(err)
+	b.requeue()
 	if run, err := b.operator.GetRun(b.ctx, overdue); err != nil || !strings.Contains(string(run.Failure), "deadline_exceeded") {
 		t.Errorf("the overdue run: %+v, %v", run, err)
 	}
@@ -155,8 +149,7 @@ func TestRunsThatEndWhileWaitingFreeNothingAndAreArchived(t *testing.T) {
 
 	// No worker polls any more.
 	b.asSuperuser(`UPDATE leasehold.slot_updates SET due_at = due_at - interval '10 s'`)
-	_, err = b.reconciler.RequeueExpired(b.ctx, 10)
-	b.noError(err)
+	b.requeue()
 	b.requireNoSlots()
 	b.age("2 hours")
 	if moved, found := b.archive(afterAnHour), b.found(); moved.Tasks != 5 || len(found) > 0 {
@@ -177,11 +170,7 @@ func TestADelayedRunHoldsNoSlot(t *testing.T) {
 func TestRetryAndContinueAsNewKeepTheKeyAndChildrenDoNot(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	active := func(task string) protocol.RunID {
-		view, err := b.operator.GetTask(b.ctx, protocol.TaskID(task))
-		b.noError(err)
-		return view.ActiveRunID
-	}
+
 	first := b.starts(b.task(withKey("k", 0, 0)))[0]
 	_, child := b.child(first, "c")
 	child.must(store.WriteComplete, nil)
@@ -190,7 +179,7 @@ func TestRetryAndContinueAsNewKeepTheKeyAndChildrenDoNot(t *testing.T) {
 	b.starts(waiting)[0].must(store.WriteFail, withPayload(`{"reason": "test"}`))
 	retried, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: "task-2", Actor: ada})
 	b.noError(err)
-	b.starts(active("task-1"))[0].must(store.WriteComplete, nil)
+	b.starts(b.activeRun("task-1"))[0].must(store.WriteComplete, nil)
 	b.starts(retried)[0].must(store.WriteComplete, nil)
 	b.starts()
 	b.requireNoSlots()

@@ -21,9 +21,7 @@ func TestDeadlineRefusesIntentsAndFailsRunsWithoutAWorker(t *testing.T) {
 	if due, err := b.reconciler.LookForWork(b.ctx, []string{"pay"}); err != nil || !due.Leases {
 		t.Errorf("LookForWork = %+v, %v; want a sweep", due, err)
 	}
-	if _, err := b.reconciler.RequeueExpired(b.ctx, 10); err != nil {
-		t.Fatal(err)
-	}
+	b.requeue()
 	for run, want := range map[protocol.RunID]protocol.RunStatus{
 		h.lease.RunID: protocol.RunRunning, queued: protocol.RunFailed, inTime: protocol.RunPending,
 	} {

@@ -17,9 +17,7 @@ func TestExpiredLeaseIsRejectedEvenWithoutATakeover(t *testing.T) {
 	b := setup(t)
 	h := b.running()
 	op := h.plan("pay", "pay", keyed)
-	if o := b.complete(result(b.claim("pay", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("pay", protocol.OperationSucceeded)
 	h.must(store.WriteCheckpoint, func(w *store.Write) { w.TTL = time.Millisecond })
 	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
 	const state = `SELECT l::text || r::text FROM leasehold.worker_leases l JOIN leasehold.agent_runs r USING (run_id)`
@@ -51,15 +49,10 @@ func TestALiveLeaseIsNotTakenOver(t *testing.T) {
 		t.Errorf("acquire: %v", err)
 	}
 	// A wake-up that races with a takeover can leave such a queue row.
-	if _, err := b.probe.Exec(b.ctx, `INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
-	    SELECT run_id, workflow, queue, priority, clock_timestamp(), true FROM leasehold.agent_runs`); err != nil {
-		t.Fatal(err)
-	}
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl,
-	})
-	if err != nil || len(got) != 0 {
-		t.Errorf("acquired from the queue: %+v, %v", got, err)
+	b.asSuperuser(`INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
+	    SELECT run_id, workflow, queue, priority, clock_timestamp(), true FROM leasehold.agent_runs`)
+	if got := b.taken("default"); len(got) != 0 {
+		t.Errorf("acquired from the queue: %+v", got)
 	}
 	if after := b.text(`SELECT l::text FROM leasehold.worker_leases l`); after != before {
 		t.Errorf("lease was %s, is %s", before, after)
@@ -69,8 +62,7 @@ func TestALiveLeaseIsNotTakenOver(t *testing.T) {
 func TestTakeoverStartsItsLeaseAfterTheLockWait(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+	h := b.lapsed(b.task(nil))
 	release := b.hold(lockLease, h.lease.RunID.String())
 	done := make(chan error, 1)
 	go func() {
@@ -97,8 +89,6 @@ func TestEpochKeepsIncreasingAfterARelease(t *testing.T) {
 		if h.lease.Epoch != want {
 			t.Fatalf("epoch %d, want %d", h.lease.Epoch, want)
 		}
-		if err := b.worker.ReleaseLease(b.ctx, h.lease); err != nil {
-			t.Fatal(err)
-		}
+		h.release()
 	}
 }

@@ -15,12 +15,9 @@ func TestARunGoesFromTheQueueThroughAnOperationToSucceeded(t *testing.T) {
 	b := setup(t)
 	run := b.task(nil)
 
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner(), protocol.NewOwner()}, Workflows: []string{"wf"},
-		Queues: []string{"default"}, TTL: ttl, Worker: "w1",
-	})
-	if err != nil || len(got) != 1 || got[0].Lease.RunID != run {
-		t.Fatalf("acquired %v, %v", got, err)
+	got := b.taken("default")
+	if len(got) != 1 || got[0].Lease.RunID != run {
+		t.Fatalf("acquired %v", got)
 	}
 	a := got[0]
 	if a.Lease.Epoch != 1 || a.Revision != 1 || a.Status != protocol.RunRunning || a.Attempt != 1 || a.Takeover {
@@ -51,11 +48,9 @@ func TestARunGoesFromTheQueueThroughAnOperationToSucceeded(t *testing.T) {
 		t.Fatalf("complete: %+v", o)
 	}
 
-	got, err = b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl,
-	})
-	if err != nil || len(got) != 1 || got[0].Lease.Epoch != 2 || got[0].Attempt != 1 || got[0].Takeover {
-		t.Fatalf("acquired after the wait: %+v, %v", got, err)
+	got = b.taken("default")
+	if len(got) != 1 || got[0].Lease.Epoch != 2 || got[0].Attempt != 1 || got[0].Takeover {
+		t.Fatalf("acquired after the wait: %+v", got)
 	}
 	h = &held{b: b, lease: got[0].Lease, revision: got[0].Revision}
 	ops, err := b.worker.ReadOperations(b.ctx, []protocol.Lease{h.lease}, []protocol.OperationID{op.ID})
@@ -75,19 +70,14 @@ func TestARunGoesFromTheQueueThroughAnOperationToSucceeded(t *testing.T) {
 func TestTakeoverFencesOutTheOldOwner(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	a := b.acquire(b.task(nil), 50*time.Millisecond)
-	b.until("the lease's expiry", func() bool {
-		return b.text(`SELECT (expires_at <= clock_timestamp())::text FROM leasehold.worker_leases`) == "true"
-	})
+	a := b.lapsed(b.task(nil))
 	out, err := b.reconciler.RequeueExpired(b.ctx, 10)
 	if err != nil || len(out) != 1 || out[0].Epoch != 1 || out[0].Owner != a.lease.Owner {
 		t.Fatalf("requeued %+v, %v", out, err)
 	}
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl,
-	})
-	if err != nil || len(got) != 1 || got[0].Lease.Epoch != 2 || !got[0].Takeover || got[0].Attempt != 2 {
-		t.Fatalf("takeover: %+v, %v", got, err)
+	got := b.taken("default")
+	if len(got) != 1 || got[0].Lease.Epoch != 2 || !got[0].Takeover || got[0].Attempt != 2 {
+		t.Fatalf("takeover: %+v", got)
 	}
 	before := b.text(`SELECT l::text FROM leasehold.worker_leases l`)
 	for _, kind := range []store.WriteKind{
@@ -119,19 +109,8 @@ func TestLateResponseIsEvidenceUntilAReconcilerResolves(t *testing.T) {
 	h := b.running()
 	op := h.plan("charge", "pay", keyed)
 	c := b.claim("pay", 1, 20*time.Millisecond)[0]
-	b.until("the claim's expiry", func() bool {
-		out, err := b.reconciler.ExpireClaims(b.ctx, 10)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(out) == 1
-	})
-	if s := b.status(op.ID); s != "unknown" {
-		t.Fatalf("operation is %s", s)
-	}
-	if o := b.complete(result(c, protocol.OperationSucceeded)); !errors.Is(o.Err, protocol.ErrClaimLost) {
-		t.Fatalf("late result: %+v", o)
-	}
+	b.awaitClaimExpiry(op.ID)
+	b.respondLate(c, protocol.OperationSucceeded)
 	if s := b.status(op.ID); s != "unknown" {
 		t.Fatalf("operation is %s after a late result", s)
 	}
@@ -144,13 +123,7 @@ func TestLateResponseIsEvidenceUntilAReconcilerResolves(t *testing.T) {
 	if err != nil || claim.Revision != d.Claim.Revision+1 {
 		t.Fatalf("grant: %+v %v", claim, err)
 	}
-	out, err := b.reconciler.ResolveOperations(b.ctx, []store.Resolution{{
-		Claim: claim, Call: protocol.NewCallID(), Digest: d.Digest, Status: protocol.OperationSucceeded,
-		RemoteID: "r-1", Result: json.RawMessage(`{}`), ResolvedBy: "late_response", Basis: "succeeded",
-	}})
-	if err != nil || out[0].Err != nil {
-		t.Fatalf("resolve: %+v %v", out, err)
-	}
+	b.resolve(d, claim, protocol.OperationSucceeded, "late_response", "succeeded")
 	if s := b.status(op.ID); s != "succeeded" {
 		t.Fatalf("operation is %s", s)
 	}

@@ -79,8 +79,7 @@ func TestAWriteThatWaitedPastExpiryIsRefused(t *testing.T) {
 func TestTakeoverGetsItsFullTTLAfterALockWait(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+	h := b.lapsed(b.task(nil))
 	release := b.hold(lockLease, h.lease.RunID.String())
 	type answer struct {
 		a   store.Acquired
@@ -162,17 +161,11 @@ func TestSlowBatchRenewalDoesNotReviveAnExpiredLease(t *testing.T) {
 	b := setup(t)
 	h := b.acquire(b.task(nil), 3*time.Second)
 	// Stall the write until the lease has expired.
-	for _, sql := range []string{
-		`CREATE FUNCTION public.late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	b.asSuperuser(`CREATE FUNCTION public.late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		  PERFORM pg_sleep(extract(epoch FROM OLD.expires_at - clock_timestamp()) + 0.01);
 		  RETURN NEW;
-		END $$`,
-		`CREATE TRIGGER late BEFORE UPDATE ON leasehold.worker_leases FOR EACH ROW EXECUTE FUNCTION public.late()`,
-	} {
-		if _, err := b.probe.Exec(b.ctx, sql); err != nil {
-			t.Fatal(err)
-		}
-	}
+		END $$`)
+	b.asSuperuser(`CREATE TRIGGER late BEFORE UPDATE ON leasehold.worker_leases FOR EACH ROW EXECUTE FUNCTION public.late()`)
 	out, err := b.worker.RenewLeases(b.ctx, []protocol.Lease{h.lease}, ttl)
 	if err != nil || !errors.Is(out[0].Err, protocol.ErrLeaseLost) {
 		t.Errorf("renewal after the lease's end: %+v, %v", out, err)
@@ -255,12 +248,8 @@ func (b *bundle) runningWithoutJournal() *held {
 	b.t.Helper()
 	run := b.task(nil)
 	a := protocol.Lease{RunID: run, Owner: protocol.NewOwner(), Epoch: 1}
-	if _, err := b.probe.Exec(b.ctx, `UPDATE leasehold.worker_leases
-	    SET owner = $2, epoch = 1, expires_at = clock_timestamp() + interval '1 minute' WHERE run_id = $1`, run.String(), a.Owner.String()); err != nil {
-		b.t.Fatal(err)
-	}
-	if _, err := b.probe.Exec(b.ctx, `UPDATE leasehold.agent_runs SET status = 'running', revision = 1 WHERE run_id = $1`, run.String()); err != nil {
-		b.t.Fatal(err)
-	}
+	b.asSuperuser(`UPDATE leasehold.worker_leases
+	    SET owner = $2, epoch = 1, expires_at = clock_timestamp() + interval '1 minute' WHERE run_id = $1`, run.String(), a.Owner.String())
+	b.asSuperuser(`UPDATE leasehold.agent_runs SET status = 'running', revision = 1 WHERE run_id = $1`, run.String())
 	return &held{b: b, lease: a, revision: 1}
 }

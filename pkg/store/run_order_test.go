@@ -10,15 +10,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// takeAs acquires up to n runs of two workflows and two queues.
-func (b *bundle) takeAs(worker string, n int) (runs []protocol.RunID) {
-	b.t.Helper()
+func newOwners(n int) []protocol.Owner {
 	owners := make([]protocol.Owner, n)
 	for i := range owners {
 		owners[i] = protocol.NewOwner()
 	}
+	return owners
+}
+
+// takeAs acquires up to n runs of two workflows and two queues.
+func (b *bundle) takeAs(worker string, n int) (runs []protocol.RunID) {
+	b.t.Helper()
 	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: owners, Workflows: []string{"wf", "zz", "wf"}, Queues: []string{"default", "other"}, TTL: time.Hour, Worker: worker,
+		Owners: newOwners(n), Workflows: []string{"wf", "zz", "wf"}, Queues: []string{"default", "other"}, TTL: time.Hour, Worker: worker,
 	})
 	if err != nil {
 		b.t.Fatal(err)
@@ -56,9 +60,7 @@ func TestStartedRunsGoBeforeNewOnesOfTheirPriority(t *testing.T) {
 	woken, crashed, released, retried := b.running(), b.running(), b.running(), b.running()
 	// They return to the queue in reverse order.
 	retried.must(store.WriteRetry, nil)
-	if err := b.worker.ReleaseLease(b.ctx, released.lease); err != nil {
-		t.Fatal(err)
-	}
+	released.release()
 	crashed.must(store.WriteCheckpoint, func(w *store.Write) { w.TTL = time.Millisecond })
 	b.until("the requeue", func() bool {
 		swept, err := b.worker.RequeueExpired(b.ctx, 10)

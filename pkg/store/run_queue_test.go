@@ -52,11 +52,8 @@ func TestReadRunsMatchesReadRunForAMixedBatch(t *testing.T) {
 		w.Wait = store.Wait{Operations: []protocol.OperationID{open.ID}, Timeout: time.Millisecond}
 	}
 	parked.must(store.WritePark, park)
-	lost := b.acquire(b.task(nil), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(lost.lease.RunID) })
-	if _, err := b.reconciler.RequeueExpired(b.ctx, 10); err != nil {
-		t.Fatal(err)
-	}
+	lost := b.lapsed(b.task(nil))
+	b.requeue()
 
 	got := b.taken("default")
 	got = append(got, b.taken("default")...)
@@ -137,8 +134,7 @@ func TestPausedQueueHoldsItsRunsUntilResumed(t *testing.T) {
 	in := func(queue string) func(*store.NewTask) { return func(n *store.NewTask) { n.Queue = queue } }
 	waits, other := b.task(in("bulk")), b.task(in("default"))
 	timer := b.task(func(n *store.NewTask) { n.Queue, n.AvailableAt = "bulk", time.Now().Add(time.Hour) })
-	lost := b.acquire(b.task(in("bulk")), time.Millisecond)
-	b.until("the lease's expiry", func() bool { return b.expired(lost.lease.RunID) })
+	lost := b.lapsed(b.task(in("bulk")))
 	b.pauseQueue("bulk")
 	b.plant(spot{}, `UPDATE leasehold.run_queue SET available_at = now() WHERE NOT ready`)
 	if requeued, err := b.reconciler.RequeueExpired(b.ctx, 10); err != nil || len(requeued) != 1 {
@@ -186,9 +182,7 @@ func TestPausingAQueueDoesNotInterruptRunningRuns(t *testing.T) {
 		t.Fatalf("claimed %d operations of a run that is executed", len(claims))
 	}
 	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{op.ID} })
-	if o := b.complete(result(claims[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(claims[0], protocol.OperationSucceeded)
 	if s := b.text(`SELECT ready::text FROM leasehold.run_queue`); s != "true" {
 		t.Errorf("the woken run is ready: %s", s)
 	}
@@ -281,10 +275,7 @@ func TestStatsReportOperatorPausesButNotDispatcherPauses(t *testing.T) {
 	pause("ship", time.Minute)
 	hold("mail")
 	pause("mail", time.Hour) // outlasts the operator's pause and replaces it
-	stats, err := b.reconciler.LedgerStats(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	stats := b.stats()
 	if _, ok := stats.PausedTools["pay"]; !ok || len(stats.PausedTools) != 1 {
 		t.Errorf("paused tools: %v", stats.PausedTools)
 	}

@@ -70,11 +70,11 @@ func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
 				h = b.acquire(b.activeRun("t"), ttl)
 			}
 			b.noError(h.parkForGo().Err)
-			if b.pollQueue(b.worker); b.isQueued(h.lease.RunID) {
+			if b.pollQueue(b.worker); b.queued(h.lease.RunID) {
 				t.Fatal("an uncommitted signal woke the run")
 			}
 			b.noError(errors.Join(slow.Commit(b.ctx), other.Commit(b.ctx)))
-			if b.pollQueue(b.worker); !b.isQueued(h.lease.RunID) {
+			if b.pollQueue(b.worker); !b.queued(h.lease.RunID) {
 				t.Error("the committed signal did not wake the run")
 			}
 			b.expectUnreceived(h.lease.RunID, "go=1 go=2")
@@ -106,8 +106,7 @@ func TestSignalOfAnEndedRunStaysWithIt(t *testing.T) {
 			if work, err := b.reconciler.LookForWork(b.ctx, nil); err != nil || !work.Leases {
 				t.Errorf("the reconciler would not sweep: %+v, %v", work, err)
 			}
-			_, err := b.reconciler.RequeueExpired(b.ctx, 10)
-			b.noError(err)
+			b.requeue()
 			b.expectUnreceived(h.lease.RunID, "go=1")
 			b.wantInfo("signal-unreceived", 1)
 		})
@@ -196,7 +195,7 @@ func TestDeliverySkipsALockedRunWithoutWaiting(t *testing.T) {
 			b.expectUnreceived(locked.lease.RunID, "")
 			release()
 			b.pollQueue(b.worker)
-			if left := b.text(`SELECT count(*)::text FROM leasehold.pending_signals`); left != "1" || !b.isQueued(locked.lease.RunID) {
+			if left := b.text(`SELECT count(*)::text FROM leasehold.pending_signals`); left != "1" || !b.queued(locked.lease.RunID) {
 				t.Errorf("%s signals are left after one batch, or the run is not queued", left)
 			}
 		})
@@ -243,7 +242,7 @@ func TestConcurrentSendersLoseNoWakeUpAndKeepTheirOrder(t *testing.T) {
 	for received := 1; received <= senders*each; received++ {
 		parked := h.parkForGo()
 		if b.noError(parked.Err); !parked.Ready {
-			b.until("the wake-up", func() bool { return b.isQueued(h.lease.RunID) })
+			b.until("the wake-up", func() bool { return b.queued(h.lease.RunID) })
 			h = b.acquire(h.lease.RunID, ttl)
 		}
 		e := b.events(h, "go")[0]

@@ -39,10 +39,6 @@ func receiving(e protocol.Event) func(*store.Write) {
 	return withPayload(fmt.Sprintf(`{"received": {"event_id": %d}}`, e.ID))
 }
 
-func (b *bundle) isQueued(run protocol.RunID) bool {
-	return b.text(`SELECT count(*)::text FROM leasehold.run_queue WHERE run_id = $1 AND ready`, run.String()) == "1"
-}
-
 func (b *bundle) activeRun(task protocol.TaskID) protocol.RunID {
 	return protocol.RunID(uuid.MustParse(b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`, string(task))))
 }
@@ -55,11 +51,8 @@ func (b *bundle) runningAs(task protocol.TaskID) *held {
 func (b *bundle) failAndRetry(h *held, task protocol.TaskID, fresh bool) *held {
 	b.t.Helper()
 	h.must(store.WriteFail, nil)
-	run, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: task, Fresh: fresh, Actor: sender})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return b.acquire(run, ttl)
+	b.noError(b.retry(store.RetryTask{TaskID: task, Fresh: fresh}))
+	return b.acquire(b.activeRun(task), ttl)
 }
 
 func TestRefusedSignalChangesNothing(t *testing.T) {
@@ -173,7 +166,7 @@ func TestParkNeverMissesAnEvent(t *testing.T) {
 		}
 		parked := h.write(store.WritePark, withPayload(fmt.Sprintf(`{"events": [%q, "other"], "any": true}`, name)))
 		arriving.Wait()
-		if b.relay(); parked.Err != nil || parked.Ready == b.isQueued(h.lease.RunID) {
+		if b.relay(); parked.Err != nil || parked.Ready == b.queued(h.lease.RunID) {
 			t.Fatalf("%s: park returned %+v; it must be ready, or the run queued", name, parked)
 		}
 	}

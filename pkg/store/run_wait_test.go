@@ -36,9 +36,7 @@ func TestSettledOperationStaysInTheInboxWhileItsRunWaits(t *testing.T) {
 		}
 	}
 	check(1)
-	if err := b.operator.CancelRun(b.ctx, h.lease.RunID, by); err != nil {
-		t.Fatal(err)
-	}
+	b.cancel(h.lease.RunID)
 	check(0)
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,12 +38,16 @@ func setup(t *testing.T) *bundle {
 	return setupIn(t, pgtest.New(t))
 }
 
-func setupIn(t *testing.T, db *pgtest.DB) *bundle {
+func setupWithoutStores(t *testing.T, db *pgtest.DB) *bundle {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(stop)
-	b := &bundle{t: t, ctx: ctx, db: db}
-	b.probe = b.db.Pool(t, "")
+	return &bundle{t: t, ctx: ctx, db: db, probe: db.Pool(t, "")}
+}
+
+func setupIn(t *testing.T, db *pgtest.DB) *bundle {
+	t.Helper()
+	b := setupWithoutStores(t, db)
 	b.worker, b.dispatcher = b.open("worker", nil), b.open("dispatcher", nil)
 	b.reconciler, b.operator = b.open("reconciler", nil), b.open("operator", nil)
 	b.callback = b.open("callback", nil)
@@ -97,6 +103,26 @@ func (b *bundle) acquire(run protocol.RunID, d time.Duration) *held {
 }
 
 func (b *bundle) running() *held { b.t.Helper(); return b.acquire(b.task(nil), ttl) }
+
+// lapsed acquires run's lease and waits until it has expired.
+func (b *bundle) lapsed(run protocol.RunID) *held {
+	b.t.Helper()
+	h := b.acquire(run, time.Millisecond)
+	b.until("the lease's expiry", func() bool { return b.expired(run) })
+	return h
+}
+
+func (h *held) release() {
+	h.b.t.Helper()
+	h.b.noError(h.b.worker.ReleaseLease(h.b.ctx, h.lease))
+}
+
+// requeue makes a reconciler's sweep for expired leases.
+func (b *bundle) requeue() {
+	b.t.Helper()
+	_, err := b.reconciler.RequeueExpired(b.ctx, 10)
+	b.noError(err)
+}
 
 // write makes one protected write at the held revision.
 func (h *held) write(kind store.WriteKind, change func(*store.Write)) store.WriteResult {
@@ -180,6 +206,76 @@ func (b *bundle) complete(r store.OperationResult) store.OperationOutcome {
 		b.t.Fatalf("complete: %v", err)
 	}
 	return out[0]
+}
+
+// finish writes a result that must be accepted.
+func (b *bundle) finish(c store.ClaimedOperation, status protocol.OperationStatus) {
+	b.t.Helper()
+	b.noError(b.complete(result(c, status)).Err)
+}
+
+// finishNext claims one operation of tool and finishes it.
+func (b *bundle) finishNext(tool string, status protocol.OperationStatus) {
+	b.t.Helper()
+	b.finish(b.claim(tool, 1, ttl)[0], status)
+}
+
+// shown reads an operation as an operator sees it.
+func (b *bundle) shown(id protocol.OperationID) store.OperationView {
+	b.t.Helper()
+	o, err := b.operator.GetOperation(b.ctx, id)
+	b.noError(err)
+	return o
+}
+
+func (b *bundle) stats() store.LedgerStats {
+	b.t.Helper()
+	stats, err := b.reconciler.LedgerStats(b.ctx)
+	b.noError(err)
+	return stats
+}
+
+// findings runs doctor as role, with the default options.
+func (b *bundle) findings(role string) []store.Finding {
+	b.t.Helper()
+	found, err := b.open(role, nil).Doctor(b.ctx, store.DoctorOptions{})
+	b.noError(err)
+	return found
+}
+
+// hearing listens to a channel until the test ends. hear returns the names in the next notification.
+func (b *bundle) hearing(s *store.Store, channel string) (hear func() []string) {
+	heard := make(chan store.Hint, 10)
+	var work sync.WaitGroup
+	b.t.Cleanup(work.Wait)
+	b.t.Cleanup(s.Close)
+	work.Go(func() { _ = s.Listen(b.ctx, channel, func(h store.Hint) { heard <- h }) })
+	hear = func() []string {
+		b.t.Helper()
+		select {
+		case h := <-heard:
+			return slices.Collect(h.Names())
+		case <-time.After(20 * time.Second):
+			b.t.Fatal("no notification arrived")
+			return nil
+		}
+	}
+	hear() // the listener is connected
+	return hear
+}
+
+func (b *bundle) noError(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *bundle) asSuperuser(sql string, args ...any) {
+	b.t.Helper()
+	if _, err := b.probe.Exec(b.ctx, sql, args...); err != nil {
+		b.t.Fatalf("%s: %v", sql, err)
+	}
 }
 
 // text reads one value as text, as superuser.

@@ -95,15 +95,14 @@ func TestCompensationWaitsForTheWorkflowsOwnUndo(t *testing.T) {
 			h := b.running()
 			h.effect("charge", compensated)
 			undo := h.call("refund", `"undoes": "charge"`, protocol.OperationPrepared).Claim.OperationID
-			op, err := b.operator.GetOperation(b.ctx, undo)
-			b.noError(err)
-			_, err = b.operator.AmendOperation(b.ctx, amendment(store.NewOperation{ID: undo, Digest: op.Digest}, `{"do":"less"}`))
+			op := b.shown(undo)
+			_, err := b.operator.AmendOperation(b.ctx, amendment(store.NewOperation{ID: undo, Digest: op.Digest}, `{"do":"less"}`))
 			b.noError(err)
 			amended := b.claim(op.Tool, 1, ttl)[0]
 			h.must(store.WriteFail, nil)
 			compensation := b.compensation(h)
 			before := b.originals(compensation)
-			b.noError(b.complete(result(amended, end)).Err)
+			b.finish(amended, end)
 			if got := append(before, b.originals(compensation)...); !slices.Equal(got, []string{"unknown", want}) {
 				t.Errorf("the original is %q", got)
 			}
@@ -153,8 +152,7 @@ func TestFailedRunUndoesInheritedCallsAndReportsTheOthers(t *testing.T) {
 func (b *bundle) wantInfo(code string, total int64) {
 	b.t.Helper()
 	b.requireHealthy()
-	found, err := b.open("auditor", nil).Doctor(b.ctx, store.DoctorOptions{})
-	b.noError(err)
+	found := b.findings("auditor")
 	if !slices.ContainsFunc(found, func(f store.Finding) bool {
 		return f.Code == code && f.Total == total && f.Severity == store.SeverityInfo
 	}) {

@@ -7,20 +7,25 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// call registers an operation whose entry in the plan has the given members, and brings it to status.
-func (h *held) call(step, members string, status protocol.OperationStatus) store.ClaimedOperation {
+// planWith registers op, whose entry in the plan has the given JSON members.
+func (h *held) planWith(op store.NewOperation, members string) {
 	h.b.t.Helper()
-	op := h.operation(step, h.b.tool(), keyed, `{}`)
 	h.must(store.WritePlan, func(w *store.Write) {
 		w.StepID, w.Operations = op.StepID, []store.NewOperation{op}
 		w.Payload = fmt.Appendf(nil, `{"calls": [{%s}]}`, strings.TrimSuffix(fmt.Sprintf(`"operation_id": %q, %s`, op.ID, members), ", "))
 	})
+}
+
+// call registers an operation whose entry in the plan has the given members, and brings it to status.
+func (h *held) call(step, members string, status protocol.OperationStatus) store.ClaimedOperation {
+	h.b.t.Helper()
+	op := h.operation(step, h.b.tool(), keyed, `{}`)
+	h.planWith(op, members)
 	if status == protocol.OperationPrepared {
 		return store.ClaimedOperation{Claim: protocol.Claim{OperationID: op.ID}}
 	}
@@ -65,11 +70,7 @@ func (b *bundle) view(run protocol.RunID) store.RunView {
 // lockRun holds a run's lease row, so that the relay skips it.
 func (b *bundle) lockRun(h *held) (unlock func()) {
 	b.t.Helper()
-	tx, err := b.db.Conn(b.t, "").Begin(b.ctx)
-	b.noError(err)
-	_, err = tx.Exec(b.ctx, `SELECT FROM leasehold.worker_leases WHERE run_id = $1 FOR NO KEY UPDATE`, h.lease.RunID.String())
-	b.noError(err)
-	return func() { b.noError(tx.Rollback(b.ctx)) }
+	return b.hold(lockLease, h.lease.RunID.String())
 }
 
 // wantEffects compares the event of a child with a list of "step status" and "step running".
@@ -171,21 +172,7 @@ func TestRelayNotifiesTheParent(t *testing.T) {
 	parent := b.running()
 	_, child := b.child(parent, "c")
 	child.must(store.WriteComplete, nil)
-	heard, listener := make(chan store.Hint, 10), b.open("worker", nil)
-	var work sync.WaitGroup
-	t.Cleanup(work.Wait)
-	t.Cleanup(listener.Close)
-	work.Go(func() { _ = listener.Listen(b.ctx, store.ChannelResults, func(h store.Hint) { heard <- h }) })
-	hear := func() []string {
-		select {
-		case h := <-heard:
-			return slices.Collect(h.Names())
-		case <-time.After(20 * time.Second):
-			t.Fatal("no notification")
-			return nil
-		}
-	}
-	hear() // the listener is connected
+	hear := b.hearing(b.open("worker", nil), store.ChannelResults)
 	b.relay()
 	if got, want := hear(), store.HintName(protocol.OperationID(parent.lease.RunID.String())); !slices.Equal(got, []string{want}) {
 		t.Errorf("notified %q, want %q", got, want)
@@ -215,7 +202,7 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 	for _, ended := range []*held{child, grandchild} {
 		b.requireHealthy()
 		b.compensation(ended).must(store.WriteComplete, nil)
-		if b.relay(); b.isQueued(parent.lease.RunID) != (ended == grandchild) {
+		if b.relay(); b.queued(parent.lease.RunID) != (ended == grandchild) {
 			t.Fatalf("the last compensation: %t, but the parent is %q", ended == grandchild, b.view(parent.lease.RunID).Why)
 		}
 	}
@@ -239,7 +226,7 @@ func TestEndOfAChildWithoutCompensationEndsTheWaitForIt(t *testing.T) {
 	task, child := b.child(parent, "c")
 	parent.must(store.WritePark, withPayload(fmt.Sprintf(`{"events": ["compensated/%s"]}`, task)))
 	child.must(store.WriteFail, nil)
-	if b.relay(); !b.isQueued(parent.lease.RunID) {
+	if b.relay(); !b.queued(parent.lease.RunID) {
 		t.Error("the parent is still parked")
 	}
 }

@@ -29,13 +29,6 @@ func (b *bundle) applicationTx(role string, level pgx.TxIsoLevel) pgx.Tx {
 	return tx
 }
 
-func (b *bundle) noError(err error) {
-	b.t.Helper()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-}
-
 func (b *bundle) submit(db store.Querier, id protocol.TaskID) error {
 	_, err := store.SubmitTask(b.ctx, db, store.NewTask{TaskID: id, Workflow: "wf"})
 	return err
@@ -149,11 +142,9 @@ func TestSlowSubmissionSurvivesAndBlocksNoWorker(t *testing.T) {
 				b.noError(errors.Join(b.submit(undone, "undone"), undone.Rollback(b.ctx), b.submit(slow, "old"), b.submit(slow, "new")))
 				finish := func(want protocol.TaskID) {
 					t.Helper()
-					got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-						Owners: []protocol.Owner{protocol.NewOwner(), protocol.NewOwner()}, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl,
-					})
-					if err != nil || len(got) != 1 || got[0].TaskID != want {
-						t.Fatalf("acquired %+v, %v; want %s", got, err, want)
+					got := b.taken("default")
+					if len(got) != 1 || got[0].TaskID != want {
+						t.Fatalf("acquired %+v, want %s", got, want)
 					}
 					(&held{b: b, lease: got[0].Lease, revision: got[0].Revision}).must(store.WriteComplete, nil)
 				}

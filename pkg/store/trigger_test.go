@@ -21,9 +21,7 @@ func TestTriggersRejectIllegalWritesByASuperuser(t *testing.T) {
 	done.must(store.WriteComplete, nil)
 	live.plan("ship", "ship", keyed)
 	final := live.plan("mail", "mail", keyed)
-	if o := b.complete(result(b.claim("mail", 1, ttl)[0], protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finishNext("mail", protocol.OperationSucceeded)
 
 	pool := b.probe
 	for name, sql := range map[string]string{
@@ -70,7 +68,5 @@ func TestTriggersRejectIllegalWritesByASuperuser(t *testing.T) {
 		})
 	}
 	// A legal transition still works.
-	if o := b.complete(result(claimed, protocol.OperationSucceeded)); o.Err != nil {
-		t.Fatal(o.Err)
-	}
+	b.finish(claimed, protocol.OperationSucceeded)
 }

@@ -71,9 +71,7 @@ func TestWorkerSkipsRunsOfANewerJournalFormat(t *testing.T) {
 
 	// A retry replays the same journal.
 	by := store.Actor{Name: "test", Reason: "test"}
-	if err := b.operator.CancelRun(b.ctx, newer, by); err != nil {
-		t.Fatal(err)
-	}
+	b.cancel(newer)
 	resumed, err := b.operator.RetryTask(b.ctx, store.RetryTask{TaskID: "newer", Actor: by})
 	if err != nil {
 		t.Fatal(err)

@@ -29,16 +29,9 @@ func TestReadyRunsAreCountedByWorkflowAndQueue(t *testing.T) {
 		})
 	}
 	due := b.task(func(n *store.NewTask) { n.Workflow, n.AvailableAt = "a", later })
-	if _, err := b.probe.Exec(b.ctx, `UPDATE leasehold.run_queue SET available_at = now() WHERE run_id = $1`, due.String()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := b.probe.Exec(b.ctx, `SELECT leasehold.pause_queue('paused', 'ann', 'maintenance')`); err != nil {
-		t.Fatal(err)
-	}
-	stats, err := b.reconciler.LedgerStats(b.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b.asSuperuser(`UPDATE leasehold.run_queue SET available_at = now() WHERE run_id = $1`, due.String())
+	b.asSuperuser(`SELECT leasehold.pause_queue('paused', 'ann', 'maintenance')`)
+	stats := b.stats()
 	want := []store.ReadyRuns{{Workflow: "a", Queue: "default", Runs: 3}, {Workflow: "a", Queue: "bulk", Runs: 1}, {Workflow: "b", Queue: "default", Runs: 1}}
 	if diff := cmp.Diff(want, stats.ReadyRuns); diff != "" {
 		t.Error(diff)

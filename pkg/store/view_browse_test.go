@@ -28,10 +28,8 @@ func TestBrowseRunsPagesWithoutGapsOrDuplicates(t *testing.T) {
 		}
 	}
 	// All runs get the same creation time, so the id breaks the tie.
-	if _, err := b.probe.Exec(b.ctx, `BEGIN; SET LOCAL session_replication_role = replica;
-	  UPDATE leasehold.agent_runs SET created_at = date_trunc('minute', now()); COMMIT`); err != nil {
-		t.Fatal(err)
-	}
+	b.asSuperuser(`BEGIN; SET LOCAL session_replication_role = replica;
+	  UPDATE leasehold.agent_runs SET created_at = date_trunc('minute', now()); COMMIT`)
 	slices.Sort(want)
 	slices.Reverse(want)
 	var got []string

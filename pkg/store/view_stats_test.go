@@ -18,9 +18,7 @@ func TestQueueStatsCountOnlyDueRuns(t *testing.T) {
 	b.task(func(n *store.NewTask) { n.AvailableAt = time.Now().Add(time.Hour) })
 	due := b.task(func(n *store.NewTask) { n.AvailableAt = time.Now().Add(time.Hour) })
 	// The run is due but not yet marked ready.
-	if _, err := b.probe.Exec(b.ctx, `UPDATE leasehold.run_queue SET available_at = now() - interval '1 minute' WHERE run_id = $1`, due.String()); err != nil {
-		t.Fatal(err)
-	}
+	b.asSuperuser(`UPDATE leasehold.run_queue SET available_at = now() - interval '1 minute' WHERE run_id = $1`, due.String())
 	stats, err := b.reconciler.LedgerStats(b.ctx)
 	if err != nil || stats.QueuedRuns != 2 || stats.OldestQueued < time.Minute || stats.OldestQueued > time.Hour {
 		t.Errorf("%d runs, the oldest for %s, %v; want 2, for a minute", stats.QueuedRuns, stats.OldestQueued, err)
@@ -61,13 +59,11 @@ func TestLedgerStatsUsesNoSequentialScan(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.crowd(3000)
-	if _, err := b.probe.Exec(b.ctx, `
+	b.asSuperuser(`
 	  INSERT INTO leasehold.audit_log (actor, database_role, action, operation_id)
 	  SELECT 'ann', 'x', 'acknowledge', CASE WHEN i % 10 = 0 THEN 'default/x/y/' || i END FROM generate_series(1, 20000) i;
 	  INSERT INTO leasehold.operation_journal (operation_id, revision, entry, kind, created_at)
-	  SELECT 'default/x/y/' || i, 1, i, 'contradiction', now() - i % 20 * interval '1 hour' FROM generate_series(5, 200, 5) i`); err != nil {
-		t.Fatal(err)
-	}
+	  SELECT 'default/x/y/' || i, 1, i, 'contradiction', now() - i % 20 * interval '1 hour' FROM generate_series(5, 200, 5) i`)
 	for _, table := range []string{"audit_log", "operation_journal", "tool_operations"} {
 		seq, _ := b.reads("reconciler", table, func(tx pgx.Tx) {
 			var open int64
