@@ -14,8 +14,8 @@ import (
 type resource struct {
 	// name is the endpoint (POST /name) and prefix starts its effects' ids.
 	name, prefix string
-	// key returns the request's deduplication key. If it is nil, every request is an effect and
-	// there is no query.
+	// key returns the request's deduplication key. If it is nil, requests are not deduplicated and
+	// cannot be queried.
 	key func(r *http.Request, body map[string]any) string
 	// keyIs describes the key's location, for error messages.
 	keyIs string

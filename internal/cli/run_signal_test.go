@@ -97,7 +97,7 @@ func TestStepsShowSignalTimeoutsAndChildren(t *testing.T) {
 	s.expect("cli", "task retry --workflow broken --dry-run", 200, "1 run(s) match")
 }
 
-func TestQuestionsOfPlansAreListedOnce(t *testing.T) {
+func TestPaginationListsEachPlanQuestionOnce(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	runtest.Start(t, s.Scene, plans.New())

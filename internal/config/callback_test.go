@@ -60,7 +60,7 @@ func TestCallbackListenerRequiresDSNToolAndSecrets(t *testing.T) {
 	}
 }
 
-func TestCallbackSectionSetsCallsBack(t *testing.T) {
+func TestCallbackConfigEnablesCallbackCapability(t *testing.T) {
 	t.Parallel()
 	c, err := Load(Options{File: write(t, `
 tools:

@@ -111,7 +111,7 @@ func TestMirrorToleratesAnOutageUntilTheGraceEnds(t *testing.T) {
 	})
 }
 
-func TestMirrorHasNoGraceWithoutALaggingHeartbeat(t *testing.T) {
+func TestMirrorOutageFailsReadsOfKeeperAndNewMirrorButNotWatcher(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := &memory{stored: store.Beat{Incarnation: 1, Number: 1}}

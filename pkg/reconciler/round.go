@@ -58,8 +58,8 @@ func (rd round) facts() tools.Facts {
 }
 
 // clockWait returns how long the database's clock must still run without a jump before absence
-// counts as proof. The clock must have been steady since the send, or for as long as it takes after
-// a send until no sender can be alive and a query sees the effect.
+// counts as proof. The clock must have been steady since the send, or for one settle period. That is
+// the time after a send by which every sender has stopped and a query sees any effect.
 func (rd round) clockWait() time.Duration {
 	d := rd.op
 	return min(d.SinceSend, d.SinceSend+d.SettleLeft) - rd.steady

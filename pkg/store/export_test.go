@@ -57,7 +57,7 @@ func pointers(writes []Write) []*Write {
 // SetCreationOverlap sets how long a CreateTasks call can delay the next one.
 func (s *Store) SetCreationOverlap(d time.Duration) { s.creations = s.newCreationBatcher(d) }
 
-// WaitingCreations counts the CreateTasks calls of an actor that wait for their group.
+// WaitingCreations counts the CreateTasks calls of an actor that are not yet in a batch.
 func (s *Store) WaitingCreations(actor string) int { return s.creations.Waiting(actor) }
 
 // Concerns reports whether a listener would treat h as concerning the operation.

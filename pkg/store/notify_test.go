@@ -10,7 +10,7 @@ import (
 
 // A result notification names its operation. The runs channel is notified only if a run was woken,
 // because each such notification makes every worker poll.
-func TestResultNotifiesByNameAndWakesOnlyParkedRuns(t *testing.T) {
+func TestResultNotificationNamesOperationAndWakesOnlyParkedRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	live, parked := b.running(), b.running()

@@ -86,7 +86,7 @@ func TestRefusedSignalChangesNothing(t *testing.T) {
 	}
 }
 
-func TestSignalKeyAcrossRetries(t *testing.T) {
+func TestSignalKeyDeduplicatesAfterRetryOnlyIfReceivedAndResumed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	send := func(when string, duplicate bool) {

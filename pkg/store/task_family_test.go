@@ -219,7 +219,7 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 	b.requireHealthy()
 }
 
-func TestEndOfAChildWithoutCompensationEndsTheWaitForIt(t *testing.T) {
+func TestParentAwaitingCompensationWakesWhenChildEndsWithoutOne(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	parent := b.running()

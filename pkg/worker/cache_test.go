@@ -199,7 +199,7 @@ func TestResumedCallReturnsResultDespiteExpiredContext(t *testing.T) {
 	}
 }
 
-func TestResumedExecutionEndsWithItsNewLease(t *testing.T) {
+func TestResumedExecutionStopsWhenItsNewLeaseEnds(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	resumed, cause := make(chan struct{}), make(chan error, 1)

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// record is a step's payload in the journal. One kind of record is set. A plan has Calls, and is
-// read only for its compensations and encryption: replay takes the rest from the ledger.
+// record is a step's payload in the journal. One field is set, which gives the step's kind. For tool
+// calls, replay reads only the compensations and encryption from here, and the rest from the ledger.
 type record struct {
 	Do json.RawMessage `json:"do,omitempty"`
 	// Millis is how long Do took.

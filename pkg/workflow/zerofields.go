@@ -51,8 +51,8 @@ func matchesWithoutZeroFields(body json.RawMessage, matches func(body json.RawMe
 	return false
 }
 
-// withoutFields returns value without the members that drop selects. The items of an array share
-// their paths.
+// withoutFields returns value without the members that drop selects. Every item of an array has
+// the path <array>/*.
 func withoutFields(value json.RawMessage, path string, drop func(path string, value json.RawMessage) bool) json.RawMessage {
 	var (
 		members map[string]json.RawMessage

@@ -156,8 +156,8 @@ func delay(p *lab.Proxy, e event) (lift func()) {
 	return func() { p.Delay(0) }
 }
 
-// silence starts a black hole. Held data is discarded afterwards, because delivering it late would
-// violate the tool's max_request.
+// silence makes the proxy stop forwarding. Held data is discarded afterwards, because delivering it
+// late would violate the tool's max_request.
 func silence(p *lab.Proxy) (lift func()) {
 	p.BlackHole()
 	return func() { p.Reset(nil); p.Restore() }

@@ -89,7 +89,7 @@ func firedSchedule(u *upgrade) continuation {
 	}}
 }
 
-// concurrencyKey leaves a run that holds a key, and one that needs only the key to finish.
+// concurrencyKey creates two runs before the upgrade. One holds a key, and the other waits for it.
 func concurrencyKey(u *upgrade) continuation {
 	create := func(v version, task protocol.TaskID) {
 		v.cli("task", "create", "-f", v.File(fmt.Sprintf("{task_id: %s, workflow: gated, input: {}, concurrency_key: account}", task)))

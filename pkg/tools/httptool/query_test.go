@@ -63,7 +63,7 @@ func TestQueryRequestOmitsKeyAndCallBody(t *testing.T) {
 	}
 }
 
-func TestQueryOutcomeDescribesOperationNotQuery(t *testing.T) {
+func TestQueryResponseMapsToOperationOutcome(t *testing.T) {
 	t.Parallel()
 	const found = "  found: /data/0\n"
 	const owner = found + "  answers: [{pointer: /ref, in: ['${operation_id}'], means: succeeded}, {pointer: /ref, means: key_conflict}]\n"

@@ -163,7 +163,7 @@ func TestIDsAndSecretsAreSentAndSecretsRedacted(t *testing.T) {
 	}
 }
 
-func TestQueryOutcomeDescribesOperationNotQuery(t *testing.T) {
+func TestQueryResponseMapsToOperationOutcome(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, found string

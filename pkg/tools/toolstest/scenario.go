@@ -136,7 +136,7 @@ func nothingHappened(c tools.Capabilities) []Final {
 }
 
 // errorStored returns the allowed states when the effect exists but the call returned an error. A
-// resend replays the error, unless the remote does not store errors.
+// resend returns the same error if the remote stores errors.
 func errorStored(c tools.Capabilities) []Final {
 	switch {
 	case c.Query:

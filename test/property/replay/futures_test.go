@@ -71,7 +71,7 @@ func (e *execution) group(ctx context.Context, path string, s statement) error {
 		return err
 	}
 	e.jitterInEachRun(path + ".wait")
-	// A signal may never come, and a losing call or child is not worth a long wait.
+	// Limit the wait: a signal may never come, and a future that lost the select may be slow.
 	limited, cancel := context.WithTimeout(ctx, e.units(float64(s.N)+1.5))
 	defer cancel()
 	if s.Variant == "select" && s.N == 0 || slices.ContainsFunc(s.Futures, func(f statement) bool { return f.Kind == "signal" }) {

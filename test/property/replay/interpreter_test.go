@@ -215,7 +215,7 @@ func (s statement) intent(path string) string {
 	return path
 }
 
-// unlessRepeat treats an effect that another call has made as the call's own.
+// unlessRepeat returns nil for a RepeatError: another call has already made the effect.
 func unlessRepeat(err error) error {
 	if _, repeat := errors.AsType[*workflow.RepeatError](err); repeat {
 		return nil

@@ -168,7 +168,7 @@ func TestInvalidAnswerReopensTheQuestion(t *testing.T) {
 	p.ends("{true}", "")
 }
 
-func TestPatchBetweenStartAndGetDoesNotApplyToARunThatPassedIt(t *testing.T) {
+func TestPatchedIsFalseWhenReplayingPastStartAndGet(t *testing.T) {
 	t.Parallel()
 	version := func(marked bool) code {
 		return func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
