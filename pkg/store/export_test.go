@@ -39,7 +39,7 @@ func (s *Store) CallRuns(ctx context.Context, writes ...Write) ([]WriteResult, e
 func (s *Store) Flush(writes ...Write) []WriteResult {
 	pending := mapSlice(writes, func(w Write) *pendingWrite { return &pendingWrite{Write: w} })
 	ctx := context.Background()
-	s.flushWrites(ctx, slices.Clone(pending), true)
+	s.flushWrites(ctx, slices.Clone(pending))
 	return mapSlice(pending, func(p *pendingWrite) WriteResult {
 		s.retryWriteAlone(ctx, p)
 		return p.result(ctx)

@@ -26,9 +26,14 @@ type pendingWrite struct {
 
 // newWriteBatcher lets protected writes of different runs share a transaction. A batch never waits
 // for a row lock. A write whose rows are locked is retried alone, so it does not delay the others.
-func (s *Store) newWriteBatcher() *batch.Batcher[*pendingWrite] {
+func (s *Store) newWriteBatcher(flushed func(writes int)) *batch.Batcher[*pendingWrite] {
 	return batch.New(batch.Config[*pendingWrite]{
-		Flush:  s.flushWrites,
+		Flush: func(ctx context.Context, pending []*pendingWrite, _ bool) {
+			if flushed != nil {
+				flushed(len(pending))
+			}
+			s.flushWrites(ctx, pending)
+		},
 		Finish: s.retryWriteAlone,
 		Size:   func(p *pendingWrite) (items, bytes int) { return 1, p.size() },
 		Key:    func(p *pendingWrite) string { return string(p.Lease.RunID[:]) },
@@ -52,10 +57,7 @@ func (s *Store) Commit(ctx context.Context, w Write) WriteResult {
 	return p.result(ctx)
 }
 
-func (s *Store) flushWrites(ctx context.Context, pending []*pendingWrite, _ bool) {
-	if s.flushed != nil {
-		s.flushed(len(pending))
-	}
+func (s *Store) flushWrites(ctx context.Context, pending []*pendingWrite) {
 	// Runs that were created together have their rows on the same pages.
 	slices.SortFunc(pending, func(a, b *pendingWrite) int { return bytes.Compare(a.Lease.RunID[:], b.Lease.RunID[:]) })
 	var unconfirmed bool

@@ -59,7 +59,6 @@ type Store struct {
 	work          sync.WaitGroup
 
 	creations *batch.Batcher[*creation]
-	flushed   func(writes int) // Config.Flushed
 }
 
 // Open connects. It fails if the database cannot be reached now.
@@ -70,7 +69,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, flushed: cfg.Flushed, pingInterval: listenProbe, lanes: newLaneMarks(), incarnations: newIncarnationGuard()}
+	s := &Store{logger: cfg.Logger, pingInterval: listenProbe, lanes: newLaneMarks(), incarnations: newIncarnationGuard()}
 	var err error
 	if s.pool, err = s.openPool(ctx, cfg, cfg.MaxConns, cfg.AppName, nil); err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		s.pool.Close()
 		return nil, err
 	}
-	s.writes = s.newWriteBatcher()
+	s.writes = s.newWriteBatcher(cfg.Flushed)
 	s.creations = s.newCreationBatcher(groupOverlap)
 	s.notifier = newNotifier(s)
 	s.channels = newChannelStatus(cfg.HintsHeard)

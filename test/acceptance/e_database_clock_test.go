@@ -18,7 +18,7 @@ func TestE_AbsenceIsNoProofAfterDatabaseClockJump(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "E", "database clock set 60 s forward during a request, which a query does not find yet",
 		"not concluded from absence; exactly one effect, succeeded")
-	clock := lab.NewServerClock(t)
+	clock := lab.NewServerClock(t, lab.SharedDir(t))
 	w := lab.NewWorld(t, pgtest.NewPrivate(t, nil, clock.Env()...), &programs)
 
 	f := lab.NewTool(t)

@@ -32,7 +32,7 @@ type database struct {
 }
 
 func startDatabase(s *lab.Standalone) *database {
-	db := &database{clock: lab.NewServerClock(s)}
+	db := &database{clock: lab.NewServerClock(s, lab.SharedDir(s))}
 	opts, err := pgtest.ServerOptions(map[string]string{
 		"fsync": "on", "full_page_writes": "on", "max_connections": fmt.Sprint(maxConnections),
 		"log_line_prefix": "%m [%p] %q%u@%a ",

@@ -27,9 +27,12 @@ func TestGoAPIIsCompatible(t *testing.T) {
 	// These field types were internal in 9f4eb95, so its programs cannot name them. What such programs
 	// can do with the fields is in testdata/format1/fields.go, which all versions compile.
 	published := regexp.MustCompile(`changed from \S+/internal/(listing\.(Config|Next)|tracing\.Tracer) to \S+/pkg/(tools/paging|tracing)\.`)
+	// These were commands or held only tests, so they had no names that a program could use.
+	empty := regexp.MustCompile(`^- package \S+/test/(agent|architecture|conformance|failover|fieldcases|install|load|mcp|model|mutants|` +
+		`observability|replay|tools|verdict|vulncheck): removed`)
 	forEachRelease(t, func(t *testing.T, release *tree) {
 		for change := range strings.Lines(output(t, current.Root, apidiff, "-m", "-incompatible", export(t, release), now)) {
-			if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") && !published.MatchString(change) {
+			if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") && !published.MatchString(change) && !empty.MatchString(change) {
 				t.Error(change)
 			}
 		}

@@ -228,7 +228,7 @@ func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 
 func TestClockJumpRunbookRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	clock := lab.NewServerClock(t)
+	clock := lab.NewServerClock(t, lab.SharedDir(t))
 	db := pgtest.NewPrivate(t, nil, clock.Env()...)
 	r := newSite(t, db, db.Cluster.DSN(db.Name, localpg.Superuser))
 	r.runTask("before")

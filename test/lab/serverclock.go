@@ -19,18 +19,10 @@ type ServerClock struct {
 	offset  *os.File
 }
 
-// NewServerClock builds the library with the C compiler (`cc`).
-func NewServerClock(t T) *ServerClock {
+// NewServerClock builds the library in dir with the C compiler (`cc`). The server's user must be able
+// to enter dir; see [SharedDir].
+func NewServerClock(t T, dir string) *ServerClock {
 	t.Helper()
-	// The server may run as another user, who cannot enter t.TempDir.
-	dir, err := os.MkdirTemp("", "leasehold-clock-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
 	source := filepath.Join(dir, "clock.c")
 	c := &ServerClock{library: filepath.Join(dir, "clock.so")}
 	if err := os.WriteFile(source, []byte(serverClockSource), 0o600); err != nil {
@@ -125,3 +117,17 @@ time_t time(time_t *out) {
 	return now.tv_sec;
 }
 `
+
+// SharedDir returns a temporary directory that other users can enter, unlike that of t.TempDir.
+func SharedDir(t T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "leasehold-shared-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}

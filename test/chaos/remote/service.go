@@ -29,6 +29,11 @@ const (
 	Plain Endpoint = "plain"
 )
 
+// Asked is the released name of [Queryable].
+//
+// Deprecated: Use [Queryable].
+const Asked = Queryable
+
 // Endpoints lists all endpoints.
 func Endpoints() []Endpoint { return []Endpoint{Keyed, Named, Queryable, Plain} }
 

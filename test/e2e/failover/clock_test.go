@@ -16,7 +16,7 @@ import (
 // onClock returns a world on a server whose clock can be set.
 func onClock(t *testing.T) (*lab.World, *lab.ServerClock) {
 	t.Helper()
-	clock := lab.NewServerClock(t)
+	clock := lab.NewServerClock(t, lab.SharedDir(t))
 	return lab.NewWorld(t, pgtest.NewPrivate(t, nil, clock.Env()...), &programs), clock
 }
 
