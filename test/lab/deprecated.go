@@ -57,10 +57,17 @@ func (w *World) Receiving() Option { return w.WithCallbacks() }
 // Deprecated: Use [World.EnableCallbacks].
 func (w *World) CallsBack(tool, secret string) { w.EnableCallbacks(tool, secret) }
 
-// Terms calls Leases.
+// Terms lists the leases of a run, oldest first, as "epoch owner".
 //
-// Deprecated: Use [World.Leases].
-func (w *World) Terms(id protocol.RunID) []string { return w.Leases(id) }
+// Deprecated: Query the lease journal.
+func (w *World) Terms(id protocol.RunID) (leases []string) {
+	w.T.Helper()
+	if err := w.Probe.QueryRow(w.Ctx, `SELECT ARRAY(SELECT epoch || ' ' || owner FROM leasehold.lease_journal
+		WHERE run_id = $1 ORDER BY epoch)`, id.String()).Scan(&leases); err != nil {
+		w.T.Fatal(err)
+	}
+	return leases
+}
 
 // Know calls AddEffect.
 //
