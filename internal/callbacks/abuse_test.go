@@ -81,6 +81,8 @@ func TestSlowAndOversizedRequestsAreDisconnected(t *testing.T) {
 func TestConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := withoutStore(t, callbacks.Options{})
+	// On a busy machine the first silent connections would time out before the last is open.
+	s.HTTP.ReadHeaderTimeout, s.HTTP.ReadTimeout = time.Minute, time.Minute
 	ledgertest.Run(t, s)
 	dial := func() net.Conn {
 		conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(t.Context(), "tcp", s.Address())
