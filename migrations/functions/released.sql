@@ -147,3 +147,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   SELECT * FROM retry_task_v2(p_task, p_fresh, p_repeat_effects, false, p_actor, p_reason)
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.retry_task TO leasehold_operator;
+
+-- The doctor of protocol 2 expects these names. on_lease_end does their work.
+CREATE OR REPLACE TRIGGER worker_leases_children BEFORE TRUNCATE ON leasehold.worker_leases
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER worker_leases_slots BEFORE TRUNCATE ON leasehold.worker_leases
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');

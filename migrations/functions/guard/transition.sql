@@ -161,16 +161,6 @@ BEGIN
 END $$;
 CREATE OR REPLACE TRIGGER worker_leases_birth AFTER INSERT ON leasehold.worker_leases REFERENCING NEW TABLE AS added
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_second_lease();
-CREATE OR REPLACE FUNCTION leasehold.refuse_live_lease_delete() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-  IF EXISTS (SELECT FROM gone g
-             WHERE (SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = g.run_id OFFSET 0) IN ('pending','running')) THEN
-    PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the lease of a live run cannot be deleted');
-  END IF;
-  RETURN NULL;
-END $$;
-CREATE OR REPLACE TRIGGER worker_leases_end AFTER DELETE ON leasehold.worker_leases REFERENCING OLD TABLE AS gone
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_live_lease_delete();
 
 CREATE OR REPLACE FUNCTION leasehold.lease_journal_term() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

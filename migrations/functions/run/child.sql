@@ -80,28 +80,6 @@ BEGIN
   END IF;
 END $$;
 
--- Every terminal transition deletes the run's lease, so this trigger sees them all. An 'ended'
--- update with an ended_run_id announces the end of that compensation run in the child's family.
-CREATE OR REPLACE FUNCTION leasehold.queue_child_updates() RETURNS trigger
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-BEGIN
-  INSERT INTO child_updates (task_id, kind, ended_run_id)
-  SELECT u.* FROM gone g
-  CROSS JOIN LATERAL (SELECT x.task_id, x.status FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r
-  CROSS JOIN LATERAL (
-    SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
-    UNION ALL
-    SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
-    WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a)) AND task_is_live(c.task_id)
-    UNION ALL
-    SELECT e.child, 'ended', g.run_id FROM parent_edges(run_task((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id))) e
-    WHERE starts_with(r.task_id, 'compensate/') AND r.status = 'succeeded'
-    OFFSET 0) u;
-  RETURN NULL;
-END $$;
-CREATE OR REPLACE TRIGGER worker_leases_children AFTER DELETE ON leasehold.worker_leases REFERENCING OLD TABLE AS gone
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.queue_child_updates();
-
 -- child_update_targets returns the live run that each update changes, or null if it is obsolete.
 -- kind: ended | compensated | cancel.
 CREATE OR REPLACE FUNCTION leasehold.child_update_targets(p_ids bigint[])

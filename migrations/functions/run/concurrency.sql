@@ -35,18 +35,6 @@ BEGIN
   SELECT r.run_id, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = p_run;
 END $$;
 
--- Every terminal transition deletes the run's lease, so this trigger sees them all.
-CREATE OR REPLACE FUNCTION leasehold.queue_slot_updates() RETURNS trigger
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-BEGIN
-  INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)
-  SELECT g.run_id, true, s.concurrency_key, now()
-  FROM gone g CROSS JOIN LATERAL (SELECT x.concurrency_key FROM run_slots x WHERE x.run_id = g.run_id OFFSET 0) s;
-  RETURN NULL;
-END $$;
-CREATE OR REPLACE TRIGGER worker_leases_slots AFTER DELETE ON leasehold.worker_leases REFERENCING OLD TABLE AS gone
-  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.queue_slot_updates();
-
 -- admit_runs applies the due updates of up to 100 keys, and queues the runs that fit. It skips a key
 -- that another call has locked. It returns true if it locked any: the caller then notifies workers
 -- after its commit, so that they take the admitted runs and apply the updates that they skipped.
