@@ -78,39 +78,35 @@ GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
 CREATE OR REPLACE FUNCTION leasehold.start_claims(p_owner text, p_batch leasehold.claim_batch, p_ttl interval, p_at timestamptz)
 RETURNS SETOF leasehold.claimed_operation
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_ids       text[];
-  v_lanes     text[];
-  v_heads     timestamptz[];
-  v_prepared  timestamptz[];
-  v_revisions bigint[];
-  v_small     boolean;
 BEGIN
-  SELECT array_agg(o.operation_id), array_agg(f.lane), array_agg(f.head), array_agg(o.updated_at), array_agg(o.revision + 1),
-         bool_and(pg_column_compression(o.request_body) IS NULL)  -- a compressed value may be 100 times larger
-           AND sum(pg_column_size(o.request_body) + pg_column_size(o.capabilities) + length(f.lane)) <= 37000
-  INTO v_ids, v_lanes, v_heads, v_prepared, v_revisions, v_small
-  FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS f(id, lane, head)
-  CROSS JOIN LATERAL (SELECT x.operation_id, x.run_id, x.status, x.hold, x.approved_until, x.updated_at, x.revision,
-                             x.request_body, x.capabilities FROM tool_operations x WHERE x.operation_id = f.id OFFSET 0) o
-  CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
-  WHERE o.status = 'prepared' AND o.hold IS NULL AND (o.approved_until IS NULL OR o.approved_until > p_at)
-    AND r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > p_at);
-
-  -- Invariant 4: the request may be sent from now on, so the newest evidence says "unknown".
-  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, created_at)
-  SELECT f.id, f.revision, 'claim', 'prepared', 'dispatching', p_owner, f.revision, 'unknown', true, p_at
-  FROM unnest(v_ids, v_revisions) AS f(id, revision);
   RETURN QUERY
-    UPDATE tool_operations o
-    SET status = 'dispatching', dispatch_owner = p_owner, dispatch_until = p_at + p_ttl,
-        last_send_until = p_at + p_ttl, first_send_at = coalesce(o.first_send_at, p_at),
-        attempts = o.attempts + 1, revision = o.revision + 1, updated_at = p_at
-    FROM unnest(v_ids, v_prepared, v_lanes, v_heads) AS f(id, prepared_at, lane, head) WHERE o.operation_id = ANY (ARRAY[f.id])
-    RETURNING o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-              o.attempts, o.first_send_at, o.remote_id, f.prepared_at, milliseconds(p_at - f.prepared_at),
-              o.registered_incarnation, o.registered_epoch,
-              CASE WHEN v_small THEN o.request_body END, CASE WHEN v_small THEN o.capabilities END, f.lane, f.head;
+    WITH live AS (
+      SELECT f.*, o.updated_at AS prepared_at, bool_and(o.size IS NOT NULL) OVER () AND sum(o.size + length(f.lane)) OVER () <= 37000 AS small
+      FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS f(id, lane, head)
+      CROSS JOIN LATERAL (
+        SELECT x.run_id, x.status, x.hold, x.approved_until, x.updated_at,
+               -- A compressed value may be 100 times larger.
+               CASE WHEN pg_column_compression(x.request_body) IS NULL THEN pg_column_size(x.request_body) + pg_column_size(x.capabilities) END AS size
+        FROM tool_operations x WHERE x.operation_id = f.id OFFSET 0) o
+      CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
+      WHERE o.status = 'prepared' AND o.hold IS NULL AND (o.approved_until IS NULL OR o.approved_until > p_at)
+        AND r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > p_at)
+    ), claimed AS (
+      UPDATE tool_operations o
+      SET status = 'dispatching', dispatch_owner = p_owner, dispatch_until = p_at + p_ttl,
+          last_send_until = p_at + p_ttl, first_send_at = coalesce(o.first_send_at, p_at),
+          attempts = o.attempts + 1, revision = o.revision + 1, updated_at = p_at
+      FROM live f WHERE o.operation_id = ANY (ARRAY[f.id])
+      RETURNING o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
+                o.attempts, o.first_send_at, o.remote_id, f.prepared_at, milliseconds(p_at - f.prepared_at),
+                o.registered_incarnation, o.registered_epoch,
+                CASE WHEN f.small THEN o.request_body END, CASE WHEN f.small THEN o.capabilities END, f.lane, f.head
+    ), journaled AS (
+      -- Invariant 4: the request may be sent from now on, so the newest evidence says "unknown".
+      INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, created_at)
+      SELECT c.operation_id, c.revision, 'claim', 'prepared', 'dispatching', p_owner, c.revision, 'unknown', true, p_at FROM claimed c
+    )
+    SELECT * FROM claimed;
 END $$;
 
 -- live_claims returns an owner's unexpired claims, without their requests.

@@ -11,7 +11,7 @@ func outcomes() []mutant {
 		},
 		{
 			"claim: journaled", "an attempt is sent without a journal entry",
-			[]edit{{file: claimSQL, in: function("start_claims"), old: "AS f(id, revision);\n", new: "AS f(id, revision) WHERE false;\n"}},
+			[]edit{{file: claimSQL, in: function("start_claims"), old: "FROM claimed c\n", new: "FROM claimed c WHERE false\n"}},
 			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
