@@ -43,6 +43,11 @@ BEGIN
   v_runs := lock_queue_heads(p_workflows, p_queues, least(cardinality(p_owner), 100), p_worker, p_format);
   IF cardinality(v_runs) = 0 THEN
     RETURN;
+  ELSIF cardinality(v_runs) = 1 THEN
+    RETURN QUERY SELECT 'ok', a.*, false FROM start_new_run(v_runs[1], p_owner[1], v_ttl, p_worker, p_format) a;
+    IF FOUND THEN
+      RETURN;
+    END IF;
   END IF;
 
   SELECT coalesce(array_agg(h.lease), '{}'), bool_or(h.pending), bool_or(h.limited) INTO v_locked, v_pending, v_limited
@@ -281,6 +286,34 @@ BEGIN
     PERFORM fail_exhausted(v_exhausted, p_at);
     RETURN QUERY SELECT a.* FROM describe_leases(v_exhausted) a;
   END IF;
+END $$;
+
+-- start_new_run is the fast path of start_leases for one pending run without a deadline, a slot or an
+-- earlier run. It returns no row for any other. The caller has locked the run's queue row.
+CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer)
+RETURNS SETOF leasehold.acquired_run
+LANGUAGE plpgsql VOLATILE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v acquired_run;
+BEGIN
+  SELECT p_run, p_owner, l.epoch + 1, r.task_id, r.tenant_id, r.workflow, r.queue, 'running', 1, 1, NULL, false, 0, NULL, true,
+         CASE WHEN pg_column_size(r.input) <= 40000 AND pg_column_compression(r.input) IS NULL THEN r.input END, r.created_at, NULL
+  INTO v FROM worker_leases l JOIN agent_runs r ON r.run_id = l.run_id
+  WHERE l.run_id = p_run AND r.journal_format <= p_format AND NOT EXISTS (SELECT FROM run_slots s WHERE s.run_id = p_run)
+    AND ((l.owner, r.deadline, r.resumed_from) IS NULL AND r.status = 'pending' AND r.attempts = 0) IS TRUE
+  FOR NO KEY UPDATE OF l, r SKIP LOCKED;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  PERFORM enter_gate(false);
+  v.read_at := clock_timestamp();
+  UPDATE worker_leases l SET owner = p_owner, epoch = v.epoch, expires_at = v.read_at + p_ttl, updated_at = v.read_at WHERE l.run_id = p_run;
+  UPDATE agent_runs r SET attempts = 1, revision = 1, status = 'running', updated_at = v.read_at WHERE r.run_id = p_run;
+  INSERT INTO lease_journal (run_id, epoch, owner, worker, created_at) VALUES (p_run, v.epoch, p_owner, p_worker, v.read_at);
+  INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)
+  VALUES (p_run, 1, 'start', p_owner, v.epoch, gen_random_uuid(), v.read_at);
+  DELETE FROM run_queue q WHERE q.run_id = p_run;
+  RETURN NEXT v;
 END $$;
 
 -- describe_leases returns the newest acquisition of each run. It reads lease_journal, because a run

@@ -85,6 +85,35 @@ BEGIN
     CROSS JOIN LATERAL (SELECT * FROM agent_tasks t WHERE t.task_id = q.task_id OFFSET 0) t;
 END $$;
 
+-- insert_one_task is the fast path of insert_tasks for one task without a concurrency key. It returns
+-- the new run, or null if the id is taken or its queue has a canary.
+CREATE OR REPLACE FUNCTION leasehold.insert_one_task(
+  p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
+  p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_actor text, p_labels jsonb
+) RETURNS uuid
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
+DECLARE
+  v_at  timestamptz := clock_timestamp();
+  v_run uuid := new_run_id();
+BEGIN
+  INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent, labels, created_at, updated_at)
+  SELECT p_task, p_tenant, p_workflow, p_digest, v_run, p_traceparent, nullif(p_labels, '{}'), v_at, v_at
+  WHERE NOT EXISTS (SELECT FROM queue_canaries c WHERE c.queue = p_queue)
+  ON CONFLICT (task_id) DO NOTHING;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
+                          deadline, created_at, updated_at, journal_format)
+  VALUES (v_run, p_task, 'pending', p_tenant, p_workflow, p_queue, p_priority, coalesce(p_input, 'null'), p_max_attempts,
+          p_deadline, v_at, v_at, first_journal_format(p_workflow, p_input));
+  INSERT INTO worker_leases (run_id, updated_at) VALUES (v_run, v_at);
+  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
+  VALUES (v_run, p_workflow, p_queue, p_priority, coalesce(p_available_at, v_at), coalesce(p_available_at, v_at) <= v_at);
+  INSERT INTO audit_log (actor, database_role, action, task_id, run_id, created_at) VALUES (p_actor, session_user, 'create', p_task, v_run, v_at);
+  RETURN v_run;
+END $$;
+
 -- create_tasks_v2 is insert_tasks behind the gate. p_labels, or any of its elements, may be NULL.
 -- p_lock_timeout_ms limits the wait for a task id that an open transaction has inserted.
 CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
@@ -93,13 +122,24 @@ CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
   p_traceparent text[], p_actor text, p_labels jsonb[], p_lock_timeout_ms integer DEFAULT 0,
   p_key text[] DEFAULT NULL, p_limit integer[] DEFAULT NULL
 ) RETURNS TABLE (item integer, outcome text, run_id uuid)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   IF p_lock_timeout_ms > 0 THEN
     PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
   END IF;
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
+  IF cardinality(p_task) = 1 AND p_key[1] IS NULL AND p_actor <> '' THEN
+    run_id := insert_one_task(p_task[1], p_tenant[1], p_workflow[1], p_queue[1], p_input[1], p_digest[1], p_priority[1],
+      p_max_attempts[1], p_deadline[1], p_available_at[1], p_traceparent[1], p_actor, p_labels[1]);
+    IF run_id IS NOT NULL THEN
+      item := 1;
+      outcome := 'created';
+      RETURN NEXT;
+      RETURN;
+    END IF;
+  END IF;
   RETURN QUERY SELECT * FROM insert_tasks(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
     p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, p_labels, p_key, p_limit);
 END $$;
