@@ -110,7 +110,7 @@ const (
 	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
 	// extraConns counts a process's connections outside its pool: one for renewals, one for
-	// confirmations and two for LISTEN.
+	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
 	extraConns = 4
 	// timeoutFactor is a call's timeout as a multiple of the p99. The call may wait for a
 	// connection and be retried.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
@@ -23,22 +25,83 @@ var ErrNoHints = errors.New("this connection receives no notifications (is it a 
 const echoLimit = 5 * time.Second
 
 // Listen calls f for each notification on channel. It returns nil when ctx ends. It returns an
-// error when the connection is lost; call it again after a pause.
+// error when the connection is lost; call it again after a pause. All calls share one connection,
+// so f must not block.
 //
-// It first sends itself a test notification on a private channel. If that does not arrive within 5
-// s, it returns ErrNoHints, and a retry is worthwhile only after a longer pause.
+// It first sends itself a test notification on a private channel. If that does not arrive within
+// 5 s, it returns ErrNoHints, and a retry is worthwhile only after a longer pause.
 func (s *Store) Listen(ctx context.Context, channel string, f func(Hint)) error {
-	err := s.listen(ctx, channel, f)
-	if ctx.Err() != nil {
+	sub := &subscription{channel: channel, f: f, failed: make(chan error, 1)}
+	s.subscribe(sub)
+	defer s.listener.remove(sub)
+	select {
+	case <-ctx.Done():
 		return nil
+	case err := <-sub.failed:
+		if errors.Is(err, ErrNoHints) {
+			s.channels.report(ctx, channel, false, s.logger)
+		}
+		return err
 	}
-	if errors.Is(err, ErrNoHints) {
-		s.channels.report(ctx, channel, false, s.logger)
-	}
-	return err
 }
 
-func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error {
+// listener holds the calls of Listen. They share a connection, because PostgreSQL wakes every
+// listening backend for each notification, whatever its channel.
+type listener struct {
+	mu   sync.Mutex // guards the fields, and is held while a subscription is called
+	subs []*subscription
+	stop context.CancelFunc // ends the current connection
+}
+
+type subscription struct {
+	channel string
+	f       func(Hint)
+	failed  chan error
+}
+
+// subscribe replaces the listening connection by one that also serves sub.
+func (s *Store) subscribe(sub *subscription) {
+	l := s.listener
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stop != nil {
+		l.stop()
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	l.subs, l.stop = append(l.subs, sub), stop
+	channels := mapSlice(l.subs, func(sub *subscription) string { return sub.channel })
+	s.work.Go(func() {
+		err := s.listen(ctx, channels)
+		l.each(ctx, func(sub *subscription) {
+			select {
+			case sub.failed <- err:
+			default:
+			}
+		})
+	})
+}
+
+func (l *listener) remove(sub *subscription) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.subs = slices.DeleteFunc(l.subs, func(other *subscription) bool { return other == sub }); len(l.subs) == 0 {
+		l.stop()
+	}
+}
+
+// each calls f for each subscription, unless the connection of ctx has been replaced.
+func (l *listener) each(ctx context.Context, f func(*subscription)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ctx.Err() == nil {
+		for _, sub := range l.subs {
+			f(sub)
+		}
+	}
+}
+
+// listen serves the subscriptions on one connection, until that fails or ctx ends.
+func (s *Store) listen(ctx context.Context, channels []string) error {
 	conn, err := dbconn.Acquire(ctx, s.pool)
 	if err != nil {
 		return err
@@ -50,8 +113,10 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 		defer stop()
 		_ = c.Close(ctx)
 	}()
-	if _, err := c.Exec(ctx, "LISTEN "+channelIdentifier(channel)); err != nil {
-		return err
+	for _, channel := range channels {
+		if _, err := c.Exec(ctx, "LISTEN "+channelIdentifier(channel)); err != nil {
+			return err
+		}
 	}
 	// Stop listening if the server turns out to be a demoted primary.
 	wait, stop := context.WithCancel(ctx)
@@ -67,14 +132,20 @@ func (s *Store) listen(ctx context.Context, channel string, f func(Hint)) error 
 	if err := s.echo(wait, c); err != nil {
 		return err
 	}
-	s.channels.report(ctx, channel, true, s.logger)
-	f(Hint{}) // covers the notifications that the test consumed
+	s.listener.each(ctx, func(sub *subscription) {
+		s.channels.report(ctx, sub.channel, true, s.logger)
+		sub.f(Hint{}) // covers the notifications that were sent until now
+	})
 	for {
-		named, err := s.awaitNotification(wait, c)
+		n, err := s.awaitNotification(wait, c)
 		if err != nil {
 			return err
 		}
-		f(Hint{named})
+		s.listener.each(ctx, func(sub *subscription) {
+			if sub.channel == n.Channel {
+				sub.f(Hint{n.Payload})
+			}
+		})
 	}
 }
 
@@ -141,23 +212,23 @@ func (h *channelStatus) report(ctx context.Context, channel string, delivers boo
 // without a FIN, the listener would otherwise wait forever (timgit/pg-boss#850).
 const listenProbe = 15 * time.Second
 
-// awaitNotification waits for one notification and returns its payload.
-func (s *Store) awaitNotification(ctx context.Context, c *pgx.Conn) (string, error) {
+// awaitNotification waits for one notification.
+func (s *Store) awaitNotification(ctx context.Context, c *pgx.Conn) (*pgconn.Notification, error) {
 	for {
 		wait, stop := context.WithTimeout(ctx, s.pingInterval)
 		hint, err := c.WaitForNotification(wait)
 		stop()
 		if err == nil {
-			return hint.Payload, nil
+			return hint, nil
 		}
 		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-			return "", err
+			return nil, err
 		}
 		probe, stop := context.WithTimeout(ctx, 2*time.Second)
 		err = c.Ping(probe)
 		stop()
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 }

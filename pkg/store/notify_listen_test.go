@@ -1,10 +1,12 @@
 package store_test
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -126,5 +128,61 @@ func TestListenDetectsSilentlyDroppedConnection(t *testing.T) {
 		}
 	case <-limit:
 		t.Error("Listen did not detect the dropped connection")
+	}
+}
+
+func TestListenersShareOneConnection(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	st := b.open("worker", func(c *store.Config) { c.AppName = "shared" })
+	var (
+		calls         sync.WaitGroup
+		runs, results atomic.Int32 // notifications with a payload
+		ready         atomic.Int32
+	)
+	defer calls.Wait()
+	listen := func(channel string, named *atomic.Int32) (stop func()) {
+		ctx, stop := context.WithCancel(b.ctx)
+		before := ready.Load()
+		calls.Go(func() {
+			b.noError(st.Listen(ctx, channel, func(h store.Hint) {
+				if ready.Add(1); !h.Any() {
+					named.Add(1)
+				}
+			}))
+		})
+		b.until("the listener is ready", func() bool { return ready.Load() > before })
+		return stop
+	}
+	connections := func(want string) {
+		b.until(want+" connection(s) listen", func() bool {
+			return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE application_name = 'shared' AND query ~ 'LISTEN'`) == want
+		})
+	}
+	stopRuns := listen(store.ChannelRuns, &runs)
+	stopResults := listen(store.ChannelResults, &results)
+	defer stopResults()
+	connections("1")
+	b.text(`SELECT pg_notify($1, 'x')::text`, store.ChannelRuns)
+	b.until("the first channel is served", func() bool { return runs.Load() == 1 })
+	stopRuns()
+	b.text(`SELECT pg_notify($1, 'x')::text`, store.ChannelResults)
+	b.until("the second channel outlives the first", func() bool { return results.Load() > 0 })
+	if runs.Load() != 1 || results.Load() != 1 {
+		t.Errorf("%d notifications of runs and %d of results, want one each", runs.Load(), results.Load())
+	}
+	stopResults()
+	connections("0")
+}
+
+func TestLoneCreationNotifiesInItsOwnTransactionUnlessTheQueueIsFull(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.asSuperuser(`CREATE SEQUENCE public.refusals; GRANT ALL ON public.refusals TO PUBLIC;
+	  CREATE FUNCTION public.full() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	    IF current_query() ~ 'pg_notify' THEN PERFORM nextval('public.refusals'); RAISE program_limit_exceeded; END IF; RETURN NULL; END $$;
+	  CREATE TRIGGER full_queue AFTER INSERT ON leasehold.agent_tasks EXECUTE FUNCTION public.full()`)
+	if run := b.task(nil); !b.isQueued(run) || b.text(`SELECT is_called::text FROM public.refusals`) != "true" {
+		t.Error("want a refused creation with NOTIFY, and then one without")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // Config says how to reach the database.
@@ -49,6 +51,7 @@ type Store struct {
 	confirmations *pgxpool.Pool // one connection, for ConfirmLease
 	writes        *batch.Batcher[*pendingWrite]
 	notifier      *notifier
+	listener      *listener
 	channels      *channelStatus
 	pingInterval  time.Duration // how often an idle listener is pinged
 	lanes         *laneMarks
@@ -58,7 +61,8 @@ type Store struct {
 	warm          sync.Once // opens the renewal connections at the first acquisition
 	work          sync.WaitGroup
 
-	creations *batch.Batcher[*creation]
+	creations    *batch.Batcher[*creation]
+	lastCreation atomic.Pointer[protocol.Instant]
 }
 
 // Open connects. It fails if the database cannot be reached now.
@@ -88,6 +92,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s.writes = s.newWriteBatcher(cfg.Flushed)
 	s.creations = s.newCreationBatcher(groupOverlap)
 	s.notifier = newNotifier(s)
+	s.listener = new(listener)
 	s.channels = newChannelStatus(cfg.HintsHeard)
 	// Open succeeds while the gate is closed, so that an operator can investigate. Ping reports
 	// readiness.

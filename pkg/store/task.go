@@ -16,7 +16,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -73,9 +75,17 @@ type createdRow struct {
 	run     uuid.UUID
 }
 
+const callCreateTasks = `SELECT outcome, run_id
+  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)`
+
 // -- name: CreateTasks
-const createTasksSQL = `SELECT outcome, run_id
-  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
+const createTasksSQL = callCreateTasks + ` ORDER BY item`
+
+// -- name: CreateTaskAndNotify
+const createAndNotifySQL = callCreateTasks + `, pg_notify('` + ChannelRuns + `', '')`
+
+// notifyQueueFull is the SQLSTATE of a NOTIFY that a frozen listener has left no room for.
+const notifyQueueFull = "54000"
 
 // insertTasks returns one row for each task, in order. A lockTimeout of 0 sets none.
 func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, lockTimeout time.Duration) ([]createdRow, error) {
@@ -101,10 +111,19 @@ func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, 
 		taskColumn(tasks, func(t *taskRow) *string { return t.labels }),
 		lockTimeout.Milliseconds(), keys, limits,
 	}
-	rows, err := query(ctx, s, retried("create tasks", createTasksSQL, args...), func(row pgx.CollectableRow) (r createdRow, err error) {
+	scan := func(row pgx.CollectableRow) (r createdRow, err error) {
 		err = row.Scan(&r.outcome, (*[16]byte)(&r.run))
 		return r, err
-	})
+	}
+	// A lone creation on an idle store notifies in its own transaction, which saves the worker a
+	// round trip of waiting. Under load that would serialise the commits.
+	if last := s.lastCreation.Swap(new(protocol.Now())); len(tasks) == 1 && (last == nil || last.Elapsed() > batch.ShortDelay) {
+		rows, err := query(ctx, s, retried("create tasks", createAndNotifySQL, args...), scan)
+		if pg, ok := errors.AsType[*pgconn.PgError](err); !ok || pg.Code != notifyQueueFull {
+			return rows, err
+		}
+	}
+	rows, err := query(ctx, s, retried("create tasks", createTasksSQL, args...), scan)
 	if err == nil {
 		s.notifier.send(ChannelRuns)
 	}
