@@ -73,11 +73,11 @@ mutants: ## Remove each guard in turn and check that its test fails
 	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
 
 .PHONY: bench
-bench: ## Run the benchmarks (ALL=1: every figure; ONLY=regexp; SHORT=1: smoke test; REPORT=1: update the docs)
+bench: ## Run the benchmarks (ALL=1: with Temporal; ONLY=regexp; SHORT=1: smoke test; REPORT=1: update the docs)
 	@.ci/setup.sh bench
 	@mkdir -p bin artifacts
 	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md -plots docs/reference/plots,-plots artifacts/bench) -explain artifacts/bench $(BENCH)
+	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md) -explain artifacts/bench $(BENCH)
 
 .PHONY: fuzz
 fuzz: ## Fuzz every target for FUZZTIME each (default 20s)

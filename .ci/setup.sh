@@ -3,8 +3,9 @@
 #
 #   .ci/setup.sh demo    a PostgreSQL server
 #   .ci/setup.sh k8s     PostgreSQL and openssl
-#   .ci/setup.sh bench   PostgreSQL and redis-server
+#   .ci/setup.sh bench   a PostgreSQL server
 #   .ci/setup.sh test    all of those, and:
+#                          redis-server  to test the prefilter
 #                          a C compiler  for the race detector
 #                          npm           to fetch MCP servers and the checker of the console's pages
 #                          curl          to run the documented commands
@@ -30,10 +31,10 @@ have_server() {
 
 missing=()
 have_server || missing+=(postgresql)
-[[ $goal == demo || $goal == k8s ]] || have redis-server || missing+=(redis-server)
 [[ $goal != k8s ]] || have openssl || missing+=(openssl)
 if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
+	have redis-server || missing+=(redis-server)
 	have git || missing+=(git)
 	have ps || missing+=(procps)
 	have npm || missing+=(npm)

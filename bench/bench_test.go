@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,51 +11,6 @@ import (
 	"testing"
 	"time"
 )
-
-func TestMain(m *testing.M) {
-	// Some experiments start this program as a child process.
-	if len(os.Args) > 2 && os.Args[1] == "child" {
-		main()
-	}
-	os.Exit(m.Run())
-}
-
-// cheap returns the names of the experiments that are fast enough for tests.
-func cheap() string {
-	var names []string
-	for _, e := range experiments() {
-		if e.Cheap {
-			names = append(names, e.Name)
-		}
-	}
-	return strings.Join(names, ",")
-}
-
-// parse reads what the program writes to standard output.
-func parse(t *testing.T, stdout []byte) (header, map[string]result) {
-	t.Helper()
-	lines := bufio.NewScanner(bytes.NewReader(stdout))
-	lines.Buffer(nil, 1<<20)
-	var head header
-	results := map[string]result{}
-	for first := true; lines.Scan(); first = false {
-		if first {
-			if err := json.Unmarshal(lines.Bytes(), &head); err != nil {
-				t.Fatalf("header %s: %v", lines.Bytes(), err)
-			}
-			continue
-		}
-		var r result
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			t.Fatalf("line %s: %v", lines.Bytes(), err)
-		}
-		if _, twice := results[r.Name]; twice {
-			t.Errorf("figure %s is printed twice", r.Name)
-		}
-		results[r.Name] = r
-	}
-	return head, results
-}
 
 func TestFiguresHaveUniqueNamesAndDescriptions(t *testing.T) {
 	t.Parallel()
@@ -78,37 +31,49 @@ func TestFiguresHaveUniqueNamesAndDescriptions(t *testing.T) {
 			if f.Goal.of == "ratio" && f.Baseline == "" {
 				t.Errorf("figure %s has a goal on a ratio to nothing", f.Name)
 			}
-			if e.Operational && f.Goal.of != "" {
-				t.Errorf("figure %s is operational and has a goal", f.Name)
-			}
 		}
 	}
 }
 
-func TestGoalIsMissedByBadOrMissingValue(t *testing.T) {
+func TestVerdictDependsOnTheRangeOfTheTurns(t *testing.T) {
 	t.Parallel()
-	e := experiment{Name: "e", Figures: []figure{
-		{Name: "missed", Goal: ratioAtLeast(2), Baseline: "x"},
-		{Name: "met", Goal: valueAtMost(2)},
-		{Name: "broken", Goal: valueAtMost(2)},
-		{Name: "absent", Goal: valueAtMost(2)},
-		{Name: "reported"},
-	}}
-	r := newRecorder(&e, t.Logf)
-	r.ratio("missed", 1, 1)
-	r.value("met", 2)
-	zero := 0.0
-	r.value("broken", 0/zero)
-	r.value("reported", 1)
-	want := map[string]string{"missed": "false", "met": "true", "broken": "false", "absent": "false", "reported": "null"}
-	for _, res := range r.finish(nil) {
-		got, err := json.Marshal(res.Met)
-		if err != nil {
-			t.Fatal(err)
+	for _, c := range []struct {
+		name             string
+		goal             goal
+		values, baseline []float64
+		want             string
+	}{
+		{"every turn meets it", valueAtMost(2), []float64{1, 2, 1}, nil, "met"},
+		{"no turn meets it", valueAtMost(2), []float64{3, 4, 3}, nil, "**missed**"},
+		{"only the median meets it", valueAtMost(2), []float64{1, 3, 1}, nil, "borderline"},
+		{"only one turn meets it", valueAtLeast(2), []float64{1, 3, 1}, nil, "borderline"},
+		{"both sides slow down together", ratioAtLeast(2), []float64{20, 4, 20}, []float64{10, 2, 10}, "met"},
+		{"one ratio misses it", ratioAtLeast(2), []float64{20, 20, 20}, []float64{10, 11, 9}, "borderline"},
+		{"not a number", valueAtMost(2), []float64{math.NaN()}, nil, "error: not measured"},
+		{"no turn", valueAtMost(2), nil, nil, "error: not measured"},
+		{"no goal", goal{}, []float64{1}, nil, ""},
+	} {
+		r := newRecorder(&experiment{Figures: []figure{{Name: "f", Goal: c.goal}}})
+		r.ratio("f", c.values, c.baseline)
+		res := r.finish(nil)[0]
+		if got := verdict(res); got != c.want || res.Error != "" && *res.Met {
+			t.Errorf("%s: verdict %q, want %q: %s", c.name, got, c.want, res)
 		}
-		if string(got) != want[res.Name] {
-			t.Errorf("%s: met %s, want %s", res.Name, got, want[res.Name])
-		}
+	}
+}
+
+func TestPeerGetsItsFastestSettingOrNone(t *testing.T) {
+	t.Parallel()
+	setting := func(name string, items int, err error) side {
+		return side{name, func(context.Context) (sample, error) { return sample{Items: items, Elapsed: time.Second}, err }}
+	}
+	b := &bench{stderr: t.Output()}
+	settings := []side{setting("slow", 1, nil), setting("fast", 3, nil), setting("medium", 2, nil)}
+	if got := b.fastest(t.Context(), settings); got.name != "fast" {
+		t.Errorf("chose %q", got.name)
+	}
+	if got := b.fastest(t.Context(), append(settings, setting("broken", 0, errors.New("failed")))); got.run != nil || len(b.faults) != 1 {
+		t.Errorf("chose %q although a setting failed; faults: %v", got.name, b.faults)
 	}
 }
 
@@ -126,9 +91,9 @@ func TestFailedSideLosesOnlyItsOwnFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRecorder(&e, t.Logf)
-	r.ratio("vs_good", got[0].rate(), got[1].rate())
-	r.ratio("vs_bad", got[0].rate(), got[2].rate())
+	r := newRecorder(&e)
+	r.ratio("vs_good", got[0].rates(), got[1].rates())
+	r.ratio("vs_bad", got[0].rates(), got[2].rates())
 	results := r.finish(errors.Join(b.faults...))
 	if results[0].Error != "" || results[0].Met == nil || !*results[0].Met {
 		t.Errorf("beside a failure: %+v", results[0])
@@ -145,8 +110,8 @@ func TestExplanationExistsOnlyForMissedGoal(t *testing.T) {
 	e := experiment{Name: "e", Row: "row", Figures: []figure{{Name: "f", Goal: valueAtMost(1)}}}
 	ev := &evidence{waits: map[string]int{"IO:WALSync  commit": 3}, samples: 4}
 	for _, value := range []float64{2, 1} {
-		r := newRecorder(&e, t.Logf)
-		r.value("f", value)
+		r := newRecorder(&e)
+		r.value("f", []float64{value})
 		if err := b.explain(t.Context(), &e, r.finish(nil), ev); err != nil {
 			t.Fatal(err)
 		}

@@ -3,13 +3,13 @@
 //
 // Every baseline is measured in the same run, on the same server, with fsync and synchronous_commit
 // on. Task creation is timed on both sides or on neither. The sides of a comparison alternate, and
-// their medians are compared. A missed goal is reported but is not an error. A failed experiment
-// does not affect the figures of the others.
+// each reports its median and range. A missed goal is reported but is not an error. A failed
+// experiment does not affect the figures of the others.
 //
 // Absolute numbers are not reliable, because client and server share the machine with any other
 // load.
 //
-// A run measures the default figures, unless -all or -only selects others.
+// A run measures every figure except the comparison with Temporal, which -all and -report add.
 //
 // Standard output has one JSON object per line: a header (machine, versions, settings) and then one
 // for each figure. Standard error has readable tables. docs/reference/benchmarks.md explains the

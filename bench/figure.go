@@ -17,8 +17,6 @@ type figure struct {
 	Goal     goal
 	// What describes the figure in one sentence, for docs/reference/benchmarks.md.
 	What string
-	// Default figures are measured without -all, and are those of the performance page.
-	Default bool
 }
 
 // goal is a bound on a figure's value or on its ratio to the baseline. A figure with the zero goal
@@ -41,143 +39,134 @@ func (g goal) String() string {
 	return fmt.Sprintf("%s %s %g", g.of, g.op, g.limit)
 }
 
-// met reports whether the goal is met, or returns nil without a goal. NaN meets no goal.
-func (g goal) met(value, ratio float64) *bool {
-	if g.of == "" {
-		return nil
-	}
-	x := value
-	if g.of == "ratio" {
-		x = ratio
-	}
-	met := !math.IsNaN(x) && !math.IsInf(x, 0)
+func (g goal) allows(x float64) bool {
 	if g.op == ">=" {
-		met = met && x >= g.limit
-	} else {
-		met = met && x <= g.limit
+		return x >= g.limit
 	}
-	return &met
+	return x <= g.limit
 }
 
-// experiment measures figures that share a set-up.
+// judge sets a result's Met and Borderline. A result without a value misses its goal.
+func (g goal) judge(res *result) {
+	if g.of == "" {
+		return
+	}
+	x, spread := res.Value, res.Range
+	if g.of == "ratio" {
+		x, spread = res.Ratio, res.RatioRange
+	}
+	res.Met = new(x != nil && g.allows(*x))
+	res.Borderline = spread != nil && g.allows(spread[0]) != g.allows(spread[1])
+}
+
+// experiment measures figures that share their sides.
 type experiment struct {
 	Name string
 	// Row is the experiment's title.
 	Row string
-	// Cheap experiments run in the module's own tests.
-	Cheap bool
 	// Loops is set if the sides start instantly, which allows more and shorter turns.
-	Loops bool
-	// Operational experiments report figures for database administrators. They are listed
-	// separately and have no goals.
-	Operational bool
-	// Programs says that it runs the shipped binaries, which are built before any experiment.
-	Programs bool
-	Figures  []figure
-	Run      func(ctx context.Context, b *bench, r *recorder) error
+	Loops   bool
+	Figures []figure
+	Run     func(ctx context.Context, b *bench, r *recorder) error
 }
 
-// isDefault reports whether the experiment has only default figures.
-func (e *experiment) isDefault() bool {
-	return !slices.ContainsFunc(e.Figures, func(f figure) bool { return !f.Default })
+// experiments returns all experiments in the order of the run and of the report.
+func experiments() []experiment {
+	return []experiment{
+		stepExperiment(), plainExperiment(), latencyExperiment(), replicaExperiment(), childExperiment(),
+		takeoverExperiment(), claimExperiment(), commitExperiment(), renewalExperiment(), sustainedExperiment(),
+		networkExperiment(), longRunExperiment(), historyExperiment(),
+	}
 }
 
-// result is the JSON of one figure.
+// has reports whether the experiment has the figure. Selection removes the figures that a run omits.
+func (e experiment) has(name string) bool {
+	return slices.ContainsFunc(e.Figures, func(f figure) bool { return f.Name == name })
+}
+
+// result is the JSON of one figure. Value and BaselineValue are medians over the turns, and Ratio
+// is their quotient.
 type result struct {
-	Name          string         `json:"name"`
-	Value         *float64       `json:"value"`
-	Unit          string         `json:"unit"`
-	Baseline      string         `json:"baseline"`
-	BaselineValue *float64       `json:"baseline_value"`
-	Ratio         *float64       `json:"ratio"`
-	Goal          string         `json:"goal"`
-	Met           *bool          `json:"met"`
-	Experiment    string         `json:"experiment"`
-	Detail        map[string]any `json:"detail,omitempty"`
+	Name          string   `json:"name"`
+	Value         *float64 `json:"value"`
+	Range         *span    `json:"range"`
+	Unit          string   `json:"unit"`
+	Baseline      string   `json:"baseline"`
+	BaselineValue *float64 `json:"baseline_value"`
+	BaselineRange *span    `json:"baseline_range"`
+	// Setting names the peer's fastest setting, if several were tried.
+	Setting string   `json:"setting,omitempty"`
+	Ratio   *float64 `json:"ratio"`
+	// RatioRange covers the ratios of the individual turns.
+	RatioRange *span  `json:"ratio_range"`
+	Goal       string `json:"goal"`
+	// Met is judged by the medians, and is nil without a goal.
+	Met *bool `json:"met"`
+	// Borderline is set if some turns met the goal and others did not.
+	Borderline bool   `json:"borderline"`
+	Experiment string `json:"experiment"`
 	// Error says why there is no value.
 	Error string `json:"error,omitempty"`
 }
 
-// recorder collects the figures of one experiment.
+// span is the lowest and the highest value of the turns.
+type span [2]float64
+
+// spanOf returns nil if there is no turn, or if one has no finite value.
+func spanOf(turns []float64) *span {
+	if len(turns) == 0 {
+		return nil
+	}
+	low, high := finite(slices.Min(turns)), finite(slices.Max(turns))
+	if low == nil || high == nil {
+		return nil
+	}
+	return &span{*low, *high}
+}
+
+// recorder collects the figures of one experiment. Each argument has one number per turn.
 type recorder struct {
 	exp     *experiment
-	results map[string]*result
-	note    func(format string, args ...any)
+	results map[string]result
 }
 
-func newRecorder(e *experiment, note func(string, ...any)) *recorder {
-	return &recorder{exp: e, results: map[string]*result{}, note: note}
-}
-
-// wants reports whether this run measures the figure. A default run skips the other
-// figures of an experiment.
-func (r *recorder) wants(name string) bool {
-	return slices.ContainsFunc(r.exp.Figures, func(f figure) bool { return f.Name == name })
-}
-
-func (r *recorder) figure(name string) figure {
-	for _, f := range r.exp.Figures {
-		if f.Name == name {
-			return f
-		}
-	}
-	panic(fmt.Sprintf("bench: experiment %q has no figure %q", r.exp.Name, name))
-}
+func newRecorder(e *experiment) *recorder { return &recorder{exp: e, results: map[string]result{}} }
 
 // value records a figure that has no baseline.
-func (r *recorder) value(name string, value float64, detail ...any) {
-	r.put(name, value, nil, detail)
-}
+func (r *recorder) value(name string, values []float64) { r.ratio(name, values, nil) }
 
 // ratio records a figure with its baseline, both in the figure's unit.
-func (r *recorder) ratio(name string, value, baseline float64, detail ...any) {
-	r.put(name, value, &baseline, detail)
+func (r *recorder) ratio(name string, values, baseline []float64) {
+	r.ratioWithSetting(name, values, baseline, "")
 }
 
-// put records a figure. detail alternates names and values.
-func (r *recorder) put(name string, value float64, baseline *float64, detail []any) {
-	f := r.figure(name)
-	res := &result{
-		Name: f.Name, Unit: f.Unit, Baseline: f.Baseline, Goal: f.Goal.String(), Experiment: r.exp.Name,
-		Value: finite(value),
+// ratioWithSetting is like ratio, and also names the peer's setting.
+func (r *recorder) ratioWithSetting(name string, values, baseline []float64, setting string) {
+	ratios := make([]float64, min(len(values), len(baseline)))
+	for i := range ratios {
+		ratios[i] = values[i] / baseline[i]
 	}
-	quotient := math.NaN()
-	if baseline != nil {
-		quotient = value / *baseline
-		res.BaselineValue, res.Ratio = finite(*baseline), finite(quotient)
+	r.results[name] = result{
+		Value: finite(median(values)), Range: spanOf(values),
+		BaselineValue: finite(median(baseline)), BaselineRange: spanOf(baseline), Setting: setting,
+		Ratio: finite(median(values) / median(baseline)), RatioRange: spanOf(ratios),
 	}
-	res.Met = f.Goal.met(value, quotient)
-	for i := 0; i+1 < len(detail); i += 2 {
-		if res.Detail == nil {
-			res.Detail = map[string]any{}
-		}
-		v := detail[i+1]
-		if x, ok := v.(float64); ok {
-			v = finite(x)
-		}
-		res.Detail[detail[i].(string)] = v
-	}
-	r.results[name] = res
 }
 
-// finish returns the figures in table order. An unmeasured figure has an error and misses its goal.
+// finish returns the selected figures in table order. An unmeasured figure has an error.
 func (r *recorder) finish(err error) []result {
 	var out []result
 	for _, f := range r.exp.Figures {
-		res, ok := r.results[f.Name]
-		if !ok {
-			res = &result{
-				Name: f.Name, Unit: f.Unit, Baseline: f.Baseline, Goal: f.Goal.String(), Experiment: r.exp.Name,
-				Met: f.Goal.met(math.NaN(), math.NaN()),
-			}
-		}
-		if res.Error == "" && (res.Value == nil || res.Baseline != "" && res.BaselineValue == nil) {
+		res := r.results[f.Name]
+		res.Name, res.Unit, res.Baseline, res.Goal, res.Experiment = f.Name, f.Unit, f.Baseline, f.Goal.String(), r.exp.Name
+		f.Goal.judge(&res)
+		if res.Value == nil || res.Baseline != "" && res.BaselineValue == nil {
 			res.Error = "not measured"
 			if err != nil {
 				res.Error = strings.Join(strings.Fields(err.Error()), " ")
 			}
 		}
-		out = append(out, *res)
+		out = append(out, res)
 	}
 	return out
 }
@@ -187,8 +176,7 @@ func finite(x float64) *float64 {
 		return nil
 	}
 	// Four digits already exceed the measurement's precision.
-	y := roundTo(x, 4)
-	return &y
+	return new(roundTo(x, 4))
 }
 
 func roundTo(x float64, digits int) float64 {
@@ -196,5 +184,9 @@ func roundTo(x float64, digits int) float64 {
 		return 0
 	}
 	scale := math.Pow(10, float64(digits)-math.Ceil(math.Log10(math.Abs(x))))
+	if scale < 1 {
+		// Dividing by an inexact fraction would leave a remainder such as 19000.000000000004.
+		return math.Round(x*scale) * math.Round(1/scale)
+	}
 	return math.Round(x*scale) / scale
 }

@@ -23,8 +23,8 @@ type header struct {
 	Machine  machine           `json:"machine"`
 	Versions map[string]string `json:"versions"`
 	Settings map[string]string `json:"settings"`
-	// Large maps each figure that is repeated on large tables to its name there.
-	Large map[string]string `json:"large_tables"`
+	// Only is the -only flag. A run with it is partial.
+	Only string `json:"only,omitempty"`
 }
 
 type machine struct {
@@ -45,7 +45,7 @@ type machine struct {
 func (b *bench) header(ctx context.Context) (header, error) {
 	h := header{
 		Header: true, Started: time.Now().UTC().Truncate(time.Second), Short: b.opts.short,
-		Commit: b.opts.commit, Versions: map[string]string{}, Settings: map[string]string{}, Large: repeated(),
+		Commit: b.opts.commit, Versions: map[string]string{}, Settings: map[string]string{}, Only: b.opts.only,
 		Machine: machine{
 			OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(),
 			CPU: procLine("/proc/cpuinfo", "model name"), Memory: procLine("/proc/meminfo", "MemTotal"),
@@ -145,6 +145,8 @@ func (h header) String() string {
 	form := "full run"
 	if h.Short {
 		form = "smoke test (not a measurement)"
+	} else if h.Only != "" {
+		form = "partial run"
 	}
 	return fmt.Sprintf("%s of commit %s on %s; PostgreSQL %s, Go %s; %d CPUs (%s), %s memory, fsync %g us; load at start %s",
 		form, h.Commit, h.Started.Format("2006-01-02"), h.Versions["postgresql"], h.Versions["go"],

@@ -2,137 +2,108 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
+	"golang.org/x/sync/errgroup"
 )
 
-func historyExperiments() []experiment {
-	return []experiment{
-		{
-			Name: "step_5000", Row: "step cost at step 5,000 of one run against step 5",
-			Figures: []figure{{
-				Name: "step_5000_vs_5", Unit: "us", Baseline: "step 5 of other runs", Goal: ratioAtMost(1.2),
-				What: "median latency of a run's 5,000th step of 1 KB",
-			}},
-			Run: runStep5000,
+func historyExperiment() experiment {
+	return experiment{
+		Name: "history", Row: "growth with the history of the database",
+		Figures: []figure{
+			{
+				Name: "history_plain_runs", Unit: "runs/s", Baseline: "no history", Goal: ratioAtLeast(0.77),
+				What: "a backlog of empty runs, in a database with 100,000 finished runs and a million rows each of steps, operations and operation history",
+			},
+			{
+				Name: "history_call_steps", Unit: "steps/s", Baseline: "no history", Goal: ratioAtLeast(0.77),
+				What: "a backlog of runs of 5 `Call` steps in that database",
+			},
 		},
-		{
-			Name: "replay", Row: "journal replay of 1,000 steps of 1 KB", Cheap: true,
-			Figures: []figure{{
-				Name: "replay_1000", Unit: "ms", Goal: valueAtMost(10),
-				What: "time to load a run of 1,000 steps",
-			}},
-			Run: runReplay,
-		},
+		Run: runHistory,
 	}
 }
 
-var payload1k = jsonOfSize(1024)
-
-// longStep writes a step of 1 KB.
-func longStep(ctx context.Context, st *store.Store, r *heldRun) error {
-	got := st.Commit(ctx, store.Write{
-		Lease: r.lease, Expected: r.revision, Call: protocol.NewCallID(), Kind: store.WriteStep,
-		StepID: protocol.StepID(r.nextStep()), Payload: payload1k, TTL: leaseTTL, KeepExpiry: true,
-	})
-	r.revision = got.Revision
-	return got.Err
-}
-
-// grow writes steps until the run has the given number.
-func grow(ctx context.Context, st *store.Store, r *heldRun, steps int) error {
-	for r.steps < steps {
-		if err := longStep(ctx, st, r); err != nil {
-			return fmt.Errorf("step %d: %w", r.steps, err)
+func runHistory(ctx context.Context, b *bench, r *recorder) error {
+	old, err := b.server.migrated(ctx)
+	if err != nil {
+		return err
+	}
+	defer old.close()
+	if err := b.fill(ctx, old, b.opts.size(100_000, 200)); err != nil {
+		return err
+	}
+	// measure returns the sample of the Call steps, with the rate of the empty runs as "plain".
+	measure := func(ctx context.Context, d *database) (sample, error) {
+		plain, err := b.plainWork(ctx, d, b.opts.size(8000, 50))
+		if err != nil {
+			return sample{}, err
 		}
+		s, err := b.stepWork(ctx, d, b.opts.size(1200, 20))
+		s.Extra = map[string]float64{"plain": plain.rate()}
+		return s, err
 	}
+	got, err := b.compare(ctx,
+		side{"Call steps, with history", func(ctx context.Context) (sample, error) { return measure(ctx, old) }},
+		b.inNewDatabase("Call steps, no history", measure))
+	if err != nil {
+		return err
+	}
+	r.ratio("history_plain_runs", got[0].extra("plain"), got[1].extra("plain"))
+	r.ratio("history_call_steps", got[0].rates(), got[1].rates())
 	return nil
 }
 
-func runStep5000(ctx context.Context, b *bench, r *recorder) error {
-	n := b.opts.size(300, 20)
-	long := b.opts.size(5000, 200)
-	d, err := b.server.migrated(ctx)
-	if err != nil {
+// historyRows inserts finished runs directly. Each has a task, a lease term, 10 journal rows, and 10
+// operations with one journal row each. Run IDs increase with time, as real ones do, at ten per
+// second. $1 and $2 are the range of run numbers.
+var historyRows = []string{
+	`INSERT INTO leasehold.agent_tasks (task_id, workflow, definition_digest, active_run_id)
+	 SELECT 'big-' || i, 'big', 'd', bench_run(i) FROM generate_series($1::bigint, $2::bigint) AS g(i)`,
+	`INSERT INTO leasehold.agent_runs (run_id, task_id, status, revision, tenant_id, workflow, result, created_at, finished_at)
+	 SELECT bench_run(i), 'big-' || i, 'succeeded', 10, 'default', 'big', '{}', now() - (1000000 - i) * interval '100 ms', now() FROM generate_series($1::bigint, $2::bigint) AS g(i)`,
+	`INSERT INTO leasehold.lease_journal (run_id, epoch, owner)
+	 SELECT bench_run(i), 1, 'o' FROM generate_series($1::bigint, $2::bigint) AS g(i)`,
+	`INSERT INTO leasehold.run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id)
+	 SELECT bench_run(i), s, 'step', 's' || s, '{"text":"0123456789"}', 'o', 1, bench_run(i)
+	 FROM generate_series($1::bigint, $2::bigint) AS g(i), generate_series(1, 10) AS h(s)`,
+	`INSERT INTO leasehold.tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest,
+	   request_body, status, revision, attempts, capabilities, registered_incarnation, registered_epoch, resolved_by, result)
+	 SELECT 'default/' || bench_run(i) || '/s' || s || '/1', bench_run(i), 's' || s, 1, 'echo', 'd', '{}', 'succeeded', 2, 1, '{}',
+	   1, 1, 'response', '{}'
+	 FROM generate_series($1::bigint, $2::bigint) AS g(i), generate_series(1, 10) AS h(s)`,
+	`INSERT INTO leasehold.operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision)
+	 SELECT 'default/' || bench_run(i) || '/s' || s || '/1', 2, 'result', 'dispatching', 'succeeded', 'o', 1
+	 FROM generate_series($1::bigint, $2::bigint) AS g(i), generate_series(1, 10) AS h(s)`,
+}
+
+const historyRunSQL = `CREATE FUNCTION bench_run(i bigint) RETURNS uuid LANGUAGE sql IMMUTABLE AS
+  $$ SELECT ('01900000-0000-7000-8000-' || lpad(to_hex(i), 12, '0'))::uuid $$`
+
+// fill seeds a database with n finished runs.
+func (b *bench) fill(ctx context.Context, d *database, n int) error {
+	if err := d.exec(ctx, historyRunSQL); err != nil {
 		return err
 	}
-	defer d.close()
-	runs, err := holdRuns(ctx, d, n+1)
-	if err != nil {
-		return err
-	}
-	st, err := d.store(ctx, "worker", 4)
-	if err != nil {
-		return err
-	}
-	old, young := runs[0], runs[1:]
-	if err := grow(ctx, st, old, long-n/2); err != nil {
-		return err
-	}
-	for _, run := range young {
-		if err := grow(ctx, st, run, 4); err != nil {
-			return err
-		}
-	}
-	if err := d.settle(ctx); err != nil {
-		return err
-	}
-	var late, early sample
-	for _, run := range young {
-		for _, turn := range []struct {
-			run *heldRun
-			to  *sample
-		}{{old, &late}, {run, &early}} {
-			from := time.Now()
-			if err := longStep(ctx, st, turn.run); err != nil {
-				return err
+	const slice = 20_000
+	from := time.Now()
+	// The tables are filled two at a time, each in its own order.
+	var group errgroup.Group
+	group.SetLimit(2)
+	for _, sql := range slices.Backward(historyRows) {
+		group.Go(func() error {
+			for first := 1; first <= n; first += slice {
+				if err := d.behindGuards(ctx, sql, first, min(first+slice-1, n)); err != nil {
+					return err
+				}
 			}
-			turn.to.Calls = append(turn.to.Calls, time.Since(from))
-		}
+			return nil
+		})
 	}
-	slices.Sort(late.Calls)
-	slices.Sort(early.Calls)
-	r.ratio("step_5000_vs_5", us(late.quantile(0.5)), us(early.quantile(0.5)), "steps", old.steps,
-		"p99_us", us(late.quantile(0.99)), "p99_us_at_5", us(early.quantile(0.99)))
-	return nil
-}
-
-func runReplay(ctx context.Context, b *bench, r *recorder) error {
-	steps := b.opts.size(1000, 100)
-	d, err := b.server.migrated(ctx)
-	if err != nil {
+	if err := group.Wait(); err != nil {
 		return err
 	}
-	defer d.close()
-	runs, err := holdRuns(ctx, d, 1)
-	if err != nil {
-		return err
-	}
-	st, err := d.store(ctx, "worker", 4)
-	if err != nil {
-		return err
-	}
-	if err := grow(ctx, st, runs[0], steps); err != nil {
-		return err
-	}
-	if err := d.settle(ctx); err != nil {
-		return err
-	}
-	read := func(ctx context.Context, _ int) (int, error) {
-		state, err := st.ReadRun(ctx, runs[0].lease)
-		if err == nil && len(state.Journal) < steps {
-			err = fmt.Errorf("the journal has %d entries", len(state.Journal))
-		}
-		return 1, err
-	}
-	got, err := closedLoop(ctx, 1, b.opts.load()/2, read)
-	if err != nil {
-		return err
-	}
-	r.value("replay_1000", ms(got.quantile(0.5)), "steps", steps, "p99_ms", ms(got.quantile(0.99)))
-	return nil
+	b.note("  filled with %d finished runs in %s", n, time.Since(from).Round(time.Second))
+	return d.settle(ctx)
 }

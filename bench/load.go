@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -25,6 +25,14 @@ type sample struct {
 // rate returns items per second.
 func (s sample) rate() float64 { return float64(s.Items) / s.Elapsed.Seconds() }
 
+// millis returns the elapsed time in milliseconds.
+func (s sample) millis() float64 { return ms(s.Elapsed) }
+
+// add counts one timed call of n items. The caller sorts Calls afterwards.
+func (s *sample) add(n int, took time.Duration) {
+	s.Items, s.Elapsed, s.Calls = s.Items+n, s.Elapsed+took, append(s.Calls, took)
+}
+
 func (s sample) quantile(q float64) time.Duration {
 	if len(s.Calls) == 0 {
 		return 0
@@ -33,29 +41,15 @@ func (s sample) quantile(q float64) time.Duration {
 	return s.Calls[min(max(i, 0), len(s.Calls)-1)]
 }
 
-func (s sample) mean() time.Duration {
-	if len(s.Calls) == 0 {
-		return 0
-	}
-	var sum time.Duration
-	for _, c := range s.Calls {
-		sum += c
-	}
-	return sum / time.Duration(len(s.Calls))
-}
-
 func us(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
 func ms(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e6 }
-
-// errDrained stops one client of a load loop that has no work left.
-var errDrained = errors.New("nothing left")
 
 // call is one iteration of client i. It returns the number of items processed.
 type call func(ctx context.Context, i int) (int, error)
 
 // closedLoop runs n clients that call do repeatedly for d. Each client's first call is not counted,
 // because it prepares statements and on a busy machine may still be logging in. The first error
-// stops the loop. errDrained stops only that client.
+// stops the loop.
 func closedLoop(ctx context.Context, n int, d time.Duration, do call) (sample, error) {
 	if err := firstCalls(ctx, n, do); err != nil {
 		return sample{}, err
@@ -75,7 +69,7 @@ func firstCalls(ctx context.Context, n int, do call) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range n {
 		group.Go(func() error {
-			if _, err := do(ctx, i); err != nil && !errors.Is(err, errDrained) {
+			if _, err := do(ctx, i); err != nil {
 				return fmt.Errorf("client %d: %w", i, err)
 			}
 			return nil
@@ -100,9 +94,6 @@ func countedCalls(ctx context.Context, n int, d time.Duration, do call) (sample,
 			for from := began; from.Before(end) && ctx.Err() == nil; {
 				k, err := do(ctx, client)
 				now := time.Now()
-				if errors.Is(err, errDrained) {
-					break
-				}
 				if err != nil {
 					cancel(fmt.Errorf("client %d: %w", client, err))
 					break
@@ -132,32 +123,38 @@ type side struct {
 	run  func(ctx context.Context) (sample, error)
 }
 
-// medians are a side's samples over all turns.
-type medians []sample
+// inNewDatabase returns a side that gets a new migrated database for each turn.
+func (b *bench) inNewDatabase(name string, measure func(context.Context, *database) (sample, error)) side {
+	return side{name, func(ctx context.Context) (sample, error) {
+		d, err := b.server.migrated(ctx)
+		if err != nil {
+			return sample{}, err
+		}
+		defer d.close()
+		return measure(ctx, d)
+	}}
+}
 
-func (m medians) of(f func(sample) float64) float64 {
-	var all []float64
-	for _, s := range m {
-		all = append(all, f(s))
+// turns are a side's samples, one for each turn.
+type turns []sample
+
+func (t turns) each(f func(sample) float64) []float64 {
+	out := make([]float64, len(t))
+	for i, s := range t {
+		out[i] = f(s)
 	}
-	return median(all)
+	return out
 }
 
-// first returns the first turn's sample, or an empty one.
-func (m medians) first() sample {
-	if len(m) == 0 {
-		return sample{}
-	}
-	return m[0]
+func (t turns) rates() []float64 { return t.each(sample.rate) }
+
+// latency returns each turn's quantile q in milliseconds.
+func (t turns) latency(q float64) []float64 {
+	return t.each(func(s sample) float64 { return ms(s.quantile(q)) })
 }
 
-func (m medians) rate() float64 { return m.of(sample.rate) }
-func (m medians) quantile(q float64) float64 {
-	return m.of(func(s sample) float64 { return us(s.quantile(q)) })
-}
-func (m medians) mean() float64 { return m.of(func(s sample) float64 { return us(s.mean()) }) }
-func (m medians) extra(name string) float64 {
-	return m.of(func(s sample) float64 { return s.Extra[name] })
+func (t turns) extra(name string) []float64 {
+	return t.each(func(s sample) float64 { return s.Extra[name] })
 }
 
 func median(all []float64) float64 {
@@ -172,13 +169,13 @@ func median(all []float64) float64 {
 }
 
 // compare runs the sides alternately (A B A B …), so that other load on the machine affects them
-// equally. A side that fails is dropped and its figures have no value. compare returns an error
-// only if all sides fail.
-func (b *bench) compare(ctx context.Context, sides ...side) ([]medians, error) {
-	out, failed := make([]medians, len(sides)), make([]bool, len(sides))
+// equally. A side that fails is dropped and its figures have no value. The zero side is skipped.
+// compare returns an error only if ctx ends or its only side fails.
+func (b *bench) compare(ctx context.Context, sides ...side) ([]turns, error) {
+	out, failed := make([]turns, len(sides)), make([]bool, len(sides))
 	for turn := range b.opts.turns() {
 		for i, s := range sides {
-			if failed[i] {
+			if failed[i] || s.run == nil {
 				continue
 			}
 			got, err := s.run(ctx)
@@ -198,6 +195,39 @@ func (b *bench) compare(ctx context.Context, sides ...side) ([]medians, error) {
 	}
 	return out, nil
 }
+
+// fastest tries each of a peer's settings once and returns the one with the highest rate. If one
+// fails, it returns the zero side, because that one might have been the fastest.
+func (b *bench) fastest(ctx context.Context, settings []side) side {
+	if len(settings) == 1 {
+		return settings[0]
+	}
+	var best side
+	var bestRate float64
+	for _, s := range settings {
+		got, err := s.run(ctx)
+		if err != nil {
+			b.faults = append(b.faults, fmt.Errorf("%s: %w", s.name, err))
+			return side{}
+		}
+		b.note("  %-34s trial   %10.0f/s", s.name, got.rate())
+		if got.rate() > bestRate {
+			best, bestRate = s, got.rate()
+		}
+	}
+	return best
+}
+
+func wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+func firstOf(errs ...error) error { return cmp.Or(errs...) }
 
 // until polls met every few milliseconds, for at most limit.
 func until(ctx context.Context, limit time.Duration, what string, met func() (bool, error)) error {

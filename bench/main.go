@@ -12,21 +12,19 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
 
+// gcPercent is the default of Leasehold's processes. It applies to the peers too.
+const gcPercent = 400
+
 func main() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400) // the default of Leasehold's processes; it applies to the peers too
+		debug.SetGCPercent(gcPercent)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if len(os.Args) > 2 && os.Args[1] == "child" {
-		os.Exit(childMain(ctx, os.Args[2:]))
-	}
 	opts, err := parseOptions(os.Args[1:], os.Stderr)
 	if err != nil {
 		os.Exit(2)
@@ -51,12 +49,9 @@ type bench struct {
 	statements bool
 	// faults are the errors of the current experiment's failed sides.
 	faults []error
-	// known are baselines that more than one experiment needs, measured once.
-	known    map[string]float64
-	drawings []drawing
-	// programs is the folder of the shipped binaries, unless building them failed with programsErr.
-	programs    string
-	programsErr error
+	// temporal is the path of the Temporal program, unless building it failed with temporalErr.
+	temporal    string
+	temporalErr error
 }
 
 // note prints a progress line with the elapsed time.
@@ -75,16 +70,10 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 		return err
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, runLimit, errRunLimit)
-	defer cancel()
-	b := &bench{opts: opts, stderr: stderr, began: began, known: map[string]float64{}}
-	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Programs }) {
-		if b.programs, err = os.MkdirTemp("", "leasehold-bench"); err != nil {
-			return err
-		}
-		defer os.RemoveAll(b.programs)
-		b.note("building the worker, dispatcher and reconciler")
-		b.programsErr = buildPrograms(ctx, b.programs)
+	b := &bench{opts: opts, stderr: stderr, began: began}
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.has(temporalFigure) }) {
+		b.note("building Temporal; the first build takes many minutes")
+		b.temporal, b.temporalErr = buildTemporal(ctx)
 	}
 	if err := b.startProfiled(ctx); err != nil {
 		return err
@@ -127,11 +116,11 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 			if err := out.Encode(r); err != nil {
 				return err
 			}
+			b.note("  %s", r)
 			if opts.complete && r.Error != "" && err == nil {
 				faults = append(faults, fmt.Errorf("figure %s has no value: %s", r.Name, r.Error))
 			}
 		}
-		b.table(results)
 		all = append(all, results...)
 		if errors.Is(context.Cause(ctx), context.Canceled) {
 			break // interrupted by the user
@@ -139,38 +128,22 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	}
 	b.note("")
 	b.note("%d figures of %d experiments in %s", len(all), len(chosen), time.Since(began).Round(time.Second))
-	plots, err := b.writePlots(all)
-	if err != nil {
-		faults = append(faults, err)
-	}
 	if opts.report != "" {
-		if err := updateReport(opts.report, head, all, plots); err != nil {
+		if err := updateReport(opts.report, head, all); err != nil {
 			faults = append(faults, err)
 		}
 	}
 	return errors.Join(faults...)
 }
 
-// runLimit limits the whole run. The remaining figures are reported as not measured.
-const runLimit = time.Hour
-
-var errRunLimit = errors.New("the run's hour is over")
-
 // experimentLimit limits one experiment, so that a hang loses only its figures.
-const experimentLimit = 15 * time.Minute
-
-// defaultExperimentLimit replaces it for default figures.
-const defaultExperimentLimit = 6 * time.Minute
+const experimentLimit = 6 * time.Minute
 
 func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error) {
 	whole := ctx
-	limit := experimentLimit
-	if e.isDefault() {
-		limit = defaultExperimentLimit
-	}
-	ctx, cancel := context.WithTimeout(ctx, b.opts.time(limit, 2*time.Minute))
+	ctx, cancel := context.WithTimeout(ctx, b.opts.time(experimentLimit, 2*time.Minute))
 	defer cancel()
-	r := newRecorder(e, b.note)
+	r := newRecorder(e)
 	b.faults = nil
 	b.opts.loops = e.Loops
 	ev, err := b.observed(ctx, func() error { return e.Run(ctx, b, r) })
@@ -194,25 +167,4 @@ func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error)
 		}
 	}
 	return results, err
-}
-
-// table prints the figures as text.
-func (b *bench) table(results []result) {
-	for _, r := range results {
-		line := fmt.Sprintf("  %-36s %12s %-10s", r.Name, number(r.Value), r.Unit)
-		if r.Baseline != "" {
-			line += fmt.Sprintf(" against %s (%s): %s", number(r.BaselineValue), r.Baseline, number(r.Ratio))
-		}
-		if r.Goal != "" {
-			line += "  goal " + r.Goal
-		}
-		b.note("%s  %s", line, strings.Trim(verdict(r), "*"))
-	}
-}
-
-func number(x *float64) string {
-	if x == nil {
-		return "-"
-	}
-	return strconv.FormatFloat(*x, 'f', -1, 64)
 }

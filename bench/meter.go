@@ -3,6 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -10,16 +14,14 @@ import (
 type meter struct {
 	wal   float64 // bytes inserted into the write-ahead log
 	xacts float64 // transaction IDs assigned, one per writing transaction
-	ends  float64 // finished transactions, including read-only ones
 }
 
 const meterSQL = `SELECT pg_wal_lsn_diff(pg_current_wal_insert_lsn(), '0/0')::float8,
-  (pg_snapshot_xmax(pg_current_snapshot())::text)::float8,
-  (SELECT (xact_commit + xact_rollback)::float8 FROM pg_stat_database WHERE datname = current_database())`
+  (pg_snapshot_xmax(pg_current_snapshot())::text)::float8`
 
 func (d *database) meter(ctx context.Context) (meter, error) {
 	var m meter
-	err := d.super.QueryRow(ctx, meterSQL).Scan(&m.wal, &m.xacts, &m.ends)
+	err := d.super.QueryRow(ctx, meterSQL).Scan(&m.wal, &m.xacts)
 	if err != nil {
 		return m, fmt.Errorf("read the server's counters: %w", err)
 	}
@@ -49,17 +51,27 @@ func (d *database) metered(ctx context.Context, load func() (sample, error)) (sa
 	return s, nil
 }
 
-// tableStats holds a table's update counts, including heap-only updates, and its sizes. A session
-// reports its counters only when idle, so close it first.
+// tableStats holds a table's update counts, including heap-only updates, and its sizes.
 type tableStats struct {
 	Updates, HotUpdates, Dead float64
 	Table, Indexes            float64 // bytes
 	Autovacuums               float64
 }
 
+func (t tableStats) size() float64 { return t.Table + t.Indexes }
+
+// table reads a table's statistics. A session can delay its counters until it ends, so table first
+// waits for the roles' sessions to end. The caller must have closed their stores.
 func (d *database) table(ctx context.Context, name string) (tableStats, error) {
 	var t tableStats
-	err := d.super.QueryRow(ctx, `SELECT n_tup_upd::float8, n_tup_hot_upd::float8, n_dead_tup::float8,
+	err := until(ctx, 15*time.Second, "the roles' sessions to end", func() (bool, error) {
+		return query[bool](ctx, d, `SELECT NOT EXISTS (SELECT FROM pg_stat_activity
+		  WHERE datname = current_database() AND usename <> current_user)`)
+	})
+	if err != nil {
+		return t, err
+	}
+	err = d.super.QueryRow(ctx, `SELECT n_tup_upd::float8, n_tup_hot_upd::float8, n_dead_tup::float8,
 	    pg_table_size(relid)::float8, pg_indexes_size(relid)::float8, autovacuum_count::float8
 	  FROM pg_stat_user_tables WHERE schemaname = 'leasehold' AND relname = $1`, name).
 		Scan(&t.Updates, &t.HotUpdates, &t.Dead, &t.Table, &t.Indexes, &t.Autovacuums)
@@ -67,24 +79,6 @@ func (d *database) table(ctx context.Context, name string) (tableStats, error) {
 		return t, fmt.Errorf("read statistics of %s: %w", name, err)
 	}
 	return t, nil
-}
-
-// tableSettled waits for the sessions' counters, which are reported at most once a second.
-func (d *database) tableSettled(ctx context.Context, name string, more float64) (tableStats, error) {
-	last, err := d.table(ctx, name)
-	if err != nil {
-		return last, err
-	}
-	steady := time.Now()
-	err = until(ctx, 15*time.Second, "the statistics of "+name, func() (bool, error) {
-		t, err := d.table(ctx, name)
-		if t.Updates != last.Updates {
-			steady = time.Now()
-		}
-		last = t
-		return last.Updates > more && time.Since(steady) > 1200*time.Millisecond, err
-	})
-	return last, err
 }
 
 // behindGuards executes a statement without triggers and foreign key checks, to seed large tables
@@ -106,4 +100,36 @@ func (d *database) behindGuards(ctx context.Context, sql string, args ...any) er
 		return fmt.Errorf("%.60s…: %w", sql, err)
 	}
 	return nil
+}
+
+// cpu returns the CPU time of the server's processes, including those that have exited.
+func (s *server) cpu() (time.Duration, error) {
+	parent := s.cluster.Pid()
+	files, err := filepath.Glob("/proc/[0-9]*/stat")
+	if err != nil || len(files) == 0 {
+		return 0, fmt.Errorf("read processor time: no /proc here: %w", err)
+	}
+	const ticks = 100 // per second; the kernel's USER_HZ is the same everywhere
+	var sum int64
+	for _, path := range files {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			continue // it has just ended
+		}
+		// The name in parentheses can contain any character.
+		line := string(text)
+		pid, _, _ := strings.Cut(line, " ")
+		fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
+		if len(fields) < 15 {
+			continue
+		}
+		number := func(i int) int64 { n, _ := strconv.ParseInt(fields[i], 10, 64); return n }
+		switch {
+		case pid == strconv.Itoa(parent):
+			sum += number(11) + number(12) + number(13) + number(14) // its own time and that of exited children
+		case fields[1] == strconv.Itoa(parent):
+			sum += number(11) + number(12)
+		}
+	}
+	return time.Duration(sum) * time.Second / ticks, nil
 }

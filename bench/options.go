@@ -18,7 +18,6 @@ type options struct {
 	loops   bool
 	only    string
 	report  string
-	plots   string
 	explain string
 	json    string
 	profile bool
@@ -34,10 +33,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.BoolVar(&o.short, "short", false, "use small loads: a smoke test that measures nothing")
-	flags.BoolVar(&o.all, "all", false, "measure every figure, not only the default ones")
-	flags.StringVar(&o.only, "only", "", "comma-separated names or regular expressions that select any experiment, by its name or a figure's")
-	flags.StringVar(&o.report, "report", "", "markdown file whose marked block is replaced by the results")
-	flags.StringVar(&o.plots, "plots", "", "folder for SVG plots; none if empty")
+	flags.BoolVar(&o.all, "all", false, "also build and measure Temporal")
+	flags.StringVar(&o.only, "only", "", "comma-separated names or regular expressions that select experiments or figures")
+	flags.StringVar(&o.report, "report", "", "markdown file whose marked block is replaced by the results; implies -all")
 	flags.StringVar(&o.explain, "explain", "", "folder for NAME.txt, where the time went, of each experiment with a missed goal; none if empty")
 	flags.StringVar(&o.json, "json", "", "file that gets what standard output gets; none if empty")
 	flags.BoolVar(&o.profile, "profile", false, "count statements inside functions too, and explain every experiment; costs speed")
@@ -55,7 +53,7 @@ func (o options) turns() int {
 	case o.short:
 		return 1
 	case o.loops:
-		return 7
+		return 5
 	}
 	return 3
 }
@@ -87,50 +85,44 @@ func (o options) time(full, small time.Duration) time.Duration {
 	return full
 }
 
-// selected returns the experiments to run. -only selects whole experiments.
-// Without it and without -all, each experiment keeps only its default figures.
+// selected returns the experiments to run, each with only its selected figures. The Temporal figure
+// needs -all, -report or a pattern that contains "temporal", because of its long build.
 func (o options) selected() ([]experiment, error) {
 	table := experiments()
-	if o.only == "" {
-		if o.all {
-			return table, nil
+	var names []string
+	for _, e := range table {
+		names = append(names, e.Name)
+		for _, f := range e.Figures {
+			names = append(names, f.Name)
 		}
-		for i := range table {
-			table[i].Figures = slices.DeleteFunc(table[i].Figures, func(f figure) bool { return !f.Default })
-		}
-		return slices.DeleteFunc(table, func(e experiment) bool { return len(e.Figures) == 0 }), nil
 	}
-	wanted := map[string]bool{}
+	var patterns []*regexp.Regexp
 	for pattern := range strings.SplitSeq(o.only, ",") {
 		if pattern = strings.TrimSpace(pattern); pattern == "" {
 			continue
 		}
-		// An exact name selects only itself, so commit_64 does not select commit_64_operation.
-		names := matching(table, func(name string) bool { return name == pattern })
-		if len(names) == 0 {
-			expr, err := regexp.Compile(pattern)
-			if err != nil {
-				return nil, fmt.Errorf("-only: %w", err)
-			}
-			names = matching(table, expr.MatchString)
+		// An exact name selects only itself, so steps does not select network_call_steps.
+		if slices.Contains(names, pattern) {
+			pattern = "^" + pattern + "$"
 		}
-		for _, name := range names {
-			wanted[name] = true
+		expr, err := regexp.Compile(pattern)
+		if err != nil {
+			return nil, fmt.Errorf("-only: %w", err)
 		}
+		patterns = append(patterns, expr)
 	}
-	if len(wanted) == 0 {
+	matches := func(name string) bool {
+		return o.only == "" || slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(name) })
+	}
+	temporal := o.all || o.report != "" || strings.Contains(o.only, "temporal")
+	for i, e := range table {
+		table[i].Figures = slices.DeleteFunc(e.Figures, func(f figure) bool {
+			return f.Name == temporalFigure && !temporal || !matches(e.Name) && !matches(f.Name)
+		})
+	}
+	table = slices.DeleteFunc(table, func(e experiment) bool { return len(e.Figures) == 0 })
+	if len(table) == 0 {
 		return nil, fmt.Errorf("-only %s names no experiment and no figure", o.only)
 	}
-	return slices.DeleteFunc(table, func(e experiment) bool { return !wanted[e.Name] }), nil
-}
-
-// matching lists the experiments whose name, or the name of one of whose figures, matches.
-func matching(table []experiment, match func(name string) bool) []string {
-	var names []string
-	for _, e := range table {
-		if match(e.Name) || slices.ContainsFunc(e.Figures, func(f figure) bool { return match(f.Name) }) {
-			names = append(names, e.Name)
-		}
-	}
-	return names
+	return table, nil
 }

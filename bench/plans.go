@@ -141,7 +141,7 @@ func hotRound(ctx context.Context, d *database, st *store.Store) error {
 			return err
 		}
 		for _, a := range got {
-			halves[i] = append(halves[i], &heldRun{lease: a.Lease, owner: a.Lease.Owner.String(), revision: a.Revision})
+			halves[i] = append(halves[i], &heldRun{lease: a.Lease, revision: a.Revision})
 		}
 	}
 	going, ending := halves[0], halves[1]
@@ -156,12 +156,12 @@ func hotRound(ctx context.Context, d *database, st *store.Store) error {
 	if _, err := st.ReadRuns(ctx, whole); err != nil {
 		return err
 	}
-	if _, err := storeStep(ctx, st, going[0], false); err != nil {
+	if err := going[0].commit(ctx, st, going[0].step(payload256)).Err; err != nil {
 		return err
 	}
 	var group errgroup.Group
 	for _, r := range going {
-		group.Go(func() error { _, err := storeStep(ctx, st, r, true); return err })
+		group.Go(func() error { return r.commit(ctx, st, r.plan()).Err })
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -169,8 +169,7 @@ func hotRound(ctx context.Context, d *database, st *store.Store) error {
 	if err := renewAll(ctx, st, leases); err != nil {
 		return err
 	}
-	claims := claimScene{store: st}
-	claimed, err := claims.claim(ctx, batch)
+	claimed, err := claim(ctx, st, batch)
 	if err != nil {
 		return err
 	}

@@ -176,8 +176,7 @@ func (b *bench) explain(ctx context.Context, e *experiment, results []result, ev
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s: %s\ncommit %s, experiment took %s\n\n", e.Name, e.Row, b.opts.commit, ev.took.Round(100*time.Millisecond))
 	for _, r := range results {
-		fmt.Fprintf(&out, "%-34s %s %s, against %s, ratio %s, goal %s %s\n",
-			r.Name, number(r.Value), r.Unit, number(r.BaselineValue), number(r.Ratio), r.Goal, verdict(r))
+		fmt.Fprintln(&out, r)
 	}
 	out.WriteString("\n== Statements by their time, all sides of the comparison and all set-up included\n\n")
 	if err := b.listStatements(ctx, &out); err != nil {

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -17,8 +17,6 @@ type proxy struct {
 	all      sync.WaitGroup
 	mu       sync.Mutex // guards open
 	open     map[net.Conn]struct{}
-	// received counts the bytes that the server has sent to clients.
-	received atomic.Int64
 }
 
 func startProxy(ctx context.Context, target string, roundTrip time.Duration) (*proxy, error) {
@@ -73,13 +71,13 @@ func (p *proxy) accept(ctx context.Context) {
 		if !p.keep(client) || !p.keep(server) {
 			return
 		}
-		p.all.Go(func() { p.carry(client, server, new(atomic.Int64)) })
-		p.all.Go(func() { p.carry(server, client, &p.received) })
+		p.all.Go(func() { p.carry(client, server) })
+		p.all.Go(func() { p.carry(server, client) })
 	}
 }
 
-// carry forwards and counts bytes, delaying each chunk by half a round trip.
-func (p *proxy) carry(from, to net.Conn, count *atomic.Int64) {
+// carry forwards bytes, delaying each chunk by half a round trip.
+func (p *proxy) carry(from, to net.Conn) {
 	type chunk struct {
 		due  time.Time
 		data []byte
@@ -97,12 +95,11 @@ func (p *proxy) carry(from, to net.Conn, count *atomic.Int64) {
 		}
 	})
 	defer close(queue)
+	buffer := make([]byte, 32<<10)
 	for {
-		buffer := make([]byte, 32<<10)
 		n, err := from.Read(buffer)
 		if n > 0 {
-			count.Add(int64(n))
-			queue <- chunk{time.Now().Add(p.half), buffer[:n]}
+			queue <- chunk{time.Now().Add(p.half), slices.Clone(buffer[:n])}
 		}
 		if err != nil {
 			return

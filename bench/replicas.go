@@ -7,32 +7,41 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/worker"
 )
 
-func replicaExperiments() []experiment {
-	return []experiment{{
-		Name: "replicas", Row: "server CPU for the same work on many replicas",
-		Figures: []figure{{
-			Name: "replicas_server_cpu", Unit: "us/step", Baseline: "1 worker + 1 dispatcher", Goal: ratioAtMost(1.4), Default: true,
-			What: "PostgreSQL CPU per `Call` step with 8 workers and 4 dispatchers; the same backlog and total slots",
-		}},
+func replicaExperiment() experiment {
+	return experiment{
+		Name: "replicas", Row: "a backlog of Call steps on many replicas and on one",
+		Figures: []figure{
+			{
+				Name: "replicas_server_cpu", Unit: "us/step", Baseline: "1 worker + 1 dispatcher", Goal: ratioAtMost(1.3),
+				What: "PostgreSQL CPU per `Call` step with 8 workers and 4 dispatchers; the same backlog and total slots",
+			},
+			{
+				Name: "call_steps_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients",
+				What: "one worker and one dispatcher draining that backlog",
+			},
+		},
 		Run: runReplicas,
-	}}
+	}
 }
 
 func runReplicas(ctx context.Context, b *bench, r *recorder) error {
-	got, err := b.compare(ctx,
-		b.fleetSide(fleet{workers: b.opts.size(8, 2), dispatchers: b.opts.size(4, 2)}),
-		b.fleetSide(fleet{workers: 1, dispatchers: 1}))
+	limit, err := b.limit(ctx)
 	if err != nil {
 		return err
 	}
-	r.ratio("replicas_server_cpu", got[0].extra("server_cpu_us"), got[1].extra("server_cpu_us"),
-		"commits_each", got[0].extra("commits"), "baseline_commits_each", got[1].extra("commits"),
-		"steps_per_second", got[0].rate(), "baseline_steps_per_second", got[1].rate())
+	defer limit.close()
+	got, err := b.compare(ctx,
+		b.fleetSide(fleet{workers: b.opts.size(8, 2), dispatchers: b.opts.size(4, 2)}),
+		b.fleetSide(fleet{workers: 1, dispatchers: 1}),
+		limit.side(b, b.opts.size(32, 4)))
+	if err != nil {
+		return err
+	}
+	r.ratio("replicas_server_cpu", got[0].extra("server_cpu_us"), got[1].extra("server_cpu_us"))
+	r.ratio("call_steps_vs_pgbench", got[1].rates(), got[2].rates())
 	return nil
 }
 
@@ -42,16 +51,11 @@ type fleet struct{ workers, dispatchers int }
 
 // fleetSide drains a backlog of runs of Call steps. The sample's items are steps.
 func (b *bench) fleetSide(f fleet) side {
-	return side{fmt.Sprintf("Call steps, backlog, %d + %d", f.workers, f.dispatchers), func(ctx context.Context) (_ sample, err error) {
+	return b.inNewDatabase(fmt.Sprintf("Call steps, backlog, %d + %d", f.workers, f.dispatchers), func(ctx context.Context, d *database) (_ sample, err error) {
 		// Every connection compiles the SQL functions once. With 12 pools, a short
 		// warm-up would count that as the cost of steps.
 		warm, runs := b.opts.size(4*stepClients, 10), b.opts.size(10*stepClients, 40)
-		d, err := b.server.migrated(ctx)
-		if err != nil {
-			return sample{}, err
-		}
-		defer d.close()
-		if err := firstOf(createRuns(ctx, d, benchFlow, runs, nil), createRuns(ctx, d, warmFlow, warm, nil), d.settle(ctx)); err != nil {
+		if err := firstOf(createRuns(ctx, d, benchFlow, runs), createRuns(ctx, d, warmFlow, warm), d.settle(ctx)); err != nil {
 			return sample{}, err
 		}
 		stores := make([]*store.Store, f.workers)
@@ -63,7 +67,7 @@ func (b *bench) fleetSide(f fleet) side {
 		loops, life := newRoles(ctx)
 		defer func() { err = firstOf(err, loops.stop()) }()
 		for range f.dispatchers {
-			if err := startDispatcher(life, loops, d, stepClients/f.dispatchers, echo{}, dispatcher.Hooks{}); err != nil {
+			if err := startDispatcher(life, loops, d, stepClients/f.dispatchers); err != nil {
 				return sample{}, err
 			}
 		}
@@ -71,7 +75,7 @@ func (b *bench) fleetSide(f fleet) side {
 			return sample{}, err
 		}
 		return d.metered(ctx, func() (sample, error) { return drain(ctx, d, stores, benchFlow, runs) })
-	}}
+	})
 }
 
 // drain starts a worker on each store and measures time and server CPU until a
@@ -86,8 +90,7 @@ func drain(ctx context.Context, d *database, stores []*store.Store, name string,
 	defer func() { err = firstOf(err, loops.stop()) }()
 	var done atomic.Int64
 	for i, st := range stores {
-		rename := func(c *worker.Config) { c.Name = "bench-" + strconv.Itoa(i) }
-		if err := runWorker(life, loops, st, stepClients/len(stores), worker.Metrics{}, rename, stepsFlow(name, &done)); err != nil {
+		if err := runWorker(life, loops, st, stepClients/len(stores), "bench-"+strconv.Itoa(i), stepsFlow(name, &done)); err != nil {
 			return sample{}, err
 		}
 	}

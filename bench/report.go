@@ -1,12 +1,11 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"io"
 	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -15,9 +14,8 @@ const (
 	reportEnd   = "<!-- end of results -->"
 )
 
-// updateReport replaces the marked block of a markdown file by the results and
-// plot files of this run. It deletes the plots that only the old block showed.
-func updateReport(path string, h header, all []result, plots []string) error {
+// updateReport replaces the marked block of a Markdown file by the results of this run.
+func updateReport(path string, h header, all []result) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("read report: %w", err)
@@ -26,78 +24,38 @@ func updateReport(path string, h header, all []result, plots []string) error {
 	if !found {
 		return fmt.Errorf("report %s: no line %q", path, reportBegin)
 	}
-	old, after, found := strings.Cut(rest, reportEnd)
+	_, after, found := strings.Cut(rest, reportEnd)
 	if !found {
 		return fmt.Errorf("report %s: no line %q", path, reportEnd)
 	}
-	pictures, err := pictures(path, plots)
-	if err != nil {
-		return err
-	}
-	block := reportBegin + "\n\n" + reportBlock(h, all) + pictures + "\n" + reportEnd
-	if err := os.WriteFile(path, []byte(before+block+after), 0o644); err != nil {
-		return err
-	}
-	for _, link := range plotLink.FindAllStringSubmatch(old, -1) {
-		// Delete only in the new plots' directory. A run without -plots deletes nothing.
-		file := filepath.Join(filepath.Dir(path), link[1])
-		if len(plots) == 0 || filepath.Dir(file) != filepath.Dir(plots[0]) || slices.Contains(plots, file) {
-			continue
-		}
-		if err := os.Remove(file); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("delete old plot: %w", err)
-		}
-	}
-	return nil
+	block := reportBegin + "\n\n" + reportBlock(h, all) + "\n" + reportEnd
+	return os.WriteFile(path, []byte(before+block+after), 0o644)
 }
 
-var plotLink = regexp.MustCompile(`(?m)^!\[.*\]\((.+\.svg)\)$`)
-
-// pictures returns a Markdown image for each plot, relative to the report.
-func pictures(report string, files []string) (string, error) {
-	var out strings.Builder
-	for _, file := range files {
-		from, err := filepath.Rel(filepath.Dir(report), file)
-		if err != nil {
-			return "", fmt.Errorf("place of plot %s: %w", file, err)
-		}
-		name := strings.TrimSuffix(filepath.Base(file), ".svg")
-		fmt.Fprintf(&out, "\n![%s](%s)\n", strings.ReplaceAll(name, "_", " "), filepath.ToSlash(from))
-	}
-	return out.String(), nil
-}
-
-// reportBlock renders the results as Markdown: goals first, then operational figures.
+// reportBlock renders the results as Markdown.
 func reportBlock(h header, all []result) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "Source: %s.\n\nServer settings: %s.\n", h, h.settings())
-	operational := map[string]bool{}
-	for _, e := range experiments() {
-		operational[e.Name] = e.Operational
-	}
-	for _, apart := range []bool{false, true} {
-		if !slices.ContainsFunc(all, func(r result) bool { return operational[r.Experiment] == apart }) {
-			continue
+	fmt.Fprintf(&out, "Source: %s.\n\nServer settings: %s.\n\n", h, h.settings())
+	out.WriteString("| Figure | Median (range) | Baseline | Ratio | Goal | Result |\n|---|---|---|---|---|---|\n")
+	for _, r := range all {
+		against, ratio := "", ""
+		if r.Baseline != "" {
+			against = cmp.Or(r.Setting, r.Baseline) + ": " + withRange(r.BaselineValue, r.BaselineRange)
+			ratio = withRange(r.Ratio, r.RatioRange)
 		}
-		if apart {
-			out.WriteString("\nOperational figures, which have no goals:\n\n")
-		} else {
-			out.WriteString("\n")
-		}
-		out.WriteString("| Figure | Value | Baseline | Ratio | Goal | Result |\n|---|---|---|---|---|---|\n")
-		for _, r := range all {
-			if operational[r.Experiment] != apart {
-				continue
-			}
-			against := ""
-			if r.Baseline != "" {
-				against = number(r.BaselineValue) + " (" + r.Baseline + ")"
-			}
-			fmt.Fprintf(&out, "| `%s` | %s %s | %s | %s | %s | %s |\n",
-				r.Name, number(r.Value), r.Unit, against, number(r.Ratio), r.Goal, verdict(r))
-		}
+		fmt.Fprintf(&out, "| `%s` | %s %s | %s | %s | %s | %s |\n",
+			r.Name, withRange(r.Value, r.Range), r.Unit, against, ratio, r.Goal, verdict(r))
 	}
 	return out.String()
+}
+
+// String returns the result as one line of text.
+func (r result) String() string {
+	line := fmt.Sprintf("%-28s %s %s", r.Name, withRange(r.Value, r.Range), r.Unit)
+	if r.Baseline != "" {
+		line += fmt.Sprintf(" against %s (%s): %s", number(r.BaselineValue), cmp.Or(r.Setting, r.Baseline), withRange(r.Ratio, r.RatioRange))
+	}
+	return strings.TrimSpace(line + "  " + r.Goal + "  " + strings.Trim(verdict(r), "*"))
 }
 
 func verdict(r result) string {
@@ -106,9 +64,37 @@ func verdict(r result) string {
 		return "error: " + r.Error
 	case r.Met == nil:
 		return ""
+	case r.Borderline:
+		return "borderline"
 	case *r.Met:
 		return "met"
 	default:
 		return "**missed**"
+	}
+}
+
+func withRange(x *float64, s *span) string {
+	if s == nil {
+		return number(x)
+	}
+	return fmt.Sprintf("%s (%s–%s)", number(x), number(&s[0]), number(&s[1]))
+}
+
+func number(x *float64) string {
+	if x == nil {
+		return "-"
+	}
+	return strconv.FormatFloat(roundTo(*x, 3), 'f', -1, 64)
+}
+
+// printFigures writes the table of figures as Markdown, for docs/reference/benchmarks.md.
+func printFigures(out io.Writer) {
+	fmt.Fprint(out, "| Experiment | Figure | Measures | Baseline | Goal |\n|---|---|---|---|---|\n")
+	for _, e := range experiments() {
+		name := "`" + e.Name + "`"
+		for _, f := range e.Figures {
+			fmt.Fprintf(out, "| %s | `%s` (%s) | %s | %s | %s |\n", name, f.Name, f.Unit, f.What, f.Baseline, f.Goal)
+			name = ""
+		}
 	}
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/reconciler"
-	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/worker"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -59,30 +57,22 @@ func (r *roles) stop() error {
 // workerConns is each role's pool size: one connection for writes, and enough for reads.
 const workerConns = 8
 
-func startWorker(
-	ctx context.Context, r *roles, d *database, slots int, metrics worker.Metrics, change func(*worker.Config),
-	flows ...workflow.Workflow,
-) (*store.Store, error) {
+// startWorker starts a worker with its own store.
+func startWorker(ctx context.Context, r *roles, d *database, slots int, flows ...workflow.Workflow) error {
 	st, err := d.store(ctx, "worker", workerConns)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	r.closes = append(r.closes, st.Close)
-	return st, runWorker(ctx, r, st, slots, metrics, change, flows...)
+	return runWorker(ctx, r, st, slots, "bench", flows...)
 }
 
 // runWorker starts a worker on a store that is open.
-func runWorker(
-	ctx context.Context, r *roles, st worker.Store, slots int, metrics worker.Metrics, change func(*worker.Config),
-	flows ...workflow.Workflow,
-) error {
+func runWorker(ctx context.Context, r *roles, st worker.Store, slots int, name string, flows ...workflow.Workflow) error {
 	cfg := worker.DefaultConfig()
-	cfg.Name, cfg.Slots, cfg.DrainTimeout = "bench", slots, time.Second
+	cfg.Name, cfg.Slots, cfg.DrainTimeout = name, slots, time.Second
 	cfg.Tools = map[string]tools.Capabilities{echoTool: echoPromises}
-	if change != nil {
-		change(&cfg)
-	}
-	w, err := worker.New(cfg, st, flows, quiet(), metrics)
+	w, err := worker.New(cfg, st, flows, quiet(), worker.Metrics{})
 	if err != nil {
 		return err
 	}
@@ -90,20 +80,12 @@ func runWorker(
 	return nil
 }
 
-func startDispatcher(
-	ctx context.Context, r *roles, d *database, slots int, adapter tools.Adapter, hooks dispatcher.Hooks,
-) error {
-	reg, err := echoRegistry(slots, adapter)
+// startDispatcher starts a dispatcher for the echo tool, with its own store.
+func startDispatcher(ctx context.Context, r *roles, d *database, slots int) error {
+	reg, err := tools.NewRegistry(tools.Tool{Name: echoTool, Kind: "bench", Adapter: echo{}, Capabilities: echoPromises, Slots: slots})
 	if err != nil {
 		return err
 	}
-	return startDispatcherFor(ctx, r, d, reg, hooks)
-}
-
-// startDispatcherFor starts a dispatcher for the tools of a registry.
-func startDispatcherFor(
-	ctx context.Context, r *roles, d *database, reg *tools.Registry, hooks dispatcher.Hooks,
-) error {
 	st, err := d.store(ctx, "dispatcher", workerConns)
 	if err != nil {
 		return err
@@ -111,7 +93,7 @@ func startDispatcherFor(
 	r.closes = append(r.closes, st.Close)
 	cfg := dispatcher.DefaultConfig()
 	cfg.ClaimBatch, cfg.DrainTimeout = 100, time.Second
-	disp, err := dispatcher.New(cfg, st, reg, quiet(), hooks)
+	disp, err := dispatcher.New(cfg, st, reg, quiet(), dispatcher.Hooks{})
 	if err != nil {
 		return err
 	}
@@ -119,43 +101,12 @@ func startDispatcherFor(
 	return nil
 }
 
-func startReconciler(ctx context.Context, r *roles, d *database) error {
-	st, err := d.store(ctx, "reconciler", workerConns)
-	if err != nil {
-		return err
-	}
-	r.closes = append(r.closes, st.Close)
-	reg, err := echoRegistry(16, echo{})
-	if err != nil {
-		return err
-	}
-	cfg := reconciler.DefaultConfig()
-	cfg.DrainTimeout = time.Second
-	rec, err := reconciler.New(cfg, st, reg, quiet(), reconciler.Hooks{})
-	if err != nil {
-		return err
-	}
-	r.start(ctx, rec.Run)
-	return nil
-}
-
-func echoRegistry(slots int, adapter tools.Adapter) (*tools.Registry, error) {
-	return tools.NewRegistry(tools.Tool{
-		Name: echoTool, Kind: "bench", Adapter: adapter, Capabilities: echoPromises, Slots: slots,
-	})
-}
-
 // echo is an in-process tool that immediately returns its request.
-type echo struct {
-	called func(tools.Request)
-}
+type echo struct{}
 
-func (e echo) Call(ctx context.Context, req tools.Request) tools.Outcome {
+func (echo) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	if err := ctx.Err(); err != nil {
 		return tools.Outcome{Kind: tools.NotSent, Detail: err.Error()}
-	}
-	if e.called != nil {
-		e.called(req)
 	}
 	return tools.Outcome{Kind: tools.Succeeded, RemoteID: "echo", Result: req.Body}
 }

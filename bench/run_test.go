@@ -3,14 +3,42 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-func TestShortRunPrintsEveryFigure(t *testing.T) {
+// parse reads what the program writes to standard output.
+func parse(t *testing.T, stdout []byte) (header, map[string]result) {
+	t.Helper()
+	lines := bufio.NewScanner(bytes.NewReader(stdout))
+	lines.Buffer(nil, 1<<20)
+	var head header
+	results := map[string]result{}
+	for first := true; lines.Scan(); first = false {
+		if first {
+			if err := json.Unmarshal(lines.Bytes(), &head); err != nil {
+				t.Fatalf("header %s: %v", lines.Bytes(), err)
+			}
+			continue
+		}
+		var r result
+		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+			t.Fatalf("line %s: %v", lines.Bytes(), err)
+		}
+		if _, twice := results[r.Name]; twice {
+			t.Errorf("figure %s is printed twice", r.Name)
+		}
+		results[r.Name] = r
+	}
+	return head, results
+}
+
+func TestShortRunPrintsEverySelectedFigure(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	report := filepath.Join(dir, "performance.md")
@@ -19,7 +47,7 @@ func TestShortRunPrintsEveryFigure(t *testing.T) {
 		t.Fatal(err)
 	}
 	var stdout, stderr bytes.Buffer
-	opts := options{short: true, only: cheap(), report: report, plots: filepath.Join(dir, "plots"), commit: "test"}
+	opts := options{short: true, only: "claims,renewals", report: report, commit: "test"}
 	if err := run(t.Context(), opts, &stdout, &stderr); err != nil {
 		t.Fatalf("%v\n%s", err, stderr.String())
 	}
@@ -30,7 +58,7 @@ func TestShortRunPrintsEveryFigure(t *testing.T) {
 	for _, e := range experiments() {
 		for _, f := range e.Figures {
 			r, ok := got[f.Name]
-			if ok != e.Cheap {
+			if ok != (e.Name == "claims" || e.Name == "renewals") {
 				t.Errorf("figure %s of %s: printed %v", f.Name, e.Name, ok)
 			}
 			if !ok {
@@ -52,11 +80,7 @@ func TestShortRunPrintsEveryFigure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := string(written); !strings.HasPrefix(s, "before\n") || !strings.HasSuffix(s, "after\n") ||
-		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`commit_64_vs_article`") ||
-		!strings.Contains(s, "![goals](plots/goals.svg)") {
+		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`renewal_wal`") {
 		t.Errorf("report:\n%s", s)
-	}
-	if svg, err := os.ReadFile(filepath.Join(dir, "plots", "goals.svg")); err != nil || !bytes.Contains(svg, []byte("<svg")) {
-		t.Errorf("plot: %v", err)
 	}
 }

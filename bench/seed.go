@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	leaseTTL  = leaseTTLms * time.Millisecond
+	// leaseTTL outlasts an experiment, so that a side keeps its leases between turns.
+	leaseTTL  = 30 * time.Minute
 	benchFlow = "bench"
 	// heldFlow is the workflow of runs whose leases this program holds directly. No worker takes
 	// them.
@@ -28,8 +29,6 @@ var (
 	actor = store.Actor{Name: "bench"}
 	// payload256 is a step's result of 256 bytes.
 	payload256 = jsonOfSize(256)
-	// result2kB is a step's result of 2 kB.
-	result2kB = jsonOfSize(2048)
 	// body200 is a request of 200 bytes, in canonical form.
 	body200 = jsonOfSize(200)
 	// echoPromises declares an idempotency key and no query.
@@ -59,7 +58,6 @@ func echoOperation(run protocol.RunID, step protocol.StepID) store.NewOperation 
 // time.
 type heldRun struct {
 	lease    protocol.Lease
-	owner    string
 	revision protocol.Revision
 	steps    int
 }
@@ -69,8 +67,25 @@ func (r *heldRun) nextStep() string {
 	return "s" + strconv.Itoa(r.steps)
 }
 
+func createOne(ctx context.Context, operator *store.Store, name string, input json.RawMessage) error {
+	return createTasks(ctx, operator, store.NewTask{TaskID: protocol.TaskID(name), Workflow: benchFlow, Input: input})
+}
+
+func createTasks(ctx context.Context, operator *store.Store, tasks ...store.NewTask) error {
+	made, err := operator.CreateTasks(ctx, actor, tasks)
+	if err != nil {
+		return fmt.Errorf("create tasks: %w", err)
+	}
+	for _, m := range made {
+		if m.Err != nil {
+			return m.Err
+		}
+	}
+	return nil
+}
+
 // createRuns makes n tasks of a workflow through the product.
-func createRuns(ctx context.Context, d *database, workflow string, n int, input json.RawMessage) error {
+func createRuns(ctx context.Context, d *database, workflow string, n int) error {
 	operator, err := d.store(ctx, "operator", 4)
 	if err != nil {
 		return err
@@ -85,19 +100,10 @@ func createRuns(ctx context.Context, d *database, workflow string, n int, input 
 			list := make([]store.NewTask, 0, batch)
 			for i := from; i < min(from+batch, n); i++ {
 				list = append(list, store.NewTask{
-					TaskID: protocol.TaskID(fmt.Sprintf("%s-%d-%d", workflow, first, i)), Workflow: workflow, Input: input,
+					TaskID: protocol.TaskID(fmt.Sprintf("%s-%d-%d", workflow, first, i)), Workflow: workflow,
 				})
 			}
-			made, err := operator.CreateTasks(ctx, actor, list)
-			if err != nil {
-				return fmt.Errorf("create tasks: %w", err)
-			}
-			for _, m := range made {
-				if m.Err != nil {
-					return m.Err
-				}
-			}
-			return nil
+			return createTasks(ctx, operator, list...)
 		})
 	}
 	return group.Wait()
@@ -105,13 +111,14 @@ func createRuns(ctx context.Context, d *database, workflow string, n int, input 
 
 // holdRuns makes n runs and takes their leases.
 func holdRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
-	if err := createRuns(ctx, d, heldFlow, n, nil); err != nil {
+	if err := createRuns(ctx, d, heldFlow, n); err != nil {
 		return nil, err
 	}
 	worker, err := d.store(ctx, "worker", 2)
 	if err != nil {
 		return nil, err
 	}
+	defer worker.Close()
 	out := make([]*heldRun, 0, n)
 	for len(out) < n {
 		got, err := worker.AcquireRuns(ctx, acquireRequest(heldFlow, min(100, n-len(out))))
@@ -122,7 +129,7 @@ func holdRuns(ctx context.Context, d *database, n int) ([]*heldRun, error) {
 			return nil, fmt.Errorf("acquired %d runs of %d", len(out), n)
 		}
 		for _, a := range got {
-			out = append(out, &heldRun{lease: a.Lease, owner: a.Lease.Owner.String(), revision: a.Revision})
+			out = append(out, &heldRun{lease: a.Lease, revision: a.Revision})
 		}
 	}
 	return out, nil

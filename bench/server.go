@@ -50,13 +50,12 @@ type server struct {
 	plans *plans
 }
 
-// startServer starts a server. extra overrides the default settings, and env is added to its
-// environment.
-func startServer(ctx context.Context, pgbin string, extra map[string]string, env ...string) (*server, error) {
+// startServer starts a server. extra overrides the default settings.
+func startServer(ctx context.Context, pgbin string, extra map[string]string) (*server, error) {
 	settings := serverSettings()
 	maps.Copy(settings, extra)
 	cluster, err := localpg.Start(ctx, localpg.Options{
-		Find: localpg.FindOptions{Dir: pgbin}, Settings: settings, Env: env,
+		Find: localpg.FindOptions{Dir: pgbin}, Settings: settings,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start PostgreSQL: %w", err)
@@ -177,27 +176,6 @@ func (d *database) pool(ctx context.Context, role string, n int) (*pgxpool.Pool,
 	}
 	d.closes = append(d.closes, pool.Close)
 	return pool, nil
-}
-
-// conn opens one connection that is closed with the database.
-func (d *database) conn(ctx context.Context, role string) (*pgx.Conn, error) {
-	conn, err := pgx.Connect(ctx, d.dsn(role))
-	if err != nil {
-		return nil, err
-	}
-	d.closes = append(d.closes, func() { _ = conn.Close(context.WithoutCancel(ctx)) })
-	return conn, nil
-}
-
-func (d *database) conns(ctx context.Context, role string, n int) ([]*pgx.Conn, error) {
-	out := make([]*pgx.Conn, n)
-	for i := range out {
-		var err error
-		if out[i], err = d.conn(ctx, role); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
 }
 
 // settle updates the planner's statistics and vacuums, so that measurements start from the same

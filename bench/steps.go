@@ -4,58 +4,38 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/worker"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-func stepExperiments() []experiment {
-	return []experiment{
-		{
-			Name: "do_steps", Row: "Do steps against DBOS, task creation included",
-			Figures: []figure{{
-				Name: "do_steps_vs_dbos", Unit: "steps/s", Baseline: dbosBaseline, Goal: ratioAtLeast(4), Default: true,
-				What: "256 clients that each create one run of 5 `Do` steps and wait for it; creation included on both sides",
-			}},
-			Run: runDoSteps,
-		},
-		{
-			Name: "call_steps", Row: "Call steps against DBOS and pgbench, default parking",
-			Figures: []figure{
-				{
-					Name: "call_steps_vs_dbos", Unit: "steps/s", Baseline: dbosBaseline, Goal: ratioAtLeast(3), Default: true,
-					What: "the same with 5 `Call` steps to an in-process echo tool; creation included on both sides",
-				},
-				{
-					Name: "call_steps_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients", Goal: ratioAtLeast(0.45), Default: true,
-					What: "256 slots draining a backlog of those runs; creation excluded, because pgbench has none",
-				},
+func stepExperiment() experiment {
+	const dbos = "DBOS, fastest of three settings"
+	return experiment{
+		Name: "steps", Row: "steps against DBOS and Temporal, task creation included",
+		Figures: []figure{
+			{
+				Name: "do_steps_vs_dbos", Unit: "steps/s", Baseline: dbos, Goal: ratioAtLeast(7),
+				What: "256 clients that each create one run of 5 `Do` steps and wait for it",
 			},
-			Run: runCallSteps,
+			{
+				Name: "call_steps_vs_dbos", Unit: "steps/s", Baseline: dbos, Goal: ratioAtLeast(2.4),
+				What: "the same with 5 `Call` steps to an in-process echo tool, against local steps",
+			},
+			{
+				Name: temporalFigure, Unit: "steps/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(10),
+				What: "the same `Call` steps, against workflows of 5 activities",
+			},
+			{Name: "do_steps_wal", Unit: "bytes/step", Baseline: dbos, What: "WAL per `Do` step, with its share of the run's creation and end"},
+			{Name: "call_steps_wal", Unit: "bytes/step", What: "the same per `Call` step, with a request and a response of 200 bytes"},
+			{Name: "call_steps_commits", Unit: "commits/step", What: "write transactions per `Call` step, over all roles"},
 		},
-		{
-			Name: "future_steps", Row: "Start then Get against Call",
-			Figures: []figure{{
-				Name: "future_steps_vs_call", Unit: "steps/s", Baseline: "`Call` steps", Goal: ratioAtLeast(0.9),
-				What: "256 clients that each create one run of 5 steps with `Tool.Start` and `Get`, and wait for it",
-			}},
-			Run: runFutureSteps,
-		},
-		{
-			Name: "once_steps", Row: "Calls with once_within against calls without",
-			Figures: []figure{{
-				Name: "once_steps_vs_call", Unit: "steps/s", Baseline: "`Call` steps", Goal: ratioAtLeast(0.8),
-				What: "256 clients that each create one run of 5 calls to a tool with `intent_key` and `once_within`; every intent is new",
-			}},
-			Run: runOnceSteps,
-		},
+		Run: runSteps,
 	}
 }
 
@@ -66,68 +46,45 @@ const stepClients = 256
 type stepKind string
 
 const (
-	doSteps     stepKind = "Do"
-	callSteps   stepKind = "Call"
-	futureSteps stepKind = "Start and Get"
-	onceSteps   stepKind = "once_within"
+	doSteps   stepKind = "Do"
+	callSteps stepKind = "Call"
 )
 
-func runDoSteps(ctx context.Context, b *bench, r *recorder) error {
-	got, err := b.compare(ctx, append([]side{b.clientSide(doSteps)}, b.dbosSides()...)...)
+// runSteps measures each side that a selected figure needs, once for all figures.
+func runSteps(ctx context.Context, b *bench, r *recorder) error {
+	needed := func(figures ...string) bool { return slices.ContainsFunc(figures, r.exp.has) }
+	var do, call, dbos, temporal side
+	if needed("do_steps_vs_dbos", "do_steps_wal") {
+		do = b.clientSide(doSteps)
+	}
+	if needed("call_steps_vs_dbos", temporalFigure, "call_steps_wal", "call_steps_commits") {
+		call = b.clientSide(callSteps)
+	}
+	if needed("do_steps_vs_dbos", "do_steps_wal", "call_steps_vs_dbos") {
+		dbos = b.fastest(ctx, b.dbosSides())
+	}
+	if needed(temporalFigure) {
+		temporal = b.fastest(ctx, b.temporalSides())
+	}
+	got, err := b.compare(ctx, do, dbos, call, temporal)
 	if err != nil {
 		return err
 	}
-	recordAgainstDBOS(r, "do_steps_vs_dbos", got[0], got[1:])
+	r.ratioWithSetting("do_steps_vs_dbos", got[0].rates(), got[1].rates(), dbos.name)
+	r.ratioWithSetting("call_steps_vs_dbos", got[2].rates(), got[1].rates(), dbos.name)
+	r.ratioWithSetting(temporalFigure, got[2].rates(), got[3].rates(), temporal.name)
+	r.ratioWithSetting("do_steps_wal", got[0].extra("wal"), got[1].extra("wal"), dbos.name)
+	r.value("call_steps_wal", got[2].extra("wal"))
+	r.value("call_steps_commits", got[2].extra("commits"))
 	return nil
 }
 
-func runCallSteps(ctx context.Context, b *bench, r *recorder) error {
-	limit, err := b.limit(ctx)
-	if err != nil {
-		return err
-	}
-	defer limit.close()
-	backlog := b.fleetSide(fleet{workers: 1, dispatchers: 1})
-	got, err := b.compare(ctx, append([]side{b.clientSide(callSteps), backlog, limit.side(b, b.opts.size(32, 4))}, b.dbosSides()...)...)
-	if err != nil {
-		return err
-	}
-	recordAgainstDBOS(r, "call_steps_vs_dbos", got[0], got[3:])
-	r.ratio("call_steps_vs_pgbench", got[1].rate(), got[2].rate(), "wal_bytes", got[1].extra("wal"),
-		"commits_each", got[1].extra("commits"), "ratio_with_creation", got[0].rate()/got[2].rate())
-	return nil
-}
-
-func runFutureSteps(ctx context.Context, b *bench, r *recorder) error {
-	got, err := b.compare(ctx, b.clientSide(futureSteps), b.clientSide(callSteps))
-	if err != nil {
-		return err
-	}
-	r.ratio("future_steps_vs_call", got[0].rate(), got[1].rate())
-	return nil
-}
-
-func runOnceSteps(ctx context.Context, b *bench, r *recorder) error {
-	got, err := b.compare(ctx, b.clientSide(onceSteps), b.clientSide(callSteps))
-	if err != nil {
-		return err
-	}
-	r.ratio("once_steps_vs_call", got[0].rate(), got[1].rate())
-	return nil
-}
-
-// toolFlow makes its calls with Tool.Call, or as futures.
-func toolFlow(kind stepKind) workflow.Workflow {
+// toolFlow makes sequential calls of the echo tool.
+func toolFlow() workflow.Workflow {
 	tool := workflow.Tool[json.RawMessage, json.RawMessage]{Name: echoTool}
 	return workflow.Define(benchFlow, func(ctx context.Context, run *workflow.Run, n int) (_ int, err error) {
 		for i := 0; i < stepsEach && err == nil; i++ {
-			if id := workflow.StepID("s" + strconv.Itoa(i)); kind == futureSteps {
-				_, err = tool.Start(ctx, run, id, body200).Get(ctx)
-			} else if kind == onceSteps {
-				_, err = tool.Call(ctx, run, id, fmt.Appendf(nil, `{"intent":"%d-%d",%s`, n, i, body200[1:]))
-			} else {
-				_, err = tool.Call(ctx, run, id, body200)
-			}
+			_, err = tool.Call(ctx, run, workflow.StepID("s"+strconv.Itoa(i)), body200)
 		}
 		return n, err
 	})
@@ -166,13 +123,8 @@ func (s completionStore) Commit(ctx context.Context, w store.Write) store.WriteR
 // clientSide is a closed loop, like dbosSteps: a client creates one task, waits until a
 // run has completed and repeats. The sample's items are steps.
 func (b *bench) clientSide(kind stepKind) side {
-	return side{fmt.Sprintf("%s steps, with creation", kind), func(ctx context.Context) (_ sample, err error) {
+	return b.inNewDatabase(string(kind)+" steps, with creation", func(ctx context.Context, d *database) (_ sample, err error) {
 		clients := b.opts.size(stepClients, 8)
-		d, err := b.server.migrated(ctx)
-		if err != nil {
-			return sample{}, err
-		}
-		defer d.close()
 		operator, err := d.store(ctx, "operator", workerConns)
 		if err != nil {
 			return sample{}, err
@@ -185,19 +137,13 @@ func (b *bench) clientSide(kind stepKind) side {
 		defer func() { err = firstOf(err, loops.stop()) }()
 		flow := doFlow()
 		if kind != doSteps {
-			flow = toolFlow(kind)
-			if err := startDispatcher(life, loops, d, clients, echo{}, dispatcher.Hooks{}); err != nil {
+			flow = toolFlow()
+			if err := startDispatcher(life, loops, d, clients); err != nil {
 				return sample{}, err
 			}
 		}
 		completed := make(chan struct{}, clients) // a client has at most one open run
-		guard := func(cfg *worker.Config) {
-			if once := echoPromises; kind == onceSteps {
-				once.IntentKey, once.OnceWithinMS = "/intent", time.Hour.Milliseconds()
-				cfg.Tools[echoTool] = once
-			}
-		}
-		if err := runWorker(life, loops, completionStore{st, completed}, clients, worker.Metrics{}, guard, flow); err != nil {
+		if err := runWorker(life, loops, completionStore{st, completed}, clients, "bench", flow); err != nil {
 			return sample{}, err
 		}
 		var created atomic.Int64
@@ -215,5 +161,5 @@ func (b *bench) clientSide(kind stepKind) side {
 				return 0, context.Cause(ctx)
 			}
 		})
-	}}
+	})
 }

@@ -85,8 +85,8 @@ func TestModulesAgreeOnVersions(t *testing.T) {
 	first := map[string]use{}
 	for name, text := range files(t, `(^|/)go\.mod$`) {
 		for _, m := range requirement.FindAllStringSubmatch(text, -1) {
-			// The dependencies of the development tools are never linked into the product.
-			if name == "tools/go.mod" && strings.Contains(m[1], ".") || m[1]+"/" == module {
+			// The dependencies of the development tools and of Temporal are never linked into the product.
+			if (name == "tools/go.mod" || name == "bench/temporal/go.mod") && strings.Contains(m[1], ".") || m[1]+"/" == module {
 				continue
 			}
 			if other, ok := first[m[1]]; ok && other.version != m[2] {

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+const temporalFigure = "call_steps_vs_temporal"
+
+// buildTemporal builds the program in bench/temporal into the repository's bin folder, and returns
+// its path.
+func buildTemporal(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/leasehold/leasehold").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the repository (run the benchmark inside it): %w", err)
+	}
+	root := string(bytes.TrimSpace(out))
+	program := filepath.Join(root, "bin", "bench-temporal")
+	// The tag, which Temporal's own builds use, and the lack of debug information shorten the build.
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-tags=disable_grpc_modules",
+		"-gcflags=all=-dwarf=false", "-gcflags=std=", "-ldflags=-s -w", "-o", program, ".")
+	build.Dir, build.Env = filepath.Join(root, "bench", "temporal"), append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build Temporal: %w: %s", err, tail(out))
+	}
+	return program, nil
+}
+
+// tail returns the end of a program's output.
+func tail(out []byte) []byte { return out[max(len(out)-1000, 0):] }
+
+// temporalSides are the settings that Temporal is tried with. More shards allow more concurrent
+// writes, but each costs CPU.
+func (b *bench) temporalSides() []side {
+	if b.opts.short {
+		return []side{b.temporalSide(4, 8)}
+	}
+	return []side{b.temporalSide(4, 32), b.temporalSide(32, 100), b.temporalSide(512, stepClients)}
+}
+
+// temporalSide is a closed loop, like clientSide. The sample's items are activities.
+func (b *bench) temporalSide(shards, clients int) side {
+	return side{fmt.Sprintf("Temporal, %d clients, %d shards", clients, shards), func(ctx context.Context) (sample, error) {
+		if b.temporalErr != nil {
+			return sample{}, b.temporalErr
+		}
+		d, err := b.server.empty(ctx)
+		if err != nil {
+			return sample{}, err
+		}
+		defer d.close()
+		cmd := exec.CommandContext(ctx, b.temporal, "-shards", strconv.Itoa(shards), "-clients", strconv.Itoa(clients),
+			"-length", b.opts.time(6*time.Second, time.Second).String())
+		var stderr bytes.Buffer
+		cmd.Env = append([]string{"GOGC=" + strconv.Itoa(gcPercent)}, append(os.Environ(), "BENCH_DSN="+d.dsn(""))...)
+		cmd.Stderr, cmd.SysProcAttr = &stderr, exitWithParent()
+		out, err := cmd.Output()
+		if err != nil {
+			return sample{}, fmt.Errorf("%w: %s", err, tail(stderr.Bytes()))
+		}
+		var s sample
+		if _, err := fmt.Sscan(string(out), &s.Items, &s.Elapsed); err != nil {
+			return sample{}, fmt.Errorf("parse %q: %w", tail(out), err)
+		}
+		return s, nil
+	}}
+}
