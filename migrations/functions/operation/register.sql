@@ -73,7 +73,10 @@ END $$;
 
 -- write_plans registers checked operations, and cancels the unsent versions that they replace. An
 -- operation that exists stays as it is. p_plans[item] is the payload of an operation's journal entry.
-CREATE OR REPLACE FUNCTION leasehold.write_plans(p_operations leasehold.new_operation[], p_plans jsonb[], p_at timestamptz) RETURNS void
+-- Consecutive items are p_spacing apart, which must be zero if an operation has an intent.
+CREATE OR REPLACE FUNCTION leasehold.write_plans(
+  p_operations leasehold.new_operation[], p_plans jsonb[], p_at timestamptz, p_spacing interval DEFAULT '0'
+) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_has record;
@@ -91,7 +94,7 @@ BEGIN
          'prepared', o.capabilities, (SELECT g.incarnation FROM database_gate g), o.epoch,
          CASE WHEN (o.capabilities ->> 'approval')::boolean THEN 'approval' ELSE o.hold END,
          resource_of(o.capabilities, o.request_body), value_at_pointer(o.capabilities ->> 'intent_key', o.request_body),
-         p_at, p_at, o.lane
+         p_at + (o.item - 1) * p_spacing, p_at + (o.item - 1) * p_spacing, o.lane
   FROM unnest(p_operations) o
   ON CONFLICT (operation_id) DO NOTHING;
   IF v_has.intent_keys THEN
