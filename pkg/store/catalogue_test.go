@@ -318,7 +318,7 @@ func TestWritingFunctionsEnterTheGateAndCommitDurably(t *testing.T) {
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
-	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3",
+	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries",
 }
 
 func TestStaleLeaseChangesNoRow(t *testing.T) {
@@ -346,8 +346,10 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			sql  string
 			args []any
 		}{
-			"renew_leases":         {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.renew_leases(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], 1000, 0)`, []any{run, owner, l.Epoch}},
-			"release_leases":       {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.release_leases(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
+			"renew_leases":   {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.renew_leases(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], 1000, 0)`, []any{run, owner, l.Epoch}},
+			"release_leases": {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.release_leases(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
+			"commit_entries": {`SELECT count(*) FILTER (WHERE outcome = 'ok') FROM leasehold.commit_entries($1, $2, $3, $4, gen_random_uuid(),
+			     '{plan,plan}', '{s,t}', '{1,2}', 1000, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', 0)`, []any{run, owner, l.Epoch, h.revision}},
 			"read_runs":            {`SELECT count(*) FROM leasehold.read_runs(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"read_events":          {`SELECT count(*) FROM leasehold.read_events($1, $2, $3, '{go}')`, []any{run, owner, l.Epoch}},

@@ -48,6 +48,10 @@ func (s *Store) newWriteBatcher(flushed func(writes int)) *batch.Batcher[*pendin
 // If it ends later, the error also wraps ErrOutcomeUnknown.
 func (s *Store) Commit(ctx context.Context, w Write) WriteResult {
 	p := &pendingWrite{Write: w}
+	if len(w.Following) > 0 {
+		p.row, p.err = s.commitEntries(ctx, &w)
+		return p.result(ctx)
+	}
 	switch err := s.writes.Do(ctx, p); {
 	case errors.Is(err, batch.ErrClosed):
 		return WriteResult{Err: errClosed}

@@ -143,7 +143,8 @@ const RepeatedCheckpoint protocol.StepID = "repeated"
 const ContinueAsNew protocol.StepID = "continue-as-new"
 
 // Write is one protected write of a run. The database accepts it only under the live lease and at
-// the expected revision. An accepted write adds exactly one row to run_journal.
+// the expected revision. An accepted write adds one row to run_journal, and one for each of
+// Following.
 type Write struct {
 	Lease    protocol.Lease
 	Expected protocol.Revision
@@ -162,6 +163,10 @@ type Write struct {
 	// KeepExpiry leaves the lease's expiry unchanged. If the lease was just renewed, this saves one
 	// row update per step.
 	KeepExpiry bool
+	// Following has up to 99 more entries, which are written in the same transaction, all or none.
+	// Only their Kind, StepID, Payload and Operations are used. Each entry, the first included, must
+	// start a child, receive an event, or register new steps of tools without intent_key or once_within.
+	Following []Write
 }
 
 // NewOperation registers one side-effect intent.

@@ -151,10 +151,15 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 	return r, err
 }
 
-// commitAndNotify commits the writes and notifies dispatchers of the new operations. It queues one
-// notification for the whole list, because each NOTIFY costs a transaction.
 func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
 	rows, err := s.commitWrites(ctx, list, lockTimeoutMS, unconfirmed)
+	s.notifyWrites(list, rows)
+	return rows, err
+}
+
+// notifyWrites notifies dispatchers of the new operations, and workers of the new runs. It queues one
+// notification for the whole list, because each NOTIFY costs a transaction.
+func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 	var (
 		tools      []string
 		registered int
@@ -184,7 +189,6 @@ func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutM
 	case registered > 0:
 		s.notifier.sendTools(registered, tools)
 	}
-	return rows, err
 }
 
 // commitWrites tries the fast path, and falls back to commit_runs, which can explain a refusal. After

@@ -6,34 +6,42 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   SELECT EXISTS (SELECT FROM worker_leases l WHERE l.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task))
 $$;
 
-CREATE OR REPLACE FUNCTION leasehold.start_child(p_parent uuid, p_child jsonb, p_at timestamptz) RETURNS void
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+-- start_children creates the child p_children[i] of the run p_parents[i], at p_times[i].
+CREATE OR REPLACE FUNCTION leasehold.start_children(p_parents uuid[], p_children jsonb[], p_times timestamptz[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_task  text := p_child ->> 'task_id';
-  v_queue text := nullif(p_child ->> 'queue', '');
-  v_key   text := nullif(p_child ->> 'concurrency_key', '');
-  v_limit text := coalesce(nullif(p_child ->> 'concurrency_limit', '0'), CASE WHEN v_key IS NOT NULL THEN '1' END);
+  v_new   record;
+  v_count integer;
 BEGIN
-  IF coalesce(v_queue, v_limit) IS NOT NULL THEN
-    PERFORM
-      require_field('queue', v_queue IS NULL OR is_printable(v_queue, 1000), 'must be 1 to 1000 bytes of printable text'),
-      require_field('concurrency_key', v_key IS NULL OR is_printable(v_key, 200), 'must be 1 to 200 bytes of printable text'),
-      require_field('concurrency_limit', v_limit IS NULL OR v_key IS NOT NULL, 'needs a concurrency_key'),
-      require_field('concurrency_limit', v_limit IS NULL OR v_limit ~ '^([1-9][0-9]{0,3}|10000)$', 'must be between 1 and 10000');
-  END IF;
+  SELECT array_agg(c ->> 'task_id') AS tasks, array_agg(derived_run_id(n.parent, c ->> 'task_id')) AS runs, array_agg(c -> 'input') AS inputs,
+         array_agg(nullif(c ->> 'queue', '')) AS queues, array_agg(nullif(c ->> 'concurrency_key', '')) AS keys,
+         array_agg(coalesce(nullif(c ->> 'concurrency_limit', '0'), CASE WHEN c ->> 'concurrency_key' <> '' THEN '1' END)) AS limits
+  INTO v_new FROM unnest(p_parents, p_children) AS n(parent, c);
+  PERFORM
+    require_field('queue', o.queue IS NULL OR is_printable(o.queue, 1000), 'must be 1 to 1000 bytes of printable text'),
+    require_field('concurrency_key', o.key IS NULL OR is_printable(o.key, 200), 'must be 1 to 200 bytes of printable text'),
+    require_field('concurrency_limit', o.key_limit IS NULL OR o.key IS NOT NULL, 'needs a concurrency_key'),
+    require_field('concurrency_limit', o.key_limit IS NULL OR o.key_limit ~ '^([1-9][0-9]{0,3}|10000)$', 'must be between 1 and 10000')
+  FROM unnest(v_new.queues, v_new.keys, v_new.limits) AS o(queue, key, key_limit) WHERE coalesce(o.queue, o.key_limit) IS NOT NULL;
+
   INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, traceparent, labels,
                            concurrency_key, concurrency_limit, created_at, updated_at)
-  SELECT v_task, t.tenant_id, p_child ->> 'workflow', p_child ->> 'digest', derived_run_id(p_parent, v_task),
-         t.traceparent, t.labels, v_key, v_limit::integer, p_at, p_at
-  FROM agent_tasks t
-  WHERE t.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_parent) AND starts_with(v_task, 'child/' || p_parent || '/')
+  SELECT c.task_id, t.tenant_id, c.child ->> 'workflow', c.child ->> 'digest', c.run_id, t.traceparent, t.labels,
+         c.key, c.key_limit::integer, c.at, c.at
+  FROM unnest(p_parents, v_new.tasks, v_new.runs, p_children, v_new.keys, v_new.limits, p_times) AS c(parent, task_id, run_id, child, key, key_limit, at)
+  CROSS JOIN LATERAL (SELECT x.tenant_id, x.traceparent, x.labels FROM agent_tasks x
+                      WHERE x.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = c.parent) OFFSET 0) t
+  WHERE starts_with(c.task_id, 'child/' || c.parent || '/')
   ON CONFLICT DO NOTHING;
-  IF NOT FOUND THEN
-    RAISE EXCEPTION 'task id % is taken, or does not name a child of this run', v_task USING ERRCODE = 'LH003';
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  IF v_count < cardinality(p_children) THEN
+    RAISE EXCEPTION 'task id % is taken, or does not name a child of this run', array_to_string(v_new.tasks, ' or ') USING ERRCODE = 'LH003';
   END IF;
-  INSERT INTO child_tasks (task_id, parent_run_id) VALUES (v_task, p_parent);
-  PERFORM write_audit('run ' || p_parent, 'create', v_task,
-                      add_derived_run_v2(p_parent, v_task, p_child -> 'input', NULL, v_queue, p_at), NULL, '', NULL);
+  INSERT INTO child_tasks (task_id, parent_run_id) SELECT * FROM unnest(v_new.tasks, p_parents);
+  PERFORM add_derived_runs(v_new.runs, p_parents, v_new.tasks, v_new.inputs, NULL, v_new.queues, p_times);
+  PERFORM commit_durably();
+  INSERT INTO audit_log (actor, database_role, action, task_id, run_id)
+  SELECT 'run ' || c.parent, session_user, 'create', c.task_id, c.run_id FROM unnest(p_parents, v_new.tasks, v_new.runs) AS c(parent, task_id, run_id);
 END $$;
 
 -- adopt_child moves a child to p_parent from a run that p_parent resumes. Only the live run of the
@@ -70,7 +78,8 @@ BEGIN
   UPDATE child_tasks c SET parent_run_id = p_parent WHERE c.task_id = p_task;
   SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_run;
   IF p_resume AND v_old.status IN ('failed','cancelled') AND compensation_refusal(v_run, false) IS NULL AND open_operations_of(p_task) = '{}' THEN
-    v_new := add_derived_run_v2(p_parent, p_task, v_old.input, v_run, v_old.queue, p_at);
+    v_new := derived_run_id(p_parent, p_task);
+    PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_parent], ARRAY[p_task], ARRAY[v_old.input], ARRAY[v_run], ARRAY[v_old.queue], ARRAY[p_at]);
     PERFORM keep_signals(v_run, v_new);
     PERFORM adopt_inherited(v_run, v_new, p_at);
     PERFORM write_audit('run ' || p_parent, 'retry', p_task, v_new, NULL, 'its parent was retried',
@@ -89,7 +98,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY
     SELECT u.update_id, k.kind, u.task_id, t.active_run_id, u.created_at, (SELECT l.run_id FROM worker_leases l WHERE l.run_id = CASE
-      WHEN k.kind = 'ended' AND NOT task_is_live(u.task_id) THEN c.parent_run_id
+      WHEN k.kind = 'ended' AND NOT EXISTS (SELECT FROM worker_leases x WHERE x.run_id = t.active_run_id OFFSET 0) THEN c.parent_run_id
       -- A run does not adopt a child whose outcome it replays, but may wait for its compensation.
       WHEN k.kind = 'compensated' THEN (SELECT p.active_run_id FROM agent_tasks p WHERE p.task_id = run_task(c.parent_run_id))
       WHEN k.kind = 'cancel' AND (u.ended_run_id IS NULL OR c.parent_run_id IN (SELECT a.run_id FROM run_ancestry(u.ended_run_id) a))

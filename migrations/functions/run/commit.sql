@@ -9,6 +9,10 @@ LANGUAGE sql IMMUTABLE AS $$
               ELSE p_kind END
 $$;
 
+-- journaled_payload removes a child's input, which is stored with the child. Replay needs only its digest.
+CREATE OR REPLACE FUNCTION leasehold.journaled_payload(p_kind text, p_payload jsonb) RETURNS jsonb
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE p_kind WHEN 'event' THEN p_payload #- '{child,input}' ELSE p_payload END $$;
+
 -- commit_runs makes one write for each of up to 100 runs. A refused write does not affect the others.
 --
 -- A batch never waits for a lock, because it holds others. A write that it cannot lock is 'busy'.
@@ -149,7 +153,7 @@ BEGIN
              WHEN w.kind IN ('plan','event') AND (w.run).deadline <= p_at THEN 'deadline'
              -- These wait for further locks, which a batch must not do.
              WHEN NOT p_alone AND (w.action = 'continue'
-                  OR (w.kind = 'event' AND (p_payloads[w.item] ? 'cancel' OR p_payloads[w.item] -> 'child' ? 'adopt'))) THEN 'busy' END) AS outcome
+                  OR (w.kind = 'event' AND event_action(p_payloads[w.item]) IN ('adopt','cancel'))) THEN 'busy' END) AS outcome
       FROM unnest(p_writes) w OFFSET 0) c
     WHERE c.outcome IS NOT NULL);
 END $$;
@@ -169,7 +173,9 @@ BEGIN
   IF cardinality(p_operations) > 0 THEN PERFORM write_plans(p_operations, p_payloads, p_at); END IF;
   IF 'park' = ANY (p_kinds) THEN PERFORM write_parks(p_writes, p_payloads, p_waits, p_at); END IF;
   IF p_kinds && '{park,retry}' THEN PERFORM write_handbacks(p_writes, p_at); END IF;
-  IF 'event' = ANY (p_kinds) THEN PERFORM apply_event(w.run_id, p_payloads[w.item], p_at) FROM unnest(p_writes) w WHERE w.kind = 'event'; END IF;
+  IF 'event' = ANY (p_kinds) THEN
+    PERFORM apply_events(array_agg(w.run_id), array_agg(p_payloads[w.item]), array_agg(p_at)) FROM unnest(p_writes) w WHERE w.kind = 'event';
+  END IF;
   IF 'complete' = ANY (p_kinds) THEN PERFORM write_completions(p_writes, p_payloads, p_at); END IF;
   IF 'fail' = ANY (p_kinds) THEN PERFORM write_failures(p_writes, p_at); END IF;
 END $$;
@@ -181,9 +187,7 @@ DECLARE
   v_renews boolean;
 BEGIN
   INSERT INTO run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at)
-  SELECT w.run_id, (w.run).revision + 1, w.kind, w.step_id,
-         -- A child's input is stored with the child. Replay needs only its digest.
-         CASE w.kind WHEN 'event' THEN p_payloads[w.item] #- '{child,input}' ELSE p_payloads[w.item] END,
+  SELECT w.run_id, (w.run).revision + 1, w.kind, w.step_id, journaled_payload(w.kind, p_payloads[w.item]),
          w.owner, w.epoch, w.call_id, p_at
   FROM unnest(p_writes) w;
   WITH advanced AS (

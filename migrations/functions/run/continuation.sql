@@ -8,28 +8,46 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
           || overlay(left(encode(sha256(uuid_send(p_run) || convert_to(p_task, 'UTF8')), 'hex'), 19) PLACING '8' FROM 4))::uuid
 $$;
 
--- add_derived_run_v2 queues a run of p_task with the settings of the run p_from. p_queue, if given,
--- replaces the queue.
-CREATE OR REPLACE FUNCTION leasehold.add_derived_run_v2(
-  p_from uuid, p_task text, p_input jsonb, p_resumes uuid, p_queue text, p_at timestamptz
-) RETURNS uuid
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+-- add_derived_runs queues the run p_new[i] of each task, with the settings of the run p_from[i].
+-- p_queues[i], if given, replaces the queue.
+CREATE OR REPLACE FUNCTION leasehold.add_derived_runs(
+  p_new uuid[], p_from uuid[], p_tasks text[], p_inputs jsonb[], p_resumes uuid[], p_queues text[], p_times timestamptz[]
+) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 DECLARE
-  v_new uuid := derived_run_id(p_from, p_task);
+  v_keyed uuid[];
 BEGIN
-  INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
-                          resumed_from, journal_format, created_at, updated_at)
-  SELECT v_new, p_task, 'pending', t.tenant_id, t.workflow, coalesce(p_queue, r.queue), r.priority, p_input, r.max_attempts, r.deadline,
-         p_resumes, greatest(r.journal_format, 2), p_at, p_at
-  FROM agent_runs r, agent_tasks t WHERE r.run_id = p_from AND t.task_id = p_task;
-  INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, p_at);
-  PERFORM enqueue_run(v_new, p_task, p_at);
-  UPDATE agent_tasks t SET active_run_id = v_new, updated_at = p_at WHERE t.task_id = p_task AND t.active_run_id <> v_new;
-  -- The history that a failover lost may have had this run too.
+  WITH derived AS (
+    SELECT n.run_id, n.task_id, n.input, n.resumes, n.at, coalesce(n.queue, r.queue) AS queue,
+           r.priority, r.max_attempts, r.deadline, r.journal_format, t.tenant_id, t.workflow, t.concurrency_key
+    FROM unnest(p_new, p_from, p_tasks, p_inputs, p_resumes, p_queues, p_times) AS n(run_id, source, task_id, input, resumes, queue, at)
+    CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = n.source OFFSET 0) r
+    CROSS JOIN LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = n.task_id OFFSET 0) t
+  ), added AS (
+    INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
+                            resumed_from, journal_format, created_at, updated_at)
+    SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
+           d.resumes, greatest(d.journal_format, 2), d.at, d.at
+    FROM derived d
+  ), queued AS (
+    INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
+    SELECT d.run_id, d.workflow, d.queue, d.priority, d.at, true FROM derived d WHERE d.concurrency_key IS NULL
+  )
+  SELECT array_agg(d.run_id ORDER BY d.at) INTO v_keyed FROM derived d WHERE d.concurrency_key IS NOT NULL;
+  INSERT INTO worker_leases (run_id, updated_at) SELECT * FROM unnest(p_new, p_times);
+  IF v_keyed IS NOT NULL THEN
+    PERFORM request_slots(v_keyed, NULL, p_times[1]);
+  END IF;
+  UPDATE agent_tasks t SET active_run_id = n.run_id, updated_at = n.at
+  FROM unnest(p_tasks, p_new, p_times) AS n(task_id, run_id, at) WHERE t.task_id = ANY (ARRAY[n.task_id]) AND t.active_run_id <> n.run_id;
+  -- The history that a failover lost may have had these runs too.
   INSERT INTO failover_tasks (task_id, incarnation)
-  SELECT p_task, f.incarnation FROM failover_tasks f WHERE f.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_from)
+  SELECT n.task_id, f.incarnation FROM unnest(p_tasks, p_from) AS n(task_id, source)
+  CROSS JOIN LATERAL (SELECT x.incarnation FROM failover_tasks x
+                      WHERE x.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = n.source) OFFSET 0) f
   ON CONFLICT DO NOTHING;
-  RETURN v_new;
 END $$;
 
 -- continue_as_new gives the task of p_run, which has just succeeded, a run with an empty journal.
@@ -37,11 +55,11 @@ CREATE OR REPLACE FUNCTION leasehold.continue_as_new(p_run uuid, p_input jsonb, 
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_task text := (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_run);
-  v_new  uuid;
+  v_new  uuid := derived_run_id(p_run, v_task);
 BEGIN
   -- Other callers lock the task before its lease, so waiting here could deadlock.
   PERFORM FROM agent_tasks t WHERE t.task_id = v_task FOR NO KEY UPDATE NOWAIT;
-  v_new := add_derived_run_v2(p_run, v_task, p_input, NULL, NULL, p_at);
+  PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_run], ARRAY[v_task], ARRAY[p_input], NULL, NULL, ARRAY[p_at]);
   UPDATE run_events e SET run_id = v_new WHERE e.run_id = p_run AND NOT e.received AND e.to_task;
   -- A child that the workflow has cancelled stays behind, so that no retry of the new run resumes it.
   UPDATE child_tasks c SET parent_run_id = v_new

@@ -1,33 +1,61 @@
--- Journal entries of kind 'event'. commit_runs has locked the run and checked its lease, and applies
--- what the entry says in the transaction that journals it.
+-- Journal entries of kind 'event'. commit_runs or commit_entries has locked the run and checked its
+-- lease, and applies what the entry says in the transaction that journals it.
 
-CREATE OR REPLACE FUNCTION leasehold.apply_event(p_run uuid, p_payload jsonb, p_at timestamptz) RETURNS void
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+-- event_action names what an entry does. It is null if the entry is only journaled.
+CREATE OR REPLACE FUNCTION leasehold.event_action(p_payload jsonb) RETURNS text
+LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN p_payload ? 'received' THEN 'receive' WHEN p_payload -> 'child' ? 'adopt' THEN 'adopt'
+              WHEN p_payload ? 'child' THEN 'start' WHEN p_payload ? 'cancel' THEN 'cancel' END
+$$;
+
+-- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An adoption or a
+-- cancellation is always alone in its call.
+CREATE OR REPLACE FUNCTION leasehold.apply_events(p_runs uuid[], p_payloads jsonb[], p_times timestamptz[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  IF p_payload ? 'received' THEN
-    UPDATE run_events e SET received = true
-    -- IS DISTINCT FROM keeps the plan on the primary key.
-    WHERE e.event_id = (p_payload #>> '{received,event_id}')::bigint AND (e.run_id, e.received) IS NOT DISTINCT FROM (p_run, false);
-    IF NOT FOUND THEN
-      RAISE EXCEPTION 'the run has no such unreceived event' USING ERRCODE = 'LH003';
-    END IF;
-  ELSIF p_payload -> 'child' ? 'adopt' THEN
-    PERFORM adopt_child(p_run, p_payload #>> '{child,task_id}', p_payload -> 'child' ? 'resume', p_at);
-  ELSIF p_payload ? 'child' THEN
-    PERFORM start_child(p_run, p_payload -> 'child', p_at);
-  ELSIF p_payload ? 'cancel' THEN
-    -- An operation that a dispatcher claims first no longer matches once its lock is free.
-    WITH cancelled AS (
-      UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
-      WHERE o.run_id = p_run AND o.step_id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_payload #> '{cancel,steps}')))
-        AND o.status IS NOT DISTINCT FROM 'prepared'
-      RETURNING o.operation_id, o.revision
-    )
-    INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, evidence, created_at)
-    SELECT c.operation_id, c.revision, 'cancel', 'prepared', 'cancelled', '{"by": "workflow"}', p_at FROM cancelled c;
-    INSERT INTO child_updates (task_id, kind)
-    SELECT c.task_id, 'cancel' FROM child_tasks c WHERE c.task_id = p_payload #>> '{cancel,child}' AND c.parent_run_id = p_run;
+  CASE event_action(p_payloads[1])
+  WHEN 'adopt' THEN
+    PERFORM adopt_child(p_runs[1], p_payloads[1] #>> '{child,task_id}', p_payloads[1] -> 'child' ? 'resume', p_times[1]);
+  WHEN 'cancel' THEN
+    PERFORM cancel_steps(p_runs[1], p_payloads[1] -> 'cancel', p_times[1]);
+  ELSE
+    PERFORM receive_events(array_agg(e.run_id), array_agg((e.payload #>> '{received,event_id}')::bigint))
+    FROM unnest(p_runs, p_payloads) AS e(run_id, payload) WHERE event_action(e.payload) = 'receive' HAVING count(*) > 0;
+    PERFORM start_children(array_agg(e.run_id), array_agg(e.payload -> 'child'), array_agg(e.at))
+    FROM unnest(p_runs, p_payloads, p_times) AS e(run_id, payload, at) WHERE event_action(e.payload) = 'start' HAVING count(*) > 0;
+  END CASE;
+END $$;
+
+-- receive_events takes the event p_ids[i] out of the mailbox of the run p_runs[i].
+CREATE OR REPLACE FUNCTION leasehold.receive_events(p_runs uuid[], p_ids bigint[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_count integer;
+BEGIN
+  UPDATE run_events e SET received = true FROM unnest(p_runs, p_ids) AS r(run_id, event_id)
+  -- IS DISTINCT FROM keeps the plan on the primary key.
+  WHERE e.event_id = ANY (ARRAY[r.event_id]) AND (e.run_id, e.received) IS NOT DISTINCT FROM (r.run_id, false);
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  IF v_count < cardinality(p_ids) THEN
+    RAISE EXCEPTION 'the run has no such unreceived event' USING ERRCODE = 'LH003';
   END IF;
+END $$;
+
+-- cancel_steps cancels the unsent operations of some steps, or the child of one.
+CREATE OR REPLACE FUNCTION leasehold.cancel_steps(p_run uuid, p_cancel jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  -- An operation that a dispatcher claims first no longer matches once its lock is free.
+  WITH cancelled AS (
+    UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
+    WHERE o.run_id = p_run AND o.step_id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')))
+      AND o.status IS NOT DISTINCT FROM 'prepared'
+    RETURNING o.operation_id, o.revision
+  )
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, evidence, created_at)
+  SELECT c.operation_id, c.revision, 'cancel', 'prepared', 'cancelled', '{"by": "workflow"}', p_at FROM cancelled c;
+  INSERT INTO child_updates (task_id, kind)
+  SELECT c.task_id, 'cancel' FROM child_tasks c WHERE c.task_id = p_cancel ->> 'child' AND c.parent_run_id = p_run;
 END $$;
 
 -- read_events_v2 returns the oldest unreceived event of each name, under the run's live lease. For a
