@@ -31,6 +31,25 @@ func (s *session) Ready(ctx context.Context) error {
 
 // Commit implements workflow.Backend.
 func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
+	if tool, missing := s.missingTool(rec.Intents); missing {
+		return s.parkForTool(ctx, tool)
+	}
+	for _, in := range rec.Intents {
+		if err := checkKeys(in, s.worker.cfg.Tools[in.Tool]); err != nil {
+			return fmt.Errorf("%w: request of step %q: %w", protocol.ErrInvalid, in.Step, err)
+		}
+	}
+	_, err := s.commit(ctx, s.writeOf(rec))
+	for _, in := range rec.Intents {
+		s.worker.intents.noteCall(in.Tool)
+	}
+	if n := len(rec.Intents); n > 0 {
+		s.lastPlan = plannedCalls{rec.Intents[n-1].Tool, n, time.Now()}
+	}
+	return err
+}
+
+func (s *session) writeOf(rec workflow.Record) store.Write {
 	w := store.Write{StepID: rec.Step, Payload: rec.Payload}
 	switch rec.Kind {
 	case workflow.RecordStep:
@@ -44,25 +63,9 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 	case workflow.RecordEvent:
 		w.Kind = store.WriteEvent
 	case workflow.RecordPlan:
-		w.Kind = store.WritePlan
-		if tool, missing := s.missingTool(rec.Intents); missing {
-			return s.parkForTool(ctx, tool)
-		}
-		for _, in := range rec.Intents {
-			if err := checkKeys(in, s.worker.cfg.Tools[in.Tool]); err != nil {
-				return fmt.Errorf("%w: request of step %q: %w", protocol.ErrInvalid, in.Step, err)
-			}
-		}
-		w.Operations = s.operations(rec.Intents)
+		w.Kind, w.Operations = store.WritePlan, s.operations(rec.Intents)
 	}
-	_, err := s.commit(ctx, w)
-	for _, in := range rec.Intents {
-		s.worker.intents.noteCall(in.Tool)
-	}
-	if n := len(rec.Intents); n > 0 {
-		s.lastPlan = plannedCalls{rec.Intents[n-1].Tool, n, time.Now()}
-	}
-	return err
+	return w
 }
 
 // operations converts intents to operations, each with a snapshot of its tool's capabilities. The

@@ -106,7 +106,7 @@ func (s *session) resolveConflict(w store.Write, res store.WriteResult) store.Wr
 	}
 	for _, e := range state.Journal {
 		if e.RunID == w.Lease.RunID && e.Revision == w.Expected+1 && e.Call == w.Call {
-			return store.WriteResult{Revision: e.Revision, LockWait: res.LockWait}
+			return store.WriteResult{Revision: e.Revision + protocol.Revision(len(w.Following)), LockWait: res.LockWait}
 		}
 	}
 	return res
@@ -121,13 +121,18 @@ func (s *session) recordAccepted(w store.Write, began protocol.Instant, res stor
 	kind := w.Kind
 	s.journal.setRevision(res.Revision)
 	s.journal.progressed = s.journal.progressed || isProgress(kind, w.StepID)
-	s.span.Wrote(string(kind), w.StepID, res.Revision)
+	first, hasEvent := res.Revision-protocol.Revision(len(w.Following)), kind == store.WriteEvent
+	s.span.Wrote(string(kind), w.StepID, first)
+	for i, next := range w.Following {
+		s.span.Wrote(string(next.Kind), next.StepID, first+protocol.Revision(i+1))
+		hasEvent = hasEvent || next.Kind == store.WriteEvent
+	}
 	if kind == store.WriteComplete {
 		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.clock.createdAt))
 	} else if kind == store.WriteFail {
 		s.span.RunEnded(protocol.RunFailed, time.Since(s.clock.createdAt))
 	}
-	if kind == store.WriteEvent || kind == store.WriteFail || kind == store.WriteComplete && s.acquired.TaskID.IsChild() {
+	if hasEvent || kind == store.WriteFail || kind == store.WriteComplete && s.acquired.TaskID.IsChild() {
 		signal(s.worker.childUpdates)
 	}
 	if !w.KeepExpiry {

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -41,6 +42,15 @@ func (c *executionSlot) attached() *execution {
 
 // execute returns when the workflow code has returned or has moved to the cache.
 func (s *session) execute() workflow.Outcome {
+	out := s.executeOnce()
+	if out.Kind == workflow.Over && errors.Is(out.Err, errBufferRefused) {
+		s.journal.bufferRefused = true
+		return s.executeOnce()
+	}
+	return out
+}
+
+func (s *session) executeOnce() workflow.Outcome {
 	e, err := s.resumeOrStart()
 	if err != nil {
 		return workflow.Outcome{Kind: workflow.Over, Err: err}

@@ -32,7 +32,8 @@ type execution struct {
 	cancel  context.CancelCauseFunc
 	session atomic.Pointer[session]
 	// size estimates the memory that the execution holds.
-	size atomic.Int64
+	size   atomic.Int64
+	buffer writeBuffer
 
 	finished chan struct{} // closed when outcome is set
 	outcome  workflow.Outcome
@@ -50,7 +51,7 @@ func (c sessionValues) Value(key any) any { return c.execution.session.Load().tr
 
 // startExecution calls the workflow in session s.
 func startExecution(s *session, from workflow.State) *execution {
-	e := &execution{finished: make(chan struct{})}
+	e := &execution{finished: make(chan struct{}), buffer: writeBuffer{disabled: s.journal.bufferRefused}}
 	e.session.Store(s)
 	e.ctx, e.cancel = context.WithCancelCause(sessionValues{s.worker.alive, e})
 	e.size.Store(int64(executionOverhead + len(from.Input) + len(from.Checkpoint)))
@@ -61,6 +62,9 @@ func startExecution(s *session, from workflow.State) *execution {
 	s.attach(e)
 	go func() {
 		e.outcome = workflow.Execute(e.ctx, s.worker.workflows[s.acquired.Workflow], from, e)
+		if err := e.flush(); err != nil {
+			e.outcome = workflow.Outcome{Kind: workflow.Over, Err: err}
+		}
 		e.cancel(nil)
 		close(e.finished)
 	}()
@@ -68,6 +72,13 @@ func startExecution(s *session, from workflow.State) *execution {
 }
 
 func (e *execution) hold(bytes int) { e.size.Add(int64(entryOverhead + bytes)) }
+
+func (e *execution) holdRecord(rec workflow.Record) {
+	e.hold(len(rec.Payload))
+	for _, in := range rec.Intents {
+		e.hold(len(in.Body))
+	}
+}
 
 func (e *execution) holdResults(ops []workflow.Operation) {
 	for _, op := range ops {
@@ -85,10 +96,10 @@ func (e *execution) Compensated(ctx context.Context) ([]workflow.Operation, erro
 
 // Commit implements workflow.Backend.
 func (e *execution) Commit(ctx context.Context, rec workflow.Record) error {
-	e.hold(len(rec.Payload))
-	for _, in := range rec.Intents {
-		e.hold(len(in.Body))
+	if err := e.Flush(); err != nil {
+		return err
 	}
+	e.holdRecord(rec)
 	return e.session.Load().Commit(ctx, rec)
 }
 
@@ -113,6 +124,9 @@ func (e *execution) Pause(ctx context.Context, d time.Duration) error {
 
 // Await implements workflow.EventBackend.
 func (e *execution) Await(ctx context.Context, w workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
+	if err := e.Flush(); err != nil {
+		return nil, nil, err
+	}
 	for {
 		if ops, events, err := e.session.Load().await(ctx, w); !errors.Is(err, errResumed) {
 			e.holdResults(ops)

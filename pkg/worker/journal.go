@@ -31,6 +31,9 @@ type journalState struct {
 	// unconfirmed is set if the outcome of a write stayed unknown.
 	// Invariant: such a session does not release its lease when it ends. The lease expires.
 	unconfirmed bool
+	// bufferRefused is set once the database has refused buffered entries. The session's next
+	// execution buffers nothing.
+	bufferRefused bool
 }
 
 func (j *journalState) revision() protocol.Revision { return protocol.Revision(j.current.Load()) }

@@ -183,6 +183,7 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 			})
 		}
 	}
+	rec.startsCall = b.async && !replaces
 	err := b.write(ctx, Record{Kind: RecordPlan, Step: intents[0].Step, Intents: intents}, rec, b.result)
 	if errors.Is(err, protocol.ErrIntentMismatch) || replaces && errors.Is(err, protocol.ErrOpenOperations) {
 		// The ledger has changed since it was read. The next attempt reads it again.

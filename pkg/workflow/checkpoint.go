@@ -47,7 +47,7 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	if r.shapes.name(checkpointShape, reflect.TypeOf(v)) {
 		r.pending = append(r.pending, note{}) // it carries the shape, which a checkpoint has no room for
 	}
-	if err := r.commit(ctx, Record{Kind: RecordCheckpoint, Payload: payload, Repeated: r.repeatsCheckpoint(payload)}); err != nil {
+	if err := r.commit(ctx, Record{Kind: RecordCheckpoint, Payload: payload, Repeated: r.repeatsCheckpoint(payload)}, false); err != nil {
 		return r.abort(fmt.Errorf("save checkpoint: %w", err))
 	}
 	r.state.Checkpoint = payload

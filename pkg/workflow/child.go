@@ -58,7 +58,8 @@ func (c Child[In, Out]) Call(ctx context.Context, run *Run, id StepID, input In)
 	return c.Start(ctx, run, id, input).Get(ctx)
 }
 
-// Start starts the child exactly once, without waiting for it.
+// Start starts the child exactly once, without waiting for it. Consecutive starts share a write; see
+// [Future].
 func (c Child[In, Out]) Start(ctx context.Context, run *Run, id StepID, input In) Future[Out] {
 	return c.StartWith(ctx, run, id, input, ChildOptions{})
 }
@@ -122,7 +123,9 @@ func (r *Run) startChild(ctx context.Context, id protocol.StepID, result reflect
 		return nil, err
 	}
 	r.actions++
-	return &childSource{r, id, r.journal.children[id].TaskID}, nil
+	src := &childSource{r, id, r.journal.children[id].TaskID, len(r.children)}
+	r.children = append(r.children, src)
+	return src, nil
 }
 
 func (r *Run) createChild(ctx context.Context, id protocol.StepID, result reflect.Type, child childRecord) error {
@@ -165,6 +168,8 @@ type childSource struct {
 	*Run
 	id   protocol.StepID
 	task protocol.TaskID
+	// index is its place in Run.children.
+	index int
 }
 
 func (s *childSource) poll(_ context.Context, w *waitSet) (time.Time, bool) {

@@ -95,7 +95,7 @@ func (r *Run) write(ctx context.Context, to Record, rec record, result reflect.T
 	if to.Payload, err = json.Marshal(rec); err != nil {
 		return err
 	}
-	if err := r.commit(ctx, to); err != nil {
+	if err := r.commit(ctx, to, rec.bufferable()); err != nil {
 		return err
 	}
 	written()

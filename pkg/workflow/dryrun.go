@@ -10,10 +10,13 @@ import (
 
 var errDryRun = errors.New("a dry run reached a new local step")
 
-// mayExecute stops a dry run before the function of a local step.
+// mayExecute precedes the function of a local step. It stops a dry run.
 func (r *Run) mayExecute() error {
 	if r.state.DryRun {
 		return r.recordStop(&Stopped{Cause: errDryRun})
+	}
+	if err := r.flushBuffer(); err != nil {
+		return err
 	}
 	r.live.Store(true)
 	r.deadlines.passed() // so that the function sees the cause of an ended context

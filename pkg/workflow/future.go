@@ -13,6 +13,9 @@ import (
 
 // Future is a call, child, signal or timer that the workflow has started. An error in starting it
 // is returned by Get. If the code never gets that error for a call or child, the run fails with it.
+//
+// Consecutive starts of calls and children share a write. It is sent within 10 ms, and
+// before the workflow waits, takes any other step or returns.
 type Future[T any] struct{ *future }
 
 // Waitable is a [Future] of any type.
@@ -189,6 +192,11 @@ func (r *Run) resolveAll(ctx context.Context, futures ...*future) error {
 	futures = slices.DeleteFunc(futures, func(f *future) bool { return f.done })
 	if len(futures) == 0 {
 		return nil
+	}
+	if child, ok := futures[0].source.(*childSource); ok && len(futures) == 1 {
+		if err := child.readAhead(); err != nil {
+			return err
+		}
 	}
 	// The future may have been started under another deadline, so the wait has its own id.
 	ctx = r.withDeadline(ctx, futures[0].id+"/wait", true)

@@ -27,6 +27,9 @@ type record struct {
 	// Any record can have these. Shape is that of the step's result, and Shapes defines new ones.
 	Shape  string              `json:"shape,omitempty"`
 	Shapes map[string][]string `json:"shapes,omitempty"`
+
+	// startsCall marks the plan of a future whose step has no earlier operation. It is not stored.
+	startsCall bool
 }
 
 // childRecord starts a child, or takes it over from the run that this one resumes.

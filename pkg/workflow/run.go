@@ -50,6 +50,8 @@ type Run struct {
 	// between. starting is set while it starts one.
 	together map[namedIntent]struct{}
 	starting bool
+	// children has the children that the code has started, in order.
+	children []*childSource
 	// unstarted has the calls and children that failed to start.
 	unstarted []*future
 	// pausedUntil is the end of the last pause. The backend's clock may be ahead of the local one.
@@ -158,9 +160,12 @@ func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
 }
 
 // commit makes a protected write, and records an error that stops the execution.
-func (r *Run) commit(ctx context.Context, rec Record) error {
+func (r *Run) commit(ctx context.Context, rec Record, bufferable bool) error {
 	if err := r.flush(ctx); err != nil {
 		return err
+	}
+	if backend, ok := r.backend.(bufferingBackend); ok && bufferable {
+		return r.recordStop(backend.Buffer(ctx, rec))
 	}
 	return r.recordStop(r.backend.Commit(ctx, rec))
 }

@@ -41,6 +41,7 @@ func (t Tool[In, Out]) Call(ctx context.Context, run *Run, id StepID, request In
 }
 
 // Start registers the call without waiting for it. The run does not complete while the call is open.
+// Consecutive starts share a write; see [Future].
 func (t Tool[In, Out]) Start(ctx context.Context, run *Run, id StepID, request In) Future[Out] {
 	return Future[Out]{run.start(ctx, id, "Call", func(ctx context.Context) (source, error) {
 		b, err := run.newBatch(id, callOptions{async: true, result: reflect.TypeFor[Out]()}, t.call(id, request))

@@ -54,7 +54,7 @@ type callRecord struct {
 	Follows protocol.OperationID
 }
 
-// apply mirrors what the SQL functions commit_runs and apply_event do with a record.
+// apply mirrors what the SQL functions commit_runs and apply_events do with a record.
 func (b backend) apply(written workflow.Record) error {
 	var rec struct {
 		Calls    []callRecord

@@ -73,6 +73,11 @@ func replay() []mutant {
 			unit("TestErrorThatTheCodeHasActedOnIsFinal"),
 		},
 		{
+			"replay: buffered start", "a local step runs before an earlier start is durable",
+			[]edit{{file: dir + "dryrun.go", old: "r.flushBuffer()", new: "error(nil)"}},
+			test{"./pkg/worker", "TestStartsAreDurableBeforeALocalStepAndBeforeTheEnd"},
+		},
+		{
 			"replay: wait for a signal", "a deploy does not see that a run waits for a signal",
 			[]edit{{file: dir + "signal.go", old: "src.noteStart()"}},
 			unit("TestDeploySeesAWaitForASignal"),

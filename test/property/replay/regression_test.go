@@ -1,6 +1,14 @@
 package replay_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
+
+// wideFanOut starts enough calls and children to share a write. Some fail, so its task is retried.
+var wideFanOut = `{"Body":[{"Kind":"group","Variant":"join","Futures":[` +
+	strings.Repeat(`{"Kind":"call","Variant":"quick"},{"Kind":"child","N":1,"Body":[{"Kind":"do"}]},{"Kind":"child","Body":[{"Kind":"do"}]},`, 7) +
+	`{"Kind":"call","Variant":"flaky"},{"Kind":"child","N":1,"Body":[{"Kind":"call","Variant":"flaky"}]}]}]}`
 
 // These are programs that the fixed seeds do not generate.
 func TestRarePrograms(t *testing.T) {
@@ -9,6 +17,8 @@ func TestRarePrograms(t *testing.T) {
 		mode mode
 		json string
 	}{
+		"a wide fan-out is retried":     {cached, wideFanOut},
+		"a wide fan-out is interrupted": {mixed, wideFanOut},
 		"a retry leaves the winning signal of a select behind": {
 			interrupted,
 			`{"Body":[{"Kind":"group","Variant":"first","Futures":[{"Kind":"signal","Variant":"b","N":2}]}],"Signals":[{"Name":"b"}]}`,

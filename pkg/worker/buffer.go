@@ -1,0 +1,132 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/batch"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// errBufferRefused ends an execution whose code has gone on past an entry that the database then
+// refused. The session replays the run without a buffer, so that the entry's own step gets the error.
+var errBufferRefused = errors.New("buffered entries were refused")
+
+// sharedEntries is the number of buffered entries that always justifies a transaction of their own.
+const sharedEntries = 16
+
+// writeBuffer lets the consecutive starts and child results of a fan-out share a write. The first
+// entry of a series is written at once. The others are written when the buffer is full, after
+// batch.ShortDelay, and before the execution writes anything else, waits, runs a local step or ends.
+//
+// Until then the code has had no effect. Losing the buffer is therefore the same as a crash before
+// its first entry.
+type writeBuffer struct {
+	disabled bool
+	// inSeries is set if the execution's last write or wait was a call of Buffer. Only the workflow's
+	// goroutine uses it.
+	inSeries bool
+
+	mu     sync.Mutex // guards the fields below, and is held while they are written
+	writes []store.Write
+	bytes  int
+	timer  *time.Timer
+	// err is the *workflow.Stopped of a failed flush. The execution writes nothing after it.
+	err error
+}
+
+// Buffer is like Commit, but may return before the record is written. Package workflow calls it for
+// the start of a call or child, and for a child's result.
+func (e *execution) Buffer(ctx context.Context, rec workflow.Record) error {
+	s, b := e.session.Load(), &e.buffer
+	if !b.inSeries || !s.canBuffer(rec.Intents) {
+		err := e.Commit(ctx, rec)
+		b.inSeries = !b.disabled
+		return err
+	}
+	e.holdRecord(rec)
+	size := len(rec.Payload)
+	for _, in := range rec.Intents {
+		size += len(in.Body)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.writes) == batch.MaxItems || b.bytes+size > batch.MaxBytes {
+		e.flushLocked()
+	}
+	if b.err != nil {
+		return b.err
+	}
+	if len(b.writes) == 0 {
+		// The work must begin even if the code now computes or blocks. b.err keeps the error.
+		b.timer = time.AfterFunc(batch.ShortDelay, func() { _ = e.flush() })
+	}
+	b.writes, b.bytes = append(b.writes, s.writeOf(rec)), b.bytes+size
+	return nil
+}
+
+// canBuffer reports whether calls pass the checks of Commit, and have no intent that the database
+// must compare with that of earlier calls.
+func (s *session) canBuffer(intents []workflow.Intent) bool {
+	_, missing := s.missingTool(intents)
+	return !missing && !slices.ContainsFunc(intents, func(in workflow.Intent) bool {
+		tool := s.worker.cfg.Tools[in.Tool]
+		return tool.IntentKey != "" || tool.OnceWithinMS > 0 || checkKeys(in, tool) != nil
+	})
+}
+
+// Flush writes the buffered records and ends their series. An error is a *workflow.Stopped.
+func (e *execution) Flush() error {
+	e.buffer.inSeries = false
+	return e.flush()
+}
+
+func (e *execution) flush() error {
+	e.buffer.mu.Lock()
+	defer e.buffer.mu.Unlock()
+	e.flushLocked()
+	return e.buffer.err
+}
+
+func (e *execution) flushLocked() {
+	b := &e.buffer
+	if len(b.writes) == 0 {
+		return
+	}
+	b.timer.Stop()
+	b.err = e.session.Load().commitBuffered(b.writes)
+	b.writes, b.bytes = nil, 0
+	if b.err != nil && !isStop(b.err) {
+		cause := fmt.Errorf("%w: %w", errBufferRefused, b.err)
+		b.err = &workflow.Stopped{Cause: cause}
+		e.cancel(cause)
+	}
+}
+
+// commitBuffered writes entries in order. Entries that share a write need a transaction of their
+// own, whereas a single one shares its transaction with other sessions. So a busy worker writes a
+// few entries more cheaply one at a time.
+func (s *session) commitBuffered(writes []store.Write) error {
+	size := len(writes)
+	if size < min(s.worker.inUse(), sharedEntries) {
+		size = 1
+	}
+	for entries := range slices.Chunk(writes, size) {
+		w := entries[0]
+		w.Following = entries[1:]
+		if _, err := s.commit(s.ctx, w); err != nil {
+			return err
+		}
+	}
+	for _, w := range writes {
+		for _, op := range w.Operations {
+			s.lastPlan = plannedCalls{tool: op.Tool} // it covers no wait: an earlier call of the series may have ended
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// bufferingBackend is a backend that lets the entries of a fan-out share a write. The worker is one.
+// The code gets the same answers from it as from any other backend.
+type bufferingBackend interface {
+	EventBackend
+	// Buffer is like Commit, but may return before the record is written. The backend writes it soon,
+	// and before any later record, any wait and the execution's outcome. If that write fails, the
+	// execution is stopped.
+	Buffer(ctx context.Context, rec Record) error
+	// Flush writes the buffered records. An error is a [*Stopped].
+	Flush() error
+}
+
+// bufferable reports whether a replay would come to the same entry if this one were lost, whatever
+// the code has seen in the meantime. That holds for the start of a new call or child, and for a
+// child's result.
+func (rec *record) bufferable() bool {
+	return rec.startsCall || rec.Child != nil && !rec.Child.Adopt || rec.Received != nil && rec.Received.Status != ""
+}
+
+// flushBuffer makes the started calls and children durable.
+func (r *Run) flushBuffer() error {
+	if backend, ok := r.backend.(bufferingBackend); ok {
+		return r.recordStop(backend.Flush())
+	}
+	return nil
+}
+
+// readAheadChildren is the number of children whose results are read together.
+const readAheadChildren = 100
+
+// readAhead reads the results of this child and of those that were started after it, without
+// waiting. A loop over Get then needs one read for many children. It keeps only successes, because
+// the effects that accompany a failure can still change.
+func (s *childSource) readAhead() error {
+	backend, ok := s.backend.(bufferingBackend)
+	if !ok || !s.unread() {
+		return nil
+	}
+	var w Awaited
+	for _, child := range s.children[s.index:min(s.index+readAheadChildren, len(s.children))] {
+		if child.unread() {
+			w.Events = append(w.Events, string(child.task))
+		}
+	}
+	if len(w.Events) < 2 {
+		return nil
+	}
+	ended, cancel := context.WithCancel(s.ctx)
+	cancel()
+	_, events, err := backend.Await(ended, w)
+	if _, stopped := errors.AsType[*Stopped](err); stopped {
+		return s.recordStop(err)
+	}
+	for _, e := range events {
+		if e.Status == protocol.RunSucceeded {
+			put(&s.mailbox.events, e.Name, e)
+		}
+	}
+	return nil // the wait that follows reports any other error
+}
+
+func (s *childSource) unread() bool {
+	_, arrived := s.mailbox.events[string(s.task)]
+	return !arrived && s.journal.receipts[s.id] == nil
+}
