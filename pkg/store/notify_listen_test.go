@@ -182,7 +182,7 @@ func TestLoneCreationNotifiesInItsOwnTransactionUnlessTheQueueIsFull(t *testing.
 	  CREATE FUNCTION public.full() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	    IF current_query() ~ 'pg_notify' THEN PERFORM nextval('public.refusals'); RAISE program_limit_exceeded; END IF; RETURN NULL; END $$;
 	  CREATE TRIGGER full_queue AFTER INSERT ON leasehold.agent_tasks EXECUTE FUNCTION public.full()`)
-	if run := b.task(nil); !b.isQueued(run) || b.text(`SELECT is_called::text FROM public.refusals`) != "true" {
+	if run := b.task(nil); !b.queued(run) || b.text(`SELECT is_called::text FROM public.refusals`) != "true" {
 		t.Error("want a refused creation with NOTIFY, and then one without")
 	}
 }
