@@ -69,15 +69,16 @@ func (b *bundle) awaitSuccess(t *testing.T, run protocol.RunID) {
 	}
 }
 
-// fanOutCounter counts the writes of plans and events, and the reads of events.
+// fanOutCounter counts the writes of plans and events, their entries, and the reads of events.
 type fanOutCounter struct {
 	*store.Store
-	writes, reads atomic.Int64
+	writes, entries, reads atomic.Int64
 }
 
 func (c *fanOutCounter) Commit(ctx context.Context, w store.Write) store.WriteResult {
 	if w.Kind == store.WritePlan || w.Kind == store.WriteEvent {
 		c.writes.Add(1)
+		defer c.entries.Add(int64(1 + len(w.Following)))
 	}
 	return c.Store.Commit(ctx, w)
 }
@@ -125,7 +126,7 @@ func TestFanOutSharesWritesAndReads(t *testing.T) {
 			close(ended)
 			b.awaitSuccess(t, run)
 			// There are usually about 8 writes. A pause of the process can add some.
-			if entries := b.run(t, run).Revision; entries < n+children || st.writes.Load() > n/3 || st.reads.Load() > 3 {
+			if entries := st.entries.Load(); entries != n+children || st.writes.Load() > n/3 || st.reads.Load() > 3 {
 				t.Errorf("%d entries took %d writes and %d reads", entries, st.writes.Load(), st.reads.Load())
 			}
 		})
@@ -136,10 +137,11 @@ func TestStartsAreDurableBeforeALocalStepAndBeforeTheEnd(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, echo)
-	b.start(t, fast(), b.open(t, "worker", 4), parentOf(func(ctx context.Context, r *workflow.Run) error {
+	st := &fanOutCounter{Store: b.open(t, "worker", 4)}
+	b.start(t, fast(), st, parentOf(func(ctx context.Context, r *workflow.Run) error {
 		startMany(ctx, r, 30)
 		_, err := workflow.Do(ctx, r, "count", func(context.Context) (int, error) {
-			if n := b.started(t); n != 30 {
+			if n := st.entries.Load(); n != 30 {
 				t.Errorf("the local step ran after %d starts", n)
 			}
 			return 0, nil
