@@ -24,6 +24,8 @@ var unpinned = map[string]string{
 	"lease_is_held":        "inlined; reads no table",
 	"lease_is_free":        "inlined; reads no table",
 	"entry_action":         "inlined; reads no table",
+	"event_action":         "inlined; reads no table",
+	"journaled_payload":    "inlined; reads no table",
 	"lock_wait_ms":         "inlined; reads no table",
 	"operation_id_of":      "inlined; reads no table",
 	"lock_intent":          "inlined; reads no table",
