@@ -1,0 +1,124 @@
+// Command temporal measures Temporal for the benchmark in the parent folder.
+//
+// It runs a Temporal server, a worker and clients in one process, on the empty PostgreSQL database
+// that BENCH_DSN names. Each client starts a workflow of five activities, waits for its result and
+// repeats. The program prints the number of activities and the elapsed nanoseconds.
+//
+// It is a separate module because the server has over a thousand packages. CI does not build it.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
+	"go.temporal.io/sdk/worker"
+	"go.temporal.io/sdk/workflow"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	namespace      = "bench"
+	taskQueue      = "bench"
+	activitiesEach = 5
+)
+
+func main() {
+	shards := flag.Int("shards", 4, "history shards")
+	clients := flag.Int("clients", 32, "concurrent workflows")
+	length := flag.Duration("length", 6*time.Second, "how long the clients start workflows")
+	flag.Parse()
+	// The server is not stopped, because its database is dropped afterwards.
+	if err := run(*shards, *clients, *length); err != nil {
+		fmt.Fprintln(os.Stderr, "temporal:", err)
+		os.Exit(1)
+	}
+}
+
+func run(shards, clients int, length time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	frontend, err := startServer(ctx, os.Getenv("BENCH_DSN"), shards)
+	if err != nil {
+		return fmt.Errorf("start the server: %w", err)
+	}
+	c, err := client.DialContext(ctx, client.Options{
+		HostPort: frontend, Namespace: namespace, Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler)),
+	})
+	if err != nil {
+		return fmt.Errorf("connect: %w", err)
+	}
+	_, err = c.WorkflowService().RegisterNamespace(ctx, &workflowservice.RegisterNamespaceRequest{
+		Namespace: namespace, WorkflowExecutionRetentionPeriod: durationpb.New(24 * time.Hour),
+	})
+	if err != nil {
+		return fmt.Errorf("register the namespace: %w", err)
+	}
+	pollers := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{InitialNumberOfPollers: 16})
+	w := worker.New(c, taskQueue, worker.Options{WorkflowTaskPollerBehavior: pollers, ActivityTaskPollerBehavior: pollers})
+	w.RegisterWorkflow(steps)
+	w.RegisterActivity(echo)
+	if err := w.Start(); err != nil {
+		return fmt.Errorf("start the worker: %w", err)
+	}
+	// The warm-up loads the shards and the task queue, and lets the pollers scale.
+	if _, err := load(ctx, c, "warm-", clients, length/2); err != nil {
+		return fmt.Errorf("warm up: %w", err)
+	}
+	began := time.Now()
+	workflows, err := load(ctx, c, "task-", clients, length)
+	if err != nil {
+		return err
+	}
+	fmt.Println(workflows*activitiesEach, time.Since(began).Nanoseconds())
+	return nil
+}
+
+// load runs the clients for length, lets their last workflows finish, and returns the number of
+// workflows.
+func load(ctx context.Context, c client.Client, prefix string, clients int, length time.Duration) (int64, error) {
+	var started atomic.Int64
+	end := time.Now().Add(length)
+	group, ctx := errgroup.WithContext(ctx)
+	for range clients {
+		group.Go(func() error {
+			for time.Now().Before(end) {
+				id := prefix + strconv.FormatInt(started.Add(1), 10)
+				run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: taskQueue, EnableEagerStart: true}, steps)
+				if err == nil {
+					err = run.Get(ctx, nil)
+				}
+				if err != nil {
+					return fmt.Errorf("workflow %s: %w", id, err)
+				}
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	return started.Load(), err
+}
+
+// steps is the counterpart of Leasehold's run of five Call steps, with a request of 200 bytes.
+func steps(ctx workflow.Context) error {
+	ctx = workflow.WithStartToCloseTimeout(ctx, time.Minute)
+	request := fmt.Sprintf("%198s", "")
+	for range activitiesEach {
+		var response string
+		if err := workflow.ExecuteActivity(ctx, echo, request).Get(ctx, &response); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func echo(_ context.Context, request string) (string, error) { return request, nil }
