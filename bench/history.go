@@ -36,11 +36,11 @@ func runHistory(ctx context.Context, b *bench, r *recorder) error {
 	}
 	// measure returns the sample of the Call steps, with the rate of the empty runs as "plain".
 	measure := func(ctx context.Context, d *database) (sample, error) {
-		plain, err := b.plainWork(ctx, d, b.opts.size(8000, 50))
+		plain, err := b.plainWork(ctx, d, b.opts.size(6000, 50))
 		if err != nil {
 			return sample{}, err
 		}
-		s, err := b.stepWork(ctx, d, b.opts.size(1200, 20))
+		s, err := b.stepWork(ctx, d, b.opts.size(1000, 20))
 		s.Extra = map[string]float64{"plain": plain.rate()}
 		return s, err
 	}

@@ -51,7 +51,7 @@ func (b *bench) networkSide(delay time.Duration) side {
 		if err != nil {
 			return sample{}, err
 		}
-		s, err := b.stepWork(ctx, d, b.opts.size(1500, 20))
+		s, err := b.stepWork(ctx, d, b.opts.size(1000, 20))
 		if err == nil {
 			s.Extra["commit_ms"] = ms(one.quantile(0.5))
 		}

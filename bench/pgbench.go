@@ -78,20 +78,9 @@ func findPgbench(beside string) string {
 	return ""
 }
 
-var (
-	tpsLine     = regexp.MustCompile(`tps = ([0-9.]+) \(without`)
-	latencyLine = regexp.MustCompile(`latency average = ([0-9.]+) ms`)
-)
+var tpsLine = regexp.MustCompile(`tps = ([0-9.]+) \(without`)
 
-// group returns the first group of a match, or nil.
-func group(line *regexp.Regexp, text []byte) []byte {
-	if found := line.FindSubmatch(text); found != nil {
-		return found[1]
-	}
-	return nil
-}
-
-// run returns a sample without individual calls, because pgbench reports only a mean.
+// run returns a sample without individual calls, because pgbench reports only a rate.
 func (l *limit) run(ctx context.Context, clients int, d time.Duration) (sample, error) {
 	if l.program == "" {
 		return l.loop(ctx, clients, d)
@@ -99,7 +88,8 @@ func (l *limit) run(ctx context.Context, clients int, d time.Duration) (sample, 
 	// pgbench's duration is in whole seconds and includes logging in. On a busy machine 64 logins
 	// can use all of it, so retry with a longer one.
 	seconds := max(2, int(d.Round(time.Second)/time.Second))
-	var out, tps, latency []byte
+	var out []byte
+	var tps [][]byte
 	for ; tps == nil; seconds *= 2 {
 		if seconds > 60 {
 			return sample{}, fmt.Errorf("pgbench came to nothing: %s", out)
@@ -110,14 +100,10 @@ func (l *limit) run(ctx context.Context, clients int, d time.Duration) (sample, 
 		if out, err = cmd.CombinedOutput(); err != nil {
 			return sample{}, fmt.Errorf("pgbench: %w: %s", err, out)
 		}
-		tps, latency = group(tpsLine, out), group(latencyLine, out)
+		tps = tpsLine.FindSubmatch(out)
 	}
-	rate, _ := strconv.ParseFloat(string(tps), 64)
-	mean, _ := strconv.ParseFloat(string(latency), 64)
-	return sample{
-		Items: int(rate * 1000), Elapsed: 1000 * time.Second,
-		Calls: []time.Duration{time.Duration(mean * float64(time.Millisecond))},
-	}, nil
+	rate, err := strconv.ParseFloat(string(tps[1]), 64)
+	return sample{Items: int(rate * 1000), Elapsed: 1000 * time.Second}, err
 }
 
 func (l *limit) loop(ctx context.Context, clients int, d time.Duration) (sample, error) {

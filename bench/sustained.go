@@ -6,7 +6,7 @@ func sustainedExperiment() experiment {
 	return experiment{
 		Name: "sustained", Row: "pool waits, bloat and autovacuum under Call steps",
 		Figures: []figure{
-			{Name: "pool_wait", Unit: "us", What: "the worker's mean wait for a pool connection while 256 slots drain 5,000 runs of 5 `Call` steps"},
+			{Name: "pool_wait", Unit: "us", What: "the worker's mean wait for a pool connection while 256 slots drain 4,000 runs of 5 `Call` steps"},
 			{Name: "pool_empty", Unit: "%", What: "the worker's database calls that found no idle connection"},
 			{Name: "bloat_operations", Unit: "bytes/row", Baseline: "after `VACUUM FULL`", What: "operation table and indexes after that load"},
 			{Name: "bloat_queue", Unit: "MB", What: "queue table and indexes after that load, when the queue is empty"},
@@ -21,7 +21,7 @@ const mb = 1 << 20
 
 func runSustained(ctx context.Context, b *bench, r *recorder) error {
 	got, err := b.compareWithAutovacuum(ctx, b.inNewDatabase("Call steps, sustained", func(ctx context.Context, d *database) (sample, error) {
-		s, err := b.stepWork(ctx, d, b.opts.size(5000, 40))
+		s, err := b.stepWork(ctx, d, b.opts.size(4000, 40))
 		if err != nil {
 			return s, err
 		}

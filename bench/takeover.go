@@ -13,7 +13,7 @@ func takeoverExperiment() experiment {
 		Name: "takeover", Row: "the leases of a dead fleet taken over",
 		Figures: []figure{{
 			Name: "fleet_takeover", Unit: "ms", Baseline: "the acquisitions alone", Goal: ratioAtMost(2),
-			What: "time for four clients to requeue 30,000 expired leases and acquire them in batches of 100",
+			What: "time for four clients to requeue 20,000 expired leases and acquire them in batches of 100",
 		}},
 		Run: func(ctx context.Context, b *bench, r *recorder) error {
 			got, err := b.compare(ctx, b.takeoverSide("requeue and acquire", false), b.takeoverSide("acquire", true))
@@ -52,7 +52,7 @@ SELECT run_id, owner, 1, now() - interval '1 second' FROM made`
 func (b *bench) takeoverSide(name string, requeued bool) side {
 	return b.inNewDatabase(name, func(ctx context.Context, d *database) (sample, error) {
 		const clients = 4
-		n := b.opts.size(30_000, 300)
+		n := b.opts.size(20_000, 300)
 		if err := firstOf(d.behindGuards(ctx, expiredFleetSQL, n), d.settle(ctx)); err != nil {
 			return sample{}, err
 		}
