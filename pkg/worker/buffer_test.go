@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -239,5 +240,20 @@ func TestRefusedStartFailsOnlyItsOwnFuture(t *testing.T) {
 	b.awaitSuccess(t, b.create(t, store.NewTask{Workflow: "parent", MaxAttempts: 1}))
 	if n := b.log.count("abandoned") + b.log.count("attempt failed"); n > 0 {
 		t.Error(b.log.all())
+	}
+}
+
+func TestRefusedStartThatOthersFollowFailsTheRunAtOnce(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.serve(t, echo)
+	b.start(t, fast(), b.open(t, "worker", 4), identity, parentOf(func(ctx context.Context, r *workflow.Run) error {
+		refused := workflow.Tool[int, int]{Name: "echo", Hold: "\x00"}.Start(ctx, r, "refused", 0)
+		_, err := workflow.All(ctx, r, append(startMany(ctx, r, 3), refused)...)
+		return err
+	}))
+	run := b.create(t, store.NewTask{Workflow: "parent", MaxAttempts: 3})
+	if r := b.awaitStatus(t, run, protocol.RunFailed); !strings.Contains(string(r.Failure), "refused") {
+		t.Errorf("the failure does not name the step: %s", r.Failure)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -131,6 +132,12 @@ func (r *Run) startChild(ctx context.Context, id protocol.StepID, result reflect
 func (r *Run) createChild(ctx context.Context, id protocol.StepID, result reflect.Type, child childRecord) error {
 	if err := r.checkNewChild(id, child); err != nil {
 		return err
+	}
+	// JSON would replace invalid bytes, and the child would wait in another queue or under another key.
+	for _, field := range [][2]string{{"workflow", child.Workflow}, {"queue", child.Queue}, {"concurrency key", child.ConcurrencyKey}} {
+		if !utf8.ValidString(field[1]) {
+			return Fail(fmt.Errorf("child of step %q: %w: the %s is not valid UTF-8", id, protocol.ErrInvalid, field[0]))
+		}
 	}
 	if ctx.Err() != nil {
 		return r.interruption(ctx)

@@ -70,12 +70,12 @@ func (r *Run) mergeFailures(from int) {
 	if len(r.failures)-from < 2 {
 		return
 	}
-	merged := stepFailure{journaled: true}
+	merged := stepFailure{journaled: true, actions: r.actions}
 	for _, f := range r.failures[from:] {
 		merged.steps, merged.errs = append(merged.steps, f.steps...), append(merged.errs, f.errs...)
-		merged.expiry = cmp.Or(merged.expiry, f.expiry)
+		merged.expiry, merged.actions = cmp.Or(merged.expiry, f.expiry), min(merged.actions, f.actions)
 	}
-	r.addFailure(merged)
+	r.failures = append(r.failures, merged)
 }
 
 // explicitCancel is a call of [Future.Cancel] that the journal has.

@@ -174,3 +174,38 @@ func TestRetryKeepsARejectionThatALaterAttemptHandled(t *testing.T) {
 	})
 	s.retry("ok", "invoice declined-ship")
 }
+
+func TestRefusedStartInAFanOutFailsTheRunAndCanBeRetried(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(context.Context, *workflow.Run, int, bool) workflow.Future[string]{
+		"call": func(ctx context.Context, r *workflow.Run, i int, bad bool) workflow.Future[string] {
+			request := fmt.Sprint(i)
+			if bad {
+				request = "\x00"
+			}
+			return act.Start(ctx, r, numbered("s", i), request)
+		},
+		"child": func(ctx context.Context, r *workflow.Run, i int, bad bool) workflow.Future[string] {
+			var options workflow.ChildOptions
+			if bad {
+				options.Queue = "a\xff"
+			}
+			return workflow.Child[[]string, string]("now").StartWith(ctx, r, numbered("s", i), []string{fmt.Sprint(i)}, options)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, fixed := newScene(t), false
+			s.run(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+				futures := make([]workflow.Future[string], 3)
+				for i := range futures {
+					futures[i] = start(ctx, r, i, i == 1 && !fixed)
+				}
+				_, err := workflow.All(ctx, r, futures...)
+				return "", err
+			}, "failed", "0 2")
+			fixed = true
+			s.retry("ok", "0 2 1")
+		})
+	}
+}

@@ -44,6 +44,9 @@ type future struct {
 	source source
 	// startFailure is set if the step failed to start in this execution.
 	startFailure *stepFailure
+	// refusedAt is Run.actions when the step failed to start, if later calls or children would block
+	// another attempt. Otherwise it is nil.
+	refusedAt *int
 
 	// done is set once the outcome is known, and seen once the code has got it.
 	done, seen bool
@@ -81,7 +84,9 @@ func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin 
 		f.startFailure, r.failures = new(r.failures[failures]), r.failures[:failures]
 	}
 	if (kind == "Call" || kind == "Child") && r.journal.startOf(id) == 0 {
-		r.unstarted = append(r.unstarted, f)
+		if r.unstarted = append(r.unstarted, f); kind == "Child" || r.options.Strict {
+			f.refusedAt = new(r.actions)
+		}
 	}
 	return f
 }
@@ -90,7 +95,7 @@ func (f *future) resolve(ctx context.Context) {
 	if f.done {
 		return
 	}
-	r := f.run
+	r, before := f.run, len(f.run.failures)
 	f.done = true
 	r.reach(r.journal.positions[f.id])
 	switch {
@@ -101,6 +106,10 @@ func (f *future) resolve(ctx context.Context) {
 		f.err = r.replayError(f.id)
 	default:
 		f.value, f.err = f.source.outcome(ctx)
+	}
+	// The journal has the error before those calls, as if the code had reacted to it.
+	if n := len(r.failures); f.refusedAt != nil && n > before && r.failures[n-1].expiry == nil {
+		r.failures[n-1].actions = *f.refusedAt
 	}
 }
 

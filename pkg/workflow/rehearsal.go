@@ -40,34 +40,49 @@ func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails
 			}
 		}
 	}
-	retried := map[string]bool{}
-	for id := range j.resumed {
-		retried[j.resemblance(id)] = true
-	}
-	later := maps.Clone(j.unvisited)
-	maps.DeleteFunc(later, func(id protocol.StepID, m milestone) bool {
-		return m.position <= j.firstResumed || m.signal == "" && !retried[j.resemblance(id)]
-	})
-	if len(later) == 0 {
+	// A step that never started has no tool or workflow until a rehearsal starts it.
+	if len(j.laterRounds(j, roundID)) == 0 {
 		return Outcome{}, false
 	}
 	if run, err := rehearse(ctx, wf, r.state, true); run != nil && err == nil {
-		maps.DeleteFunc(later, func(id protocol.StepID, _ milestone) bool {
+		r.independent = j.laterRounds(run.journal, (*journal).resemblance)
+		maps.DeleteFunc(r.independent, func(id protocol.StepID, _ milestone) bool {
 			_, skipped := run.journal.unvisited[id]
 			return skipped
 		})
-		r.independent = later
 	}
 	return Outcome{}, false
+}
+
+// laterRounds returns the signals after the first retried failure, and the calls and children there
+// that have the key of a retried step. A step that never started has its key from rehearsed.
+func (j *journal) laterRounds(rehearsed *journal, key func(*journal, protocol.StepID) string) map[protocol.StepID]milestone {
+	retried := map[string]bool{}
+	for id := range j.resumed {
+		if j.startOf(id) == 0 {
+			retried[key(rehearsed, id)] = true
+		} else {
+			retried[key(j, id)] = true
+		}
+	}
+	later := maps.Clone(j.unvisited)
+	maps.DeleteFunc(later, func(id protocol.StepID, m milestone) bool {
+		return m.position <= j.firstResumed || m.signal == "" && !retried[key(j, id)]
+	})
+	return later
 }
 
 // lastPart is what distinguishes the ids of a loop's rounds, as in "pay-ann" or "pay7".
 var lastPart = regexp.MustCompile(`[-.:_][^-.:_]*$|\d+$`)
 
+func roundID(_ *journal, id protocol.StepID) string {
+	return lastPart.ReplaceAllString(string(id), "-")
+}
+
 // resemblance is equal for the calls or children that different rounds of a loop start.
 func (j *journal) resemblance(id protocol.StepID) string {
 	op, _ := j.latest(id)
-	return op.Tool + "\n" + j.children[id].Workflow + "\n" + lastPart.ReplaceAllString(string(id), "-")
+	return op.Tool + "\n" + j.children[id].Workflow + "\n" + roundID(j, id)
 }
 
 // rehearse returns a rehearsal's handle and the workflow's error, or a nil handle if the code did
