@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -229,7 +229,7 @@ func TestRefusedStartFailsOnlyItsOwnFuture(t *testing.T) {
 		refused := identity.StartWith(ctx, r, "refused", 0, workflow.ChildOptions{ConcurrencyLimit: 2})
 		futures = append(futures, identity.Start(ctx, r, "last", 20))
 		for b.started(t) < len(futures) && ctx.Err() == nil { // the code takes no step that would show the refusal
-			time.Sleep(time.Millisecond)
+			runtime.Gosched()
 		}
 		values, err := workflow.All(ctx, r, futures...)
 		if _, got := refused.Get(ctx); err == nil && !errors.Is(got, protocol.ErrInvalid) {
