@@ -36,7 +36,7 @@ type Config[T any] struct {
 	// Partition selects an item's queue. Queues are flushed independently.
 	Partition func(item T) string
 
-	// Linger delays a batch that is smaller than recent ones, by at most ShortDelay.
+	// Linger delays a batch that is smaller than recent ones, by at most 30 ms.
 	Linger bool
 	// Overlap, if set, starts the next flush when the current one has taken this long.
 	Overlap time.Duration
@@ -276,11 +276,11 @@ func (b *Batcher[T]) gather(q *queue[T], released int) {
 // loaded reports whether an item is probably the first of a burst. b.mu must be held.
 func (b *Batcher[T]) loaded() bool { return b.cfg.Linger && b.recent >= loadedItems }
 
-// linger waits under load until q is as long as recent batches, for at most two flush durations.
+// linger waits under load until q is as long as recent batches, within a limit.
 func (b *Batcher[T]) linger(q *queue[T]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for left := min(2*b.took, ShortDelay); left > 0; left -= time.Millisecond {
+	for left := min(lingerFlushes*b.took, maxLinger); left > 0; left -= time.Millisecond {
 		if n := len(q.entries); !b.loaded() || n == 0 || n >= min(b.recent, FullItems) {
 			return
 		}

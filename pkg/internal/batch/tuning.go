@@ -19,6 +19,11 @@ const (
 	loadedItems = 4
 	loadMemory  = 250 * time.Millisecond
 
+	// Under load, a Batcher waits for a batch of the recent size for lingerFlushes flush durations, up
+	// to maxLinger. A call's fixed cost is that of about twenty items.
+	lingerFlushes = 6
+	maxLinger     = 3 * ShortDelay
+
 	// idleYields is how many scheduler yields without a new item end Batcher.gather. One is too
 	// few, because the next caller may be running on another processor.
 	idleYields = 4
