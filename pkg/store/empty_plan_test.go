@@ -59,6 +59,8 @@ var (
 	thrownAway = regexp.MustCompile(`Rows Removed by (?:Join )?Filter: (\d+)`)
 	rows       = regexp.MustCompile(`actual time=\S+ rows=(\d+)`)
 	loops      = regexp.MustCompile(`loops=(\d+)`)
+	// The size of these views depends on the other tests that use the server.
+	serverViews = regexp.MustCompile(`\bpg_(stat_activity|locks)\b`)
 )
 
 // A session keeps the plans that it made on empty tables. Such a plan can start from a partial
@@ -125,6 +127,9 @@ func (e *explained) read(t *testing.T, most int) {
 		t.Fatalf("%d plans were seen", len(e.plans))
 	}
 	for _, plan := range e.plans {
+		if serverViews.MatchString(plan) {
+			continue
+		}
 		for _, m := range thrownAway.FindAllStringSubmatch(plan, -1) {
 			if n, _ := strconv.Atoi(m[1]); n > most {
 				t.Errorf("a statement threw %d rows away in each loop:\n%s", n, plan)
