@@ -3,6 +3,7 @@ package worker_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -230,7 +231,20 @@ func (b *bundle) serve(t *testing.T, respond func(store.ClaimedOperation) json.R
 					results[i].Status, results[i].Basis = protocol.OperationFailedFinal, string(tools.Rejected)
 				}
 			}
-			_, _ = st.CompleteOperations(ctx, results)
+			// As in a dispatcher, a result is written again if a parking run has locked its operation.
+			for len(results) > 0 && ctx.Err() == nil {
+				outcomes, err := st.CompleteOperations(ctx, results)
+				if err != nil {
+					continue
+				}
+				var busy []store.OperationResult
+				for i, o := range outcomes {
+					if errors.Is(o.Err, protocol.ErrBusy) {
+						busy = append(busy, results[i])
+					}
+				}
+				results = busy
+			}
 		}
 	})
 }
