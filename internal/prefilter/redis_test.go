@@ -317,7 +317,7 @@ func TestFaultyRedisNeitherDuplicatesNorStallsRuns(t *testing.T) {
 			t.Error("no worker acquired the lock, so the case was not exercised")
 		}
 	})
-	for name, held := range map[string]string{"never grants the lock": "somebody", "always reports drained": "drained"} {
+	for name, held := range map[string]string{"never grants the lock": "other-worker", "always reports drained": "drained"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t, 3, fakeRedis(t, func(c []string) string {

@@ -18,7 +18,7 @@ func checkValues(b *bundle) {
 	}
 	for what, set := range map[string]string{
 		"in no queue": `"queue":""`, "with no attempt": `"max_attempts":0`, "with attempts spent": `"attempts":1`,
-		"of no task": `"task_id":"nobody's"`, "that resumes nothing": `"resumed_from":"00000000-0000-4000-8000-000000000000"`, "unchanged": ``,
+		"of no task": `"task_id":"missing-task"`, "that resumes nothing": `"resumed_from":"00000000-0000-4000-8000-000000000000"`, "unchanged": ``,
 	} {
 		b.value("run", what, set, `INSERT INTO leasehold.agent_runs SELECT (jsonb_populate_record(r, jsonb_build_object('run_id', gen_random_uuid(),
 		    'status', 'pending', 'revision', 0, 'attempts', 0, 'result', NULL, 'failure', NULL, 'finished_at', NULL) || $1::jsonb)).*
