@@ -140,9 +140,9 @@ func TestListenersShareOneConnection(t *testing.T) {
 		runs, results atomic.Int32 // notifications with a payload
 		ready         atomic.Int32
 	)
-	defer calls.Wait()
+	t.Cleanup(calls.Wait) // after the end of t.Context, so that a failure cannot hang
 	listen := func(channel string, named *atomic.Int32) (stop func()) {
-		ctx, stop := context.WithCancel(b.ctx)
+		ctx, stop := context.WithCancel(t.Context())
 		before := ready.Load()
 		calls.Go(func() {
 			b.noError(st.Listen(ctx, channel, func(h store.Hint) {
