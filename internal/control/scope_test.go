@@ -1,6 +1,7 @@
 package control_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,9 +13,11 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
 func TestStoreRefusesALimitedCallerWhoseScopeWasNotApplied(t *testing.T) {
@@ -98,6 +101,58 @@ func TestSubmitterStaysWithinItsScope(t *testing.T) {
 	  FROM leasehold.audit_log a JOIN leasehold.agent_tasks t USING (task_id) WHERE a.actor = 'shop'`
 	if got := s.Text(written); got != "create acme/plan, create acme/agent, create acme/waits, signal acme/waits, signal acme/asking" {
 		t.Errorf("the submitter wrote: %s", got)
+	}
+}
+
+func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
+	t.Parallel()
+	overAPI := func(role access.Role) func(*site, string) error {
+		return func(s *site, name string) error {
+			request := fmt.Sprintf(`POST /api/v1/tasks/order/signals {"name":%q,"data":"early"}`, name)
+			if status, body := s.send(user(role, ""), request); status != http.StatusOK {
+				return errors.New(body)
+			}
+			return nil
+		}
+	}
+	inSQL := func(role string) func(*site, string) error {
+		return func(s *site, name string) error {
+			_, err := store.SignalTask(s.t.Context(), s.DB.Pool(s.t, role), store.Signal{TaskID: "order", Name: name, Data: []byte(`"early"`)})
+			return err
+		}
+	}
+	for name, c := range map[string]struct {
+		send func(*site, string) error
+		want string
+	}{
+		"submitter token": {overAPI(access.Submitter), "asked"},
+		"submitter login": {inSQL("submitter"), "asked"},
+		"operator token":  {overAPI(access.Operator), "early"},
+		"operator login":  {inSQL("operator"), "early"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t)
+			run := runtest.Start(t, s.Scene, workflow.Define("order", func(ctx context.Context, run *workflow.Run, _ struct{}) (string, error) {
+				if _, err := workflow.Signal[string]("paid").Receive(ctx, run, "payment"); err != nil {
+					return "", err
+				}
+				return workflow.Signal[string]("approve").Ask(ctx, run, "review", "Refund?").Get(ctx)
+			}))
+			if err := errors.Join(c.send(s, "approve"), c.send(s, "paid")); err != nil {
+				t.Fatal(err)
+			}
+			s.Until("the run to succeed", func() bool {
+				if open, err := s.Operator.ListQuestions(t.Context(), store.Page{}); err == nil && len(open) == 1 && strings.Contains(open[0].Problem, "only an operator") {
+					// It fails once the question is answered.
+					_, _ = s.Operator.SendSignal(t.Context(), store.Signal{RunID: run, Name: "approve", Question: "review", Data: []byte(`"asked"`)}, founder)
+				}
+				return s.Text(`SELECT status FROM leasehold.agent_runs`) == "succeeded"
+			})
+			if got := s.Text(`SELECT result #>> '{}' FROM leasehold.agent_runs`); got != c.want {
+				t.Errorf("the answer is %q, want %q", got, c.want)
+			}
+		})
 	}
 }
 

@@ -33,7 +33,7 @@ func (s Signal[T]) Next(ctx context.Context, run *Run, id StepID) Future[T] {
 }
 
 // Ask is Next with a question, which the operator's inbox shows while the run waits for the future.
-// An answer with a field that T lacks is invalid.
+// An answer is invalid if it has a field that T lacks, or if its sender has only the role submitter.
 func (s Signal[T]) Ask(ctx context.Context, run *Run, id StepID, question string) Future[T] {
 	return Future[T]{run.start(ctx, id, "Signal", func(context.Context) (source, error) {
 		src, err := s.source(run, id, question)
@@ -71,8 +71,12 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 	src.question = protocol.Question{
 		Step: id, Signal: src.name, Text: strings.ReplaceAll(question, "\x00", "\ufffd"), Example: example, Problem: run.journal.invalid[id],
 	}
-	src.check = func(data json.RawMessage) error {
-		dec := json.NewDecoder(bytes.NewReader(data))
+	src.check = func(e protocol.Event) error {
+		// The API and signal_task add this suffix. They cannot refuse a signal that precedes its question.
+		if question != "" && strings.HasSuffix(e.Sender, " (submitter)") {
+			return fmt.Errorf("it was sent by %s, and only an operator can answer a question", e.Sender)
+		}
+		dec := json.NewDecoder(bytes.NewReader(e.Data))
 		if dec.UseNumber(); question != "" {
 			dec.DisallowUnknownFields()
 		}
@@ -97,7 +101,7 @@ type signalSource struct {
 	id       protocol.StepID
 	name     string
 	question protocol.Question
-	check    func(json.RawMessage) error
+	check    func(protocol.Event) error
 	recorded *receipt
 	data     reflect.Type
 }
@@ -140,7 +144,7 @@ func (s *signalSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	if e, ok := s.mailbox.events[s.name]; ok {
-		err := s.check(e.Data)
+		err := s.check(e)
 		if err == nil {
 			return s.local(e.At), true
 		}

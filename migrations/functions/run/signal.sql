@@ -4,6 +4,11 @@
 CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;
 
+-- The sender of a signal is 'NAME (submitter)' if it may not answer questions. A question's name is known
+-- only to the workflow's code, so the worker refuses such an answer. sender_name returns NAME.
+CREATE OR REPLACE FUNCTION leasehold.sender_name(p_sender text) RETURNS text
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT regexp_replace(p_sender, ' [(]submitter[)]$', '') $$;
+
 -- keys_are_freed reports whether a fresh retry has come after an archived run. The retry clears the keys
 -- in run_events, but cannot change the archive.
 CREATE OR REPLACE FUNCTION leasehold.keys_are_freed(p_task text, p_run uuid) RETURNS boolean
@@ -76,7 +81,7 @@ BEGIN
     INSERT INTO run_events (run_id, task_id, name, key, data, sender, to_task, created_at)
     VALUES (v_id, v_run.task_id, p_name, p_key, p_data, p_actor, p_run IS NULL, clock_timestamp());
     PERFORM wake_runs(ARRAY[v_id], ARRAY[p_name]);
-    PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
+    PERFORM write_audit(sender_name(p_actor), 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
   END IF;
   RETURN NEXT;
 END $$;
@@ -95,7 +100,7 @@ SET lock_timeout = '5s' AS $$
 BEGIN
   SELECT c.outcome INTO outcome
   FROM create_tasks_v2(ARRAY[p_task], ARRAY[p_tenant], ARRAY[p_workflow], ARRAY[p_queue], ARRAY[p_input], ARRAY[p_digest],
-    ARRAY[p_priority], ARRAY[p_max_attempts], ARRAY[p_deadline], ARRAY[p_available_at], ARRAY[p_traceparent], p_actor,
+    ARRAY[p_priority], ARRAY[p_max_attempts], ARRAY[p_deadline], ARRAY[p_available_at], ARRAY[p_traceparent], sender_name(p_actor),
     ARRAY[p_labels], 0, ARRAY[p_concurrency_key], ARRAY[p_concurrency_limit]) c;
   IF outcome = 'conflict' THEN
     RETURN QUERY SELECT 'task_conflict', NULL::uuid;

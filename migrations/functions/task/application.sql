@@ -175,7 +175,9 @@ BEGIN
   ELSIF v_pending + (SELECT count(*) FROM run_events e WHERE e.run_id = run_id AND e.name = name AND NOT e.received) >= 10000 THEN
     RAISE program_limit_exceeded USING MESSAGE = format('name: the run has 10,000 unreceived signals named "%s"', name), COLUMN = 'name';
   END IF;
-  INSERT INTO pending_signals (task_id, run_id, name, key, data, sender) VALUES (task_id, run_id, name, key, data, session_user);
+  -- See sender_name.
+  INSERT INTO pending_signals (task_id, run_id, name, key, data, sender) VALUES (task_id, run_id, name, key, data,
+    session_user || CASE WHEN pg_has_role(session_user, 'leasehold_operator', 'MEMBER') THEN '' ELSE ' (submitter)' END);
   PERFORM write_audit(session_user::text COLLATE "default", 'signal', task_id, run_id, NULL, '', jsonb_build_object('name', name));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.signal_task TO leasehold_submitter, leasehold_operator;
