@@ -24,6 +24,9 @@ func (a *adapter) judgeCall(x exchange, attempt int) tools.Outcome {
 	case x.result.IsError:
 		return a.judgeError(x.result, x.readOnly)
 	}
+	if a.cfg.inPattern {
+		return a.confirmed(withImages(document(x.result), x.result.Content))
+	}
 	return a.confirmed(document(x.result))
 }
 

@@ -1,12 +1,17 @@
 package mcptool
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -28,6 +33,22 @@ func configurePattern(cfg *Config, tool string) error {
 func (a *adapter) remoteName(req tools.Request) string {
 	_, name, _ := strings.Cut(req.Tool, ".")
 	return cmp.Or(a.cfg.Tool, name)
+}
+
+// withImages adds the images that structured content lacks as its member "$images", so that an agent's
+// model sees them. A single entry's result is released without that member.
+func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
+	images := slices.DeleteFunc(slices.Clone(content), func(c mcp.Content) bool {
+		image, ok := c.(*mcp.ImageContent)
+		return !ok || bytes.Contains(doc, base64.StdEncoding.AppendEncode(nil, image.Data))
+	})
+	var members map[string]json.RawMessage
+	if len(images) == 0 || json.Unmarshal(doc, &members) != nil || members == nil || members["$images"] != nil {
+		return doc
+	}
+	members["$images"], _ = json.Marshal(images) // they were decoded from JSON
+	doc, _ = json.Marshal(members)
+	return doc
 }
 
 // notOffered is the reason why a call to a tool of a pattern is rejected without being sent.

@@ -111,3 +111,28 @@ func TestWholeServerFollowsChangesOfItsList(t *testing.T) {
 		t.Errorf("%s (%s)", o.Kind, o.Detail)
 	}
 }
+
+func TestWholeServerKeepsImagesBesideStructuredContent(t *testing.T) {
+	t.Parallel()
+	const image = `{"type":"image","mimeType":"image/png","data":"QUJD"}`
+	s, req := serveFailing(t), request()
+	s.AddTool(&mcp.Tool{Name: "shot", InputSchema: json.RawMessage(`{"type":"object"}`)}, func(_ context.Context, r *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+		return &mcp.CallToolResult{StructuredContent: r.Params.Arguments, Content: []mcp.Content{
+			&mcp.TextContent{Text: "a screenshot"}, &mcp.ImageContent{MIMEType: "image/png", Data: []byte("ABC")},
+		}}, nil
+	})
+	whole, single := wholeServer(t, "server: {url: "+s.url+"}"), tool(t, mcptool.Factory(), "server: {url: "+s.url+"}\ntool: shot")
+	for _, c := range []struct {
+		adapter          tools.Adapter
+		structured, want string
+	}{
+		{whole, `{"id":1}`, `{"$images":[` + image + `],"id":1}`},
+		{whole, `{"data":"QUJD"}`, `{"data":"QUJD"}`},
+		{single, `{"id":1}`, `{"id":1}`},
+	} {
+		req.Tool, req.Body = "fs.shot", json.RawMessage(c.structured)
+		if o := c.adapter.Call(within(t), req); o.Kind != tools.Succeeded || string(o.Result) != c.want {
+			t.Errorf("%s with %s, want %s", o.Kind, o.Result, c.want)
+		}
+	}
+}
