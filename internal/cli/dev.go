@@ -36,7 +36,8 @@ func (e *env) devCommand() *cobra.Command {
 processes, and print their addresses. PostgreSQL runs as an unprivileged user.
 Ctrl-C drains and stops all processes.
 
-Use --config for your tools and settings; its database section is ignored.
+Use --config for your tools and settings, and --set to change a setting. The
+database section of both is ignored.
 Commands such as ` + "`leasehold task create`" + ` in the same directory connect
 automatically. Data is kept in --dir unless --ephemeral is set.
 
@@ -99,7 +100,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.Remove(file)) }()
 
-	children, err := startDevProcesses(ctx, dir, file, addresses)
+	children, err := startDevProcesses(ctx, dir, file, e.set, addresses)
 	if err != nil {
 		return err
 	}

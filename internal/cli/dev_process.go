@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -30,17 +32,23 @@ type devProcess struct {
 }
 
 // startDevProcesses starts this program once for each role. Each child has its own process group,
-// so Ctrl-C reaches only the parent, which drains them in order.
-func startDevProcesses(ctx context.Context, dir, file string, addresses map[config.Role]string) ([]*devProcess, error) {
+// so Ctrl-C reaches only the parent, which drains them in order. set holds the user's --set flags.
+func startDevProcesses(ctx context.Context, dir, file string, set []string, addresses map[config.Role]string) ([]*devProcess, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
+	}
+	flags := []string{"--config", file}
+	for _, pair := range set {
+		if !strings.HasPrefix(pair, "database.") { // dev uses only its own database
+			flags = append(flags, "--set", pair)
+		}
 	}
 	var children []*devProcess
 	// The console is stopped last, so that it can show the others draining.
 	for _, role := range []config.Role{devConsole, config.RoleReconciler, config.RoleDispatcher, config.RoleWorker} {
 		c := &devProcess{role: role, listen: addresses[role], log: filepath.Join(dir, string(role)+".log"), done: make(chan error, 1)}
-		if err := c.start(self, file, addresses[devConsole]); err != nil {
+		if err := c.start(self, flags, addresses[devConsole]); err != nil {
 			return nil, errors.Join(fmt.Errorf("start %s: %w", role, err), stopDev(ctx, children))
 		}
 		children = append(children, c)
@@ -49,16 +57,16 @@ func startDevProcesses(ctx context.Context, dir, file string, addresses map[conf
 }
 
 // start starts the child. console is the console's address, to which notifications link.
-func (c *devProcess) start(self, file, console string) error {
+func (c *devProcess) start(self string, flags []string, console string) error {
 	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }() // the child has its own copy
 	// Not CommandContext: the parent stops its children with SIGTERM, in order.
-	args := []string{"process", string(c.role), "--config", file, "--set", "http.listen=" + c.listen, "--set", "console.listen=" + console}
+	args := slices.Concat([]string{"process", string(c.role)}, flags, []string{"--set", "http.listen=" + c.listen, "--set", "console.listen=" + console})
 	if c.role == devConsole {
-		args = []string{"console", "--alone", "--config", file, "--listen", c.listen}
+		args = slices.Concat([]string{"console", "--alone"}, flags, []string{"--listen", c.listen})
 	}
 	c.cmd = exec.Command(self, args...) //nolint:noctx // see above
 	c.cmd.Stdout, c.cmd.Stderr = log, log

@@ -40,7 +40,7 @@ func TestDevServesTheGuideWithoutToken(t *testing.T) {
 	free.Close()
 	file := w.File(strings.ReplaceAll(settings, service, receiver.URL+"/effects") + fmt.Sprintf("console: {listen: %q}\n", free.Listener.Addr()))
 	dir := t.TempDir()
-	dev := w.StartOther("leasehold", "dev", "--ephemeral", "--dir", dir, "--config", file)
+	dev := w.StartOther("leasehold", "dev", "--ephemeral", "--dir", dir, "--config", file, "--set", "log.format=text", "--set", "database.dsn=postgres://127.0.0.1:1/none")
 	t.Cleanup(func() {
 		dev.Terminate() // SIGKILL would leave its PostgreSQL behind
 		dev.Wait()
@@ -56,6 +56,9 @@ func TestDevServesTheGuideWithoutToken(t *testing.T) {
 		t.Fatalf("the snippet %+v does not match the printed URL", server)
 	}
 	followGuide(t, receiver, server.URL, "")
+	if log := doctest.Read(t, filepath.Join(dir, "worker.log")); !strings.Contains(log, " level=INFO ") {
+		t.Errorf("the worker has not got --set log.format=text:\n%s", log)
+	}
 }
 
 // followGuide makes one refund with the guide's curl command and one with the example, each more than once.
