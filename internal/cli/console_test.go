@@ -11,11 +11,29 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/store"
 )
+
+func TestNewTokenPrintsAnEntryWithItsLimits(t *testing.T) {
+	t.Parallel()
+	newToken := func(args string) (code int, entry string) {
+		var said strings.Builder
+		code = cli.Main(t.Context(), strings.Fields("console new-token shop "+args), cli.Streams{Out: io.Discard, Err: &said}, runner.Builtins())
+		return code, said.String()
+	}
+	code, entry := newToken("submitter --tenants acme,globex --workflows plan --tools mail,fs.* --signals paid")
+	want := access.Scope{Tenants: "acme,globex", Workflows: "plan", Tools: "mail,fs.*", Signals: "paid"}
+	if tokens, err := access.ParseTokens(entry); code != 0 || err != nil || len(tokens) != 1 || tokens[0].Scope != want {
+		t.Errorf("exit code %d, entry %q: %v", code, entry, err)
+	}
+	if code, message := newToken("operator --tools mail"); code != 2 || !strings.Contains(message, "tools") {
+		t.Errorf("an operator with a tool limit: exit code %d, %q", code, message)
+	}
+}
 
 // Kubernetes removes an unready console from its Service. Operators could then not see why the gate
 // is closed.

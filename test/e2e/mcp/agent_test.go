@@ -44,6 +44,8 @@ type agentScene struct {
 	pay    *lab.Tool
 	// interrupted is set once a reply has stalled for the task "midway".
 	interrupted atomic.Bool
+	// conversation makes each task a conversation, whose second message causes a fourth line.
+	conversation bool
 }
 
 // newAgentScene takes further keys of the model.
@@ -109,7 +111,7 @@ func (s *agentScene) decide(r modeltest.Request) modeltest.Reply {
 	switch r.Turn() {
 	case 1:
 		return modeltest.Calls(edit, modeltest.Call("pay", `{}`), modeltest.Call("invented", `{}`))
-	case 2:
+	case 2, 5:
 		return modeltest.Calls(edit)
 	case 3:
 		return modeltest.Calls(modeltest.Call("helper", fmt.Sprintf(`{"prompt":"child of %s"}`, task)))
@@ -123,8 +125,25 @@ func (s *agentScene) submit(task string) protocol.RunID {
 	if err := os.WriteFile(filepath.Join(s.dir, task), []byte("END\n"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	return s.Submit(store.NewTask{TaskID: protocol.TaskID(task), Workflow: "agent", Queue: task, Input: fmt.Appendf(nil,
-		`{"model":"main","prompt":%q,"tools":["files.edit","pay"],"agents":{"helper":{"tools":["files.edit"]}}}`, task)})
+	run := s.Submit(store.NewTask{TaskID: protocol.TaskID(task), Workflow: "agent", Queue: task, Input: fmt.Appendf(nil,
+		`{"model":"main","prompt":%q,"conversation":%t,"tools":["files.edit","pay"],"agents":{"helper":{"tools":["files.edit"]}}}`, task, s.conversation)})
+	if s.conversation {
+		for _, message := range []string{`{"text":"once more"}`, `{"end":true}`} {
+			signal := store.Signal{TaskID: protocol.TaskID(task), Name: "message", Data: []byte(message)}
+			if _, err := s.Operator.SendSignal(s.Ctx, signal, store.Actor{Name: "test"}); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+	}
+	return run
+}
+
+// expected returns the edits and the turns of an undisturbed task.
+func (s *agentScene) expected() (edits, turns int) {
+	if s.conversation {
+		return 4, 6
+	}
+	return 3, 4
 }
 
 func (s *agentScene) worker(options ...lab.Option) *lab.Process {
@@ -134,17 +153,18 @@ func (s *agentScene) worker(options ...lab.Option) *lab.Process {
 func TestAgentSurvivesAStopAfterEveryWrite(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		modelKeys string
-		freeze    bool
+		modelKeys            string
+		freeze, conversation bool
 	}{
-		"kill chat stream": {"stream: true", false},
-		"kill responses":   {"api: responses", false},
-		"kill anthropic":   {"api: anthropic", false},
-		"freeze chat":      {"api: chat", true},
+		"kill chat stream":            {modelKeys: "stream: true"},
+		"kill responses conversation": {modelKeys: "api: responses", conversation: true},
+		"kill anthropic":              {modelKeys: "api: anthropic"},
+		"freeze chat":                 {modelKeys: "api: chat", freeze: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newAgentScene(t, tt.modelKeys)
+			s.conversation = tt.conversation
 			reference := s.worker(lab.Set("worker.queues", "undisturbed"), lab.LongLeases())
 			runs := map[string]protocol.RunID{"undisturbed": s.submit("undisturbed")}
 			writes := int(s.UntilRun(runs["undisturbed"], protocol.RunSucceeded).Revision)
@@ -214,7 +234,8 @@ func (s *agentScene) checkTakeoverOfReply(run protocol.RunID) {
 	s.t.Helper()
 	s.worker(lab.Named("successor"), lab.Set("worker.queues", "midway"), lab.LongLeases())
 	s.UntilRun(run, protocol.RunSucceeded)
-	if turns := s.Number(`SELECT (result ->> 'turns')::integer FROM leasehold.agent_runs WHERE run_id = $1`, run); turns < 5 {
+	_, undisturbed := s.expected()
+	if turns := s.Number(`SELECT (result ->> 'turns')::integer FROM leasehold.agent_runs WHERE run_id = $1`, run); int(turns) <= undisturbed {
 		s.t.Errorf("%d turns do not include the lost reply", turns)
 	}
 }
@@ -231,19 +252,20 @@ func (s *agentScene) checkDescription() {
 
 func (s *agentScene) checkEffects(runs map[string]protocol.RunID) {
 	s.t.Helper()
+	edits, turns := s.expected()
 	for task, run := range runs {
 		content, err := os.ReadFile(filepath.Join(s.dir, task))
-		if n := strings.Count(string(content), "effect"); err != nil || n != 3 {
-			s.t.Errorf("%s: %d edits, want 3 (%v)", task, n, err)
+		if n := strings.Count(string(content), "effect"); err != nil || n != edits {
+			s.t.Errorf("%s: %d edits, want %d (%v)", task, n, edits, err)
 		}
 		if n := s.pay.Arrivals(lab.OpID(run, "turn-1.call-2")); n != 1 {
 			s.t.Errorf("%s: %d payments", task, n)
 		}
 	}
-	// A stop after any of a run's four requests loses that reply, which still counts as a turn.
-	lost := s.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE task_id LIKE 'write-%' AND (result ->> 'turns')::integer > 4`)
+	// A stop after any of a run's requests loses that reply, which still counts as a turn.
+	lost := s.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE task_id LIKE 'write-%' AND (result ->> 'turns')::integer > $1`, turns)
 	takeovers := s.Number(`SELECT count(*) FROM leasehold.lease_journal WHERE previous_owner IS NOT NULL`)
-	if payments := len(s.pay.All()); payments != len(runs) || lost < 4 || takeovers < 12 {
+	if payments := len(s.pay.All()); payments != len(runs) || int(lost) < turns || takeovers < 12 {
 		s.t.Errorf("%d runs, %d payments, %d with a lost reply, %d takeovers", len(runs), payments, lost, takeovers)
 	}
 }
