@@ -203,7 +203,7 @@ func newCallTask(tool Tool, q store.CallQuery, found store.FoundCall) store.NewT
 		Steps     []step          `json:"steps"`
 	}{q.Request, q.Digest, []step{{
 		ID: "call", Tool: tool.Name, Request: json.RawMessage(`{"$ref":"input#/arguments"}`), OnRepeat: "reuse",
-		Follows: found.Follows, Approval: q.Receipt != "" && tool.Repeat == config.RepeatApprove,
+		Follows: found.Follows, Approval: found.Approval || q.Receipt != "" && tool.Repeat == config.RepeatApprove,
 	}}})
 	return store.NewTask{
 		TaskID: found.NextTask, Tenant: q.Tenant, Workflow: planWorkflow, Input: input,

@@ -119,3 +119,23 @@ func TestCallToAToolThatIsDownIsWithdrawnAtOnce(t *testing.T) {
 		t.Errorf("the request joined the withdrawn call: %s", again.text)
 	}
 }
+
+func TestRetryOfAnAmendedCallNeedsApprovalAfterItsPurge(t *testing.T) {
+	t.Parallel()
+	s := setupIdle(t, nil)
+	const moved = `{"amount":900,"charge":"ch_2"}`
+	r := s.call("pay_refund", refund)
+	s.startWorker()
+	s.untilOperations("1")
+	op := s.operation(r)
+	must(s.Operator.AmendOperation(t.Context(), store.Amendment{OperationID: op.OperationID, Digest: op.Digest, Request: json.RawMessage(moved), Actor: operator}))(t)
+	s.startDispatcher()
+	s.until(r, "succeeded")
+	s.untilEnded()
+	must(s.Operator.EraseTask(t.Context(), protocol.TaskID(r.Call), false, operator))(t)
+	var got reply
+	s.Until("the retry to be registered", func() bool { got = s.call("pay_refund", refund); return got.Status != "pending" })
+	s.expect(got, "awaiting_approval")
+	s.expect(s.call("pay_refund", moved), "succeeded", `"$purged"`)
+	s.expectLedger(2, moved)
+}

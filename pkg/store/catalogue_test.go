@@ -115,7 +115,7 @@ var withoutLease = map[string]string{
 	"decide_repeats":            "decides only operations that wait for their intent, by the ledger's own facts",
 	"allow_repeat":              "operator; only the succeeded holder of an intent, once, audited; sends nothing itself",
 	"read_call":                 "reads the state of one call of the MCP endpoint",
-	"find_call":                 "reads which call answers a request",
+	"find_call_v2":              "reads which call answers a request",
 	"repeated_operation":        "reads the holder of one operation's intent",
 	"amend_operation":           "operator; only a prepared operation of a live run, with the digest that was seen, audited",
 	"authorize_resend":          "operator; only an unknown operation at the revision that was seen, audited; sends nothing itself",

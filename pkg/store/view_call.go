@@ -61,10 +61,13 @@ type FoundCall struct {
 	NextTask protocol.TaskID
 	// Follows is the operation of the receipt.
 	Follows protocol.OperationID
+	// Approval reports that an operator may have amended the same request, in a call that is purged.
+	Approval bool
 }
 
 // -- name: FindCall
-const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows, '') FROM leasehold.find_call($1, $2, $3, $4, $5, $6)`
+const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows, ''), approval IS TRUE
+  FROM leasehold.find_call_v2($1, $2, $3, $4, $5, $6)`
 
 // FindCall finds the call of a request's intent. It writes nothing.
 func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {

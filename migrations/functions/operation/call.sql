@@ -132,18 +132,18 @@ BEGIN
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
         THEN nullif(regexp_replace(rejection_reason(v_id), '^(denied|marked as failed) by .*?: ', ''), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
-    -- The rest is for find_call.
+    -- The rest is for find_call_v2.
     'intent', v_turn.intent, 'is_repeat', v_run.follows IS NOT NULL, 'updated_at', v_op.updated_at,
     'refused_at', CASE WHEN v_status = 'denied' THEN v_op.updated_at ELSE v_op.settled_at END));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_call TO leasehold_operator;
 
--- find_call decides what a request of a tool with once_within leads to. It returns the existing call that
--- answers it, or else the id of the task to create and the operation that this follows. All are null for a
--- receipt that is not one of this intent's.
-CREATE OR REPLACE FUNCTION leasehold.find_call(
+-- find_call_v2 decides what a request of a tool with once_within leads to. It returns the existing call that
+-- answers it, or else the id of the task to create and the operation that this follows, and whether it needs
+-- approval. All are null for a receipt that is not one of this intent's.
+CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
   p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
-  OUT existing jsonb, OUT next_task text, OUT follows text
+  OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
 )
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -205,6 +205,11 @@ BEGIN
   IF existing IS NULL THEN
     next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
     follows := v_followed.operation_id;
+    -- The purged call succeeded but holds no intent, so an operator has amended it to another. This request
+    -- may be the one that was replaced, and there is nothing left to compare it with.
+    approval := v_holder.state IS NULL AND EXISTS (
+      SELECT FROM agent_tasks t
+      WHERE t.task_id = v_task AND t.purged_status = 'succeeded' AND t.created_at + capability_ms(p_capabilities, 'once_within_ms') > now());
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.find_call TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.find_call_v2 TO leasehold_operator;
