@@ -38,7 +38,7 @@ messages in order. A TEXT of - is read from standard input.
 
 --wait prints the answer to this message. The exit code is then 6 if the task
 fails first, 7 if it is cancelled, and 4 after --timeout. With --key, the command
-is safe to repeat.`,
+is safe to repeat; it exits with 3 if the earlier answer has been purged.`,
 		Example: `  leasehold task say chat-1 "Where is my order?" --wait
   leasehold task say chat-1 "It arrived like this" --image box.png
   leasehold task say chat-1 --end`,
@@ -109,6 +109,9 @@ func (e *env) sendMessage(ctx context.Context, l ledger, task protocol.TaskID, m
 	}
 	if !f.wait {
 		return e.printSent(sent)
+	}
+	if sent.Purged {
+		return fmt.Errorf("the message with --key %s was delivered earlier, and its answer has been purged: %w", signal.Key, protocol.ErrNotFound)
 	}
 	if f.timeout > 0 {
 		var stop context.CancelFunc

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
@@ -44,6 +45,34 @@ func TestSayPrintsTheAnswerToItsOwnMessage(t *testing.T) {
 		if code, out, said := run(); code != c.code || !strings.Contains(out+said, c.want) {
 			t.Errorf("%s: exit code %d\n%s%s", c.args, code, out, said)
 		}
+	}
+}
+
+func TestSayDoesNotWaitForAPurgedAnswer(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	chat := runtest.StartChat(t, s.Scene, agent.Tool{})
+	say := func(text string) (int, string) {
+		code, out, said := s.as("otto", "task", "say", "agent", text, "--key", text, "--wait", "--timeout", "20s")
+		return code, out + said
+	}
+	say("first")
+	for range 55 {
+		chat.Say(agent.UserMessage{Text: "more"})
+	}
+	say("last")
+	s.Until("the first run to be purged", func() bool {
+		done, err := s.Reconciler.Purge(t.Context(), store.Purge{Rules: store.Retention{{PurgeAfter: time.Millisecond}}, Actor: store.Actor{Name: "reconciler"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return done.Runs > 0
+	})
+	if code, out := say("first"); code != cli.ExitNotFound || !strings.Contains(out, "has been purged") {
+		t.Errorf("exit code %d: %s", code, out)
+	}
+	if code, out := say("last"); code != cli.ExitOK || out != "Echo: last\n" {
+		t.Errorf("exit code %d: %s", code, out)
 	}
 }
 

@@ -37,6 +37,8 @@ type SentSignal struct {
 	RunID protocol.RunID `json:"run_id"`
 	// Duplicate reports that a signal with this name and key was already sent.
 	Duplicate bool `json:"duplicate"`
+	// Purged reports that the run that received the earlier signal has been purged. SignalTask does not set it.
+	Purged bool `json:"purged,omitempty"`
 }
 
 // check fills in TaskID and returns the canonical data, or a *protocol.FieldError.
@@ -76,6 +78,9 @@ const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal($1, $2,
 const signalWithStartSQL = `SELECT outcome, run_id
   FROM leasehold.signal_with_start($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
+// -- name: IsSignalPurged
+const isSignalPurgedSQL = `SELECT EXISTS (SELECT FROM leasehold.purged_signal_keys k WHERE k.task_id = $1 AND k.key = $2 AND k.name = $3)`
+
 // startError prefixes the field in a validation error of Signal.Start with "start.".
 func startError(err error) error {
 	if invalid, ok := errors.AsType[*protocol.FieldError](err); ok {
@@ -111,7 +116,11 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	}
 	switch got.Outcome {
 	case "ok", "duplicate":
-		return SentSignal{protocol.RunID(*got.Run), got.Outcome == "duplicate" && g.Key != ""}, nil
+		sent := SentSignal{RunID: protocol.RunID(*got.Run), Duplicate: got.Outcome == "duplicate" && g.Key != ""}
+		if sent.Duplicate && g.RunID.IsZero() {
+			sent.Purged, err = queryRow(ctx, s, retried(c.verb, isSignalPurgedSQL, string(g.TaskID), g.Key, g.Name), pgx.RowTo[bool])
+		}
+		return sent, err
 	case "missing":
 		err = protocol.ErrNotFound
 	case "terminal":
