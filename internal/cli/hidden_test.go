@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	planflow "github.com/leasehold/leasehold/pkg/workflow/plan"
@@ -143,5 +144,26 @@ func TestAmendKeepsTheValuesBehindMaskedCopies(t *testing.T) {
 	}
 	if got := s.Text(`SELECT request_body::text FROM leasehold.tool_operations WHERE effect_version = 2`); got != `{"to": "DE-4711", "memo": "for DE-4711", "amount": 90}` {
 		t.Errorf("amended request: %s", got)
+	}
+}
+
+func TestAmendWithoutTheToolsPolicyCannotChangeAnEncryptedField(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	sealed, err := protocol.NewSealed(strings.Repeat("A", 80), "test#/card", "1."+strings.Repeat("0", 64))
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := string(s.Plan("removed", approvalTool, `{"amount": 900, "card": `+string(sealed.Encode())+`}`)[0])
+	amend := func(card string) (int, string) {
+		request := s.file("request.json", `{"amount": 90, "card": `+card+`}`)
+		code, _, messages := s.run("op", "amend", id, "--config", s.config, "--reason", "test", "--request", request)
+		return code, messages
+	}
+	if code, messages := amend(`"4242"`); code != cli.ExitUsage || !strings.Contains(messages, `"/card"`) {
+		t.Errorf("a new card: exit code %d: %s", code, messages)
+	}
+	if code, messages := amend(`{"$masked": "encrypt"}`); code != cli.ExitOK {
+		t.Errorf("the same card: exit code %d: %s", code, messages)
 	}
 }

@@ -174,7 +174,7 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 	cause := func(kind store.CauseKind, summary, advice string) *store.Cause {
 		return newCause(kind, o.Since, summary, advice)
 	}
-	const retried = "Check the tool's service. The call is sent when it recovers."
+	const retried = "Check the tool's service and configuration. The call is sent once the error is gone."
 	unknown, evidence := o.Status == protocol.OperationUnknown, describeEvidence(o.Basis, o.Evidence)
 	switch {
 	case o.NeedsApproval:

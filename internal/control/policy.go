@@ -28,6 +28,11 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	if err != nil {
 		return nil, err
 	}
+	if _, known := cfg.Tool(op.Tool); !known {
+		if err := checkStillEncrypted(op, body); err != nil {
+			return nil, err
+		}
+	}
 	sealer, err := cfg.Sealer(ctx)
 	if sealer == nil || err != nil {
 		return body, err
@@ -43,6 +48,21 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	sealer.SetCapabilities(op.Tool, review.Capabilities)
 	body, _, err = sealer.Seal(op.Tool, "amend/"+string(id), parts.Tenant, body, nil, false)
 	return body, err
+}
+
+// checkStillEncrypted refuses a plain value in an encrypted field, for a process that has no policy to apply.
+func checkStillEncrypted(op store.OperationView, edited json.RawMessage) error {
+	_, err := protocol.ReplaceEach(op.Request, func(pointer string, stored json.RawMessage) (json.RawMessage, error) {
+		if _, sealed := protocol.ParseSealed(stored); !sealed {
+			return nil, nil
+		}
+		value, err := protocol.Lookup(edited, pointer)
+		if _, sealed := protocol.ParseSealed(value); err == nil && !sealed {
+			return nil, invalidField("request", fmt.Sprintf("changes the encrypted field %q, which needs a configuration with the tool %q and its keys", pointer, op.Tool))
+		}
+		return stored, nil
+	})
+	return err
 }
 
 // restoreRequest puts the stored values in the place of the masks that an operator was shown.

@@ -96,6 +96,12 @@ func (e *execution) holdResults(ops []workflow.Operation) {
 // Ready implements workflow.Backend.
 func (e *execution) Ready(ctx context.Context) error { return e.session.Load().Ready(ctx) }
 
+// HasTool tells workflow.Run.Encrypt whether this worker knows a tool's data policy.
+func (e *execution) HasTool(name string) bool {
+	_, ok := protocol.LookupTool(e.session.Load().worker.tools, name)
+	return ok
+}
+
 // Compensated implements workflow.Backend.
 func (e *execution) Compensated(ctx context.Context) ([]workflow.Operation, error) {
 	return e.session.Load().Compensated(ctx)

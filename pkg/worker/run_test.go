@@ -164,6 +164,21 @@ func TestMissingToolParksRunWithoutUsingAnAttempt(t *testing.T) {
 	b.awaitStatus(t, run, protocol.RunSucceeded)
 }
 
+func TestEncryptFailsOnAWorkerWithoutTheTool(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("encrypt", func(ctx context.Context, r *workflow.Run, _ struct{}) (bool, error) {
+		return workflow.Do(ctx, r, "request", func(context.Context) (bool, error) {
+			if plain, err := r.Encrypt("pay", "removed", []byte(`"4242"`)); !errors.Is(err, workflow.ErrUnknownTool) || plain != nil {
+				t.Errorf("without the tool: %s, %v", plain, err)
+			}
+			_, err := r.Encrypt("pay", "echo", []byte(`"4242"`))
+			return true, err
+		})
+	}))
+	b.awaitStatus(t, b.create(t, store.NewTask{Workflow: "encrypt"}), protocol.RunSucceeded)
+}
+
 func TestCancelStopsExecutionAndRefusesLateStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -28,7 +28,7 @@ var (
 	ErrOversized = errors.New("the response was too large to keep")
 
 	// ErrUnknownTool means that no worker that took the run during a grace period had
-	// the tool. The operation was not registered.
+	// the tool. The operation was not registered. [Run.Encrypt] returns it at once.
 	ErrUnknownTool = errors.New("tool is not configured")
 )
 

@@ -13,7 +13,13 @@ var errNoSeal = errors.New("its request is encrypted in the ledger, and this wor
 // Encrypt applies a tool's data policy to the request of a later call with this step id. A local step
 // that produces a request uses it to keep the plain values out of its result. Encryption is
 // randomized, so call Encrypt only inside the function of a step.
+//
+// A worker without the tool cannot know its policy, and returns [ErrUnknownTool]. Return that error
+// from the step, so that another worker can retry it.
 func (r *Run) Encrypt(id protocol.StepID, tool string, request json.RawMessage) (json.RawMessage, error) {
+	if worker, ok := r.backend.(interface{ HasTool(name string) bool }); ok && !worker.HasTool(tool) {
+		return nil, fmt.Errorf("encrypt for tool %q: %w", tool, ErrUnknownTool)
+	}
 	in, err := r.intent(Call{Step: id, Tool: tool, Request: request})
 	if err == nil {
 		in, err = r.seal(in, "")

@@ -91,7 +91,7 @@ func leadingName(name string) string {
 // namedTool returns the configured tool that a call names, whether or not the task offers it.
 func (a *agent) namedTool(tc ToolCall) Tool {
 	if o := a.findTool(tc.Name); o != nil {
-		return a.tool(o.Target)
+		return a.policyOf(o)
 	}
 	return a.tool(a.toolOfFunction(functionName(leadingName(tc.Name))))
 }

@@ -3,6 +3,7 @@ package agent_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,5 +59,45 @@ func TestRefusedCallOfAToolWithoutEncryptionKeepsTheText(t *testing.T) {
 	s.run(agent.Input{Tools: []string{"pay.refund", "lookup"}})
 	if got := s.messages(agent.RoleAssistant)[0].Content; got != "Looking up A-4711." {
 		t.Errorf("text %q", got)
+	}
+}
+
+func TestWorkerWithoutAToolsPolicyStoresNoneOfItsArguments(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		tool   string
+		deploy func(map[string]agent.Tool)
+	}{
+		"tool removed":     {"pay.refund", func(tools map[string]agent.Tool) { delete(tools, "pay.refund") }},
+		"rule removed":     {"pay.refund", func(tools map[string]agent.Tool) { tools["pay.refund"] = agent.Tool{} }},
+		"server removed":   {"fs.write", func(tools map[string]agent.Tool) { clear(tools) }},
+		"override removed": {"fs.write", func(tools map[string]agent.Tool) { delete(tools, "fs.write") }},
+	} {
+		// The deploy comes in the first run, or after the conversation has continued in another.
+		for _, quiet := range []int{1, 60} {
+			t.Run(fmt.Sprint(name, " ", quiet), func(t *testing.T) {
+				t.Parallel()
+				s := setup(t).withServer()
+				s.tools[c.tool], s.SkipReplay = agent.Tool{Encrypts: true}, true
+				s.respond = func(req agent.Request) outcome {
+					if len(s.requests) == quiet {
+						c.deploy(s.tools)
+					} else if len(s.requests) == quiet+1 {
+						pay := calls(call(c.tool, `{"card":"4242-1111"}`))
+						if pay.resp.Message.Content = "Using 4242-1111."; req.OnText != nil {
+							t.Error("the reply is streamed")
+						}
+						return pay
+					}
+					return says("noted")
+				}
+				s.say(slices.Repeat([]agent.UserMessage{{Text: "more"}}, quiet+1)...)
+				s.run(agent.Input{Conversation: true, Tools: []string{"fs.*", "pay.refund"}})
+				s.expectResults("not available")
+				if stored := fmt.Sprint(s.requests[quiet+1].Messages); strings.Contains(stored, "4242") {
+					t.Errorf("stored: %s", stored)
+				}
+			})
+		}
 	}
 }

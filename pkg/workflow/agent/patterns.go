@@ -36,6 +36,12 @@ func (a *agent) tool(name string) Tool {
 	return t
 }
 
+// policyOf returns the protections that an offer had when the run started, or has now.
+func (a *agent) policyOf(o *offer) Tool {
+	t := a.tool(o.Target)
+	return Tool{Encrypts: t.Encrypts || o.Encrypts, Hides: t.Hides || o.Hides}
+}
+
 // toolOfFunction returns the configured tool that has this function name, or "". For a server's
 // tool without an entry, it assumes that only the first dot was replaced.
 func (a *agent) toolOfFunction(function string) (found string) {
@@ -137,6 +143,7 @@ func (a *agent) expand(listed map[string]protocol.ToolDescription) expansion {
 		}
 		for _, name := range names {
 			made, own := &offer{Kind: CallTool, Target: name}, a.cfg.Tools[name]
+			made.Encrypts, made.Hides = a.tool(name).Encrypts, a.tool(name).Hides
 			made.Description = cmp.Or(own.Description, listed[name].Description)
 			if made.InputSchema = own.InputSchema; made.InputSchema == nil {
 				made.InputSchema = listed[name].InputSchema

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
 const (
@@ -105,6 +106,9 @@ func (a *agent) checkCalls(turn int, reply *Reply, calls []ToolCall, cutOff bool
 		switch {
 		case o == nil:
 			c.Problem = fmt.Sprintf("there is no tool named %q; use one of the listed tools", shorten(name, minResultBytes))
+		case o.Encrypts && !a.tool(o.Target).Encrypts:
+			// After a deploy, this worker does not know which arguments to encrypt.
+			c.Problem = "the tool is not available at present"
 		case accepted[key] != nil:
 			// Some servers list a call twice, and others give all calls one id. Only the model knows which it meant.
 			c.Arguments, c.Problem = accepted[key], "it is identical to an earlier call of this reply; if you need it twice, request it again"
@@ -151,7 +155,7 @@ func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *C
 		err = schemas.Check(o.schema, args)
 	}
 	if err != nil {
-		if c.Problem = "the arguments are not valid: " + plainError(err); a.tool(o.Target).hasPolicy() {
+		if c.Problem = "the arguments are not valid: " + plainError(err); a.policyOf(o).hasPolicy() {
 			c.Problem = "the arguments are not a JSON object that fits the tool's schema" // err may quote a value
 		}
 		return nil, nil
@@ -161,7 +165,9 @@ func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *C
 		return nil, nil
 	}
 	sealed, err := a.run.Encrypt(step, o.Target, args)
-	if err != nil {
+	if errors.Is(err, workflow.ErrUnknownTool) && !a.policyOf(o).Encrypts {
+		sealed = args // the call waits for a worker that has the tool
+	} else if err != nil {
 		return nil, err
 	}
 	if c.Arguments, err = a.history.encrypted.resolve(args, sealed); err != nil {
@@ -179,7 +185,7 @@ func (a *agent) anyTool(match func(Tool) bool) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(a.tools, func(o *offer) bool { return match(Tool{Encrypts: o.Encrypts, Hides: o.Hides}) })
 }
 
 func plainError(err error) string {

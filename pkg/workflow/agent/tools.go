@@ -36,6 +36,10 @@ type offer struct {
 	// Server is the pattern of the server that must still list Target, which may be that pattern.
 	// Without a Kind, Target is from [Input.Approve] and only has to exist.
 	Server string `json:"server,omitempty"`
+	// Encrypts and Hides are those of the [Tool] when the run started. They still protect the model's
+	// arguments on a worker that lacks the tool or its policy.
+	Encrypts bool `json:"encrypts,omitempty"`
+	Hides    bool `json:"hides,omitempty"`
 
 	schema *schemas.Schema
 }
@@ -128,7 +132,7 @@ func (a *agent) listTools(context.Context) ([]*offer, error) {
 func (a *agent) offerTool(name string) *offer {
 	o := &offer{Kind: CallTool, Target: name}
 	if tool, ok := a.cfg.Tools[name]; ok {
-		o.Description, o.InputSchema = tool.Description, tool.InputSchema
+		o.Description, o.InputSchema, o.Encrypts, o.Hides = tool.Description, tool.InputSchema, tool.Encrypts, tool.Hides
 		o.Describe = tool.SelfDescribing && (tool.Description == "" || tool.InputSchema == nil)
 	} else {
 		o.Kind, o.InputSchema = CallQuestion, json.RawMessage(questionSchema)
