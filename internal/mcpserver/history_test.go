@@ -2,6 +2,7 @@ package mcpserver_test
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -122,20 +123,29 @@ func TestCallToAToolThatIsDownIsWithdrawnAtOnce(t *testing.T) {
 
 func TestRetryOfAnAmendedCallNeedsApprovalAfterItsPurge(t *testing.T) {
 	t.Parallel()
-	s := setupIdle(t, nil)
 	const moved = `{"amount":900,"charge":"ch_2"}`
-	r := s.call("pay_refund", refund)
-	s.startWorker()
-	s.untilOperations("1")
-	op := s.operation(r)
-	must(s.Operator.AmendOperation(t.Context(), store.Amendment{OperationID: op.OperationID, Digest: op.Digest, Request: json.RawMessage(moved), Actor: operator}))(t)
-	s.startDispatcher()
-	s.until(r, "succeeded")
-	s.untilEnded()
-	must(s.Operator.EraseTask(t.Context(), protocol.TaskID(r.Call), false, operator))(t)
-	var got reply
-	s.Until("the retry to be registered", func() bool { got = s.call("pay_refund", refund); return got.Status != "pending" })
-	s.expect(got, "awaiting_approval")
-	s.expect(s.call("pay_refund", moved), "succeeded", `"$purged"`)
-	s.expectLedger(2, moved)
+	for _, isRepeat := range []bool{false, true} {
+		s := setup(t)
+		request, effects := refund, []string{moved}
+		if isRepeat {
+			request, effects = after(s.until(s.call("pay_refund", refund), "succeeded").Receipt, refund), []string{refund, moved}
+		}
+		s.check(s.Operator.SetGate(t.Context(), "no_dispatch", operator))
+		r := s.call("pay_refund", request)
+		s.untilOperations(strconv.Itoa(len(effects)))
+		op := s.operation(r)
+		must(s.Operator.AmendOperation(t.Context(), store.Amendment{OperationID: op.OperationID, Digest: op.Digest, Request: json.RawMessage(moved), Actor: operator}))(t)
+		s.check(s.Operator.SetGate(t.Context(), "open", operator))
+		s.until(r, "succeeded")
+		s.untilEnded()
+		must(s.Operator.EraseTask(t.Context(), protocol.TaskID(r.Call), false, operator))(t)
+		// Withdrawing the first retry does not free the second.
+		for range 2 {
+			s.Until("the retry to be registered", func() bool { r = s.call("pay_refund", request); return r.Status != "pending" })
+			s.expect(r, "awaiting_approval")
+			s.call("leasehold_cancel", r.id())
+		}
+		s.expect(s.call("pay_refund", moved), "succeeded", `"$purged"`)
+		s.expectLedger(len(effects)+2, effects...)
+	}
 }
