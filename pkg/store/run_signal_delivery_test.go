@@ -82,6 +82,24 @@ func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
 	}
 }
 
+func TestSignalWithoutAKeyReadsNoRunForEachPendingOne(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("t")
+	tx, err := b.db.Pool(t, "submitter").Begin(b.ctx)
+	b.noError(err)
+	defer func() { b.noError(tx.Rollback(b.ctx)) }()
+	const signals = 50
+	for n := range signals {
+		b.signalIn(tx, goSignal(n, ""))
+	}
+	var scans int
+	b.noError(tx.QueryRow(b.ctx, `SELECT idx_scan + seq_scan FROM pg_stat_xact_user_tables WHERE relname = 'agent_runs'`).Scan(&scans))
+	if scans > 5*signals {
+		t.Errorf("%d signals scanned agent_runs %d times", signals, scans)
+	}
+}
+
 func TestSignalOfAnEndedRunStaysWithIt(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*bundle, *held){

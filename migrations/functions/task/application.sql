@@ -160,7 +160,7 @@ BEGIN
   -- At SERIALIZABLE, senders that read the outbox would abort each other, whatever their tasks.
   IF current_setting('transaction_isolation') <> 'serializable' THEN
     SELECT count(*), (array_agg(p.data = data ORDER BY p.signal_id)
-                        FILTER (WHERE p.key = key AND last_continuation(p.run_id, task_id) = run_id))[1]
+                        FILTER (WHERE CASE WHEN p.key = key THEN last_continuation(p.run_id, task_id) = run_id END))[1]
     INTO v_pending, v_same FROM pending_signals p WHERE p.task_id = task_id AND p.name = name;
   END IF;
   -- The mailbox is read after the outbox, so that a signal that is being delivered is in one of them.
