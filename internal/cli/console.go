@@ -67,6 +67,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	if err != nil {
 		return err
 	}
+	_, _ = e.policyConfig() // reads the files now; a request that needs them reports an error
 	if f.listen == "" {
 		f.listen = cfg.Console.Listen
 	}

@@ -36,8 +36,8 @@ func (e *env) devCommand() *cobra.Command {
 processes, and print their addresses. PostgreSQL runs as an unprivileged user.
 Ctrl-C drains and stops all processes.
 
-Use --config for your tools and settings, and --set to change a setting. The
-database section of both is ignored.
+Use --config for your tools and settings, and --set to change a setting for
+these processes only. The database section of both is ignored.
 Commands such as ` + "`leasehold task create`" + ` in the same directory connect
 automatically. Data is kept in --dir unless --ephemeral is set.
 

@@ -3,7 +3,10 @@ package cli_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	planflow "github.com/leasehold/leasehold/pkg/workflow/plan"
 )
@@ -147,14 +151,53 @@ func TestAmendKeepsTheValuesBehindMaskedCopies(t *testing.T) {
 	}
 }
 
-func TestAmendWithoutTheToolsPolicyCannotChangeAnEncryptedField(t *testing.T) {
+// encryptingTool returns settings with the tool "pay", which encrypts a field, and the file of their seal keyset.
+func encryptingTool(t *testing.T, field string) (settings, sealFile string) {
+	t.Helper()
+	keys, err := datapolicy.NewKeysets()
+	seal, digest := filepath.Join(t.TempDir(), "seal"), filepath.Join(t.TempDir(), "digest")
+	if err := errors.Join(err, os.WriteFile(seal, keys.Seal, 0o600), os.WriteFile(digest, keys.Digest, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf(`
+data: {seal_keyset_file: %s, digest_keyset_file: %s}
+tools: [{name: pay, kind: http, data: {request: {%s: encrypt}}, config: {url: 'http://127.0.0.1'}}]`, seal, digest, field), seal
+}
+
+func TestConsoleKeepsThePolicyAndKeysThatItStartedWith(t *testing.T) {
 	t.Parallel()
-	s := serve(t)
+	settings, sealFile := encryptingTool(t, "/card")
+	s := serve(t, settings)
+	if err := errors.Join(os.WriteFile(s.config, nil, 0o600), os.Remove(sealFile)); err != nil {
+		t.Fatal(err)
+	}
+	task := s.file("task.yaml", `{task_id: t, workflow: plan, input: {steps: [{id: a, tool: pay, request: {card: card-number}}]}}`)
+	if code, _, messages := s.as("otto", "task", "create", "-f", task); code != cli.ExitOK {
+		t.Fatalf("exit code %d: %s", code, messages)
+	}
+	if input := s.Text(`SELECT input::text FROM leasehold.agent_runs`); strings.Contains(input, "card-number") {
+		t.Errorf("the input is %s", input)
+	}
+}
+
+func TestAmendCannotChangeAnEncryptedFieldWithoutItsRule(t *testing.T) {
+	t.Parallel()
+	otherRule, _ := encryptingTool(t, "/cvv")
+	for name, settings := range map[string]string{"no tool": "", "other rule": otherRule} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			amendEncryptedCard(t, serve(t, settings))
+		})
+	}
+}
+
+func amendEncryptedCard(t *testing.T, s *served) {
+	t.Helper()
 	sealed, err := protocol.NewSealed(strings.Repeat("A", 80), "test#/card", "1."+strings.Repeat("0", 64))
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := string(s.Plan("removed", approvalTool, `{"amount": 900, "card": `+string(sealed.Encode())+`}`)[0])
+	id := string(s.Plan("pay", approvalTool, `{"amount": 900, "card": `+string(sealed.Encode())+`}`)[0])
 	amend := func(card string) (int, string) {
 		request := s.file("request.json", `{"amount": 90, "card": `+card+`}`)
 		code, _, messages := s.run("op", "amend", id, "--config", s.config, "--reason", "test", "--request", request)

@@ -85,8 +85,6 @@ func (e *env) service(st *store.Store) *control.Service {
 	})
 }
 
-func (e *env) policyConfig() (*config.Config, error) { return e.load("") }
-
 // withReason is withLedger for an action that needs --reason. It fails before connecting.
 func (e *env) withReason(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -34,6 +35,12 @@ type env struct {
 	reason     string
 	server     string
 	tokenFile  string
+
+	policy struct {
+		once sync.Once
+		cfg  *config.Config
+		err  error
+	}
 }
 
 // Main runs one command and returns its exit code. The configuration may use the kinds of tool that

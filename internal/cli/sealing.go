@@ -8,9 +8,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
+// policyConfig returns the tools, data policies and keys, as they were at its first call. A console must
+// not follow its files: Kubernetes updates them before the dispatchers restart with a new key or rule.
+func (e *env) policyConfig() (*config.Config, error) {
+	p := &e.policy
+	p.once.Do(func() {
+		if p.cfg, p.err = e.load(""); p.err == nil {
+			p.cfg.ReadSealKeys()
+		}
+	})
+	return p.cfg, p.err
+}
+
 // sealer returns the configured request encrypter, or nil if nothing is encrypted.
 func (e *env) sealer(ctx context.Context) (*datapolicy.Requests, *config.Config, error) {
-	cfg, err := e.load("")
+	cfg, err := e.policyConfig()
 	if err != nil {
 		return nil, nil, err
 	}

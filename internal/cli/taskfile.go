@@ -90,7 +90,7 @@ func (e *env) traceParent() string {
 }
 
 func (e *env) preparer(ctx context.Context) (p taskspec.Preparer, err error) {
-	cfg, err := e.load("")
+	cfg, err := e.policyConfig()
 	if err != nil {
 		return p, err
 	}

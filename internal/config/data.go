@@ -118,6 +118,21 @@ func (c *Config) keys(ctx context.Context, source datapolicy.Source, p *problems
 	return keys
 }
 
+// ReadSealKeys reads the files of the seal and digest keysets once, so that later changes of them have no
+// effect. A file that cannot be read is reported when its keys are needed.
+func (c *Config) ReadSealKeys() {
+	read := func(text *Secret, file *string) {
+		if *file == "" {
+			return
+		}
+		if b, err := document.ReadFile(*file); err == nil {
+			*text, *file = NewSecret(string(b)), ""
+		}
+	}
+	read(&c.Data.SealKeyset, &c.Data.SealKeysetFile)
+	read(&c.Data.DigestKeyset, &c.Data.DigestKeysetFile)
+}
+
 // keySource reads the keysets. It reads the private keyset only if opens is set, even if all
 // processes share one configuration.
 func (c *Config) keySource(opens bool, p *problems) datapolicy.Source {

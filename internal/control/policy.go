@@ -28,14 +28,12 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	if err != nil {
 		return nil, err
 	}
-	if _, known := cfg.Tool(op.Tool); !known {
-		if err := checkStillEncrypted(op, body); err != nil {
-			return nil, err
-		}
-	}
 	sealer, err := cfg.Sealer(ctx)
-	if sealer == nil || err != nil {
-		return body, err
+	if err != nil {
+		return nil, err
+	}
+	if sealer == nil {
+		return body, checkStillEncrypted(op, body)
 	}
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {
@@ -46,11 +44,13 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 		return nil, err
 	}
 	sealer.SetCapabilities(op.Tool, review.Capabilities)
-	body, _, err = sealer.Seal(op.Tool, "amend/"+string(id), parts.Tenant, body, nil, false)
-	return body, err
+	if body, _, err = sealer.Seal(op.Tool, "amend/"+string(id), parts.Tenant, body, nil, false); err != nil {
+		return nil, err
+	}
+	return body, checkStillEncrypted(op, body)
 }
 
-// checkStillEncrypted refuses a plain value in an encrypted field, for a process that has no policy to apply.
+// checkStillEncrypted refuses a plain value in an encrypted field, for which this process has no rule.
 func checkStillEncrypted(op store.OperationView, edited json.RawMessage) error {
 	_, err := protocol.ReplaceEach(op.Request, func(pointer string, stored json.RawMessage) (json.RawMessage, error) {
 		if _, sealed := protocol.ParseSealed(stored); !sealed {
@@ -58,7 +58,7 @@ func checkStillEncrypted(op store.OperationView, edited json.RawMessage) error {
 		}
 		value, err := protocol.Lookup(edited, pointer)
 		if _, sealed := protocol.ParseSealed(value); err == nil && !sealed {
-			return nil, invalidField("request", fmt.Sprintf("changes the encrypted field %q, which needs a configuration with the tool %q and its keys", pointer, op.Tool))
+			return nil, invalidField("request", fmt.Sprintf("changes the encrypted field %q, which needs a configuration with the keys and that rule of the tool %q", pointer, op.Tool))
 		}
 		return stored, nil
 	})
