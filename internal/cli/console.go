@@ -67,7 +67,6 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	if err != nil {
 		return err
 	}
-	_, _ = e.policyConfig() // reads the files now; a request that needs them reports an error
 	if f.listen == "" {
 		f.listen = cfg.Console.Listen
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// policyConfig returns the tools, data policies and keys, as they were at its first call. A console must
-// not follow its files: Kubernetes updates them before the dispatchers restart with a new key or rule.
+// policyConfig returns the tools, data policies and keys, as they were when control.New first called it.
+// A console must not follow its files: Kubernetes updates them before the dispatchers restart with a new key or rule.
 func (e *env) policyConfig() (*config.Config, error) {
 	p := &e.policy
 	p.once.Do(func() {
