@@ -13,7 +13,12 @@ import (
 
 // backend is a task's workflow.EventBackend. It runs in the workflow's goroutine, so whatever can
 // fail the test goes on the agenda. Every wait parks the run.
-type backend struct{ *task }
+type backend struct {
+	*task
+
+	// began is the real time at which the execution started.
+	began time.Time
+}
 
 var errStopped = &workflow.Stopped{Cause: errors.New("parked by workflowtest")}
 
@@ -38,6 +43,10 @@ func (b backend) Commit(_ context.Context, rec workflow.Record) error {
 		return nil
 	}
 	s.Journal = append(s.Journal, workflow.Entry{Step: rec.Step, Payload: rec.Payload, CreatedAt: now, RunID: s.RunID})
+	var step struct{ Sleep *struct{ MS int64 } }
+	if rec.Kind == workflow.RecordStep && json.Unmarshal(rec.Payload, &step) == nil && step.Sleep != nil {
+		b.line().timers = append(b.line().timers, now.Add(time.Duration(step.Sleep.MS)*time.Millisecond))
+	}
 	if rec.Kind == workflow.RecordPlan || rec.Kind == workflow.RecordEvent {
 		if err := b.apply(rec); err != nil {
 			return err
@@ -129,7 +138,20 @@ func (b backend) Pause(ctx context.Context, d time.Duration) error {
 func (b backend) park(ctx context.Context, w *workflow.Awaited) error {
 	b.wait = w
 	if deadline, ok := ctx.Deadline(); ok {
-		b.env.schedule(action{b.env.now.Add(time.Until(deadline) + time.Millisecond), func() { b.wait = nil }, b.task, w})
+		b.env.schedule(action{b.virtual(deadline), func() { b.wait = nil }, b.task, w})
 	}
 	return errStopped
+}
+
+// virtual converts a deadline to the virtual clock. The time that is left lacks the real time that this
+// execution has used, so the result moves to a timer that is due that much later. Otherwise the next
+// execution could use up the rest, and the timer would fire early.
+func (b backend) virtual(deadline time.Time) time.Time {
+	at := b.env.now.Add(time.Until(deadline) + time.Millisecond)
+	latest := at.Add(time.Since(b.began))
+	near := slices.DeleteFunc(slices.Clone(b.line().timers), func(due time.Time) bool { return !due.After(at) || due.After(latest) })
+	if len(near) == 0 {
+		return at
+	}
+	return slices.MinFunc(near, time.Time.Compare)
 }

@@ -48,3 +48,24 @@ func TestOnceWithinStopsRepeatsUntilTheIntentIsFree(t *testing.T) {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}
 }
+
+func TestTimerLastsItsVirtualDurationHoweverSlowTheCodeIs(t *testing.T) {
+	t.Parallel()
+	pay := workflow.Tool[int, int]{Name: "pay"}
+	wf := workflow.Define("pay", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		_, first := pay.Call(ctx, run, "first", 1)
+		timer := workflow.Timer(ctx, run, "window", time.Hour)
+		<-time.After(20 * time.Millisecond) // a stalled machine
+		_, waited := timer.Get(ctx)
+		if err := errors.Join(first, waited); err != nil {
+			return 0, err
+		}
+		return pay.Call(ctx, run, "later", 1)
+	})
+	env := workflowtest.New(t)
+	workflowtest.Stub(env, "pay", func(n int) (int, error) { return n, nil })
+	env.OnceWithin("pay", "", time.Hour)
+	if _, err := workflowtest.Run(env, wf, 0); err != nil || len(env.Calls()) != 2 {
+		t.Errorf("%d calls: %v", len(env.Calls()), err)
+	}
+}

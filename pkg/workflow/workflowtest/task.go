@@ -54,6 +54,8 @@ type line struct {
 	children     []*task
 	discharged   []protocol.StepID
 	compensation *compensation
+	// timers has the virtual times at which its sleeps and timers are due.
+	timers []time.Time
 }
 
 func (e *Env) addTask(id protocol.TaskID, name string, input json.RawMessage, parent *line) *task {
@@ -110,7 +112,7 @@ func (t *task) execute() {
 	if !ok {
 		e.t.Fatalf("child workflow %q is unknown; pass it to workflowtest.New", t.workflow)
 	}
-	out := workflow.Execute(e.Context, wf, t.state(), backend{t})
+	out := workflow.Execute(e.Context, wf, t.state(), backend{t, time.Now()})
 	if out.Kind == workflow.Succeeded {
 		t.checkReplay(out.Result)
 	}
