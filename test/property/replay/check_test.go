@@ -47,7 +47,7 @@ func checkEffects(t *trial, endings []ending) (v violations) {
 		// A mixed trial is blocked only if neither release fits.
 		// The retry after an interruption also resumes a child whose failure its parent had yet to read.
 		retried := i > 0 || (t.mode == interrupted || t.mode == mixed) && t.blockedOnChildRetry.Load()
-		v.unless(end.Status != "blocked" || retried || t.mode == deployed, "unchanged code is not blocked", "")
+		v.unless(end.Status != "blocked" || retried || t.mode == deployed || t.forked, "unchanged code is not blocked", "")
 		for _, intent := range end.Report.Done {
 			v.unless(counts[intent] > 0 && counts[intent+".undo"] == 0, "each intent of a succeeded run has its effect", intent)
 		}
@@ -56,6 +56,17 @@ func checkEffects(t *trial, endings []ending) (v violations) {
 		}
 	}
 	return v
+}
+
+// releasesForked reports whether a call or child timed out before its start in one release, and the other
+// release has then started it under its own name. That needs a task retry, which restarts the timeout. Both
+// releases can then write steps that the other does not fit, so the run is rightly blocked.
+func (w *world) releasesForked(t *trial) bool {
+	return query[bool](w, `WITH entry AS (
+			SELECT r.task_id, j.step_id, j.payload -> 'note' ? 'expired' AS expired, j.kind = 'plan' OR j.payload ? 'child' AS started
+			FROM leasehold.run_journal j JOIN leasehold.agent_runs r USING (run_id) WHERE r.tenant_id = $1)
+		SELECT to_json(EXISTS (SELECT FROM entry a JOIN entry b USING (task_id)
+			WHERE a.expired AND b.started AND (a.step_id = b.step_id || $2 OR b.step_id = a.step_id || $2)))`, t.name, renamed)
 }
 
 // storedRun is a run of a trial.

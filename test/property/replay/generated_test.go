@@ -131,6 +131,7 @@ func (w *world) tryAll(attempts []*attempt, count *tally) {
 
 func (w *world) try(p program, m mode, unit time.Duration, count *tally) violations {
 	t, got, accepted := w.run(p, m, unit)
+	t.forked = m == mixed && got[0].Status == "blocked" && w.releasesForked(t)
 	v := checkEffects(t, got)
 	if last := got[len(got)-1]; last.Status == "blocked" || last.Status == "stuck" {
 		w.cancelRest(t)

@@ -74,6 +74,8 @@ type trial struct {
 	// blocks when it skips the calls that handled its error. The reason varies with its next step.
 	// A child that was cancelled between its final note and its failure counts as failed.
 	blockedOnChildRetry atomic.Bool
+	// forked is the result of world.releasesForked for a mixed trial that is blocked.
+	forked bool
 
 	mu      sync.Mutex // guards the fields below
 	release int
