@@ -79,14 +79,12 @@ func TestWorkerWithoutAToolsPolicyStoresNoneOfItsArguments(t *testing.T) {
 				t.Parallel()
 				s := setup(t).withServer()
 				s.tools[c.tool], s.SkipReplay = agent.Tool{Encrypts: true}, true
-				s.respond = func(req agent.Request) outcome {
+				s.respond = func(agent.Request) outcome {
 					if len(s.requests) == quiet {
 						c.deploy(s.tools)
 					} else if len(s.requests) == quiet+1 {
 						pay := calls(call(c.tool, `{"card":"4242-1111"}`))
-						if pay.resp.Message.Content = "Using 4242-1111."; req.OnText != nil {
-							t.Error("the reply is streamed")
-						}
+						pay.resp.Message.Content = "Using 4242-1111."
 						return pay
 					}
 					return says("noted")

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // say sends the messages with the numbers from first to last to the task.
@@ -96,5 +97,36 @@ func TestEncryptedValueOutlivesARunOfItsConversation(t *testing.T) {
 		if shown := s.cli("run", "show", run.String(), "-o", "json").Must(t); strings.Contains(shown, `"exchanges"`) {
 			t.Errorf("the carried history is displayed: %.500s", shown)
 		}
+	}
+}
+
+func TestWorkerWithoutTheToolHidesItsArgumentsAndPassesTheCallOn(t *testing.T) {
+	t.Parallel()
+	s := setup(t, "    data: {request: {/name: omit-from-logs}}\n", func(r modeltest.Request) modeltest.Reply {
+		if r.Turn() == 1 {
+			return modeltest.Reply{Text: "For hidden-name", Calls: []modeltest.ToolCall{modeltest.Call("pay_refund", `{"name":"hidden-name"}`)}}
+		}
+		return modeltest.Reply{Text: "Done"}
+	})
+	// Without a prompt, the first reply is stored by the other worker.
+	run := s.Submit(store.NewTask{TaskID: "refund", Workflow: agent.Name, Input: []byte(`{"model":"main","conversation":true,"tools":["pay.refund"]}`)})
+	s.untilParkedAfter(0)
+	s.worker.Kill()
+	withoutTool := s.File(lab.BaseSettings + fmt.Sprintf("\nmodels: [{name: main, base_url: %q, model: scripted}]\n", s.model.BaseURL))
+	old := s.Start("worker", lab.Named("old"), lab.WithFile(withoutTool))
+	s.send(agent.UserMessage{Text: "Refund it", End: true})
+	old.AwaitLog("run needs a tool that this worker does not have")
+
+	// There is no operation yet, and the command has no configuration that names the policy.
+	shown := s.Leasehold(s.AsOperator(), "run", "show", "refund", "--step", "turn-1.reply").Must(t)
+	if strings.Contains(shown, "hidden-name") {
+		t.Errorf("the reply is displayed:\n%s", shown)
+	}
+	old.Terminate()
+	old.Wait()
+	s.start("worker")
+	s.UntilRun(run, protocol.RunSucceeded)
+	if arrivals := s.tool.All(); len(arrivals) != 1 || len(s.model.Requests()) != 2 {
+		t.Errorf("%d effects and %d model calls", len(arrivals), len(s.model.Requests()))
 	}
 }
