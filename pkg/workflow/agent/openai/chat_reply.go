@@ -54,8 +54,9 @@ func decodeCompletion(data []byte, midway bool) (c completion, err error) {
 // finishReason returns the provider's finish reason, or an error if the reply broke off.
 func (c choice) finishReason() (string, error) {
 	switch reason := wire.Text(c.FinishReason); {
-	case reason == "" && c.FinishReason != nil:
-		// Ollama sends null if its runner stops early. A server that omits the member never reports a reason.
+	case string(c.FinishReason) == "null":
+		// Ollama sends null if its runner stops early. A server that omits the member, or leaves it empty,
+		// never reports a reason.
 		return "", errors.New("the reply is incomplete: it has no finish reason")
 	case reason == "stop", reason == "tool_calls":
 		return cmp.Or(wire.Text(c.Provider["native_finish_reason"]), reason), nil

@@ -201,7 +201,7 @@ func TestChoiceThatReportsAFailureIsNotAStop(t *testing.T) {
 		{members: `"finish_reason":"stop","error":null`, reason: "stop"},
 		{members: `"index":0`}, // a server that never reports a reason
 		{members: `"finish_reason":null`, failure: "no finish reason"},
-		{members: `"finish_reason":""`, failure: "no finish reason"},
+		{members: `"finish_reason":""`},
 		{members: `"finish_reason":"stop","error":{"code":502,"message":"upstream went away"}`, failure: "upstream went away"},
 		{members: `"finish_reason":"stop",` + native, reason: "error"},
 		{members: `"finish_reason":"tool_calls",` + native, reason: "error"},
