@@ -50,9 +50,14 @@ type meter struct {
 	values  *strings.Replacer
 }
 
-func newMeter(t *testing.T) *meter {
+// newMeter connects the operator in the given query mode, or in the default one.
+func newMeter(t *testing.T, mode string) *meter {
 	t.Helper()
 	m := &meter{served: &served{Scene: ledgertest.New(t), t: t, dir: t.TempDir()}}
+	if mode != "" {
+		m.DB.ExecMode = mode
+		m.Operator, m.Reconciler = m.Open("operator", nil), m.Open("reconciler", nil)
+	}
 	m.config = m.file("leasehold.yaml", "database: {dsn: '"+m.DB.DSN("operator")+"'}\n")
 	service := control.New(m.Operator, control.Options{})
 	admin := func(*http.Request) (access.Person, bool) {
@@ -193,7 +198,7 @@ func (m *meter) measure() map[string]cost {
 
 func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	t.Parallel()
-	m := newMeter(t)
+	m := newMeter(t, "")
 	m.addOpenWork()
 	m.AddHistory(1, smallHistory)
 	small := m.measure()
@@ -214,7 +219,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 // rows than the smallest table of the history has, including the calls that prepare it.
 func TestActionsDoNotReadHistory(t *testing.T) {
 	t.Parallel()
-	m := newMeter(t)
+	m := newMeter(t, "")
 	m.AddHistory(1, 15_000)
 	m.Exec(`CREATE INDEX ON leasehold.audit_log (reason) WHERE actor = 'otto'`) // for the query of perform
 	m.Exec(`VACUUM (ANALYZE)`)
@@ -297,7 +302,7 @@ func (m *meter) parameters() map[string][]string {
 
 func TestEveryCommandAndRouteHasACostCase(t *testing.T) {
 	t.Parallel()
-	all, exempt := newMeter(t).parameters(), map[string]bool{}
+	all, exempt := newMeter(t, "").parameters(), map[string]bool{}
 	for _, names := range unmeasured {
 		for name := range strings.SplitSeq(names, ",") {
 			name = strings.TrimSpace(name)

@@ -43,7 +43,7 @@ func (s *Store) ArchiveTasks(
 		return moved, next, err
 	}
 	failed, err := s.isolating(ctx, "archive", found.Runs, func(runs []uuid.UUID, limit time.Duration) error {
-		got, err := queryRow(ctx, s, retried("archive tasks", archiveRunsSQL, runs, c.tenants, c.workflows, c.queues, c.archiveMS, by).limitedTo(limit),
+		got, err := queryRow(ctx, s, retried("archive tasks", archiveRunsSQL, uuidArray(runs), c.tenants, c.workflows, c.queues, c.archiveMS, by).limitedTo(limit),
 			pgx.RowToStructByPos[Archived])
 		moved.Add(got)
 		return err

@@ -80,7 +80,7 @@ const findExportedSQL = `SELECT coalesce(f.archived_at, '0001-01-01Z'), coalesce
 func (s *Store) FindExported(ctx context.Context, entries []ArchivedTask) ([]ExportedEntry, error) {
 	return query(ctx, s, retried("find exported tasks", findExportedSQL,
 		mapSlice(entries, func(e ArchivedTask) string { return string(e.TaskID) }),
-		mapSlice(entries, func(e ArchivedTask) uuid.UUID { return uuid.UUID(e.RunID) }),
+		mapSlice(entries, func(e ArchivedTask) string { return uuid.UUID(e.RunID).String() }),
 		mapSlice(entries, func(e ArchivedTask) time.Time { return e.ArchivedAt })).byKey(), pgx.RowToStructByPos[ExportedEntry])
 }
 

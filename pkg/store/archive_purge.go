@@ -108,7 +108,7 @@ func (p *purgePass) scan(ctx context.Context) (deferred int, err error) {
 	c := p.rules
 	purge := func(runs []uuid.UUID, limit time.Duration) error {
 		got, err := queryRow(ctx, p.store, retried("purge tasks", purgeRunsSQL,
-			runs, c.tenants, c.workflows, c.queues, c.purgeMS, c.export, p.DryRun, p.Actor.Name, p.Actor.Reason).limitedTo(limit), pgx.RowToStructByPos[row])
+			uuidArray(runs), c.tenants, c.workflows, c.queues, c.purgeMS, c.export, p.DryRun, p.Actor.Name, p.Actor.Reason).limitedTo(limit), pgx.RowToStructByPos[row])
 		p.done.Tasks, p.done.Runs, deferred = p.done.Tasks+got.Tasks, p.done.Runs+got.Runs, deferred+got.Deferred
 		return err
 	}

@@ -93,6 +93,8 @@ func uuidElement[T ~[16]byte](id T) pgtype.UUID {
 	return pgtype.UUID{Bytes: id, Valid: true}
 }
 
+func uuidArray[T ~[16]byte](ids []T) []pgtype.UUID { return mapSlice(ids, uuidElement) }
+
 type leaseColumns struct {
 	runs   []pgtype.UUID
 	owners []string

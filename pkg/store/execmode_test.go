@@ -2,7 +2,6 @@ package store_test
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
@@ -31,13 +30,8 @@ func TestEveryCallWorksInEveryExecMode(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			b := setupWithoutStores(t, pgtest.New(t))
-			withDSN(t, b, func(role string) string {
-				sep := "?"
-				if strings.Contains(b.db.DSN(role), "?") {
-					sep = "&"
-				}
-				return b.db.DSN(role) + sep + "default_query_exec_mode=" + mode
-			}).exerciseAllCalls()
+			b.db.ExecMode = mode
+			withDSN(t, b, b.db.DSN).exerciseAllCalls()
 		})
 	}
 }

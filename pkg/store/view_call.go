@@ -71,7 +71,7 @@ const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows,
 
 // FindCall finds the call of a request's intent. It writes nothing.
 func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {
-	list, err := query(ctx, s, retried("find call", findCallSQL, q.Tenant, q.Tool, []byte(q.Capabilities), []byte(q.Request), q.Digest, q.Receipt),
+	list, err := query(ctx, s, retried("find call", findCallSQL, q.Tenant, q.Tool, jsonText(q.Capabilities), jsonText(q.Request), q.Digest, q.Receipt),
 		pgx.RowToStructByPos[FoundCall])
 	return one("call", list, err)
 }

@@ -35,8 +35,7 @@ const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.
 
 // ReadScopes returns a row for each of the tasks and runs that exists, in no order.
 func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
-	ids := mapSlice(runs, func(id protocol.RunID) uuid.UUID { return uuid.UUID(id) })
-	return query(ctx, s, retried("read scopes", readScopesSQL, textArray(tasks), ids).byKey(), func(row pgx.CollectableRow) (v ScopeView, err error) {
+	return query(ctx, s, retried("read scopes", readScopesSQL, textArray(tasks), uuidArray(runs)).byKey(), func(row pgx.CollectableRow) (v ScopeView, err error) {
 		err = row.Scan((*string)(&v.TaskID), (*uuid.UUID)(&v.RunID), &v.Tenant, &v.Workflow, &v.CreatedAt, &v.Questions)
 		return v, err
 	})

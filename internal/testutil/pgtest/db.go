@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,9 @@ type DB struct {
 	Name string
 	// Cluster is the private server from [NewPrivate]. It is nil for [New].
 	Cluster *localpg.Cluster
-	site    site
+	// ExecMode, if set, is the default_query_exec_mode of the logins of [Roles].
+	ExecMode string
+	site     site
 }
 
 // New creates a migrated database. It is dropped when the test ends, even if clients are connected.
@@ -67,7 +70,7 @@ func (s site) clone(t testing.TB) *DB {
 	if err != nil {
 		t.Fatalf("make test database: %v", err)
 	}
-	db := &DB{Name: name, site: s}
+	db := &DB{Name: name, ExecMode: os.Getenv(EnvExecMode), site: s}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -101,7 +104,14 @@ func (db *DB) DSN(role string) string {
 	if role != "" && role != "superuser" && !slices.Contains(Roles(), role) {
 		panic("pgtest: no role " + role)
 	}
-	return db.site.dsn(db.Name, role)
+	dsn := db.site.dsn(db.Name, role)
+	switch {
+	case db.ExecMode == "" || role == "" || role == "superuser":
+		return dsn
+	case strings.Contains(dsn, "?"):
+		return dsn + "&default_query_exec_mode=" + db.ExecMode
+	}
+	return dsn + "?default_query_exec_mode=" + db.ExecMode
 }
 
 // Pool opens a pool for the role and closes it when the test ends.

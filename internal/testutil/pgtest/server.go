@@ -17,6 +17,8 @@ const (
 	EnvBinaries   = "LEASEHOLD_TEST_PG_BIN"
 	EnvVersion    = "LEASEHOLD_TEST_PG_VERSION"
 	EnvSettings   = "LEASEHOLD_TEST_PG_SETTINGS"
+	// EnvExecMode is the default of [DB.ExecMode].
+	EnvExecMode = "LEASEHOLD_TEST_EXEC_MODE"
 )
 
 // ServerOptions returns the options for a temporary server. settings override the environment,

@@ -77,7 +77,7 @@ const FilteredOperationsSQL = `WITH named AS (
     UNION ALL ` + filtered + ` 'dispatching' = ANY ($18) AND x.status = 'dispatching'
     UNION ALL ` + filtered + ` 'unknown' = ANY ($18) AND x.status = 'unknown' AND x.attention IS NOT NULL
     UNION ALL ` + filtered + ` 'unknown' = ANY ($18) AND x.status = 'unknown' AND x.attention IS NULL AND x.next_attempt_at IS NOT NULL
-    UNION ALL SELECT o.* FROM unnest($18) t(status) CROSS JOIN LATERAL (
+    UNION ALL SELECT o.* FROM unnest($18::text[]) t(status) CROSS JOIN LATERAL (
       ` + filtered + ` x.status COLLATE "C" = t.status AND ($5 = '' OR x.tool_name = $5) AND x.created_at >= $16` + newestFinal + ` LIMIT $15) o
     OFFSET 0),
   matching AS MATERIALIZED (
