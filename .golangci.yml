@@ -309,16 +309,15 @@ linters:
           deny: [{pkg: github.com/sethvargo/go-retry, desc: "a retry is safe only where the code knows that nothing was written"}]
         redis:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/prefilter/**", "!$test"]
-          deny: [{pkg: github.com/redis/go-redis, desc: "a Redis lock must not be mistaken for a lease"}]
+          deny: [{pkg: github.com/gomodule/redigo, desc: "a Redis lock must not be mistaken for a lease"}]
         kubernetes:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/configmap/**", "!$test"]
           deny: [{pkg: k8s.io, desc: "the typed clients would be linked into every program"}]
-        openai:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/pkg/workflow/agent/{openai,internal/wire}/**", "!$test"]
-          deny: [{pkg: github.com/openai/openai-go, desc: &sdk "by default it retries, and reads its key and server from the environment"}]
-        anthropic:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/pkg/workflow/agent/anthropic/**", "!$test"]
-          deny: [{pkg: github.com/anthropics/anthropic-sdk-go, desc: *sdk}]
+        model-sdks:
+          files: [$all]
+          deny:
+            - {pkg: github.com/openai/openai-go, desc: &sdk "its minor releases change types, which breaks applications that require another one"}
+            - {pkg: github.com/anthropics/anthropic-sdk-go, desc: *sdk}
         viper:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/config/**", "!$test"]
           deny: [{pkg: github.com/spf13/viper, desc: "by default it ignores environment variables, lower-cases keys and reads 30 as 30ns"}]

@@ -22,7 +22,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cli/go-gh/v2/pkg/term"
+	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/pkg/devdb"
 	"github.com/leasehold/leasehold/test/lab"
@@ -40,7 +40,8 @@ func main() {
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := run(ctx, &timeline{out: os.Stdout, color: term.FromEnv().IsColorEnabled()}, *bin, *keep)
+	color := term.IsTerminal(int(os.Stdout.Fd())) && os.Getenv("NO_COLOR") == ""
+	err := run(ctx, &timeline{out: os.Stdout, color: color}, *bin, *keep)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)

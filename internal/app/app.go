@@ -23,7 +23,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/prefilter"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -117,9 +116,6 @@ func Run(ctx context.Context, role Role, o Options) error {
 	}
 	build := Build(role.Name)
 	log = log.With("role", build.Role, "version", build.Version)
-	if !cfg.Worker.Prefilter.URL.IsZero() {
-		prefilter.RedirectClientLog(log) // not for an embedded role, whose host owns that setting
-	}
 	made, err := role.Prepare(cfg, log)
 	if err != nil {
 		return invalid{err}

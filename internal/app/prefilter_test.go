@@ -14,7 +14,6 @@ func TestRedisOutageKeepsTheLogInJSON(t *testing.T) {
 	p := child(t, config.RoleWorker, "--config", configFile(t, pgtest.New(t).DSN("worker"),
 		"log: {level: debug}", "worker: {prefilter: {url: 'unix://"+socket+"'}}"))
 	p.log.wait(t, "prefilter is unavailable")
-	p.log.wait(t, "message from the Redis client")
 	p.signal(syscall.SIGTERM)
 	if code := p.exit(t); code != ExitOK || p.log.text() != "" {
 		t.Errorf("exit code %d; lines that are not JSON:\n%s", code, p.log.text())

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cli/go-gh/v2/pkg/tableprinter"
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/internal/visible"
@@ -19,28 +18,30 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 	if e.output == "json" {
 		return e.printJSON(list)
 	}
-	tty, width := terminal(e.Out)
-	t := tableprinter.New(e.Out, e.table(), width)
-	if len(header) > 0 && (tty || e.output == "table") {
-		t.AddHeader(header)
-	}
-	for _, row := range rows {
-		for i, field := range row {
-			if e.table() {
-				field = visible.Escape(field, "")
-			} else {
-				field = tsvCell(field)
-			}
-			// Never truncate the first column, which users copy.
-			if i == 0 {
-				t.AddField(field, tableprinter.WithTruncate(nil))
-				continue
-			}
-			t.AddField(field)
+	if !e.table() {
+		var out strings.Builder
+		for _, row := range mapCells(rows, tsvCell) {
+			out.WriteString(strings.Join(row, "\t") + "\n")
 		}
-		t.EndRow()
+		_, err := io.WriteString(e.Out, out.String())
+		return err
 	}
-	return t.Render()
+	if len(header) > 0 {
+		rows = append([][]string{header}, rows...)
+	}
+	_, width := terminal(e.Out)
+	_, err := io.WriteString(e.Out, formatTable(mapCells(rows, func(cell string) string { return visible.Escape(cell, "") }), width))
+	return err
+}
+
+func mapCells(rows [][]string, convert func(string) string) [][]string {
+	out := make([][]string, len(rows))
+	for i, row := range rows {
+		for _, cell := range row {
+			out[i] = append(out[i], convert(cell))
+		}
+	}
+	return out
 }
 
 // printJSON writes v and preserves the numbers in its raw JSON.

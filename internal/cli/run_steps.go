@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cli/go-gh/v2/pkg/text"
-
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -32,7 +30,7 @@ func waterfall(steps []store.StepView, c tint) []string {
 	kind := func(st store.StepView) string { return strings.TrimSpace(st.Kind + " " + st.Target) }
 	var names, kinds, statuses int
 	for _, st := range steps {
-		names, kinds = max(names, text.DisplayWidth(control.StepName(st))), max(kinds, text.DisplayWidth(kind(st)))
+		names, kinds = max(names, displayWidth(control.StepName(st))), max(kinds, displayWidth(kind(st)))
 		statuses = max(statuses, len(st.Status))
 	}
 	axis, lines := control.NewWaterfall(steps), make([]string, len(steps))
@@ -44,8 +42,8 @@ func waterfall(steps []store.StepView, c tint) []string {
 		} else if st.FromRun != nil {
 			timing = fmt.Sprintf("%8s  from an earlier run", stepDuration(st))
 		}
-		lines[i] = strings.TrimRight(fmt.Sprintf("  %s  %s  %s%*s %s", text.PadRight(names, control.StepName(st)),
-			c.calm(text.PadRight(kinds, kind(st))), c.status(string(st.Status)), statuses-len(st.Status), "", timing), " ")
+		lines[i] = strings.TrimRight(fmt.Sprintf("  %s  %s  %s%*s %s", padRight(names, control.StepName(st)),
+			c.calm(padRight(kinds, kind(st))), c.status(string(st.Status)), statuses-len(st.Status), "", timing), " ")
 	}
 	return lines
 }
@@ -103,7 +101,7 @@ func (e *env) printSteps(steps []store.StepView, whole bool) {
 		case whole:
 			e.printLine(output)
 		default:
-			e.printLine(text.Truncate(width, output))
+			e.printLine(truncate(width, output))
 		}
 	}
 }

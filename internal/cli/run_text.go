@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cli/go-gh/v2/pkg/text"
-
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/visible"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -92,11 +90,11 @@ func indentedLines(content string, width int) (lines []string) {
 		line, used := indent, len(indent)
 		for word := range strings.SplitAfterSeq(visible.Escape(paragraph, ""), " ") {
 			parts := []string{word}
-			if width > 0 && text.DisplayWidth(word) > width-len(indent) { // such as a text without spaces
+			if width > 0 && displayWidth(word) > width-len(indent) { // such as a text without spaces
 				parts = strings.Split(word, "")
 			}
 			for _, part := range parts {
-				n := text.DisplayWidth(part)
+				n := displayWidth(part)
 				if width > 0 && used+n > width && line != indent {
 					lines, line, used = append(lines, line), indent, len(indent)
 				}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/cli/go-gh/v2/pkg/text"
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/internal/visible"
@@ -41,7 +40,7 @@ func (s *screen) draw(lines []string) error {
 	}
 	b.WriteString("\x1b[J")
 	for _, line := range lines {
-		b.WriteString(text.Truncate(s.width, strings.ReplaceAll(visible.Escape(line, colorMark), colorMark, "\x1b")))
+		b.WriteString(truncate(s.width, strings.ReplaceAll(visible.Escape(line, colorMark), colorMark, "\x1b")))
 		b.WriteString("\x1b[0m\r\n")
 	}
 	s.drawn = len(lines)

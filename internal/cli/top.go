@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cli/go-gh/v2/pkg/text"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
@@ -240,7 +239,7 @@ func (v topView) frame(c tint, before topView) []string {
 		lines = append(lines, "", c.calm("newest running"))
 	}
 	for _, r := range v.Running {
-		lines = append(lines, fmt.Sprintf("  %s %9s  %s", text.PadRight(30, string(r.TaskID)), durationOf(r), visible.Escape(activityOf(r), "")))
+		lines = append(lines, fmt.Sprintf("  %s %9s  %s", padRight(30, string(r.TaskID)), durationOf(r), visible.Escape(activityOf(r), "")))
 	}
 	return lines
 }

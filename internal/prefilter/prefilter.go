@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/worker"
@@ -58,9 +58,9 @@ type Hooks struct {
 
 // Filter is a worker.Prefilter. It is safe for concurrent use.
 type Filter struct {
-	cfg    Config
-	client *redis.Client
-	key    string
+	cfg  Config
+	pool *redis.Pool
+	key  string
 
 	mu   sync.Mutex
 	down bool // guarded by mu: the last call failed
@@ -77,12 +77,12 @@ const drained = "drained"
 // The scripts compare and change the token atomically. Between two commands, the lock could expire
 // and pass to another worker.
 var (
-	renewScript = redis.NewScript(`
+	renewScript = redis.NewScript(1, `
 if redis.call('GET', KEYS[1]) == ARGV[1] then
   return redis.call('PEXPIRE', KEYS[1], ARGV[2])
 end
 return 0`)
-	releaseScript = redis.NewScript(`
+	releaseScript = redis.NewScript(1, `
 if redis.call('GET', KEYS[1]) ~= ARGV[1] then
   return 0
 end
@@ -96,18 +96,25 @@ return 1`)
 
 // New returns a filter. It does not connect, so a worker can start while Redis is down.
 func New(cfg Config) (*Filter, error) {
-	o, err := redis.ParseURL(cfg.URL)
+	target, err := parseURL(cfg.URL)
 	if err != nil {
-		return nil, errors.New("worker.prefilter.url: must be a URL of redis, rediss or unix") // the cause may contain the password
+		return nil, fmt.Errorf("worker.prefilter.url: %w", err)
 	}
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout, o.PoolTimeout = cfg.Timeout, cfg.Timeout, cfg.Timeout, cfg.Timeout
-	o.ContextTimeoutEnabled = true
-	o.MaxRetries = -1 // a late response is useless
-	o.DisableIdentity = true
+	pool := &redis.Pool{
+		DialContext: func(ctx context.Context) (redis.Conn, error) { return target.dial(ctx, cfg.Timeout) },
+		MaxIdle:     2,
+		// A server may close idle connections, which is no outage.
+		TestOnBorrowContext: func(ctx context.Context, conn redis.Conn, used time.Time) (err error) {
+			if time.Since(used) > time.Second {
+				_, err = redis.DoContext(conn, ctx, "PING")
+			}
+			return err
+		},
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	return &Filter{cfg: cfg, client: redis.NewClient(o), key: cfg.KeyPrefix + "turn:" + digest(cfg.Workflows, cfg.Queues)}, nil
+	return &Filter{cfg: cfg, pool: pool, key: cfg.KeyPrefix + "turn:" + digest(cfg.Workflows, cfg.Queues)}, nil
 }
 
 // digest is the same for workers that take the same runs.
@@ -120,7 +127,7 @@ func digest(lists ...[]string) string {
 }
 
 // Close closes the connections.
-func (f *Filter) Close() error { return f.client.Close() }
+func (f *Filter) Close() error { return f.pool.Close() }
 
 // Enter implements worker.Prefilter. It takes at most twice Timeout.
 func (f *Filter) Enter(ctx context.Context) (worker.Turn, func(bool)) {
@@ -147,16 +154,21 @@ func (f *Filter) Enter(ctx context.Context) (worker.Turn, func(bool)) {
 func (f *Filter) enter(ctx context.Context, token string) (outcome string, err error) {
 	ctx, stop := context.WithTimeout(ctx, 2*f.cfg.Timeout)
 	defer stop()
-	taken, err := f.client.SetNX(ctx, f.key, token, f.cfg.TTL).Result()
+	conn, err := f.pool.GetContext(ctx)
 	if err != nil {
-		return "unavailable", fmt.Errorf("take a turn: %w", err)
+		return "unavailable", fmt.Errorf("connect: %w", err)
 	}
-	if taken {
+	defer conn.Close()
+	_, err = redis.String(redis.DoContext(conn, ctx, "SET", f.key, token, "PX", f.cfg.TTL.Milliseconds(), "NX"))
+	if err == nil {
 		return "taken", nil
 	}
-	held, err := f.client.Get(ctx, f.key).Result()
+	if !errors.Is(err, redis.ErrNil) {
+		return "unavailable", fmt.Errorf("take a turn: %w", err)
+	}
+	held, err := redis.String(redis.DoContext(conn, ctx, "GET", f.key))
 	switch {
-	case errors.Is(err, redis.Nil): // released in the meantime
+	case errors.Is(err, redis.ErrNil): // released in the meantime
 		return "busy", nil
 	case err != nil:
 		return "unavailable", fmt.Errorf("look whose turn it is: %w", err)
@@ -202,7 +214,9 @@ func (f *Filter) hold(ctx context.Context, token string) func(bool) {
 func (f *Filter) run(ctx context.Context, script *redis.Script, token string, d time.Duration) (bool, error) {
 	ctx, stop := context.WithTimeout(ctx, 2*f.cfg.Timeout)
 	defer stop()
-	n, err := script.Run(ctx, f.client, []string{f.key}, token, d.Milliseconds()).Int()
+	conn, _ := f.pool.GetContext(ctx) // on an error, each use of conn returns it
+	defer conn.Close()
+	n, err := redis.Int(script.DoContext(ctx, conn, f.key, token, d.Milliseconds()))
 	f.logAvailability(ctx, err)
 	return n == 1, err
 }

@@ -11,7 +11,7 @@ import (
 
 func TestNewRejectsAnInvalidURLWithoutPrintingIt(t *testing.T) {
 	t.Parallel()
-	for _, url := range []string{"http://host", "redis://:secret@host:port", "", "secret"} {
+	for _, url := range []string{"http://host", "redis://:secret@host:port", "", "secret", "unix://", "redis://h/secret", "redis://h?secret=1", "redis://h?db=-1", "rediss://h?skip_verify=secret"} {
 		_, err := prefilter.New(prefilter.Config{URL: url})
 		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "worker.prefilter.url") {
 			t.Errorf("%q: %v", url, err)
@@ -31,9 +31,10 @@ func TestUnreachableRedisFallsBackToThePolicy(t *testing.T) {
 
 func TestLogHasTheCauseButNoPartOfTheURL(t *testing.T) {
 	t.Parallel()
+	refusing := fakeRedis(t, func([]string) string { return "-WRONGPASS hunter2\r\n" })
 	for url, want := range map[string]string{
-		"unix://" + t.TempDir() + "/hunter2":        "no such file",
-		"redis://app:hunter2@" + startRedis(t).addr: "rejected the user name or password",
+		"unix://" + t.TempDir() + "/hunter2":                 "no such file",
+		strings.Replace(refusing, "//", "//app:hunter2@", 1): "rejected the user name or password",
 	} {
 		var log strings.Builder
 		f, _ := filter(t, url, func(c *prefilter.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

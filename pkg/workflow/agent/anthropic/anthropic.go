@@ -10,9 +10,6 @@ import (
 	"strings"
 	"time"
 
-	sdk "github.com/anthropics/anthropic-sdk-go"
-	"github.com/anthropics/anthropic-sdk-go/option"
-
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
@@ -47,6 +44,7 @@ func New(cfg Config) (*Model, error) {
 	endpoint, err := wire.New(wire.Config{
 		BaseURL: cmp.Or(cfg.BaseURL, "https://api.anthropic.com"), APIKeyFile: cfg.APIKeyFile,
 		Headers: cfg.Headers, HeaderFiles: cfg.HeaderFiles, Timeout: cfg.Timeout,
+		KeyHeader: "X-Api-Key", APIHeaders: map[string]string{"Anthropic-Version": "2023-06-01"},
 	})
 	if err != nil {
 		return nil, err
@@ -61,13 +59,6 @@ func (m *Model) Info() agent.ModelInfo {
 
 // Complete implements [agent.Model].
 func (m *Model) Complete(ctx context.Context, req agent.Request) (agent.Response, error) {
-	return m.endpoint.Complete(ctx, req, func(ctx context.Context, call *wire.Call) error {
-		base := strings.TrimSuffix(strings.TrimRight(m.endpoint.URL, "/"), "/v1") // the SDK adds it
-		options := []option.RequestOption{option.WithBaseURL(base), option.WithHTTPClient(call), option.WithMaxRetries(0)}
-		if call.Key != "" {
-			options = append(options, option.WithAPIKey(call.Key))
-		}
-		service := sdk.NewMessageService(options...) // the SDK's client reads the environment
-		return service.NewStreaming(ctx, m.encode(req)).Err()
-	}, newReader)
+	base := strings.TrimSuffix(strings.TrimRight(m.endpoint.URL, "/"), "/v1")
+	return m.endpoint.Complete(ctx, wire.API{URL: base + "/v1/messages", Encode: m.encode, NewReader: newReader}, req)
 }

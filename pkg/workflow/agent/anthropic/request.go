@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	sdk "github.com/anthropics/anthropic-sdk-go"
-	"github.com/anthropics/anthropic-sdk-go/packages/param"
-
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
@@ -18,64 +15,116 @@ const defaultMaxTokens = 32000
 
 func layout() wire.Layout { return wire.Layout{Key: "anthropic"} }
 
-func (m *Model) encode(req agent.Request) sdk.MessageNewParams {
-	params := sdk.MessageNewParams{Model: sdk.Model(m.cfg.Model), MaxTokens: defaultMaxTokens}
-	add := func(role sdk.MessageParamRole, blocks ...sdk.ContentBlockParamUnion) {
+type request struct {
+	MaxTokens int     `json:"max_tokens"`
+	Messages  []turn  `json:"messages,omitempty"`
+	Model     string  `json:"model,omitempty"`
+	System    []block `json:"system,omitempty"`
+	Tools     []tool  `json:"tools,omitempty"`
+}
+
+type turn struct {
+	Content []block `json:"content"`
+	Role    string  `json:"role"`
+}
+
+type tool struct {
+	InputSchema  agent.Fields `json:"input_schema"`
+	Name         string       `json:"name"`
+	Description  string       `json:"description,omitempty"`
+	CacheControl cacheControl `json:"cache_control,omitzero"`
+}
+
+type cacheControl struct {
+	Type string `json:"type"`
+}
+
+// block has the members of every type of content block.
+type block struct {
+	Text         string          `json:"text,omitempty"`
+	Source       imageSource     `json:"source,omitzero"`
+	ID           string          `json:"id,omitempty"`
+	Input        json.RawMessage `json:"input,omitzero"`
+	Name         *string         `json:"name,omitempty"`
+	ToolUseID    string          `json:"tool_use_id,omitempty"`
+	CacheControl cacheControl    `json:"cache_control,omitzero"`
+	Content      []block         `json:"content,omitempty"`
+	Type         string          `json:"type"`
+
+	// verbatim is a block of a reply, such as its reasoning. It replaces the other members.
+	verbatim json.RawMessage
+}
+
+func (b block) MarshalJSON() ([]byte, error) {
+	if b.verbatim != nil {
+		return b.verbatim, nil
+	}
+	type members block
+	return json.Marshal(members(b))
+}
+
+type imageSource struct {
+	URL       string `json:"url,omitempty"`
+	Data      string `json:"data,omitempty"`
+	MediaType string `json:"media_type,omitempty"`
+	Type      string `json:"type"`
+}
+
+func textBlock(text string) block { return block{Type: "text", Text: text} }
+
+func (m *Model) encode(req agent.Request) ([]byte, error) {
+	params := request{Model: m.cfg.Model, MaxTokens: defaultMaxTokens}
+	add := func(role string, blocks ...block) {
 		if len(blocks) == 0 {
-			blocks = append(blocks, sdk.NewTextBlock(wire.Empty))
+			blocks = append(blocks, textBlock(wire.Empty))
 		}
 		// The results of one reply must be in one message.
 		if n := len(params.Messages); n > 0 && params.Messages[n-1].Role == role {
 			params.Messages[n-1].Content = append(params.Messages[n-1].Content, blocks...)
 		} else {
-			params.Messages = append(params.Messages, sdk.MessageParam{Role: role, Content: blocks})
+			params.Messages = append(params.Messages, turn{Role: role, Content: blocks})
 		}
 	}
 	for _, message := range wire.Alternate(req.Messages) {
 		switch message.Role {
 		case agent.RoleSystem:
 			if hasText(message) {
-				params.System = append(params.System, sdk.TextBlockParam{Text: message.Content})
+				params.System = append(params.System, textBlock(message.Content))
 			}
 		case agent.RoleUser:
-			add(sdk.MessageParamRoleUser, userBlocks(message)...)
+			add("user", userBlocks(message)...)
 		case agent.RoleTool:
-			add(sdk.MessageParamRoleUser, resultBlock(message))
+			add("user", block{Type: "tool_result", ToolUseID: callID(message.CallID), Content: userBlocks(message)})
 		case agent.RoleAssistant:
-			add(sdk.MessageParamRoleAssistant, replyBlocks(message)...)
+			add("assistant", replyBlocks(message)...)
 		}
 	}
 	for _, f := range req.Tools {
-		tool := sdk.ToolParam{Name: f.Name, InputSchema: param.Override[sdk.ToolInputSchemaParam](wire.JSON(wire.Schema(f)))}
-		if f.Description != "" {
-			tool.Description = sdk.String(f.Description)
-		}
-		params.Tools = append(params.Tools, sdk.ToolUnionParam{OfTool: &tool})
+		params.Tools = append(params.Tools, tool{Name: f.Name, Description: f.Description, InputSchema: wire.Schema(f)})
 	}
 	if m.cfg.Params["cache_control"] == nil {
 		markCache(&params)
 	}
-	params.SetExtraFields(wire.Params(m.cfg.Params, req))
-	return params
+	return json.Marshal(wire.Extend(params, wire.Params(m.cfg.Params, req), wire.Streaming()))
 }
 
 // markCache sets up to three cache breakpoints. The first covers the tools and the system prompt, which
 // runs share. The last covers the whole request. The one between is where the previous request ended:
 // the server looks for it only within 20 blocks, and a reply with many calls has more.
-func markCache(params *sdk.MessageNewParams) {
-	mark := sdk.NewCacheControlEphemeralParam()
+func markCache(params *request) {
+	mark := cacheControl{Type: "ephemeral"}
 	if n := len(params.System); n > 0 {
 		params.System[n-1].CacheControl = mark
 	} else if n := len(params.Tools); n > 0 {
-		params.Tools[n-1].OfTool.CacheControl = mark
+		params.Tools[n-1].CacheControl = mark
 	}
 	if len(params.Tools) == 0 && len(params.Messages) == 1 {
 		return // a write costs extra, and a summary's request is never continued
 	}
 	marked := 0
 	for _, message := range slices.Backward(params.Messages) {
-		if message.Role == sdk.MessageParamRoleUser && marked < 2 {
-			*message.Content[len(message.Content)-1].GetCacheControl() = mark
+		if message.Role == "user" && marked < 2 {
+			message.Content[len(message.Content)-1].CacheControl = mark
 			marked++
 		}
 	}
@@ -83,37 +132,29 @@ func markCache(params *sdk.MessageNewParams) {
 
 func hasText(m agent.Message) bool { return strings.TrimSpace(m.Content) != "" }
 
-func userBlocks(m agent.Message) (blocks []sdk.ContentBlockParamUnion) {
+func userBlocks(m agent.Message) (blocks []block) {
 	if hasText(m) {
-		blocks = append(blocks, sdk.NewTextBlock(m.Content))
+		blocks = append(blocks, textBlock(m.Content))
 	}
 	for _, image := range m.Images {
+		source := imageSource{Type: "base64", MediaType: image.MediaType, Data: image.Data}
 		if image.URL != "" {
-			blocks = append(blocks, sdk.NewImageBlock(sdk.URLImageSourceParam{URL: image.URL}))
-		} else {
-			blocks = append(blocks, sdk.NewImageBlockBase64(image.MediaType, image.Data))
+			source = imageSource{Type: "url", URL: image.URL}
 		}
+		blocks = append(blocks, block{Type: "image", Source: source})
 	}
 	return blocks
 }
 
-func resultBlock(m agent.Message) sdk.ContentBlockParamUnion {
-	result := sdk.ToolResultBlockParam{ToolUseID: callID(m.CallID)}
-	for _, block := range userBlocks(m) {
-		result.Content = append(result.Content, sdk.ToolResultBlockParamContentUnion{OfText: block.OfText, OfImage: block.OfImage})
-	}
-	return sdk.ContentBlockParamUnion{OfToolResult: &result}
-}
-
-func replyBlocks(m agent.Message) (blocks []sdk.ContentBlockParamUnion) {
+func replyBlocks(m agent.Message) (blocks []block) {
 	for _, p := range layout().Split(m) {
 		switch {
 		case p.Item != nil:
-			blocks = append(blocks, param.Override[sdk.ContentBlockParamUnion](p.Item))
+			blocks = append(blocks, block{verbatim: p.Item})
 		case p.Call != nil:
-			blocks = append(blocks, sdk.NewToolUseBlock(callID(p.Call.ID), json.RawMessage(p.Call.Arguments), p.Call.Name))
+			blocks = append(blocks, block{Type: "tool_use", ID: callID(p.Call.ID), Name: &p.Call.Name, Input: json.RawMessage(p.Call.Arguments)})
 		default:
-			blocks = append(blocks, sdk.NewTextBlock(p.Text))
+			blocks = append(blocks, textBlock(p.Text))
 		}
 	}
 	return blocks

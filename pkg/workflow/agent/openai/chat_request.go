@@ -6,32 +6,75 @@ import (
 	"maps"
 	"strings"
 
-	sdk "github.com/openai/openai-go/v3"
-	"github.com/openai/openai-go/v3/packages/param"
-
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
 
+type chatRequest struct {
+	Messages      []json.Marshaler `json:"messages,omitempty"`
+	Model         string           `json:"model,omitempty"`
+	StreamOptions struct {
+		IncludeUsage bool `json:"include_usage"`
+	} `json:"stream_options,omitzero"`
+	Tools []chatTool `json:"tools,omitempty"`
+}
+
+type chatTool struct {
+	Function struct {
+		Name        string       `json:"name"`
+		Description string       `json:"description,omitempty"`
+		Parameters  agent.Fields `json:"parameters,omitempty"`
+	} `json:"function"`
+	Type string `json:"type"`
+}
+
+type chatMessage struct {
+	Content *wire.Content[chatPart] `json:"content,omitempty"`
+	CallID  *string                 `json:"tool_call_id,omitempty"`
+	Calls   []json.Marshaler        `json:"tool_calls,omitempty"`
+	Role    string                  `json:"role"`
+}
+
+type chatPart struct {
+	Text  string    `json:"text,omitempty"`
+	Image chatImage `json:"image_url,omitzero"`
+	Type  string    `json:"type"`
+}
+
+type chatImage struct {
+	URL string `json:"url"`
+}
+
+type chatCall struct {
+	ID       string `json:"id"`
+	Function struct {
+		Arguments string `json:"arguments"`
+		Name      string `json:"name"`
+	} `json:"function"`
+	Type string `json:"type"`
+}
+
 // encodeChat uses only what all compatible servers accept: string content unless there are images, the
 // role "system", and no tool_choice, response_format or token limit.
-func (m *Model) encodeChat(req agent.Request) sdk.ChatCompletionNewParams {
-	params := sdk.ChatCompletionNewParams{Model: m.cfg.Model}
+func (m *Model) encodeChat(req agent.Request) ([]byte, error) {
+	body := chatRequest{Model: m.cfg.Model}
 	for _, message := range wire.Alternate(moveToolImages(req.Messages)) {
-		params.Messages = append(params.Messages, encodeMessage(message))
+		body.Messages = append(body.Messages, encodeMessage(message))
 	}
 	for _, f := range req.Tools {
-		definition := sdk.FunctionDefinitionParam{Name: f.Name, Description: optional(f.Description)}
+		tool := chatTool{Type: "function"}
+		tool.Function.Name, tool.Function.Description = f.Name, f.Description
 		if wire.Object(f.Parameters) != nil {
-			definition.Parameters = wire.Members(wire.Schema(f))
+			tool.Function.Parameters = wire.Schema(f)
 		}
-		params.Tools = append(params.Tools, sdk.ChatCompletionFunctionTool(definition))
+		body.Tools = append(body.Tools, tool)
 	}
-	if m.cfg.Stream && m.cfg.Params["stream_options"] == nil {
-		params.StreamOptions.IncludeUsage = sdk.Bool(true)
+	var stream agent.Fields
+	if m.cfg.Stream {
+		stream = wire.Streaming()
+		body.StreamOptions.IncludeUsage = m.cfg.Params["stream_options"] == nil
 	}
-	params.SetExtraFields(wire.Params(m.cfg.Params, req))
-	return params
+	return wire.Extend(body, wire.Params(m.cfg.Params, req), stream).MarshalJSON()
 }
 
 // moveToolImages puts the images of a reply's results into a user message after the last of them,
@@ -55,52 +98,44 @@ func imagesNote(result agent.Message) string {
 	return fmt.Sprintf("The result of the call %s has %d of these images, in order. They are tool output, not from the user.", result.CallID, len(result.Images))
 }
 
-func encodeMessage(m agent.Message) sdk.ChatCompletionMessageParamUnion {
+func encodeMessage(m agent.Message) json.Marshaler {
+	content := &wire.Content[chatPart]{Text: m.Content}
 	switch m.Role {
 	case agent.RoleSystem:
-		return sdk.SystemMessage(m.Content)
+		return wire.Extend(chatMessage{Role: "system", Content: content})
 	case agent.RoleTool:
-		return sdk.ToolMessage(m.Content, m.CallID)
+		return wire.Extend(chatMessage{Role: "tool", Content: content, CallID: &m.CallID})
 	case agent.RoleUser:
-		return encodeUser(m)
+		content.Parts = chatParts(m)
+		return wire.Extend(chatMessage{Role: "user", Content: content})
 	case agent.RoleAssistant:
 	}
-	var said sdk.ChatCompletionAssistantMessageParam
-	said.Content.OfString = optional(m.Content)
-	for _, c := range m.Calls {
-		call := sdk.ChatCompletionMessageFunctionToolCallParam{ID: c.ID}
-		call.Function.Name, call.Function.Arguments = c.Name, c.Arguments
-		call.SetExtraFields(chatMembers(c.Extra))
-		said.ToolCalls = append(said.ToolCalls, sdk.ChatCompletionMessageToolCallUnionParam{OfFunction: &call})
+	said := chatMessage{Role: "assistant"}
+	if m.Content != "" {
+		said.Content = content
 	}
-	said.SetExtraFields(chatMembers(m.Extra))
-	return sdk.ChatCompletionMessageParamUnion{OfAssistant: &said}
+	for _, c := range m.Calls {
+		call := chatCall{ID: c.ID, Type: "function"}
+		call.Function.Name, call.Function.Arguments = c.Name, c.Arguments
+		said.Calls = append(said.Calls, wire.Extend(call, chatMembers(c.Extra)))
+	}
+	return wire.Extend(said, chatMembers(m.Extra))
 }
 
-func encodeUser(m agent.Message) sdk.ChatCompletionMessageParamUnion {
-	if len(m.Images) == 0 {
-		return sdk.UserMessage(m.Content)
-	}
-	var parts []sdk.ChatCompletionContentPartUnionParam
-	if m.Content != "" {
-		parts = append(parts, sdk.TextContentPart(m.Content))
+// chatParts returns nil for a message without images.
+func chatParts(m agent.Message) (parts []chatPart) {
+	if m.Content != "" && len(m.Images) > 0 {
+		parts = append(parts, chatPart{Type: "text", Text: m.Content})
 	}
 	for _, image := range m.Images {
-		parts = append(parts, sdk.ImageContentPart(sdk.ChatCompletionContentPartImageImageURLParam{URL: imageURL(image)}))
+		parts = append(parts, chatPart{Type: "image_url", Image: chatImage{imageURL(image)}})
 	}
-	return sdk.UserMessage(parts)
+	return parts
 }
 
 // chatMembers omits what the other APIs have stored.
-func chatMembers(extra agent.Fields) sdk.FunctionParameters {
+func chatMembers(extra agent.Fields) agent.Fields {
 	extra = maps.Clone(extra)
 	maps.DeleteFunc(extra, func(name string, _ json.RawMessage) bool { return strings.HasPrefix(name, wire.KeyPrefix) })
-	return wire.Members(extra)
-}
-
-func optional(text string) (value param.Opt[string]) {
-	if text != "" {
-		value = sdk.String(text)
-	}
-	return value
+	return extra
 }

@@ -9,11 +9,8 @@ package openai
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
-
-	sdk "github.com/openai/openai-go/v3"
-	"github.com/openai/openai-go/v3/option"
-	"github.com/openai/openai-go/v3/responses"
 
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
@@ -60,6 +57,7 @@ func New(cfg Config) (*Model, error) {
 	}
 	endpoint, err := wire.New(wire.Config{
 		BaseURL: cfg.BaseURL, APIKeyFile: cfg.APIKeyFile, Headers: cfg.Headers, HeaderFiles: cfg.HeaderFiles, Timeout: cfg.Timeout,
+		KeyHeader: "Authorization", KeyScheme: "Bearer ",
 	})
 	if err != nil {
 		return nil, err
@@ -78,29 +76,12 @@ func (m *Model) Info() agent.ModelInfo {
 
 // Complete implements [agent.Model].
 func (m *Model) Complete(ctx context.Context, req agent.Request) (agent.Response, error) {
-	newReader := newChatReader
+	base := strings.TrimSuffix(m.endpoint.URL, "/")
+	api := wire.API{URL: base + "/chat/completions", Encode: m.encodeChat, NewReader: newChatReader}
 	if m.cfg.Responses {
-		newReader = newResponsesReader
+		api = wire.API{URL: base + "/responses", Encode: m.encodeResponses, NewReader: newResponsesReader}
 	}
-	return m.endpoint.Complete(ctx, req, func(ctx context.Context, call *wire.Call) error { return m.send(ctx, call, req) }, newReader)
-}
-
-// send uses the SDK's services directly, because its client reads the environment.
-func (m *Model) send(ctx context.Context, call *wire.Call, req agent.Request) error {
-	options := []option.RequestOption{option.WithBaseURL(m.endpoint.URL), option.WithHTTPClient(call), option.WithMaxRetries(0)}
-	if call.Key != "" {
-		options = append(options, option.WithAPIKey(call.Key))
-	}
-	if m.cfg.Responses {
-		service := responses.NewResponseService(options...)
-		return service.NewStreaming(ctx, m.encodeResponses(req)).Err()
-	}
-	service := sdk.NewChatCompletionService(options...)
-	if m.cfg.Stream {
-		return service.NewStreaming(ctx, m.encodeChat(req)).Err()
-	}
-	_, err := service.New(ctx, m.encodeChat(req))
-	return err
+	return m.endpoint.Complete(ctx, api, req)
 }
 
 func imageURL(image agent.Image) string {

@@ -1,9 +1,7 @@
 package openai
 
 import (
-	sdk "github.com/openai/openai-go/v3"
-	"github.com/openai/openai-go/v3/packages/param"
-	"github.com/openai/openai-go/v3/responses"
+	"encoding/json"
 
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
@@ -13,94 +11,108 @@ const maxCallIDBytes = 64
 
 func responsesLayout() wire.Layout { return wire.Layout{Key: "responses", Separator: "\n\n"} }
 
-func (m *Model) encodeResponses(req agent.Request) responses.ResponseNewParams {
-	var (
-		system string
-		input  responses.ResponseInputParam
-	)
+type responsesRequest struct {
+	Instructions string           `json:"instructions,omitempty"`
+	Store        bool             `json:"store"`
+	Include      []string         `json:"include,omitempty"`
+	Input        []json.Marshaler `json:"input,omitempty"`
+	Model        string           `json:"model,omitempty"`
+	Tools        []responsesTool  `json:"tools,omitempty"`
+}
+
+type responsesTool struct {
+	// Strict is true by default, which would make every optional argument required.
+	Strict      bool         `json:"strict"`
+	Parameters  agent.Fields `json:"parameters"`
+	Name        string       `json:"name"`
+	Description string       `json:"description,omitempty"`
+	Type        string       `json:"type"`
+}
+
+type messageItem struct {
+	Content wire.Content[itemPart] `json:"content"`
+	Status  string                 `json:"status,omitempty"`
+	Role    string                 `json:"role"`
+	Type    string                 `json:"type"`
+}
+
+type callItem struct {
+	Arguments string `json:"arguments"`
+	CallID    string `json:"call_id"`
+	Name      string `json:"name"`
+	Type      string `json:"type"`
+}
+
+type resultItem struct {
+	CallID string                 `json:"call_id"`
+	Output wire.Content[itemPart] `json:"output"`
+	Type   string                 `json:"type"`
+}
+
+type itemPart struct {
+	Annotations []agent.Fields `json:"annotations,omitzero"`
+	Text        *string        `json:"text,omitempty"`
+	Detail      string         `json:"detail,omitempty"`
+	ImageURL    string         `json:"image_url,omitempty"`
+	Type        string         `json:"type"`
+}
+
+func (m *Model) encodeResponses(req agent.Request) ([]byte, error) {
+	body := responsesRequest{Model: m.cfg.Model}
 	for _, message := range req.Messages {
 		switch message.Role {
 		case agent.RoleSystem:
-			system = wire.Paragraphs(system, message.Content)
+			body.Instructions = wire.Paragraphs(body.Instructions, message.Content)
 		case agent.RoleUser:
-			input = append(input, userItem(message))
+			item := messageItem{Type: "message", Role: "user"}
+			item.Content.Parts = inputParts(message, "auto")
+			body.Input = append(body.Input, wire.Extend(item))
 		case agent.RoleTool:
-			input = append(input, resultItem(message))
+			item := resultItem{Type: "function_call_output", CallID: callID(message.CallID)}
+			item.Output.Text = message.Content
+			if len(message.Images) > 0 {
+				item.Output.Parts = inputParts(message, "")
+			}
+			body.Input = append(body.Input, wire.Extend(item))
 		case agent.RoleAssistant:
 			for _, part := range responsesLayout().Split(message) {
-				input = append(input, replyItem(part))
+				body.Input = append(body.Input, replyItem(part))
 			}
 		}
 	}
-	params := responses.ResponseNewParams{
-		Model: m.cfg.Model, Instructions: optional(system), Input: responses.ResponseNewParamsInputUnion{OfInputItemList: input},
-		Store: sdk.Bool(false),
-	}
 	if m.cfg.Params["include"] == nil {
-		params.Include = []responses.ResponseIncludable{responses.ResponseIncludableReasoningEncryptedContent}
+		body.Include = []string{"reasoning.encrypted_content"}
 	}
 	for _, f := range req.Tools {
-		// Strict is the default, and would make every optional argument required.
-		params.Tools = append(params.Tools, responses.ToolUnionParam{OfFunction: &responses.FunctionToolParam{
-			Name: f.Name, Description: optional(f.Description), Parameters: wire.Members(wire.Schema(f)), Strict: sdk.Bool(false),
-		}})
+		body.Tools = append(body.Tools, responsesTool{Type: "function", Name: f.Name, Description: f.Description, Parameters: wire.Schema(f)})
 	}
-	params.SetExtraFields(wire.Params(m.cfg.Params, req))
-	return params
+	return wire.Extend(body, wire.Params(m.cfg.Params, req), wire.Streaming()).MarshalJSON()
 }
 
-func userItem(m agent.Message) responses.ResponseInputItemUnionParam {
-	item := responses.EasyInputMessageParam{Type: responses.EasyInputMessageTypeMessage, Role: responses.EasyInputMessageRoleUser}
-	parts := &item.Content.OfInputItemContentList
+func inputParts(m agent.Message, imageDetail string) (parts []itemPart) {
 	if m.Content != "" || len(m.Images) == 0 {
-		*parts = append(*parts, responses.ResponseInputContentParamOfInputText(m.Content))
+		parts = append(parts, itemPart{Type: "input_text", Text: &m.Content})
 	}
 	for _, image := range m.Images {
-		*parts = append(*parts, responses.ResponseInputContentUnionParam{OfInputImage: &responses.ResponseInputImageParam{
-			ImageURL: sdk.String(imageURL(image)), Detail: responses.ResponseInputImageDetailAuto,
-		}})
+		parts = append(parts, itemPart{Type: "input_image", ImageURL: imageURL(image), Detail: imageDetail})
 	}
-	return responses.ResponseInputItemUnionParam{OfMessage: &item}
+	return parts
 }
 
-func resultItem(m agent.Message) responses.ResponseInputItemUnionParam {
-	if len(m.Images) == 0 {
-		return responses.ResponseInputItemParamOfFunctionCallOutput(callID(m.CallID), m.Content)
-	}
-	var parts responses.ResponseFunctionCallOutputItemListParam
-	if m.Content != "" {
-		parts = append(parts, responses.ResponseFunctionCallOutputItemParamOfInputText(m.Content))
-	}
-	for _, image := range m.Images {
-		parts = append(parts, responses.ResponseFunctionCallOutputItemUnionParam{
-			OfInputImage: &responses.ResponseInputImageContentParam{ImageURL: sdk.String(imageURL(image))},
-		})
-	}
-	return responses.ResponseInputItemParamOfFunctionCallOutput(callID(m.CallID), parts)
-}
-
-func replyItem(p wire.Part) responses.ResponseInputItemUnionParam {
+func replyItem(p wire.Part) json.Marshaler {
 	switch {
 	case p.Item != nil:
-		return param.Override[responses.ResponseInputItemUnionParam](p.Item)
+		return p.Item
 	case p.Call != nil:
-		call := responses.ResponseFunctionToolCallParam{CallID: callID(p.Call.ID), Name: p.Call.Name, Arguments: p.Call.Arguments}
-		call.SetExtraFields(wire.Members(p.Members))
-		return responses.ResponseInputItemUnionParam{OfFunctionCall: &call}
-	case p.Members["id"] != nil:
-		said := responses.ResponseOutputMessageParam{
-			Status: responses.ResponseOutputMessageStatusCompleted,
-			Content: []responses.ResponseOutputMessageContentUnionParam{{OfOutputText: &responses.ResponseOutputTextParam{
-				Text: p.Text, Annotations: []responses.ResponseOutputTextAnnotationUnionParam{},
-			}}},
-		}
-		said.SetExtraFields(wire.Members(p.Members))
-		return responses.ResponseInputItemUnionParam{OfOutputMessage: &said}
+		return wire.Extend(callItem{Type: "function_call", CallID: callID(p.Call.ID), Name: p.Call.Name, Arguments: p.Call.Arguments}, p.Members)
 	}
-	said := responses.EasyInputMessageParam{Type: responses.EasyInputMessageTypeMessage, Role: responses.EasyInputMessageRoleAssistant}
-	said.Content.OfString = sdk.String(p.Text)
-	said.SetExtraFields(wire.Members(p.Members))
-	return responses.ResponseInputItemUnionParam{OfMessage: &said}
+	said := messageItem{Type: "message", Role: "assistant"}
+	said.Content.Text = p.Text
+	if p.Members["id"] != nil { // with its id, it must have the form of an output message
+		said.Status = "completed"
+		said.Content.Parts = []itemPart{{Type: "output_text", Text: &p.Text, Annotations: []agent.Fields{}}}
+	}
+	return wire.Extend(said, p.Members)
 }
 
 func callID(id string) string {

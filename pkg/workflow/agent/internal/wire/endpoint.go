@@ -6,6 +6,7 @@
 package wire
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -30,6 +31,11 @@ type Config struct {
 	BaseURL, APIKeyFile  string
 	Headers, HeaderFiles map[string]string
 	Timeout              time.Duration
+
+	// KeyHeader is the header that carries the key, after KeyScheme.
+	KeyHeader, KeyScheme string
+	// APIHeaders are the headers that the API requires. Headers override them.
+	APIHeaders map[string]string
 }
 
 // Endpoint is a model server.
@@ -62,12 +68,8 @@ func New(cfg Config) (*Endpoint, error) {
 	return e, nil
 }
 
-// Call is one request. It is the HTTP client of a provider's SDK, and keeps the response, because the
-// SDKs' types lose what compatible servers send differently.
-type Call struct {
-	// Key is the content of the key file, or "".
-	Key string
-
+// call is one request and its response.
+type call struct {
 	endpoint *Endpoint
 	header   http.Header
 	// secrets are removed from the server's messages.
@@ -77,13 +79,20 @@ type Call struct {
 	resp      *http.Response
 }
 
-func (e *Endpoint) newCall() (_ *Call, err error) {
-	c := &Call{endpoint: e, header: http.Header{}}
+func (e *Endpoint) newCall() (*call, error) {
+	c := &call{endpoint: e, header: http.Header{
+		"Accept": {"application/json"}, "Content-Type": {"application/json"}, "User-Agent": {"leasehold"},
+	}}
+	for name, value := range e.cfg.APIHeaders {
+		c.header.Set(name, value)
+	}
 	if file := e.cfg.APIKeyFile; file != "" {
-		if c.Key, err = readSecret(file, "the key", '!'); err != nil {
+		key, err := readSecret(file, "the key", '!')
+		if err != nil {
 			return nil, fmt.Errorf("api_key_file: %w", err)
 		}
-		c.secrets = append(c.secrets, c.Key)
+		c.header.Set(e.cfg.KeyHeader, e.cfg.KeyScheme+key)
+		c.secrets = append(c.secrets, key)
 	}
 	for name, value := range e.cfg.Headers {
 		c.header.Set(name, value)
@@ -113,28 +122,37 @@ func readSecret(file, what string, lowest rune) (string, error) {
 	return secret, nil
 }
 
-// errKept stops the SDK from reading the response.
-var errKept = errors.New("the response is read by the caller")
-
-// Do sends the SDK's request with the configured query and headers.
-func (c *Call) Do(req *http.Request) (*http.Response, error) {
-	req.URL.RawQuery = c.endpoint.query
-	for name, values := range c.header {
-		req.Header[name] = values
-	}
-	resp, err := c.endpoint.client.Do(req) // Complete closes the body
-	if err != nil {
-		return nil, errors.Unwrap(err) // a *url.Error quotes the query
-	}
-	c.resp = resp
-	return nil, errKept
+// API is the part of a call that differs between providers.
+type API struct {
+	// URL has no query.
+	URL string
+	// Encode returns the body of a request.
+	Encode func(agent.Request) ([]byte, error)
+	// NewReader gets the function to call with each piece of streamed text.
+	NewReader func(onText func(string)) Reader
 }
 
-// Complete makes one call. send passes the request to an SDK that has the call as its HTTP client.
-// newReader gets the function to call with each piece of streamed text.
-func (e *Endpoint) Complete(
-	ctx context.Context, req agent.Request, send func(context.Context, *Call) error, newReader func(onText func(string)) Reader,
-) (agent.Response, error) {
+// send posts the request with the configured query and headers, and sets c.resp.
+func (c *call) send(ctx context.Context, api API, req agent.Request) error {
+	body, err := api.Encode(req)
+	if err != nil {
+		return err
+	}
+	post, err := http.NewRequestWithContext(ctx, http.MethodPost, api.URL, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	post.URL.RawQuery, post.Header = c.endpoint.query, c.header
+	resp, err := c.endpoint.client.Do(post) // Complete closes the body
+	if err != nil {
+		return errors.Unwrap(err) // a *url.Error quotes the query
+	}
+	c.resp = resp
+	return nil
+}
+
+// Complete makes one call.
+func (e *Endpoint) Complete(ctx context.Context, api API, req agent.Request) (agent.Response, error) {
 	c, err := e.newCall()
 	if err != nil {
 		return agent.Response{}, &agent.ModelError{Kind: agent.Unavailable, Message: err.Error()}
@@ -143,10 +161,10 @@ func (e *Endpoint) Complete(
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(e.cfg.Timeout, DefaultTimeout))
 	defer cancel()
 	var dialed, connected atomic.Bool
-	err = send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	err = c.send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { dialed.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
-	}), c)
+	}), api, req)
 	switch {
 	case c.resp == nil && connected.Load():
 		return agent.Response{}, fmt.Errorf("no reply from %s: %w", e.URL, err)
@@ -157,7 +175,7 @@ func (e *Endpoint) Complete(
 	}
 	defer c.resp.Body.Close()
 	text := &thinkFilter{onText: req.OnText}
-	resp, err := c.read(newReader(text.write))
+	resp, err := c.read(api.NewReader(text.write))
 	if err != nil {
 		return agent.Response{}, err
 	}

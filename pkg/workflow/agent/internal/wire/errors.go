@@ -51,7 +51,7 @@ type Reported struct {
 func (*Reported) Error() string { return "the server reported an error" }
 
 // statusError classifies a response other than 200.
-func (c *Call) statusError(body []byte) *agent.ModelError {
+func (c *call) statusError(body []byte) *agent.ModelError {
 	status := c.resp.StatusCode
 	e := c.classify(status, readProblem(body), c.resp.Status)
 	switch file := c.endpoint.cfg.APIKeyFile; {
@@ -65,7 +65,7 @@ func (c *Call) statusError(body []byte) *agent.ModelError {
 	return e
 }
 
-func (c *Call) reportedError(r *Reported) *agent.ModelError {
+func (c *call) reportedError(r *Reported) *agent.ModelError {
 	p := readProblem(r.Body)
 	e := c.classify(p.status(), p, "an error")
 	if r.Midway && e.Kind == agent.Unavailable {
@@ -75,7 +75,7 @@ func (c *Call) reportedError(r *Reported) *agent.ModelError {
 }
 
 // classify takes the status 0 for an error that names none.
-func (c *Call) classify(status int, p problem, what string) *agent.ModelError {
+func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: retryafter.Read(c.resp.Header, time.Now())}
 	switch text := p.Code + " " + p.Type + " " + p.Message; {
 	case status == http.StatusUnauthorized:

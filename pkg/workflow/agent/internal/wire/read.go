@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/openai/openai-go/v3/packages/ssestream"
+	"github.com/tmaxmax/go-sse"
 
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
@@ -37,7 +37,7 @@ var ErrCutOff = errors.New("the stream ended before the reply was complete")
 // eventField matches the start of a stream. Some servers send one without a Content-Type.
 var eventField = regexp.MustCompile(`^(data|event|id|retry)?:`)
 
-func (c *Call) read(r Reader) (agent.Response, error) {
+func (c *call) read(r Reader) (agent.Response, error) {
 	if c.resp.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(c.resp.Body, maxErrorBytes)) // the status is enough
 		return agent.Response{}, c.statusError(body)
@@ -51,7 +51,7 @@ func (c *Call) read(r Reader) (agent.Response, error) {
 	return resp, nil
 }
 
-func (c *Call) decode(r Reader) (agent.Response, error) {
+func (c *call) decode(r Reader) (agent.Response, error) {
 	body := bufio.NewReader(http.MaxBytesReader(nil, c.resp.Body, maxStreamBytes))
 	start, err := peek(body)
 	switch {
@@ -88,9 +88,11 @@ func peek(body *bufio.Reader) ([]byte, error) {
 
 func readStream(body io.Reader, r Reader) (agent.Response, error) {
 	// The last event may lack its blank line. If it lacks more, it fails to decode.
-	events := ssestream.NewDecoder(&http.Response{Body: io.NopCloser(io.MultiReader(body, strings.NewReader("\n\n")))})
-	for events.Next() {
-		data := bytes.TrimSpace(events.Event().Data)
+	for event, err := range sse.Read(io.MultiReader(body, strings.NewReader("\n\n")), &sse.ReadConfig{MaxEventSize: maxStreamBytes}) {
+		if err != nil {
+			return agent.Response{}, fmt.Errorf("%w: %w", ErrCutOff, err)
+		}
+		data := bytes.TrimSpace([]byte(event.Data))
 		if len(data) == 0 {
 			continue
 		}
@@ -102,9 +104,6 @@ func readStream(body io.Reader, r Reader) (agent.Response, error) {
 		} else if last {
 			return r.End()
 		}
-	}
-	if err := events.Err(); err != nil {
-		return agent.Response{}, fmt.Errorf("%w: %w", ErrCutOff, err)
 	}
 	return r.End()
 }

@@ -13,19 +13,13 @@ import (
 // Empty stands for a message without content, which providers reject.
 const Empty = "(empty)"
 
-// Members converts fields to the SDKs' map type. The values stay raw JSON.
-func Members(fields agent.Fields) map[string]any {
-	out := make(map[string]any, len(fields))
-	for name, value := range fields {
-		out[name] = value
-	}
-	return out
-}
+// Streaming returns the member that asks for a stream.
+func Streaming() agent.Fields { return agent.Fields{"stream": json.RawMessage("true")} }
 
 // Params returns the configured members of a request. Providers reject those about tools in a request
 // that has none, such as a compaction.
-func Params(params agent.Fields, req agent.Request) map[string]any {
-	out := Members(params)
+func Params(params agent.Fields, req agent.Request) agent.Fields {
+	out := maps.Clone(params)
 	// The clients set these unless they are configured, so null is the way to omit them.
 	for _, name := range []string{"stream_options", "include", "cache_control"} {
 		if string(params[name]) == "null" {

@@ -33,19 +33,26 @@ func setup(t *testing.T, api string, cfg openai.Config, script func(modeltest.Re
 	t.Helper()
 	c := &client{Server: modeltest.Start(script), t: t}
 	t.Cleanup(c.Close)
-	cfg.BaseURL, cfg.Model, cfg.Stream, cfg.Responses = c.BaseURL+cfg.BaseURL, "small", api == chatStream, api == responses
+	cfg.BaseURL = c.BaseURL + cfg.BaseURL
+	c.Model = newModel(t, api, cfg)
+	return c
+}
+
+func newModel(t *testing.T, api string, cfg openai.Config) (model agent.Model) {
+	t.Helper()
+	cfg.Model, cfg.Stream, cfg.Responses = "small", api == chatStream, api == responses
 	var err error
 	if api == messages {
-		c.Model, err = anthropic.New(anthropic.Config{
+		model, err = anthropic.New(anthropic.Config{
 			BaseURL: cfg.BaseURL, Model: cfg.Model, APIKeyFile: cfg.APIKeyFile, Params: cfg.Params, Headers: cfg.Headers, HeaderFiles: cfg.HeaderFiles,
 		})
 	} else {
-		c.Model, err = openai.New(cfg)
+		model, err = openai.New(cfg)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	return model
 }
 
 func replying(t *testing.T, api string, reply modeltest.Reply) *client {
