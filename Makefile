@@ -20,7 +20,7 @@ IMAGES = $(CURDIR)/dist/images
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
@@ -33,14 +33,27 @@ demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
 test: ## Run the quick tests on real PostgreSQL; needs only Go
 	@.ci/test.sh quick
 
-.PHONY: test-slow
-test-slow: ## Run the other tests: race detector, system suites, examples, three PostgreSQL versions
+.PHONY: test-more
+test-more: ## Run the other product tests, the race detector, system suites and examples
 	@.ci/setup.sh test
+	@.ci/test.sh more
+
+.PHONY: test-slow
+test-slow: test-more ## Run test-more, then other PostgreSQL versions, query modes and modules
 	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
-	@.ci/test.sh slow
+	@.ci/test.sh matrix
 
 .PHONY: test-all
-test-all: test test-slow ## Run both
+test-all: test test-slow ## Run test and test-slow
+
+# The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
+.PHONY: check-release
+check-release: ## Run every check: those of CI, and the rest
+	@$(MAKE) -j1 --keep-going test-all lint vuln lint-k8s upgraded compat programs accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
+
+.PHONY: upgraded
+upgraded: ## Build an example with the newest versions of the direct dependencies
+	@.ci/upgraded.sh
 
 .PHONY: test-k8s
 test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
@@ -48,8 +61,8 @@ test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, wit
 	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
 
 .PHONY: compat
-compat: ## Check API, stored data and a rolling upgrade against the releases
-	go test -tags compat -count=1 -vet=off -timeout 20m -v -run '$(ONLY)' ./test/compat
+compat: ## Check API, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one)
+	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 20m -v -run '$(ONLY)' ./test/compat
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs one tier of the tests. The packages of a step share one PostgreSQL server.
 #
-#   .ci/test.sh quick   every product package and one end-to-end install; needs only Go
-#   .ci/test.sh slow    the rest: the race detector, files with the build tag "full", system
-#                       suites, examples, other PostgreSQL versions and other modules
+#   .ci/test.sh quick    every product package and one end-to-end install; needs only Go
+#   .ci/test.sh more     the other product tests, the race detector, system suites and examples
+#   .ci/test.sh matrix   other PostgreSQL versions, query modes and modules
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -33,28 +33,43 @@ flags=(-count=1 -parallel 4 -vet=off -timeout 20m)
 race=(env CGO_ENABLED=1 go test -race -exec 'env CGO_ENABLED=0')
 product=(./pkg/store ./pkg/worker ./internal/cli ./pkg/... ./internal/... ./cmd/... ./migrations/...)
 
+# The patterns have braces, which only eval expands.
+scenarios=$(eval ls $(grep -v '^#' .ci/slow-scenarios))
+
+# only FILE... sets the arguments of go test that select the tests of the files. It includes any other
+# package that has a test of the same name, because the quick tier skips by name.
+only() {
+	local names
+	names=$(tests_in "$@")
+	selected=(-run "$names" $(grep -rlE --include='*_test.go' "^func ${names:1:-1}\(" ./pkg ./internal ./migrations | xargs -n 1 dirname | sort -u))
+}
+
 quick() {
-	flags+=(-p "$(($(getconf _NPROCESSORS_ONLN) + 1))")
+	flags+=(-p "$(($(getconf _NPROCESSORS_ONLN) + 1))" -skip "$(tests_in $scenarios)")
 	step packages testcluster -- go test "${flags[@]}" $(packages '' "${product[@]}" ./test/{e2e/install,docs/repo,e2e/conformance,property/mutants})
 }
 
-slow() {
+more() {
 	flags+=(-tags full)
-	# These start no goroutines, and the quick tier has run them. The tagged tests of migrations run below.
-	local sequential='internal/(archivefile|config|cron|document|sizing|taskspec)|migrations'
+	# These start no goroutines, or only in the files of $concurrent.
+	local sequential='internal/(archivefile|cli|config|cron|document|sizing|taskspec)|migrations|pkg/store'
+	local concurrent=(internal/cli/{console,screen,server,task_wait}*_test.go pkg/store/{connect,notify,call_,operation_lanes,run_locking}*_test.go)
 	# test/e2e/observability also builds the worker, dispatcher and reconciler with the race detector.
-	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential|internal/cli" "${product[@]}" ./test/e2e/observability)
-	# Of the CLI, only the server and the live views are concurrent. Its other tests would take minutes here.
-	step "race detector, CLI" testcluster -- "${race[@]}" "${flags[@]}" -run "$(tests_in internal/cli/{console,screen,server,task_wait}*_test.go)" ./internal/cli
+	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential" "${product[@]}" ./test/e2e/observability)
+	only "${concurrent[@]}"
+	step "race detector, CLI and store" testcluster -- "${race[@]}" "${flags[@]}" "${selected[@]}"
 
-	local heavy
-	heavy=$(grep -rlx --include='*_test.go' '//go:build full && !race' ./pkg ./internal)
-	step "product tests without the race detector" testcluster -- go test "${flags[@]}" -run "$(tests_in $heavy)" $(dirname $heavy | sort -u)
+	only $(grep -rlx --include='*_test.go' '//go:build full && !race' pkg internal) \
+		$({ echo "$scenarios" && grep -rl --include='*_test.go' '^//go:build full' pkg internal migrations; } | grep -E "^($sequential)/")
+	step "other product tests" testcluster -- go test "${flags[@]}" -skip "$(tests_in "${concurrent[@]}")" "${selected[@]}"
 
 	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|docs/repo|e2e/(conformance|install|observability)|property/mutants)'
 	# TestGeneratedPrograms is `make programs`.
 	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGeneratedPrograms$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
+}
 
+matrix() {
+	flags+=(-tags full)
 	# The store's tests of what differs between versions: plans, catalogues, roles, locks and errors.
 	local versioned=(pkg/store/{plan,empty_plan,catalogue,run_fence_catalogue,archive_chain,task_notification,function_rules,doctor_violations,doctor_findings,doctor_horizon,run_locking,trigger,cluster_contract,run_fast_path,execmode,pooler,upgrade,cluster_watchdog}_test.go)
 	for version in 16 18; do
@@ -63,6 +78,12 @@ slow() {
 	done
 	for version in 15 18; do
 		step "install on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./test/e2e/install
+	done
+
+	for mode in exec simple_protocol cache_describe; do
+		step "commands and routes in query mode $mode" testcluster -- env LEASEHOLD_TEST_EXEC_MODE="$mode" \
+			go test "${flags[@]}" -skip "$(tests_in internal/cli/{cost,execmode}_test.go internal/console/{axe,browser*,screenshot}_test.go)" \
+			./internal/{cli,api,console,control,mcpserver,callbacks} ./pkg/{worker,dispatcher,reconciler}
 	done
 
 	for module in $(.ci/modules.sh | tail -n +2); do
@@ -75,9 +96,9 @@ slow() {
 in_folder() (cd "$1" && "${@:2}")
 
 case ${1:-} in
-quick | slow) "$1" ;;
+quick | more | matrix) "$1" ;;
 *)
-	echo "usage: $0 quick|slow" >&2
+	echo "usage: $0 quick|more|matrix" >&2
 	exit 2
 	;;
 esac
