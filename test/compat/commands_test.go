@@ -18,7 +18,11 @@ import (
 // Both versions run the script on their own copy of one database, with no process running.
 func TestCommandsKeepTheirExitCodesAndOutput(t *testing.T) {
 	t.Parallel()
-	u := newUpgrade(t, latest)
+	forEachReleaseSince(t, 2, testCommandsKeepTheirExitCodesAndOutput)
+}
+
+func testCommandsKeepTheirExitCodesAndOutput(t *testing.T, release *tree) {
+	u := newUpgrade(t, release)
 	data := storeScriptData(u)
 	for name, content := range scriptFiles {
 		writeFile(t, filepath.Join(u.dir, name), content)

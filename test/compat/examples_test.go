@@ -21,7 +21,11 @@ import (
 
 func TestReleasedExamplesPassTheirTests(t *testing.T) {
 	t.Parallel()
-	root := newWorkspace(t, latest).Root
+	forEachReleaseSince(t, 2, testReleasedExamplesPassTheirTests)
+}
+
+func testReleasedExamplesPassTheirTests(t *testing.T, release *tree) {
+	root := newWorkspace(t, release).Root
 	// TestLiveRuns needs the reader's own export. The application guide has no test, and is only compiled.
 	// The timeout exceeds the agent example's own, after which it stops its processes.
 	printed := output(t, root, "go", "test", "-count=1", "-vet=off", "-timeout=11m", "-skip=TestLiveRuns",
@@ -35,13 +39,17 @@ func TestReleasedExamplesPassTheirTests(t *testing.T) {
 
 func TestReleasedExampleFilesAreAccepted(t *testing.T) {
 	t.Parallel()
+	forEachReleaseSince(t, 2, testReleasedExampleFilesAreAccepted)
+}
+
+func testReleasedExampleFilesAreAccepted(t *testing.T, release *tree) {
 	w := lab.NewWorld(t, pgtest.New(t), &current.Programs)
 	for _, example := range []string{"agent", "decide", "quickstart", "receiver"} {
 		w.Leasehold([]string{"VMS_DSN=" + w.DB.DSN("operator")},
-			"config", "validate", "--config", filepath.Join(latest.Root, "examples", example, "leasehold.yaml")).Must(t)
+			"config", "validate", "--config", filepath.Join(release.Root, "examples", example, "leasehold.yaml")).Must(t)
 	}
 	for _, task := range []string{"decide/refund.yaml", "decide/reminder.yaml", "plans/order.json", "plans/payouts.json"} {
-		w.Leasehold(w.AsOperator(), "task", "create", "-f", filepath.Join(latest.Root, "examples", task)).Must(t)
+		w.Leasehold(w.AsOperator(), "task", "create", "-f", filepath.Join(release.Root, "examples", task)).Must(t)
 	}
 }
 
@@ -52,7 +60,11 @@ func createAndWait(cli func(...string) string, file string) string {
 
 func TestReleasedQuickStartsRun(t *testing.T) {
 	t.Parallel()
-	programs := newWorkspace(t, latest)
+	forEachReleaseSince(t, 2, testReleasedQuickStartsRun)
+}
+
+func testReleasedQuickStartsRun(t *testing.T, release *tree) {
+	programs := newWorkspace(t, release)
 	dir := filepath.Join(programs.Root, "guides", "shop")
 	writeFile(t, filepath.Join(dir, "order.json"), `{"task_id": "order-1", "workflow": "order"}`)
 	withDev(t, programs, "shop", devFolder(t), []string{"--config", filepath.Join(dir, "leasehold.yaml")}, func(cli func(...string) string) {
@@ -66,7 +78,11 @@ func TestReleasedQuickStartsRun(t *testing.T) {
 
 func TestReleasedAdapterResolvesALostResponse(t *testing.T) {
 	t.Parallel()
-	programs := newWorkspace(t, latest)
+	forEachReleaseSince(t, 2, testReleasedAdapterResolvesALostResponse)
+}
+
+func testReleasedAdapterResolvesALostResponse(t *testing.T, release *tree) {
+	programs := newWorkspace(t, release)
 	dir := filepath.Join(programs.Root, "examples", "customadapter")
 	w := lab.NewWorld(t, pgtest.New(t), programs)
 	desk := w.StartOther("desk", "-listen", "127.0.0.1:0", "-lose", "1")
@@ -83,7 +99,11 @@ func TestReleasedAdapterResolvesALostResponse(t *testing.T) {
 
 func TestReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T) {
 	t.Parallel()
-	w := lab.NewWorld(t, pgtest.New(t), newWorkspace(t, latest))
+	forEachReleaseSince(t, 2, testReleasedEmbeddingGuideServesATaskAndDrains)
+}
+
+func testReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T, release *tree) {
+	w := lab.NewWorld(t, pgtest.New(t), newWorkspace(t, release))
 	service := w.StartOther("embedding").MayEnd()
 	defer func() {
 		if service.Signal(syscall.SIGINT); service.Wait() != 0 {
@@ -107,8 +127,12 @@ func TestReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T) {
 // The guide's order sleeps for a day after its charge, so the test cancels it.
 func TestReleasedWorkflowGuideChargesAndRefunds(t *testing.T) {
 	t.Parallel()
+	forEachReleaseSince(t, 2, testReleasedWorkflowGuideChargesAndRefunds)
+}
+
+func testReleasedWorkflowGuideChargesAndRefunds(t *testing.T, release *tree) {
 	db, tool := pgtest.New(t), lab.NewTool(t)
-	guide, stock := lab.NewWorld(t, db, newWorkspace(t, latest)), lab.NewWorld(t, db, &current.Programs)
+	guide, stock := lab.NewWorld(t, db, newWorkspace(t, release)), lab.NewWorld(t, db, &current.Programs)
 	for _, name := range []string{"charge", "refund", "ship"} {
 		guide.AddTool(name, tool, tools.ClassOperationQuery, nil)
 		stock.AddTool(name, tool, tools.ClassOperationQuery, nil)

@@ -30,9 +30,8 @@ func (v version) finish(runs ...protocol.RunID) {
 	}
 }
 
-func TestFormat1WorkflowsReplayAcrossTheUpgrade(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, releaseOfFormat(1), fastTiming)
+func testFormat1WorkflowsReplay(t *testing.T, release *tree) {
+	s := newSite(t, release, fastTiming)
 	old := s.old.start()
 	unordered, resuming := s.old.create("map", "unordered", "0"), s.old.create("checkpoints", "resuming", "0")
 	// The release takes both branches of this one.
@@ -62,9 +61,8 @@ func TestFormat1WorkflowsReplayAcrossTheUpgrade(t *testing.T) {
 }
 
 // Remove this test when migrations.MinProtocol exceeds 1.
-func TestFormat1WorkerSkipsAJournalWithAHandledError(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, releaseOfFormat(1), fastTiming)
+func testFormat1WorkerSkipsAHandledError(t *testing.T, release *tree) {
+	s := newSite(t, release, fastTiming)
 	s.new.migrate()
 	upgraded := s.new.start(current.worker())
 	newer := s.new.create("newer", "fallback", t.TempDir()+"/failed")

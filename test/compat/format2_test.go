@@ -12,9 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 	"github.com/leasehold/leasehold/test/compat/testdata/format2"
 	"github.com/leasehold/leasehold/test/lab"
@@ -39,15 +38,6 @@ type continuation struct {
 	offline, resume func()
 }
 
-func TestFormat2RunsFinishAfterTheUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, release := range releases {
-		if release.journalFormat >= 2 {
-			t.Run(release.name, func(t *testing.T) { testFormat2RunsFinish(t, release) })
-		}
-	}
-}
-
 func testFormat2RunsFinish(t *testing.T, release *tree) {
 	u := newUpgrade(t, release)
 	processes := u.old.start()
@@ -63,7 +53,7 @@ func testFormat2RunsFinish(t *testing.T, release *tree) {
 			c.offline()
 		}
 	}
-	u.replayExport()
+	u.old.replayExport(format2.Workflows())
 
 	u.new.migrate()
 	u.new.start()
@@ -73,13 +63,9 @@ func testFormat2RunsFinish(t *testing.T, release *tree) {
 		}
 	}
 	for _, task := range slices.Sorted(maps.Keys(u.outcomes)) {
-		if got := u.new.awaitOutcome(task); got != u.outcomes[task] {
-			t.Errorf("task %s: %s, want %s", task, got, u.outcomes[task])
-		}
+		u.new.checkOutcome(task, u.outcomes[task])
 	}
-	if diff := cmp.Diff(u.intents, u.effects()); diff != "" {
-		t.Fatalf("effects by intent (-want +got):\n%s", diff)
-	}
+	u.checkEffects(t, u.intents)
 	u.new.cli("doctor")
 	u.new.archiveAll(export) // continues the release's export
 	u.old.cli("archive", "verify", export)
@@ -130,14 +116,14 @@ func (u *upgrade) archiveFinishedRuns(export string) protocol.RunID {
 }
 
 // replayExport replays the release's `run export` with the working tree's workflowtest.
-func (u *upgrade) replayExport() {
+func (v version) replayExport(workflows []workflow.Workflow) {
 	var runs strings.Builder
-	for _, wf := range format2.Workflows() {
-		runs.WriteString(u.old.cli("run", "export", "--workflow", wf.Name()))
+	for _, wf := range workflows {
+		runs.WriteString(v.cli("run", "export", "--workflow", wf.Name()))
 	}
-	file := filepath.Join(u.t.TempDir(), "runs.jsonl")
-	writeFile(u.t, file, runs.String())
-	workflowtest.Replay(u.t, file, format2.Workflows()...)
+	file := filepath.Join(v.t.TempDir(), "runs.jsonl")
+	writeFile(v.t, file, runs.String())
+	workflowtest.Replay(v.t, file, workflows...)
 }
 
 func (v version) signal(task protocol.TaskID, name, data string, flags ...string) {
@@ -175,6 +161,14 @@ func (v version) awaitOutcome(task protocol.TaskID) (outcome string) {
 		return outcome != "null"
 	})
 	return outcome
+}
+
+func (v version) checkOutcome(task protocol.TaskID, want string) {
+	v.t.Helper()
+	got := v.awaitOutcome(task)
+	if got != want {
+		v.t.Errorf("task %s: %s, want %s", task, got, want)
+	}
 }
 
 // poll is Until with fewer queries, which leaves the CPU to the other tests.

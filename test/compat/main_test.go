@@ -29,12 +29,17 @@ func run(m *testing.M) (int, error) {
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		return 1, err
 	}
+	var err error
+	selected, err = selectReleases(os.Getenv(releasesVariable))
+	if err != nil {
+		return 1, err
+	}
 	dir, err := os.MkdirTemp("", "leasehold-compat-")
 	if err != nil {
 		return 1, err
 	}
 	defer os.RemoveAll(dir)
-	for _, release := range releases {
+	for _, release := range selected {
 		release.Extra = []string{release.workerFolder()}
 		if err := release.export(dir); err != nil {
 			return 1, err

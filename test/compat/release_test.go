@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/leasehold/leasehold/migrations"
@@ -19,10 +20,16 @@ import (
 var releases = []*tree{
 	{name: "9f4eb95", journalFormat: 1},
 	{name: "98c736b", journalFormat: 2},
+	{name: "39aac02", journalFormat: 3},
 }
 
+// releasesVariable is the environment variable that selects among releases.
+const releasesVariable = "LEASEHOLD_TEST_RELEASES"
+
 var (
-	// latest is the release that a rolling upgrade starts from.
+	// selected has the releases that this run builds and checks. TestMain sets it.
+	selected []*tree
+	// latest is the newest release. It is always selected.
 	latest  = releases[len(releases)-1]
 	current = &tree{name: "current", journalFormat: latest.journalFormat}
 )
@@ -32,7 +39,7 @@ type tree struct {
 	lab.Programs
 	// name is the commit of a release.
 	name string
-	// journalFormat selects the user's worker in testdata.
+	// journalFormat selects the user's worker in testdata, and the checks that apply.
 	journalFormat int
 }
 
@@ -75,23 +82,39 @@ func (r *tree) runsOnCurrentSchema(t *testing.T) bool {
 	return r.protocol(t) >= migrations.MinProtocol
 }
 
-// forEachRelease runs test in parallel for each release.
+// selectReleases returns the releases that a value of releasesVariable names.
+func selectReleases(value string) ([]*tree, error) {
+	switch value {
+	case "":
+		return releases, nil
+	case "newest":
+		return []*tree{latest}, nil
+	}
+	return nil, fmt.Errorf(`%s is %q: leave it empty for all releases, or set it to "newest"`, releasesVariable, value)
+}
+
+// releasesSince returns the selected releases that write a journal format or a later one.
+func releasesSince(format int) []*tree {
+	return slices.DeleteFunc(slices.Clone(selected), func(r *tree) bool { return r.journalFormat < format })
+}
+
+// forEachRelease runs test in parallel for each selected release.
 func forEachRelease(t *testing.T, test func(*testing.T, *tree)) {
 	t.Helper()
-	for _, release := range releases {
+	forEachReleaseSince(t, 1, test)
+}
+
+// forEachReleaseSince is forEachRelease for a test of features that came with a journal format.
+func forEachReleaseSince(t *testing.T, format int, test func(*testing.T, *tree)) {
+	t.Helper()
+	matching := releasesSince(format)
+	if len(matching) == 0 {
+		t.Fatalf("no release writes journal format %d", format)
+	}
+	for _, release := range matching {
 		t.Run(release.name, func(t *testing.T) {
 			t.Parallel()
 			test(t, release)
 		})
 	}
-}
-
-// releaseOfFormat returns the last release that writes a journal format.
-func releaseOfFormat(format int) (found *tree) {
-	for _, release := range releases {
-		if release.journalFormat == format {
-			found = release
-		}
-	}
-	return found
 }

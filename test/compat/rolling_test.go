@@ -29,7 +29,15 @@ const (
 
 // Not parallel: the load needs the machine.
 func TestRollingUpgradeUnderLoad(t *testing.T) {
-	s := newSite(t, latest, "")
+	for _, release := range releasesSince(2) {
+		if release == latest || release.runsOnCurrentSchema(t) {
+			t.Run(release.name, func(t *testing.T) { testRollingUpgrade(t, release) })
+		}
+	}
+}
+
+func testRollingUpgrade(t *testing.T, release *tree) {
+	s := newSite(t, release, "")
 	later := newLaterReleases(t)
 	old := s.old.start()
 	traffic := startLoad(t, s.old.startConsole())

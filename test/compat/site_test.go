@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/localpg"
@@ -104,7 +105,7 @@ dispatcher: {poll_interval: 200ms}
 reconciler: {interval: 500ms}
 `
 
-// newSite installs a release. config has sections to add to siteConfig.
+// newSite installs a release. config continues siteConfig, so it may begin with more tools, whose URL is %[1]s.
 func newSite(t *testing.T, release *tree, config string) site {
 	t.Helper()
 	db, dir := startCluster(t), t.TempDir()
@@ -114,12 +115,22 @@ func newSite(t *testing.T, release *tree, config string) site {
 	release.Run(t, dir, nil, "leasehold", "keys", "new", "--dir", dir).Must(t)
 	check(t, migrations.CreateLogins(t.Context(), db.DSN("superuser"), "", db.Password()))
 	tool, file := lab.NewTool(t), filepath.Join(dir, "leasehold.yaml")
-	writeFile(t, file, fmt.Sprintf(siteConfig, tool.URL+"/effects", dir, sha256.Sum256([]byte(token)))+config)
+	writeFile(t, file, fmt.Sprintf(siteConfig+config, tool.URL+"/effects", dir, sha256.Sum256([]byte(token))))
 	open := func(r *tree) version {
 		r.Folder(t, "leasehold", r.worker(), "dispatcher") // build before any clock runs
 		return version{lab.NewWorld(t, db, &r.Programs), t, r, file}
 	}
 	return site{open(release), open(current), tool, db, dir}
+}
+
+// insertConfig adds text after a part of the configuration, for the processes that start later.
+func (s site) insertConfig(t *testing.T, after, text string) {
+	t.Helper()
+	head, tail, found := strings.Cut(readFile(t, s.old.config), after)
+	if !found {
+		t.Fatalf("the configuration has no %q", after)
+	}
+	writeFile(t, s.old.config, head+after+text+tail)
 }
 
 // cli runs an operator's command that must succeed.
@@ -180,6 +191,14 @@ func (s site) effects() map[string]int {
 	return effects
 }
 
+func (s site) checkEffects(t *testing.T, want map[string]int) {
+	t.Helper()
+	diff := cmp.Diff(want, s.effects())
+	if diff != "" {
+		t.Fatalf("effects by intent (-want +got):\n%s", diff)
+	}
+}
+
 func (s site) checkOneEffectPerTask(t *testing.T) {
 	t.Helper()
 	tasks := int(s.new.Number(`SELECT count(*) FROM leasehold.agent_tasks`))
@@ -191,9 +210,10 @@ func (s site) checkOneEffectPerTask(t *testing.T) {
 // console is a running console with a client for its API.
 type console struct {
 	*client.Client
-	t    *testing.T
-	url  string
-	http *http.Client
+	t       *testing.T
+	process *lab.Process
+	url     string
+	http    *http.Client
 }
 
 func (v version) startConsole() console {
@@ -201,7 +221,7 @@ func (v version) startConsole() console {
 	p := v.StartOther("leasehold", "console", "--config", v.config, "--set", "database.dsn="+v.DB.DSN("operator"))
 	transport := &http.Transport{}
 	v.t.Cleanup(transport.CloseIdleConnections)
-	c := console{t: v.t, url: p.AwaitLog(`http://127\.0\.0\.1:\d+`), http: &http.Client{Transport: strictTransport{v.t, transport}, Timeout: lab.Limit}}
+	c := console{t: v.t, process: p, url: p.AwaitLog(`http://127\.0\.0\.1:\d+`), http: &http.Client{Transport: strictTransport{v.t, transport}, Timeout: lab.Limit}}
 	var err error
 	c.Client, err = client.New(c.url, client.WithToken(token), client.WithHTTPClient(c.http))
 	check(v.t, err)
@@ -235,4 +255,22 @@ func (c console) openAPI() string {
 	body, err := io.ReadAll(resp.Body)
 	check(c.t, err)
 	return string(body)
+}
+
+// request sends JSON to a route such as "POST /mcp". Unlike the client, it accepts any status.
+func (c console) request(bearer, route, body string) (status int, response string) {
+	c.t.Helper()
+	method, path, _ := strings.Cut(route, " ")
+	req, err := http.NewRequestWithContext(c.t.Context(), method, c.url+path, strings.NewReader(body))
+	check(c.t, err)
+	req.Header.Set("Authorization", "Bearer "+bearer)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Accept", "application/json, text/event-stream")
+	caller := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: lab.Limit}
+	resp, err := caller.Do(req)
+	check(c.t, err)
+	defer resp.Body.Close()
+	content, err := io.ReadAll(resp.Body)
+	check(c.t, err)
+	return resp.StatusCode, string(content)
 }

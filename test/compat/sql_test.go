@@ -30,8 +30,12 @@ func sqlFiles(t *testing.T, p *tree, root string) map[string]string {
 
 func TestReleasedSchemaFilesAreUnchanged(t *testing.T) {
 	t.Parallel()
+	forEachRelease(t, testReleasedSchemaFilesAreUnchanged)
+}
+
+func testReleasedSchemaFilesAreUnchanged(t *testing.T, release *tree) {
 	now := sqlFiles(t, current, "schema")
-	for name, content := range sqlFiles(t, latest, "schema") {
+	for name, content := range sqlFiles(t, release, "schema") {
 		if now[name] != content {
 			t.Errorf("migrations/%s is released and was changed: restore it and add a migration", name)
 		}

@@ -16,6 +16,19 @@ func TestWorkStoredByAReleaseFinishes(t *testing.T) {
 	forEachRelease(t, testStoredWorkFinishes)
 }
 
+// The formats share one test, so that it checks something for any selection of releases.
+func TestRunsInFlightFinishAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, func(t *testing.T, release *tree) {
+		if release.journalFormat >= 2 {
+			testFormat2RunsFinish(t, release)
+			return
+		}
+		t.Run("workflows replay", func(t *testing.T) { testFormat1WorkflowsReplay(t, release) })
+		t.Run("the released worker skips a handled error", func(t *testing.T) { testFormat1WorkerSkipsAHandledError(t, release) })
+	})
+}
+
 func testStoredWorkFinishes(t *testing.T, release *tree) {
 	s := newSite(t, release, fastTiming)
 	old, now := s.old, s.new

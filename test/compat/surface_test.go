@@ -41,21 +41,29 @@ func TestGoAPIIsCompatible(t *testing.T) {
 
 func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, latest, "")
-	before := s.old.File(s.old.startConsole().openAPI())
-	s.new.migrate()
-	after := s.new.File(s.new.startConsole().openAPI())
-	output(t, current.Root, goTool(t, "oasdiff"), "breaking", "--fail-on", "WARN", "--allow-external-refs=false", before, after)
+	oasdiff := goTool(t, "oasdiff")
+	forEachReleaseSince(t, 2, func(t *testing.T, release *tree) {
+		s := newSite(t, release, "")
+		before := s.old.File(s.old.startConsole().openAPI())
+		s.new.migrate()
+		after := s.new.File(s.new.startConsole().openAPI())
+		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false", before, after)
+	})
 }
 
 func TestReleasedNamesStillExist(t *testing.T) {
 	t.Parallel()
+	forEachReleaseSince(t, 2, testReleasedNamesStillExist)
+}
+
+func testReleasedNamesStillExist(t *testing.T, release *tree) {
 	for kind, list := range map[string]func(*testing.T, *tree) []string{
-		"commands and flags": commandLine, "config keys": configKeys, "tool settings": toolSettings, "metrics": documentedMetrics,
+		"commands and flags": commandLine, "tool settings": toolSettings, "metrics": documentedMetrics,
+		"config keys": func(t *testing.T, p *tree) []string { return configKeys(t, p, release) },
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			checkKept(t, list(t, latest), list(t, current))
+			checkKept(t, list(t, release), list(t, current))
 		})
 	}
 }
@@ -107,10 +115,10 @@ func commandLine(t *testing.T, p *tree) (names []string) {
 }
 
 // configKeys lists keys with their environment variables. Both programs read the released example.
-func configKeys(t *testing.T, p *tree) (names []string) {
+func configKeys(t *testing.T, p, release *tree) (names []string) {
 	t.Helper()
 	var printed struct{ Settings []struct{ Key, Env string } }
-	out := p.Run(t, latest.Root, nil, "leasehold", "config", "print", "-o", "json", "--config", "config.example.yaml").Must(t)
+	out := p.Run(t, release.Root, nil, "leasehold", "config", "print", "-o", "json", "--config", "config.example.yaml").Must(t)
 	check(t, json.Unmarshal([]byte(out), &printed))
 	for _, s := range printed.Settings {
 		names = append(names, s.Key+" "+s.Env)

@@ -26,6 +26,7 @@ import ("context"; "errors"; "fmt"; "testing"; "time"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest")
+var _ protocol.StepID // only some releases' guides use the package
 `
 
 // newWorkspace copies a release's examples and guide programs into a Go workspace, where they

@@ -1,0 +1,69 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/modeltest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// models names the entries of modelsConfig.
+var models = []string{"chat", "chat-stream", "responses", "anthropic"}
+
+const modelsConfig = `
+models:
+  - {name: chat, model: chat, base_url: %[1]q, params: {temperature: 0.5}}
+  - {name: chat-stream, model: chat-stream, base_url: %[1]q, stream: true}
+  - {name: responses, model: responses, api: responses, base_url: %[1]q, params: {reasoning: {effort: high}}}
+  - {name: anthropic, model: anthropic, api: anthropic, base_url: %[1]q, params: {thinking: {type: adaptive}}}
+`
+
+const describedTool = `
+  - {name: orders.get, kind: http, description: "Get an <order>.", config: {url: "%[1]s", capabilities: {class: none}},
+     input_schema: {type: object, properties: {task: {type: string, maxLength: 100}}, required: [task]}}
+`
+
+// newModelSite installs a release whose models all follow one script.
+func newModelSite(t *testing.T, release *tree, script func(modeltest.Request) modeltest.Reply) (site, *modeltest.Server) {
+	t.Helper()
+	server := modeltest.Start(script)
+	t.Cleanup(server.Close)
+	return newSite(t, release, describedTool+fastTiming+fmt.Sprintf(modelsConfig, server.BaseURL)), server
+}
+
+// No test calls a real provider, so equal bytes are the evidence that providers still accept a request.
+func TestFirstModelRequestKeepsItsBytes(t *testing.T) {
+	t.Parallel()
+	forEachReleaseSince(t, 3, testFirstModelRequestKeepsItsBytes)
+}
+
+func testFirstModelRequestKeepsItsBytes(t *testing.T, release *tree) {
+	s, server := newModelSite(t, release, func(modeltest.Request) modeltest.Reply { return modeltest.Reply{Text: "Done."} })
+	const input = `{model: %s, system: Be brief., prompt: "Où est <order> \"7\" & 8?\n", tools: [orders.get, quick, ask_user],
+		messages: [{role: user, content: Hello}, {role: assistant, content: Hello.}], images: [{media_type: image/png, data: iVBORw0KGgo=}]}`
+	firstRequests := func(v version) map[string]string {
+		defer stop(t, v.start(v.tree.worker())...)
+		bodies := map[string]string{}
+		for _, model := range models {
+			task, earlier := protocol.TaskID(v.tree.name+"-"+model), len(server.Requests())
+			v.create(task, "agent", fmt.Sprintf(input, model))
+			outcome := v.awaitOutcome(task)
+			requests := server.Requests()[earlier:]
+			if len(requests) != 1 {
+				t.Fatalf("task %s: %s after %d valid requests, want one", task, outcome, len(requests))
+			}
+			bodies[model] = string(requests[0].Body)
+		}
+		return bodies
+	}
+	before := firstRequests(s.old)
+	s.new.migrate()
+	for model, body := range firstRequests(s.new) {
+		if body != before[model] {
+			t.Errorf("the request to %s changed:\nrelease: %#q\nnow:     %#q", model, before[model], body)
+		}
+	}
+}
