@@ -163,3 +163,17 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
     archive_runs(c.runs, p_tenant, p_workflow, p_queue, p_age_ms, p_actor) a
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.archive_tasks TO leasehold_reconciler, leasehold_operator;
+
+CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover(
+  p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM acknowledge_failover_v2(p_seen, p_next, p_lost, p_beat, p_top_epoch, false, p_actor, p_reason)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
+
+CREATE OR REPLACE FUNCTION leasehold.release_failover_holds(p_tool text, p_actor text, p_reason text) RETURNS bigint
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT release_failover_holds_v2(p_tool, false, p_actor, p_reason)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds TO leasehold_operator;

@@ -312,7 +312,7 @@ func TestPurgedIntentThatWasCompensatedIsFree(t *testing.T) {
 	task := protocol.TaskID(r.spot("").task)
 	b.cancel(r.lease.RunID)
 	undo := b.compensation(r.held)
-	undo.effect("1:refund", "")
+	undo.effect(undo.undoStep(), "")
 	undo.must(store.WriteComplete, nil)
 	b.erase(task)
 	b.refunded("")

@@ -65,6 +65,8 @@ type Acknowledgement struct {
 	// Water is the witness's newest heartbeat, or zero.
 	Water Beat
 	By    Actor
+	// NoDispatch leaves the gate at no_dispatch, so that nothing is sent until an operator opens it.
+	NoDispatch bool
 }
 
 // Acknowledged counts what an acknowledgement changed.
@@ -77,7 +79,7 @@ type Acknowledged struct {
 
 // -- name: AcknowledgeFailover
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
-  FROM leasehold.acknowledge_failover($1, $2, $3, $4, $5, $6, $7)`
+  FROM leasehold.acknowledge_failover_v2($1, $2, $3, $4, $5, $6, $7, $8)`
 
 // AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first
 // fence the old server. The error wraps ErrConflict if another caller was faster or there is
@@ -89,7 +91,7 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 		Doubts, Raised, Held int64
 	}
 	rows, err := query(ctx, s, once("acknowledge the failover", acknowledgeSQL,
-		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.By.Name, a.By.Reason,
+		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.NoDispatch, a.By.Name, a.By.Reason,
 	).within(bulkTimeout), pgx.RowToStructByPos[row])
 	if err != nil {
 		return Acknowledged{}, err
@@ -110,17 +112,29 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 }
 
 // -- name: ReleaseFailoverHolds
-const releaseHoldsSQL = `SELECT leasehold.release_failover_holds($1, $2, $3)`
+const releaseHoldsSQL = `SELECT leasehold.release_failover_holds_v2($1, $2, $3, $4)`
 
-// ReleaseFailoverHolds releases the operations of a tool that an acknowledgement held. If tool is
-// "", it releases all, and also stops holding the operations that the same tasks plan later. It
-// returns the number of operations that became claimable.
+// ReleaseFailoverHolds ends the wait for lost history of a tool's present and future operations, or
+// of all tools' if tool is "". Other holds remain, and so do those that [Store.AuditEffect] has caused.
+// It returns the number of operations whose wait it has ended.
 func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
-	rows, err := query(ctx, s, once("release failover holds", releaseHoldsSQL, tool, by.Name, by.Reason).within(bulkTimeout), pgx.RowTo[int64])
+	return s.releaseHolds(ctx, tool, false, by)
+}
+
+// ReleaseDespiteAudit is [Store.ReleaseFailoverHolds], and also drops the audited effects that no
+// operation accounts for. Their calls can then be sent again.
+func (s *Store) ReleaseDespiteAudit(ctx context.Context, tool string, by Actor) (int64, error) {
+	return s.releaseHolds(ctx, tool, true, by)
+}
+
+func (s *Store) releaseHolds(ctx context.Context, tool string, despiteAudit bool, by Actor) (int64, error) {
+	rows, err := query(ctx, s, once("release failover holds", releaseHoldsSQL, tool, despiteAudit, by.Name, by.Reason).within(bulkTimeout), pgx.RowTo[int64])
 	if err != nil {
 		return 0, err
 	}
 	s.notifier.send(ChannelOperations)
+	s.notifier.send(ChannelResults)
+	s.notifier.send(ChannelRuns)
 	return rows[0], nil
 }
 
@@ -138,7 +152,7 @@ type FailoverView struct {
 //
 // -- name: FailoverView
 const failoverViewSQL = `SELECT
-  (SELECT count(*) FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover'),
+  (SELECT count(*) FROM leasehold.held_by_lost_history()),
   (SELECT count(*) FROM leasehold.failover_tasks),
   (SELECT count(*) FROM (SELECT DISTINCT j.operation_id FROM (
      SELECT x.operation_id FROM leasehold.operation_journal x WHERE x.entry > 0 AND x.from_status IS NULL OFFSET 0) j) e
@@ -164,12 +178,15 @@ type LedgerEntry struct {
 }
 
 // -- name: LedgerEntries
-const ledgerEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status, o.status = 'prepared' AND o.hold = 'failover', o.created_at
-  FROM leasehold.tool_operations o WHERE o.operation_id = ANY ($1)`
+const ledgerEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status,
+    CASE WHEN o.status IN ('prepared','unknown') THEN 'failover' = ANY (leasehold.holds_of(o.operation_id)) ELSE false END, o.created_at
+  FROM leasehold.tool_operations o WHERE o.operation_id = ANY ($1::text[])
+  UNION ALL SELECT o.operation_id, o.tool_name, o.status, false, o.created_at
+  FROM leasehold.archived_operations o WHERE o.operation_id = ANY ($1::text[])`
 
 // -- name: HeldEntries
 const heldEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status, true, o.created_at
-  FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover' AND o.tool_name = $1
+  FROM leasehold.held_by_lost_history() o WHERE o.tool_name = $1
   ORDER BY o.created_at, o.operation_id`
 
 // LedgerEntries returns the entries of the operations among ids that exist. The role must be able
@@ -188,7 +205,7 @@ func (s *Store) HeldSinceFailover(ctx context.Context, tool string) ([]LedgerEnt
 // -- name: OpenTools
 const openToolsSQL = `
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL UNION
-  SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover' UNION
+  SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL UNION
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'dispatching' UNION
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL UNION
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL`

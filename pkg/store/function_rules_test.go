@@ -22,6 +22,9 @@ var unpinned = map[string]string{
 	"operation_may_become": "inlined into the trigger's expression; reads no table",
 	"may_duplicate":        "inlined into the trigger's expression; reads no table",
 	"fence":                "inlined; reads no table",
+	"send_fence":           "inlined; reads no table",
+	"run_may_send":         "inlined; reads no table",
+	"lineage_of":           "inlined; reads no table",
 	"lease_is_held":        "inlined; reads no table",
 	"lease_is_free":        "inlined; reads no table",
 	"entry_action":         "inlined; reads no table",
@@ -49,7 +52,7 @@ var unpinned = map[string]string{
 	"refuse_orphans": "fires whenever a run is queued or waits", "agent_runs_end": "fires on every write of a run",
 	"agent_runs_last":            "a guard like the others",
 	"tool_operations_transition": "fires on every write of an operation",
-	"tool_operations_birth":      "fires on every intent", "tool_operations_failover": "fires on every intent",
+	"tool_operations_birth":      "fires on every intent", "hold_new_operations": "fires on every intent",
 	"operation_journal_arc": "fires on every transition", "database_gate_forward": "a guard like the others",
 	"contract_beat_forward": "fires twice a second", "failover_tasks_forward": "a guard like the others",
 }

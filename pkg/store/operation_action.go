@@ -45,6 +45,10 @@ func (r actionRow) err(verb, notAllowed string) error {
 		return fmt.Errorf("%s: %w: the proposal is recorded and expires in 24 hours", verb, protocol.ErrSecondPerson)
 	case "same_person":
 		return fmt.Errorf("%s: %w: this operator made the proposal", verb, protocol.ErrSecondPerson)
+	case "happened":
+		return fmt.Errorf("%s: %w: an audit has found its effect; resolve it as happened", verb, protocol.ErrNotAllowed)
+	case "behind":
+		return fmt.Errorf("%s: %w: another operation has its intent or its resource; decide that one first", verb, protocol.ErrNotAllowed)
 	default:
 		return fmt.Errorf("%s: %w: %s", verb, protocol.ErrNotAllowed, notAllowed)
 	}

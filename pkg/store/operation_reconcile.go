@@ -178,6 +178,6 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	case "same_person":
 		return revision, fmt.Errorf("%s: %w: %s made the proposal", verb, protocol.ErrSecondPerson, d.Actor.Name)
 	default:
-		return revision, r.err(verb, fmt.Sprintf("the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight", r.Status))
+		return revision, r.err(verb, fmt.Sprintf("the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight. One that is held after a failover can be marked succeeded, approved or denied", r.Status))
 	}
 }

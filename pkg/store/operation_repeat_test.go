@@ -281,7 +281,7 @@ func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
 				} else {
 					b.cancel(first.lease.RunID)
 					h := b.compensation(first.held)
-					undo = h.refund(h.operation("1:refund", "undo", keyed, `{}`), "")
+					undo = h.refund(h.operation(h.undoStep(), "undo", keyed, `{}`), "")
 				}
 				second := b.refund("")
 				second.wantWaiting(first)
@@ -313,7 +313,7 @@ func TestCompensationWithItsOriginalsIntentDoesNotWaitForItself(t *testing.T) {
 	first := b.refunded(`"compensate": {"tool": "refund", "request": {"invoice": 1}}`)
 	b.cancel(first.lease.RunID)
 	h := b.compensation(first.held)
-	h.refund(h.operation("1:refund", "refund", oncePerInvoice, `{"invoice":1}`), "").wantStopped(first)
+	h.refund(h.operation(h.undoStep(), "refund", oncePerInvoice, `{"invoice":1}`), "").wantStopped(first)
 }
 
 func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {

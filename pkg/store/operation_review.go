@@ -53,7 +53,8 @@ func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, too
 
 // -- name: ReadDesk
 const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(last_basis, ''), none_executed, seen_succeeded,
-    resend_after_ms, retention_left_ms, settled, in_hand_ms, paused_ms, authorized, needs_approval, contradictions
+    resend_after_ms, retention_left_ms, settled, in_hand_ms, paused_ms, authorized, needs_approval, contradictions,
+    leasehold.has_hold($1, 'failover'), leasehold.holds_of($1)
   FROM leasehold.read_desk($1)`
 
 // ReadDesk reads the facts that determine which actions an operator may take on an operation. The
@@ -62,7 +63,8 @@ func (s *Store) ReadDesk(ctx context.Context, id protocol.OperationID) (Desk, er
 	list, err := query(ctx, s, retried("read operation state", readDeskSQL, string(id)), func(row pgx.CollectableRow) (d Desk, err error) {
 		err = row.Scan((*string)(&d.Status), (*int64)(&d.Revision), (*[]byte)(&d.Capabilities), &d.RunLive, &d.LastBasis,
 			&d.NoneExecuted, &d.SeenSucceeded, (*milliseconds)(&d.ResendAfter), (*milliseconds)(&d.RetentionLeft), &d.Settled,
-			(*milliseconds)(&d.InHand), (*milliseconds)(&d.Paused), &d.Authorized, &d.NeedsApproval, &d.Contradictions)
+			(*milliseconds)(&d.InHand), (*milliseconds)(&d.Paused), &d.Authorized, &d.NeedsApproval, &d.Contradictions,
+			&d.LostHistory, &d.Holds)
 		return d, err
 	})
 	return one("operation "+string(id), list, err)

@@ -232,6 +232,10 @@ type Desk struct {
 	Authorized     bool
 	NeedsApproval  bool
 	Contradictions int64
+	// LostHistory reports whether a failover may have lost the record of a send.
+	LostHistory bool
+	// Holds is [OperationView.Holds].
+	Holds []string
 }
 
 // Amendment replaces the request of an operation that has not been sent.

@@ -138,6 +138,8 @@ type OperationView struct {
 	Follows protocol.OperationID `json:"follows,omitempty"`
 	// RepeatAllowed reports that an operator has allowed one operation to follow it.
 	RepeatAllowed bool `json:"repeat_allowed,omitempty"`
+	// Holds are all reasons for which an open operation is not sent. Hold shows one of them.
+	Holds []string `json:"holds,omitempty"`
 }
 
 // Proposal is a decision about an unknown operation. It takes effect if a second operator makes the

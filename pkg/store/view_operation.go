@@ -100,7 +100,7 @@ func scanListedOperation(row pgx.CollectableRow) (l listedOperation, err error) 
 		&o.EffectVersion, &o.Tool, &o.Class, (*string)(&o.Status), (*int64)(&o.Revision), &o.Attempts, &o.Hold,
 		&o.Attention, &o.ResolvedBy, &o.RemoteID, &o.FirstSendAt, &o.UnknownSince, &o.NextAttemptAt, &o.Digest,
 		&o.CreatedAt, &o.UpdatedAt, &o.ApprovedUntil, &o.Amended, &o.SettledAt, &o.AssignedTo, &o.SnoozedUntil,
-		&o.Repeats, &o.Follows, &o.RepeatAllowed, &o.LastBasis,
+		&o.Repeats, &o.Follows, &o.RepeatAllowed, &o.Holds, &o.LastBasis,
 		&o.Proposal, &o.ArchivedAt, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), (*[]byte)(&o.Result),
 		&l.runCreatedAt, (*string)(&l.Waiting))
 	decode(&o.Result)

@@ -3,6 +3,7 @@ package worker_test
 import (
 	"encoding/json"
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -116,7 +117,7 @@ func TestCompensationWaitsForOpenOperationOfCancelledRun(t *testing.T) {
 	}
 	b.serve(t, echo)
 	b.awaitStatus(t, compensating, protocol.RunSucceeded)
-	if got := b.operations(t, compensating); got != "1:a:succeeded" {
+	if got := b.operations(t, compensating); !regexp.MustCompile(`^a:[0-9a-f]{16}:succeeded$`).MatchString(got) {
 		t.Errorf("operations of the compensation are %q", got)
 	}
 }

@@ -106,6 +106,11 @@ BEGIN
   DELETE FROM pending_signals x WHERE x.task_id = ANY (p_tasks);
   DELETE FROM purged_signal_keys x WHERE x.task_id = ANY (p_tasks);
   DELETE FROM failover_tasks x WHERE x.task_id = ANY (p_tasks);
+  DELETE FROM lost_effects x WHERE x.lineage = ANY (ARRAY(SELECT lineage_of(unnest(p_runs)))) AND (
+    x.root_task = ANY (p_tasks) OR x.run_id = ANY (p_runs)
+    OR NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id BETWEEN x.lineage AND lineage_of(x.run_id, 'f')));
+  -- Its family is not known, so it may be this one's.
+  UPDATE lost_effects x SET result = NULL WHERE x.lineage = ANY (ARRAY(SELECT lineage_of(unnest(p_runs)))) AND x.root_task IS NULL;
   DELETE FROM child_tasks x WHERE x.task_id = ANY (p_tasks);
   -- A concurrent creation waits for this transaction, and then finds the record.
   DELETE FROM agent_tasks x WHERE x.task_id = ANY (p_tasks);

@@ -1,5 +1,5 @@
--- Operator actions for a failover: close the gate before a planned one, acknowledge one that has
--- happened, and release the operations that it held.
+-- Operator actions for a failover: close the gate before a planned one, and acknowledge one that has
+-- happened. lost_history.sql has what follows a possible loss.
 
 -- close_gate closes the gate for a switchover. It returns the transaction id for writers_before.
 CREATE OR REPLACE FUNCTION leasehold.close_gate(p_actor text, p_reason text) RETURNS xid8
@@ -52,20 +52,12 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_durability TO leasehold_operator;
 
--- may_duplicate reports whether a second send may cause a second effect. Query support does not
--- prevent that, because a tool is not queried before a first send. It is inlined, because a trigger
--- calls it for every new operation.
-CREATE OR REPLACE FUNCTION leasehold.may_duplicate(p_capabilities jsonb) RETURNS boolean
-LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
-  SELECT coalesce(p_capabilities ->> 'class', 'none') NOT IN ('idempotency_key','deterministic_id')
-     AND NOT coalesce((p_capabilities ->> 'read_only')::boolean, false)
-$$;
-
--- acknowledge_failover starts incarnation p_next on this server. The caller has fenced the old
+-- acknowledge_failover_v2 starts incarnation p_next on this server. The caller has fenced the old
 -- primary and written p_next to the witness. The gate stays closed until this transaction commits.
+-- With p_no_dispatch it then allows everything but sends.
 -- outcome: ok | conflict (the incarnation is not p_seen) | not_needed | standby.
-CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover(
-  p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_actor text, p_reason text
+CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover_v2(
+  p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_no_dispatch boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '10s' AS $$
@@ -108,14 +100,15 @@ BEGIN
   SET beat = greatest(b.beat, p_beat) + 1, nonce = gen_random_uuid(), lsn = flushed_lsn(), at = v_at,
       proven_at = 'epoch', top_epoch = v_top + 1;
   UPDATE database_gate
-  SET state = 'open', reason = '', drained = false, incarnation = p_next, updated_at = v_at, postmaster_start = pg_postmaster_start_time(),
+  SET state = CASE WHEN p_no_dispatch THEN 'no_dispatch' ELSE 'open' END, reason = CASE WHEN p_no_dispatch THEN p_reason ELSE '' END,
+      drained = false, incarnation = p_next, updated_at = v_at, postmaster_start = pg_postmaster_start_time(),
       system_identifier = live_system(),
       timeline = live_timeline();
   PERFORM write_audit(p_actor, 'failover', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_unknown, 'raised', v_raised, 'held', v_held));
   RETURN QUERY SELECT 'ok', p_next, v_unknown, v_raised, v_held;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover_v2 TO leasehold_operator, leasehold_reconciler;
 
 -- raise_epochs revokes every lease and raises its epoch above p_top_epoch, so that the fence also
 -- rejects an owner from the lost history. It returns the number of leases.
@@ -139,74 +132,4 @@ BEGIN
   FROM raised x;
   GET DIAGNOSTICS v_count = ROW_COUNT;
   RETURN v_count;
-END $$;
-
--- hold_lost_history holds the operations that a lost commit may already have sent and whose tools
--- cannot deduplicate, including those that the live tasks register later. It returns how many it held.
-CREATE OR REPLACE FUNCTION leasehold.hold_lost_history(p_incarnation bigint, p_at timestamptz) RETURNS bigint
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_count bigint;
-BEGIN
-  -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
-  UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
-  INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
-  SELECT r.task_id, p_incarnation, p_at FROM agent_runs r WHERE r.status IN ('pending','running')
-  ON CONFLICT (task_id) DO UPDATE SET incarnation = p_incarnation, created_at = p_at;
-  WITH held AS (
-    UPDATE tool_operations o SET hold = 'failover', approved_until = NULL
-    -- Each branch matches a partial index. A waiting repeat gets this hold with its turn.
-    WHERE o.operation_id = ANY (ARRAY(
-        SELECT x.operation_id FROM tool_operations x WHERE x.status = 'prepared' AND x.hold IS NULL
-        UNION ALL SELECT x.operation_id FROM tool_operations x WHERE x.status = 'prepared' AND x.hold IS NOT NULL))
-      AND o.status = 'prepared' AND may_duplicate(o.capabilities) AND o.hold IS DISTINCT FROM 'repeat'
-    RETURNING o.operation_id, o.revision
-  )
-  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-  SELECT h.operation_id, h.revision, nextval('operation_evidence_seq'), 'hold', 'prepared',
-         jsonb_build_object('failover', p_incarnation), p_at
-  FROM held h;
-  GET DIAGNOSTICS v_count = ROW_COUNT;
-  RETURN v_count;
-END $$;
-
--- release_failover_holds releases the held operations of one tool, after an operator has checked
--- the remote's history. An empty p_tool releases all tools, and stops holding new operations of the
--- affected tasks.
-CREATE OR REPLACE FUNCTION leasehold.release_failover_holds(p_tool text, p_actor text, p_reason text) RETURNS bigint
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET lock_timeout = '5s' AS $$
-DECLARE
-  v_ids text[];
-  v_at  timestamptz;
-BEGIN
-  PERFORM require_reason(p_reason);
-  v_ids := ARRAY(SELECT o.operation_id FROM tool_operations o
-                 WHERE o.status = 'prepared' AND o.hold = 'failover' AND (p_tool = '' OR o.tool_name = p_tool)
-                 ORDER BY o.operation_id FOR NO KEY UPDATE);
-  PERFORM pg_current_xact_id();
-  PERFORM enter_gate(false);
-  v_at := clock_timestamp();
-  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-  SELECT o.operation_id, o.revision, nextval('operation_evidence_seq'), 'approval', 'prepared',
-         jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at
-  FROM tool_operations o WHERE o.operation_id = ANY (v_ids) AND o.status = 'prepared' AND o.hold = 'failover';
-  UPDATE tool_operations o
-  SET hold = CASE WHEN (o.capabilities ->> 'approval')::boolean THEN 'approval' END, updated_at = v_at
-  WHERE o.operation_id = ANY (v_ids) AND o.status = 'prepared' AND o.hold = 'failover';
-  IF p_tool = '' THEN
-    DELETE FROM failover_tasks;
-  END IF;
-  PERFORM write_audit(p_actor, 'release', NULL, NULL, NULL, p_reason,
-                      jsonb_build_object('tool', p_tool, 'operations', cardinality(v_ids)));
-  RETURN cardinality(v_ids);
-END $$;
-GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds TO leasehold_operator;
-
--- lost_in_failover reports whether a run's task may have lost history, so that a new operation may
--- have been sent before. The trigger tool_operations_failover uses it.
-CREATE OR REPLACE FUNCTION leasehold.lost_in_failover(p_run uuid) RETURNS boolean
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RETURN EXISTS (SELECT FROM agent_runs r JOIN failover_tasks f USING (task_id) WHERE r.run_id = p_run);
 END $$;

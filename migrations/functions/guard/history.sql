@@ -131,3 +131,9 @@ CREATE OR REPLACE TRIGGER queue_pauses_untruncated BEFORE TRUNCATE ON leasehold.
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_blocks_untruncated BEFORE TRUNCATE ON leasehold.run_blocks
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
+CREATE OR REPLACE TRIGGER operation_holds_untruncated BEFORE TRUNCATE ON leasehold.operation_holds
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER lost_history_untruncated BEFORE TRUNCATE ON leasehold.lost_history
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER lost_effects_untruncated BEFORE TRUNCATE ON leasehold.lost_effects
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

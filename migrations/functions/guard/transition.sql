@@ -243,13 +243,3 @@ BEGIN
 END $$;
 CREATE OR REPLACE TRIGGER tool_operations_birth AFTER INSERT ON leasehold.tool_operations REFERENCING NEW TABLE AS added
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.tool_operations_birth();
-
-CREATE OR REPLACE FUNCTION leasehold.tool_operations_failover() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-  IF leasehold.may_duplicate(NEW.capabilities) AND leasehold.lost_in_failover(NEW.run_id) THEN
-    NEW.hold := 'failover';
-  END IF;
-  RETURN NEW;
-END $$;
-CREATE OR REPLACE TRIGGER tool_operations_failover BEFORE INSERT ON leasehold.tool_operations
-  FOR EACH ROW EXECUTE FUNCTION leasehold.tool_operations_failover();

@@ -24,7 +24,7 @@ $$;
 -- amend_operation replaces the request of a prepared operation. It cancels the operation unsent and
 -- registers the next effect version in one commit, and a parked run then waits for the new
 -- operation. An approval covers one request, so the new operation needs its own.
--- outcome: ok | missing | terminal | conflict | not_allowed.
+-- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect).
 CREATE OR REPLACE FUNCTION leasehold.amend_operation(
   p_id text, p_digest text, p_body jsonb, p_new_digest text, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, operation_id text)
@@ -43,6 +43,8 @@ BEGIN
   outcome := decision_outcome(v_op, v_op.request_digest IS DISTINCT FROM p_digest);
   IF v_op.status IN ('dispatching','unknown') THEN
     outcome := 'not_allowed';
+  ELSIF outcome = 'ok' AND (own_lost_effect(v_op)).operation_id IS NOT NULL THEN
+    outcome := 'happened';
   ELSIF outcome = 'ok' THEN
     IF p_new_digest = v_op.request_digest THEN
       RAISE EXCEPTION 'request is unchanged' USING ERRCODE = 'LH003';
@@ -85,7 +87,7 @@ DECLARE
   v_new    new_operation;
 BEGIN
   SELECT 1, operation_id_of(r.tenant_id, p.run_id, p.step_id, v.next), p.step_id, v.next, p.tool_name, p_digest, p_body, p.capabilities,
-         CASE WHEN 'approval' IN (p.hold, v_intent.hold) OR p.approved_until IS NOT NULL THEN 'approval' END, p.run_id,
+         CASE WHEN has_hold(p.operation_id, 'approval') OR p.approved_until IS NOT NULL THEN 'approval' END, p.run_id,
          -- The epoch must not be lower than that of any operation that the run has sent since.
          greatest(l.epoch, p.registered_epoch), lane_of(r.priority, r.tenant_id)
   INTO v_new

@@ -39,7 +39,8 @@ END $$;
 
 -- judge_approval approves an operation for a limited time, or denies it. The decision applies only
 -- to the request that the operator saw, and the operation's single claim uses it up.
--- outcome: ok | missing | terminal | conflict | not_allowed, or a refusal of approver_outcome.
+-- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect),
+-- or a refusal of approver_outcome.
 CREATE OR REPLACE FUNCTION leasehold.judge_approval(
   p_id text, p_digest text, p_approve boolean, p_valid_ms bigint, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint)
@@ -63,7 +64,10 @@ BEGIN
     RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
   END IF;
-  v_outcome := CASE WHEN NOT needs_approval(v_op, v_at) THEN 'not_allowed' WHEN p_approve THEN approver_outcome(v_op, p_actor) ELSE 'ok' END;
+  v_outcome := CASE
+    WHEN NOT needs_approval(v_op, v_at) THEN 'not_allowed'
+    WHEN (own_lost_effect(v_op)).operation_id IS NOT NULL AND (NOT p_approve OR 'failover' = ANY (holds_of(p_id))) THEN 'happened'
+    WHEN p_approve THEN approver_outcome(v_op, p_actor) ELSE 'ok' END;
   IF v_outcome <> 'ok' THEN
     RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
@@ -71,7 +75,9 @@ BEGIN
 
   IF p_approve THEN
     v_until := v_at + p_valid_ms * interval '1 millisecond';
-    UPDATE tool_operations o SET hold = NULL, approved_until = v_until, updated_at = v_at WHERE o.operation_id = p_id;
+    -- A hold that has not started was not shown to the operator.
+    PERFORM lift_holds(p_id, ARRAY(SELECT unnest(holds_of(p_id)) INTERSECT SELECT unnest('{approval,intent,failover}'::text[])), v_at);
+    UPDATE tool_operations o SET approved_until = v_until, updated_at = v_at WHERE o.operation_id = p_id;
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'approval', 'prepared',
             jsonb_build_object('actor', p_actor, 'reason', p_reason, 'approved_until', v_until), v_at);

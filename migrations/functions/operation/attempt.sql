@@ -141,7 +141,7 @@ $$;
 
 -- none_executed reports whether every attempt is proven to have had no effect. The proof must carry
 -- the attempt's own owner and revision: a refused second attempt says nothing about the first, and
--- a throttled query nothing about any.
+-- a throttled query nothing about any. After a loss of history, the journal may lack an attempt.
 CREATE OR REPLACE FUNCTION leasehold.none_executed(p_operation text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT NOT EXISTS (
@@ -151,6 +151,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
         SELECT FROM operation_journal e
         WHERE e.operation_id = p_operation AND e.claim_revision = a.revision AND e.owner = a.owner
           AND e.kind IN ('result','query') AND e.trusted AND e.basis IN ('not_sent','not_executed')))
+    AND NOT has_hold(p_operation, 'failover')
 $$;
 
 -- cancel_requested reports whether the tool has been asked to cancel the operation.

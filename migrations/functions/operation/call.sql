@@ -60,6 +60,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
                                       OR p_op.capabilities ->> 'on_cancel' = 'complete') THEN 'pending'
     -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
     WHEN p_run_status IN ('pending','running') AND p_op.run_id IS DISTINCT FROM p_run THEN 'pending'
+    -- It ended before it could register again what a lost history may have sent.
+    WHEN p_op.operation_id IS NULL AND (lost_in_failover(p_run) OR has_lost_effects(p_run)) THEN 'unknown'
     WHEN EXISTS (SELECT FROM operation_events(p_op.operation_id) j WHERE j.kind = 'cancel' AND j.evidence ? 'actor') THEN 'denied'
     WHEN p_op.status = 'failed_final' AND NOT none_executed(p_op.operation_id) THEN 'failed'
     WHEN p_expired THEN 'expired'
@@ -97,6 +99,10 @@ BEGIN
                SELECT x.operation_id, x.status, x.created_at FROM tool_operations x WHERE x.run_id = r.run_id
                UNION ALL SELECT x.operation_id, x.status, x.created_at FROM archived_operations x WHERE x.run_id = r.run_id OFFSET 0) o
              ORDER BY o.status IN ('failed_final','cancelled'), o.created_at DESC LIMIT 1);
+    IF v_id IS NULL AND v_run.status IN ('failed','cancelled') THEN
+      v_id := (SELECT max(lost_turn_id(e.operation_id, e.intent)) FROM lost_effects e
+               WHERE e.lineage = lineage_of(v_run.run_id) AND e.root_task = p_call);
+    END IF;
   END IF;
   -- Another task can register the intent between this call's creation and its own registration.
   SELECT * INTO v_turn FROM operation_intents i WHERE i.operation_id = v_id;

@@ -69,7 +69,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
 
--- start_claims claims the locked operations whose runs are live, and journals each claim as an attempt.
+-- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
 --
 -- A run joined into the search would have been read before the lock. So it is read here, in a later
 -- statement, and never locked. A cancellation that commits after this read waits in cancel_prepared
@@ -79,23 +79,27 @@ GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
 CREATE OR REPLACE FUNCTION leasehold.start_claims(p_owner text, p_batch leasehold.claim_batch, p_ttl interval, p_at timestamptz)
 RETURNS SETOF leasehold.claimed_operation
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_until timestamptz := p_at + p_ttl;
+  v_count integer;
 BEGIN
   RETURN QUERY
     WITH live AS (
       SELECT f.*, o.updated_at AS prepared_at, bool_and(o.size IS NOT NULL) OVER () AND sum(o.size + length(f.lane)) OVER () <= 37000 AS small
       FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS f(id, lane, head)
       CROSS JOIN LATERAL (
-        SELECT x.run_id, x.status, x.hold, x.approved_until, x.updated_at,
+        SELECT x.updated_at,
                -- A compressed value may be 100 times larger.
                CASE WHEN pg_column_compression(x.request_body) IS NULL THEN pg_column_size(x.request_body) + pg_column_size(x.capabilities) END AS size
-        FROM tool_operations x WHERE x.operation_id = f.id OFFSET 0) o
-      CROSS JOIN LATERAL (SELECT x.status, x.deadline FROM agent_runs x WHERE x.run_id = o.run_id OFFSET 0) r
-      WHERE o.status = 'prepared' AND o.hold IS NULL AND (o.approved_until IS NULL OR o.approved_until > p_at)
-        AND r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > p_at)
+        FROM tool_operations x
+        WHERE x.operation_id = f.id AND send_fence(
+          x, (SELECT run_may_send(r, p_at) FROM agent_runs r WHERE r.run_id = x.run_id),
+          (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = x.operation_id), p_at, v_until) IS NULL
+        OFFSET 0) o
     ), claimed AS (
       UPDATE tool_operations o
-      SET status = 'dispatching', dispatch_owner = p_owner, dispatch_until = p_at + p_ttl,
-          last_send_until = p_at + p_ttl, first_send_at = coalesce(o.first_send_at, p_at),
+      SET status = 'dispatching', dispatch_owner = p_owner, dispatch_until = v_until,
+          last_send_until = v_until, first_send_at = coalesce(o.first_send_at, p_at),
           attempts = o.attempts + 1, revision = o.revision + 1, updated_at = p_at
       FROM live f WHERE o.operation_id = ANY (ARRAY[f.id])
       RETURNING o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
@@ -108,6 +112,11 @@ BEGIN
       SELECT c.operation_id, c.revision, 'claim', 'prepared', 'dispatching', p_owner, c.revision, 'unknown', true, p_at FROM claimed c
     )
     SELECT * FROM claimed;
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  IF v_count < cardinality(p_batch.ids) THEN
+    -- A hold whose time has come takes its operation out of the queue.
+    PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h WHERE h.operation_id = ANY (p_batch.ids) AND h.starts_at <= v_until;
+  END IF;
 END $$;
 
 -- live_claims returns an owner's unexpired claims, without their requests.

@@ -55,13 +55,9 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
     JOIN agent_runs xr ON xr.run_id = x.run_id AND xr.task_id = nr.task_id
     WHERE coalesce(array_position(p_ids, x.operation_id) < i.n, true)
     GROUP BY n.operation_id
-  ), held AS (
-    UPDATE tool_operations o SET hold = coalesce(o.hold, 'intent')
-    FROM doubled d WHERE o.operation_id = ANY (ARRAY[d.operation_id])
-    RETURNING o.operation_id, d.same
   )
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   SELECT h.operation_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared',
          jsonb_build_object('reason', 'the same intent is open already', 'operations', to_jsonb(h.same)), p_at
-  FROM held h
+  FROM doubled h, add_hold(h.operation_id, 'intent')
 $$;

@@ -19,11 +19,14 @@ CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body js
 LANGUAGE sql IMMUTABLE AS
 $$ SELECT leasehold.value_at_pointer(pg_catalog.jsonb_object_field_text(p_capabilities, 'resource_key'), p_body) $$;
 
--- resource_is_free reports whether no operation on the resource is dispatching or unknown. It must
--- be VOLATILE, so that it sees commits made after its caller's statement began.
-CREATE OR REPLACE FUNCTION leasehold.resource_is_free(p_tool text, p_resource text) RETURNS boolean
+-- try_resource locks a resource, and reports whether no operation on it is dispatching or unknown. The
+-- lock keeps two claims apart. The function must be VOLATILE, so that it sees commits made before it got the lock.
+CREATE OR REPLACE FUNCTION leasehold.try_resource(p_tool text, p_resource text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
+  IF NOT pg_try_advisory_xact_lock(hashtextextended(p_tool || ' ' || p_resource, 0)) THEN
+    RETURN false;
+  END IF;
   RETURN NOT EXISTS (
     SELECT FROM tool_operations b
     WHERE b.tool_name = p_tool AND b.resource_key = p_resource AND b.status IN ('dispatching','unknown'));
@@ -59,8 +62,7 @@ END $$;
 -- lock_resource locks the oldest operation on a free resource, or returns null. That operation
 -- may be in another lane: an urgent call speeds up the earlier calls on its resource.
 --
--- The advisory lock keeps two claims apart. Whether the resource is free can be seen only once
--- it is held. If the oldest operation is locked, no newer one takes its place.
+-- If the oldest operation is locked, no newer one takes its place.
 --
 -- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
 CREATE OR REPLACE FUNCTION leasehold.lock_resource(p_tool text, p_resource text) RETURNS text
@@ -68,10 +70,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 DECLARE
   v_id text;
 BEGIN
-  IF NOT pg_try_advisory_xact_lock(hashtextextended(p_tool || ' ' || p_resource, 0)) THEN
-    RETURN NULL;
-  END IF;
-  IF NOT resource_is_free(p_tool, p_resource) THEN
+  IF NOT try_resource(p_tool, p_resource) THEN
     RETURN NULL;
   END IF;
   SELECT o.operation_id INTO v_id FROM tool_operations o

@@ -32,22 +32,22 @@ BEGIN
   v_new := ARRAY(
     SELECT ROW(n.id, n.tenant, n.tool_name, n.intent,
                CASE WHEN n.rank > 1 OR n.i > v_max_locks THEN NULL WHEN lock_intent(n.tenant, n.tool_name, n.intent) THEN 1 END,
-               n.call ->> 'follows', coalesce(n.call ? 'compensate', false), coalesce(n.call ? 'undoes', false), n.hold)::new_intent
+               n.call ->> 'follows', coalesce(n.call ? 'compensate', false), coalesce(n.call ? 'undoes', false), NULL)::new_intent
     FROM (
       SELECT q.id, q.i, o.*, row_number() OVER (PARTITION BY o.tenant, o.tool_name, o.intent ORDER BY q.i) AS rank,
              jsonb_path_query_first(p_plans[q.item], '$.calls[*] ? (@.operation_id == $id)', jsonb_build_object('id', q.id)) AS call
       FROM unnest(p_ids, p_items) WITH ORDINALITY AS q(id, item, i)
       CROSS JOIN LATERAL (
-        SELECT split_part(x.operation_id, '/', 1) AS tenant, x.tool_name, coalesce(x.intent_key, x.request_digest) AS intent, x.hold
+        SELECT split_part(x.operation_id, '/', 1) AS tenant, x.tool_name, coalesce(x.intent_key, x.request_digest) AS intent
         FROM tool_operations x WHERE x.operation_id = q.id AND x.created_at = p_at AND x.capabilities ? 'once_within_ms' OFFSET 0) o
       WHERE q.i = array_position(p_ids, q.id)) n);
 
   WITH added AS (
-    INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, follows, repeat_allowed, compensable, hold, created_at, undoes)
+    INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, follows, repeat_allowed, compensable, created_at, undoes)
     SELECT n.operation_id, n.tenant_id, n.tool_name, n.intent,
            CASE WHEN h.turn IS NULL THEN n.turn WHEN h.replaced THEN h.turn + 1 END,
            CASE WHEN h.replaced THEN h.follows WHEN h.turn IS NOT NULL OR n.turn IS NULL THEN n.follows END,
-           false, n.compensable, n.hold, p_at, n.undoes
+           false, n.compensable, p_at, n.undoes
     FROM unnest(v_new) n LEFT JOIN LATERAL (
       -- A new effect version takes the place of the unsent holder that it replaces. It needs no lock,
       -- because other transactions still see that holder as open.
@@ -61,8 +61,9 @@ BEGIN
   )
   SELECT array_agg(a.operation_id) INTO v_waiting FROM added a WHERE a.turn IS NULL;
   IF v_waiting IS NOT NULL THEN
-    UPDATE tool_operations o SET hold = 'repeat' WHERE o.operation_id = ANY (v_waiting);
+    PERFORM add_hold(w.id, 'repeat') FROM unnest(v_waiting) AS w(id);
   END IF;
+  PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
 END $$;
 
 -- effect_state says what has become of a succeeded operation that has a compensation: 'undoing'
@@ -145,15 +146,16 @@ BEGIN
     RETURN NULL;
   END IF;
 
-  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows THEN
+  -- An operation does not repeat its own effect from a lost history.
+  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows
+     OR (own_lost_effect(p_op)).operation_id IS NOT NULL THEN
     UPDATE operation_intents i
-    SET follows = v_holder.operation_id, turn = 1 + coalesce((
+    SET follows = nullif(v_holder.operation_id, lost_turn_id(p.operation_id, p.intent)), turn = 1 + coalesce((
       SELECT max(h.turn) FROM operation_intents h WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent), 0)
     WHERE i.operation_id = p.operation_id;
-    -- Claims skip what is older than their last read, so updated_at moves.
-    UPDATE tool_operations o
-    SET hold = CASE WHEN may_duplicate(o.capabilities) AND lost_in_failover(o.run_id) THEN 'failover' ELSE p.hold END, updated_at = v_at
-    WHERE o.operation_id = p.operation_id;
+    PERFORM hold_possible_sends(ARRAY[p.operation_id], v_at);
+    PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
+    PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
   END IF;
 
@@ -267,9 +269,19 @@ GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, le
 CREATE OR REPLACE TRIGGER operation_intents_identity
   BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
+-- Only an unsent operation that waits as a repeat again may give its turn back (restore_intent).
+CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  IF NOT is_purging() AND (TG_OP = 'UPDATE' AND NEW.turn IS NULL
+      AND (SELECT o.hold FROM tool_operations o WHERE o.operation_id = OLD.operation_id) = 'repeat') IS NOT TRUE THEN
+    PERFORM refuse(TG_OP, TG_TABLE_NAME, 'a turn or a stop is final');
+  END IF;
+  RETURN coalesce(NEW, OLD);
+END $$;
 CREATE OR REPLACE TRIGGER operation_intents_decided BEFORE DELETE OR UPDATE OF turn, repeats, follows ON leasehold.operation_intents
   FOR EACH ROW WHEN (old.turn IS NOT NULL OR old.repeats IS NOT NULL)
-  EXECUTE FUNCTION leasehold.refuse_unpurged('a turn or a stop is final');
+  EXECUTE FUNCTION leasehold.operation_intents_decided();
 CREATE OR REPLACE TRIGGER operation_intents_purged BEFORE UPDATE OF succeeded_at, expires_at ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unpurged('only a purge writes these columns');
 CREATE OR REPLACE TRIGGER operation_intents_untruncated BEFORE TRUNCATE ON leasehold.operation_intents

@@ -1,33 +1,6 @@
 -- Grants: a reconciler may resend an unknown operation, or ask its tool to cancel it, only under a
 -- journaled grant with its own owner and deadline. The operation stays unknown.
 
--- resend_refusal decides whether an unknown operation may be sent again under a grant that lasts
--- p_ttl. It returns why not, or null. The first matching row counts. The reconciler chooses its
--- action with tools.Converge, and this table has the last word.
-CREATE OR REPLACE FUNCTION leasehold.resend_refusal(p leasehold.tool_operations, p_ttl interval, p_at timestamptz) RETURNS text
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_run_live  boolean := (SELECT r.status IN ('pending','running') AND (r.deadline IS NULL OR r.deadline > p_at)
-                          FROM agent_runs r WHERE r.run_id = p.run_id);
-  v_read_only boolean := p.capabilities @> '{"read_only":true}';
-  -- Null unless an operator has authorised this resend.
-  v_operator_accepts_duplicate boolean := resend_authorized(p.operation_id, p.revision);
-BEGIN
-  RETURN CASE
-    WHEN NOT v_run_live AND v_operator_accepts_duplicate IS NULL AND p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'complete'
-      THEN 'the run is not live: a query or a person decides'
-    WHEN in_flight_until(p) > p_at AND NOT v_read_only THEN 'an earlier sender may still be alive'
-    WHEN called_back(p.operation_id, 'succeeded') THEN 'the tool has called back that it is done'
-    WHEN tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
-    WHEN p.settled_at IS NOT NULL THEN 'a person has settled it'
-    WHEN none_executed(p.operation_id) THEN NULL
-    WHEN last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
-    WHEN v_operator_accepts_duplicate THEN NULL
-    WHEN may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
-    WHEN NOT deduplicates_at(p, p_at + p_ttl) THEN 'the tool may have forgotten the key'
-  END;
-END $$;
-
 -- cancel_refusal returns why the tool cannot be asked to cancel an unknown operation, or null.
 CREATE OR REPLACE FUNCTION leasehold.cancel_refusal(p leasehold.tool_operations, p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -63,7 +36,9 @@ BEGIN
       OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
     outcome := 'claim_lost';
   ELSE
-    why := CASE p_kind WHEN 'resend' THEN resend_refusal(v_op, p_ttl, v_at) ELSE cancel_refusal(v_op, v_at) END;
+    why := CASE p_kind WHEN 'ask_cancel' THEN cancel_refusal(v_op, v_at) ELSE send_fence(
+      v_op, (SELECT run_may_send(r, v_at) FROM agent_runs r WHERE r.run_id = v_op.run_id),
+      (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = p_id), v_at, v_at + p_ttl) END;
     outcome := CASE WHEN why IS NULL THEN 'ok' ELSE 'not_allowed' END;
     IF why IS NULL THEN
       UPDATE tool_operations o

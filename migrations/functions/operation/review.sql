@@ -41,10 +41,13 @@ BEGIN
     WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'
     -- That reconciler has not seen this authorisation, and would overwrite its due time.
     WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
-    WHEN seen_succeeded(p_id) THEN 'the effect is known to exist'
+    WHEN has_hold(p_id, 'withdrawn') THEN 'its run gave it up before it was approved or released'
+    WHEN seen_succeeded(p_id) OR (own_lost_effect(v_op)).operation_id IS NOT NULL THEN 'the effect is known to exist'
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
     WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
       THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
+    WHEN NOT p_accept_duplicate AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at <= v_at)
+      THEN 'a failover may have lost the record of a send: the risk of a duplicate must be accepted'
   END;
   IF v_why IS NOT NULL THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
@@ -59,6 +62,9 @@ BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
           jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
+  IF p_accept_duplicate THEN
+    PERFORM lift_holds(p_id, '{failover}', v_at);
+  END IF;
   UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
   WHERE o.operation_id = p_id;
   PERFORM write_audit(p_actor, 'authorize', NULL, v_op.run_id, p_id, p_reason,
@@ -204,8 +210,9 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_desk TO leasehold_operator, leasehold_auditor;
 
 -- decide_operation records an operator's verdict on an unknown operation, if the operation is still
--- at the revision that they saw.
--- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person.
+-- at the revision that they saw. A prepared one that a lost history may have sent can be marked succeeded.
+-- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person
+--        | behind (another operation has its intent or its resource).
 CREATE OR REPLACE FUNCTION leasehold.decide_operation(
   p_id text, p_revision bigint, p_status text, p_remote_id text, p_result jsonb, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint)
@@ -230,7 +237,8 @@ BEGIN
     RETURN;
   END IF;
   -- An operation cannot be marked failed while a request may still be in flight.
-  IF v_op.status <> 'unknown' OR (p_status = 'failed_final' AND in_flight_until(v_op) > v_at) THEN
+  IF NOT (CASE v_op.status WHEN 'unknown' THEN p_status = 'succeeded' OR in_flight_until(v_op) <= v_at
+                           WHEN 'prepared' THEN p_status = 'succeeded' AND has_hold(p_id, 'failover') ELSE false END) THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision;
     RETURN;
   END IF;
@@ -240,18 +248,36 @@ BEGIN
     RETURN QUERY SELECT v_second, v_op.status, v_op.revision;
     RETURN;
   END IF;
-  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, basis, trusted, remote_id,
-                                 evidence, created_at)
-  VALUES (p_id, v_op.revision + 1, 'decide', 'unknown', p_status, 'decision', true, p_remote_id,
-          jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at);
-  UPDATE tool_operations o
-  SET status = p_status, revision = o.revision + 1, updated_at = v_at, resolved_by = 'operator',
-      remote_id = coalesce(p_remote_id, o.remote_id), result = coalesce(p_result, 'null'),
-      reconcile_owner = NULL, reconcile_until = NULL, next_attempt_at = NULL, attention = NULL
-  WHERE o.operation_id = p_id;
-  PERFORM wake_waiters(ARRAY[p_id]);
-  PERFORM write_audit(p_actor, 'resolve', NULL, v_op.run_id, p_id, p_reason,
-                      jsonb_build_object('status', p_status, 'remote_id', p_remote_id, 'from_revision', p_revision));
-  RETURN QUERY SELECT 'ok', p_status, v_op.revision + 1;
+  IF v_op.status = 'prepared' AND NOT presume_sent(v_op, v_at) THEN
+    RETURN QUERY SELECT 'behind', v_op.status, v_op.revision;
+    RETURN;
+  END IF;
+  RETURN QUERY SELECT 'ok', p_status, write_decision(p_id, p_status, p_remote_id, p_result, p_actor, p_reason, v_at);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.decide_operation TO leasehold_operator;
+
+-- write_decision gives a locked, unknown operation its final status, and returns its new revision.
+CREATE OR REPLACE FUNCTION leasehold.write_decision(
+  p_id text, p_status text, p_remote_id text, p_result jsonb, p_actor text, p_reason text, p_at timestamptz
+) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op tool_operations;
+BEGIN
+  UPDATE tool_operations o
+  SET status = p_status, revision = o.revision + 1, updated_at = p_at, resolved_by = 'operator',
+      remote_id = coalesce(p_remote_id, o.remote_id), result = coalesce(p_result, 'null'),
+      reconcile_owner = NULL, reconcile_until = NULL, next_attempt_at = NULL, attention = NULL
+  WHERE o.operation_id = p_id RETURNING * INTO v_op;
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, basis, trusted, remote_id,
+                                 evidence, created_at)
+  VALUES (p_id, v_op.revision, 'decide', 'unknown', p_status, 'decision', true, p_remote_id,
+          jsonb_build_object('actor', p_actor, 'reason', p_reason), p_at);
+  IF p_status = 'succeeded' THEN
+    PERFORM account_for_effect(v_op);
+  END IF;
+  PERFORM wake_waiters(ARRAY[p_id]);
+  PERFORM write_audit(p_actor, 'resolve', NULL, v_op.run_id, p_id, p_reason,
+                      jsonb_build_object('status', p_status, 'remote_id', p_remote_id, 'from_revision', v_op.revision - 1));
+  RETURN v_op.revision;
+END $$;

@@ -144,6 +144,12 @@ BEGIN
   RETURN CASE WHEN v_version IS NULL THEN p_operation ELSE amended_to(regexp_replace(p_operation, '[0-9]+$', v_version::text)) END;
 END $$;
 
+-- undo_step_id is the step that undoes an operation. It has no position in it: after a restore, the same
+-- compensation may have other steps before this one.
+CREATE OR REPLACE FUNCTION leasehold.undo_step_id(p_operation text, p_step text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT left(p_step, 111) || ':' || left(encode(sha256(convert_to(p_operation, 'UTF8')), 'hex'), 16) $$;
+
 -- compensate_runs creates the compensation runs of runs that have just failed or been cancelled.
 -- The caller holds their locks, so no run is compensated twice, and has cancelled their prepared
 -- operations. No operation is locked: the new run polls the originals until they are final, so it
@@ -164,14 +170,13 @@ BEGIN
     ORDER BY r.run_id
   LOOP
     -- Undo in reverse order of registration.
-    SELECT jsonb_agg(jsonb_build_object('id', left(c.n || ':' || c.step_id, 128), 'operation_id', c.operation_id,
+    SELECT jsonb_agg(jsonb_build_object('id', undo_step_id(c.operation_id, c.step_id), 'operation_id', c.operation_id,
                                         'tool', c.call ->> 'tool', 'request', c.call -> 'request')
                      || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by)) ORDER BY c.place DESC)
     INTO v_steps
-    FROM (SELECT x.*, row_number() OVER (ORDER BY x.place) AS n FROM open_compensations(v_run.run_id, 'succeeded') x
-          WHERE x.own OR x.call @> '{"inherited":true}') c;
+    FROM open_compensations(v_run.run_id, 'succeeded') c WHERE c.own OR c.call @> '{"inherited":true}';
     CONTINUE WHEN v_steps IS NULL;
-    v_new := new_run_id();
+    v_new := compensation_run_id(v_run.run_id);
     v_task := 'compensate/' || v_run.run_id::text;
     v_input := jsonb_build_object('compensates', jsonb_build_object('task_id', v_run.task_id, 'run_id', v_run.run_id),
                                   'steps', v_steps);
@@ -186,6 +191,7 @@ BEGIN
     INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, p_at);
     INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
     VALUES (v_new, 'compensation', v_run.queue, v_run.priority, p_at, true);
+    INSERT INTO failover_tasks (task_id, incarnation) SELECT v_task, f.incarnation FROM failover_tasks f WHERE f.task_id = v_run.task_id;
     PERFORM write_audit('leasehold', 'compensate', v_task, v_new, NULL, 'a run that ' ||
       CASE v_run.status WHEN 'failed' THEN 'failed' ELSE 'was cancelled' END || ' has effects to undo',
       jsonb_build_object('compensates', v_run.run_id, 'operations', jsonb_array_length(v_steps)));

@@ -8,6 +8,13 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
           || overlay(left(encode(sha256(uuid_send(p_run) || convert_to(p_task, 'UTF8')), 'hex'), 19) PLACING '8' FROM 4))::uuid
 $$;
 
+-- A run is retried once and compensated once, so those ids follow from its own too.
+CREATE OR REPLACE FUNCTION leasehold.retry_run_id(p_run uuid) RETURNS uuid
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT derived_run_id(p_run, 'retry/' || p_run::text) $$;
+
+CREATE OR REPLACE FUNCTION leasehold.compensation_run_id(p_run uuid) RETURNS uuid
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT derived_run_id(p_run, 'compensate/' || p_run::text) $$;
+
 -- add_derived_runs queues the run p_new[i] of each task, with the settings of the run p_from[i].
 -- p_queues[i], if given, replaces the queue.
 CREATE OR REPLACE FUNCTION leasehold.add_derived_runs(

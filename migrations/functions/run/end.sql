@@ -118,6 +118,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_count integer;
 BEGIN
+  PERFORM withdraw_possible_sends(p_runs, NULL, p_at);
   WITH gone AS (
     UPDATE tool_operations o
     SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at

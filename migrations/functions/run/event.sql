@@ -45,6 +45,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.cancel_steps(p_run uuid, p_cancel jsonb, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
+  PERFORM withdraw_possible_sends(ARRAY[p_run], ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')), p_at);
   -- An operation that a dispatcher claims first no longer matches once its lock is free.
   WITH cancelled AS (
     UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at

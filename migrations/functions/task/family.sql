@@ -96,7 +96,7 @@ END $$;
 
 -- family_effects returns up to 100 effects that exist or may appear in a family, as a JSON array,
 -- or null if there are none. A live task counts, because it may register more. So does one whose
--- earlier runs had effects and are purged.
+-- earlier runs had effects and are purged, and one that may have lost the record of some.
 CREATE OR REPLACE FUNCTION leasehold.family_effects(p_task text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -108,7 +108,8 @@ BEGIN
         SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM tool_operations x WHERE x.run_id = f.run_id
         UNION ALL SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM archived_operations x WHERE x.run_id = f.run_id
         UNION ALL SELECT NULL, NULL, NULL, NULL WHERE f.status IN ('pending','running')
-          OR (SELECT t.effects_purged AND t.active_run_id = f.run_id FROM agent_tasks t WHERE t.task_id = f.task_id) OFFSET 0) o
+          OR (SELECT t.active_run_id = f.run_id AND (t.effects_purged OR lost_in_failover(f.run_id) OR has_lost_effects(f.run_id))
+              FROM agent_tasks t WHERE t.task_id = f.task_id) OFFSET 0) o
       WHERE o.operation_id IS NULL OR may_have_effect(o.operation_id, o.status, o.capabilities)
       ORDER BY 1, 2 LIMIT 100) e);
 END $$;

@@ -138,7 +138,7 @@ DECLARE
   v_at     timestamptz;
   v_active uuid;
   v_old    agent_runs;
-  v_new    uuid := new_run_id();
+  v_new    uuid;
 BEGIN
   SELECT t.active_run_id INTO v_active FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
   IF NOT FOUND THEN
@@ -156,6 +156,9 @@ BEGIN
   END IF;
 
   SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_active;
+  v_new := retry_run_id(v_active);
+  -- A lost history may have had this retry.
+  INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l WHERE NOT l.released ON CONFLICT DO NOTHING;
   PERFORM drain_pending_signals(v_active, p_task);  -- before its unreceived signals are read or changed
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           resumed_from, created_at, updated_at, journal_format)

@@ -36,11 +36,6 @@ func outcomes() []mutant {
 			store("TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest"),
 		},
 		{
-			"resend: class", "an unknown operation is sent again to a tool that cannot deduplicate",
-			[]edit{{file: resendSQL, in: function("resend_refusal"), old: "WHEN may_duplicate(p.capabilities) THEN", new: "WHEN may_duplicate(p.capabilities) THEN NULL WHEN false THEN"}},
-			store("TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect"),
-		},
-		{
 			"resend: refusal", "the refusal of a second attempt also settles the first",
 			[]edit{{
 				file: attemptSQL, in: function("none_executed"), old: "  SELECT NOT EXISTS (\n", through: "IN ('not_sent','not_executed')))\n",

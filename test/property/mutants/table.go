@@ -18,15 +18,14 @@ const (
 	reconcileSQL = "migrations/functions/operation/reconcile.sql"
 	registerSQL  = "migrations/functions/operation/register.sql"
 	repeatSQL    = "migrations/functions/operation/repeat.sql"
-	resendSQL    = "migrations/functions/operation/resend.sql"
 	resultSQL    = "migrations/functions/operation/result.sql"
 	retrySQL     = "migrations/functions/task/retry.sql"
 	schemaSQL    = "migrations/schema/0001_create_ledger.sql"
 )
 
-// table lists all mutants: those of the four invariants, then those of replay and of purging.
+// table lists all mutants: those of the four invariants, then those of the send fence, of replay and of purging.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), replay(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), replay(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }

@@ -12,12 +12,13 @@ const readOperations = `
        coalesce(CASE WHEN o.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(o.operation_id) END, ''),
        coalesce((SELECT i.follows FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), ''),
        coalesce((SELECT i.repeat_allowed FROM leasehold.operation_intents i WHERE i.operation_id = o.operation_id), false),
+       CASE WHEN o.hold IS NOT NULL OR o.status = 'unknown' THEN nullif(leasehold.holds_of(o.operation_id), '{}') END,
        coalesce((SELECT j.basis FROM (
                    SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
                    UNION ALL SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.archived_operation_journal x
                    WHERE a.archived_at IS NOT NULL AND x.operation_id = o.operation_id) j
                  WHERE j.trusted AND j.basis IS NOT NULL ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
-       CASE WHEN ` + listed + ` AND o.status = 'unknown' AND (o.capabilities ->> 'second_person')::boolean THEN (
+       CASE WHEN ` + listed + ` AND o.status IN ('prepared','unknown') AND (o.capabilities ->> 'second_person')::boolean THEN (
          SELECT x.evidence FROM (
            SELECT j.evidence FROM leasehold.operation_journal j
            WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'

@@ -93,6 +93,7 @@ const Triggers = `
     ('failover_tasks','failover_tasks_forward'), ('failover_tasks','failover_tasks_untruncated'),
     ('run_queue','run_queue_untruncated'), ('run_waits','run_waits_untruncated'), ('tool_state','tool_state_untruncated'),
     ('queue_canaries','queue_canaries_untruncated'), ('worker_reports','worker_reports_untruncated'),
+    ('operation_holds','operation_holds_untruncated'), ('lost_history','lost_history_untruncated'), ('lost_effects','lost_effects_untruncated'),
     ('tool_annotations','tool_annotations_untruncated'),
     ('tool_usage','tool_usage_untruncated'), ('tool_bottlenecks','tool_bottlenecks_untruncated'),
     ('queue_pauses','queue_pauses_untruncated'), ('run_blocks','run_blocks_untruncated'), ('run_chunks','run_chunks_untruncated'),

@@ -40,8 +40,7 @@ const standbySQL = `
 
 // -- name: DoctorFailoverHold
 const failoverHoldSQL = `
-  SELECT o.operation_id, 'since ' || o.created_at FROM leasehold.tool_operations o
-  WHERE o.status = 'prepared' AND o.hold = 'failover'`
+  SELECT o.operation_id, 'since ' || o.created_at FROM leasehold.held_by_lost_history() o`
 
 // clockChecks cover the database's clock, gate and failover state.
 func clockChecks() []Check {
@@ -77,8 +76,8 @@ func clockChecks() []Check {
 		{
 			Code: "failover-hold", Group: Ledger, Severity: Info,
 			Title:   "an operation is on hold after a failover",
-			Meaning: "The record of an earlier send may be lost, and the tool cannot deduplicate requests.",
-			Action:  "Check the remote service, then run `leasehold operation approve`, `leasehold operation deny` or `leasehold failover release`.",
+			Meaning: "The record of an earlier send may be lost, and no idempotency key protects the call.",
+			Action:  "Run `leasehold failover audit`. Resolve the calls that have happened, then run `leasehold failover release`.",
 			sql:     failoverHoldSQL,
 		},
 	}

@@ -1,0 +1,223 @@
+-- What "failover audit" has found at a remote service, and the ledger had lost.
+--
+-- An effect of a surviving family is kept in lost_effects. It becomes the success of its operation,
+-- at once or when the run registers that again. Until then the family's other writes are held.
+-- An effect of a tool with once_within also takes a turn of its intent, even if its task is lost.
+
+-- lineage_of is the same for a run and all runs that derived_run_id has made from it. Unrelated runs of
+-- the same millisecond share it too. It is their lowest possible id, or with 'f' the highest.
+CREATE OR REPLACE FUNCTION leasehold.lineage_of(p_run uuid, p_digit text DEFAULT '0') RETURNS uuid
+LANGUAGE sql IMMUTABLE AS
+$$ SELECT pg_catalog.rpad(pg_catalog.left(pg_catalog.replace(p_run::pg_catalog.text, '-', ''), 13), 32, p_digit)::pg_catalog.uuid $$;
+
+-- root_task is the topmost task of a run's family. A compensation belongs to the family that it undoes.
+CREATE OR REPLACE FUNCTION leasehold.root_task(p_run uuid) RETURNS text
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_task text := run_task(p_run);
+BEGIN
+  RETURN coalesce(root_task(coalesce((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = v_task),
+                                     (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = v_task))), v_task);
+END $$;
+
+-- is_same_call reports whether an effect is proven to be that of p. The id alone is no proof, because a
+-- Go workflow or a model may have used it for another request.
+CREATE OR REPLACE FUNCTION leasehold.is_same_call(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (p.operation_id = e.operation_id AND p.tool_name = e.tool_name AND (
+    p.registered_incarnation < e.incarnation OR coalesce(e.intent = coalesce(p.intent_key, p.request_digest), has_fixed_request(p)))) IS TRUE;
+END $$;
+
+-- own_lost_effect returns the unrecorded effect that is proven to be p's, or null.
+CREATE OR REPLACE FUNCTION leasehold.own_lost_effect(p leasehold.tool_operations) RETURNS leasehold.lost_effects
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT e FROM lost_effects e
+          WHERE e.operation_id = p.operation_id AND CASE WHEN e.recorded_as IS NULL THEN is_same_call(p, e) END LIMIT 1);
+END $$;
+
+-- has_lost_effects reports whether a run's family may have an effect that no operation accounts for.
+CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM lost_effects e
+    WHERE e.lineage = lineage_of(p_run) AND e.recorded_as IS NULL
+      AND (coalesce(e.root_task, root_task(e.run_id)) = (SELECT root_task(p_run))) IS NOT FALSE
+      -- A query, or a resend with the same key, has found it too.
+      AND NOT EXISTS (SELECT FROM find_operation(e.operation_id) o
+                      WHERE o.status = 'succeeded' AND (o.remote_id = e.remote_id OR is_same_call(o, e))));
+END $$;
+
+-- can_record reports whether an effect decides p without an operator. A workflow needs the result.
+CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT is_same_call(p, e) AND e.result IS NOT NULL AND p.status IN ('prepared','unknown') AND p.settled_at IS NULL
+     AND NOT p.capabilities @> '{"second_person":true}' AND NOT p.capabilities ? 'hidden' AND NOT cancel_requested(p.operation_id)
+$$;
+
+-- record_own_effect marks a locked operation as succeeded, if an audit has found its effect.
+CREATE OR REPLACE FUNCTION leasehold.record_own_effect(p_id text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op     tool_operations := (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
+  v_effect lost_effects := own_lost_effect(v_op);
+  v_at     timestamptz := greatest(clock_timestamp(), v_op.created_at);
+BEGIN
+  IF v_effect.operation_id IS NOT NULL AND can_record(v_op, v_effect) THEN
+    IF v_op.status = 'unknown' OR presume_sent(v_op, v_at) THEN
+      PERFORM write_decision(p_id, 'succeeded', nullif(v_effect.remote_id, ''), v_effect.result, v_effect.actor, v_effect.reason, v_at);
+    END IF;
+  END IF;
+END $$;
+
+-- account_for_effect notes that p was marked succeeded. Its remote id says with which effect, because
+-- a model may have made the call at another position.
+CREATE OR REPLACE FUNCTION leasehold.account_for_effect(p leasehold.tool_operations) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE lost_effects e SET recorded_as = p.operation_id, result = NULL
+  WHERE (e.operation_id, e.remote_id) = (
+    SELECT x.operation_id, x.remote_id FROM lost_effects x
+    WHERE x.lineage = lineage_of(p.run_id) AND x.recorded_as IS NULL AND x.tool_name = p.tool_name
+      AND coalesce(nullif(x.remote_id, '') = p.remote_id, x.operation_id = p.operation_id)
+    ORDER BY x.operation_id = p.operation_id DESC LIMIT 1);
+END $$;
+
+-- lost_turn_id is the id under which an effect holds its intent. Its own id may be registered again.
+CREATE OR REPLACE FUNCTION leasehold.lost_turn_id(p_id text, p_intent text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
+
+-- turn_is_overtaken reports whether a lost effect has taken a later turn of an open operation's intent.
+CREATE OR REPLACE FUNCTION leasehold.turn_is_overtaken(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_own operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = p_id);
+BEGIN
+  RETURN EXISTS (SELECT FROM operation_intents h
+                 WHERE (h.tenant_id, h.tool_name, h.intent) = (v_own.tenant_id, v_own.tool_name, v_own.intent) AND h.turn > v_own.turn);
+END $$;
+
+-- restore_intent gives an effect the next turn of its intent, in the form that a purge leaves. An unsent
+-- operation that has taken the intent meanwhile waits as a repeat again.
+CREATE OR REPLACE FUNCTION leasehold.restore_intent(e leasehold.lost_effects, p_happened_at timestamptz, p_window interval) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_tenant text := split_part(e.operation_id, '/', 1);
+  v_last   operation_intents;
+BEGIN
+  IF NOT lock_intent(v_tenant, e.tool_name, e.intent) THEN
+    RAISE serialization_failure USING MESSAGE = 'another transaction is deciding this intent';
+  END IF;
+  SELECT * INTO v_last FROM operation_intents h
+  WHERE (h.tenant_id, h.tool_name, h.intent) = (v_tenant, e.tool_name, e.intent) AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1;
+  -- A list has any order, and the newest turn decides the window.
+  p_happened_at := greatest(p_happened_at, turn_succeeded_at(v_last));
+  INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, repeat_allowed, compensable, undoes,
+                                 created_at, succeeded_at, expires_at)
+  VALUES (lost_turn_id(e.operation_id, e.intent), v_tenant, e.tool_name, e.intent, coalesce(v_last.turn, 0) + 1, false, false, false,
+          clock_timestamp(), p_happened_at, p_happened_at + p_window);
+  IF (lock_operation(v_last.operation_id, false)).status = 'prepared' THEN
+    PERFORM add_hold(v_last.operation_id, 'repeat');
+    UPDATE operation_intents i SET turn = NULL WHERE i.operation_id = v_last.operation_id;
+  END IF;
+  PERFORM hold_possible_sends(ARRAY[v_last.operation_id], clock_timestamp());
+END $$;
+
+-- judge_effect says what apply_effect does with an entry of a tool's list, and changes nothing. Before an
+-- acknowledgement it assumes one. p_entry has the members of store.ListedEffect.
+CREATE OR REPLACE FUNCTION leasehold.judge_effect(
+  p_entry jsonb, p_result jsonb,
+  OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
+)
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_loss lost_history := CASE gate_state() WHEN 'closed' THEN next_loss(database_incarnation() + 1, now()) ELSE (SELECT l FROM lost_history l) END;
+  -- The margin is for the remote service's clock.
+  v_since timestamptz := v_loss.since - interval '10 minutes';
+  v_at    timestamptz := p_entry ->> 'at';
+  v_op    tool_operations := (SELECT o FROM find_operation(p_entry ->> 'operation_id') o);
+  v_runs  uuid[];
+  v_lost  boolean;
+BEGIN
+  effect := jsonb_populate_record(NULL::lost_effects, p_entry);
+  effect.run_id := split_part(effect.operation_id, '/', 2);
+  effect.lineage := lineage_of(effect.run_id);
+  effect.incarnation := v_loss.incarnation;
+  effect.result := CASE WHEN (v_op.capabilities ? 'hidden') IS NOT TRUE THEN p_result END;
+  effect.intent := CASE WHEN p_entry -> 'capabilities' ? 'intent_key'
+    THEN nullif(value_at_pointer(p_entry #>> '{capabilities,intent_key}', p_entry -> 'request'), '') ELSE p_entry ->> 'digest' END;
+  effect.recorded_as := (SELECT max(e.recorded_as) FROM lost_effects e WHERE e.operation_id = effect.operation_id AND e.remote_id = effect.remote_id);
+  v_runs := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f'));
+  effect.root_task := coalesce(
+    root_task(effect.run_id),
+    (SELECT root_task(r.id) FROM unnest(v_runs) AS r(id) WHERE effect.run_id IN (retry_run_id(r.id), compensation_run_id(r.id))),
+    (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(v_runs) AS r(id), root_task(r.id) AS t(id)));
+
+  same_call := is_same_call(v_op, effect);
+  v_lost := v_loss.incarnation IS NOT NULL AND effect.recorded_as IS NULL AND CASE
+    WHEN v_op.status = 'prepared' THEN true
+    WHEN v_op.status IN ('dispatching','unknown') THEN same_call OR has_hold(v_op.operation_id, 'failover')
+    WHEN v_op.status = 'succeeded' OR v_at < v_since THEN false
+    ELSE NOT EXISTS (SELECT FROM agent_tasks t WHERE t.purged_at > v_since AND t.active_run_id = effect.run_id) END;
+  keeps := v_lost AND v_runs <> '{}';
+  records := keeps AND can_record(v_op, effect);
+  restores_intent := (v_lost AND effect.intent IS NOT NULL AND p_entry -> 'capabilities' ? 'once_within_ms'
+    AND v_at + capability_ms(p_entry -> 'capabilities', 'once_within_ms') > now()
+    AND NOT (same_call AND v_op.status IN ('prepared','dispatching','unknown') AND had_turn(v_op.operation_id))
+    AND NOT EXISTS (SELECT FROM operation_intents i
+                    WHERE i.operation_id IN (effect.operation_id, lost_turn_id(effect.operation_id, effect.intent))
+                      AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.judge_effect TO leasehold_operator, leasehold_auditor;
+
+-- apply_effect does what judge_effect says, and returns what it has done. It can be repeated.
+CREATE OR REPLACE FUNCTION leasehold.apply_effect(
+  p_entry jsonb, p_result jsonb, p_actor text, p_reason text,
+  OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+  v_verdict record;
+  v_new     boolean := false;
+BEGIN
+  PERFORM require_reason(p_reason);
+  PERFORM FROM lost_history FOR UPDATE;  -- excludes a release and another audit
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
+  END IF;
+  PERFORM lock_operation(p_entry ->> 'operation_id', false);
+  SELECT * INTO v_verdict FROM judge_effect(p_entry, p_result);
+  effect := v_verdict.effect;
+  effect.actor := p_actor;
+  effect.reason := p_reason;
+  same_call := v_verdict.same_call;
+  keeps := v_verdict.keeps;
+  restores_intent := v_verdict.restores_intent;
+  IF keeps THEN
+    DELETE FROM lost_effects e WHERE (e.operation_id, e.tool_name, e.remote_id) = (effect.operation_id, effect.tool_name, effect.remote_id)
+    RETURNING e.incarnation INTO effect.incarnation;
+    v_new := NOT FOUND;
+    effect.incarnation := coalesce(effect.incarnation, (v_verdict.effect).incarnation);
+    INSERT INTO lost_effects SELECT (effect).*;
+    PERFORM record_own_effect(effect.operation_id);
+  END IF;
+  records := keeps AND EXISTS (SELECT FROM find_operation(effect.operation_id) o WHERE o.status = 'succeeded');
+  IF restores_intent THEN
+    PERFORM restore_intent(effect, (p_entry ->> 'at')::timestamptz, capability_ms(p_entry -> 'capabilities', 'once_within_ms'));
+  END IF;
+  -- Only a new finding holds the family, so that a second audit revokes no approval.
+  IF v_new AND NOT records THEN
+    PERFORM hold_possible_sends(lock_operations(ARRAY(
+      SELECT o.operation_id FROM tool_operations o WHERE o.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f')
+        AND CASE WHEN o.status IN ('prepared','unknown') THEN (root_task(o.run_id) = effect.root_task) IS NOT FALSE END), 5000), clock_timestamp());
+  END IF;
+  IF (v_new AND NOT records) OR restores_intent THEN
+    PERFORM write_audit(p_actor, 'lost_effect', effect.root_task, NULL, effect.operation_id, p_reason,
+                        jsonb_build_object('tool', effect.tool_name, 'intent_restored', restores_intent));
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.apply_effect TO leasehold_operator;

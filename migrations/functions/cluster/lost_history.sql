@@ -1,0 +1,248 @@
+-- After a failover or restore that may have lost commits, the ledger's silence proves nothing. Every
+-- operation that the lost history may have sent gets the hold 'failover' (operation/hold.sql), until
+-- an operator has compared the ledger with the remote services.
+
+-- next_loss is the row of lost_history after an acknowledgement at p_at.
+CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timestamptz) RETURNS leasehold.lost_history
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false
+  FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released
+$$;
+
+-- hold_lost_history records a possible loss, and returns how many operations now wait. The gate is closed.
+CREATE OR REPLACE FUNCTION leasehold.hold_lost_history(p_incarnation bigint, p_at timestamptz) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_loss lost_history := next_loss(p_incarnation, p_at);
+  -- Each branch matches a partial index.
+  v_open text[] := ARRAY(
+    SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL);
+BEGIN
+  -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
+  UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
+  DELETE FROM lost_history;
+  INSERT INTO lost_history SELECT (v_loss).*;
+  INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
+  SELECT r.task_id, p_incarnation, p_at FROM agent_runs r WHERE r.status IN ('pending','running')
+  UNION SELECT r.task_id, p_incarnation, p_at FROM tool_operations o JOIN agent_runs r USING (run_id) WHERE o.operation_id = ANY (v_open)
+  ON CONFLICT (task_id) DO UPDATE SET incarnation = p_incarnation, created_at = p_at;
+  PERFORM hold_possible_sends(v_open, p_at);
+  RETURN (SELECT count(*) FROM held_by_lost_history());
+END $$;
+
+-- lost_history_hold returns when the hold 'failover' of an operation starts, or null if it needs none.
+CREATE OR REPLACE FUNCTION leasehold.lost_history_hold(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_loss lost_history := (SELECT l FROM lost_history l);
+BEGIN
+  RETURN CASE
+    WHEN p.capabilities @> '{"read_only":true}' THEN NULL
+    -- What an audit has found outlasts a release.
+    WHEN (own_lost_effect(p)).operation_id IS NOT NULL THEN key_protects_until(p, v_loss)
+    WHEN has_lost_effects(p.run_id) OR turn_is_overtaken(p.operation_id) THEN '-infinity'
+    -- The tool would answer this key with the result of another request.
+    WHEN NOT may_duplicate(p.capabilities) AND EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = p.operation_id) THEN '-infinity'
+    WHEN v_loss.released OR v_loss.released_tools && ARRAY[p.tool_name, tool_pattern(p.tool_name)] THEN NULL
+    -- Any task of the lost history may have had the same intent.
+    WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released) THEN key_protects_until(p, v_loss)
+  END;
+END $$;
+
+-- key_protects_until returns until when the tool would recognise p as the request of the lost history.
+-- That needs the same request under the same id: a Go workflow or a model may now choose another.
+CREATE OR REPLACE FUNCTION leasehold.key_protects_until(p leasehold.tool_operations, p_loss leasehold.lost_history) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_run record;
+BEGIN
+  SELECT r.workflow, r.created_at INTO v_run FROM agent_runs r WHERE r.run_id = p.run_id;
+  IF (CASE WHEN p.registered_incarnation < p_loss.incarnation THEN NOT p.capabilities ? 'once_within_ms' OR had_turn(p.operation_id)
+           ELSE v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p)
+                AND NOT p.capabilities ? 'once_within_ms' END) THEN
+    p.first_send_at := least(p.first_send_at, greatest(p_loss.since, v_run.created_at));
+    RETURN coalesce(resend_until(p), '-infinity');
+  END IF;
+  RETURN '-infinity';
+END $$;
+
+-- has_fixed_request reports whether the id of an operation determines its request in every history.
+-- That holds for compensations and for the steps of a surviving plan, unless one was amended.
+CREATE OR REPLACE FUNCTION leasehold.has_fixed_request(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM agent_tasks t, lost_history l
+                 WHERE t.task_id = run_task(p.run_id) AND (t.compensates IS NOT NULL OR (t.workflow = 'plan' AND t.created_at < l.acknowledged_at)))
+     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p.run_id AND o.step_id = p.step_id AND o.amended_version = p.effect_version);
+END $$;
+
+-- lost_in_failover reports whether a run's task may have lost history.
+CREATE OR REPLACE FUNCTION leasehold.lost_in_failover(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM agent_runs r JOIN failover_tasks f USING (task_id) WHERE r.run_id = p_run);
+END $$;
+
+-- hold_possible_sends gives locked operations the hold that lost_history_hold asks for.
+CREATE OR REPLACE FUNCTION leasehold.hold_possible_sends(p_ids text[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op    tool_operations;
+  v_start timestamptz;
+BEGIN
+  FOR v_op IN SELECT * FROM tool_operations o WHERE o.operation_id = ANY (p_ids) LOOP
+    CONTINUE WHEN v_op.status NOT IN ('prepared','unknown') OR 'failover' = ANY (holds_of(v_op.operation_id));
+    v_start := lost_history_hold(v_op);
+    IF v_start > p_at THEN
+      PERFORM add_hold(v_op.operation_id, 'failover', v_start);
+    ELSIF v_start IS NOT NULL THEN
+      PERFORM add_hold(v_op.operation_id, 'failover');
+      INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+      VALUES (v_op.operation_id, v_op.revision, nextval('operation_evidence_seq'), 'hold', v_op.status,
+              jsonb_build_object('failover', (SELECT l.incarnation FROM lost_history l)), p_at);
+      IF awaits_resend(v_op) THEN
+        UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'a failover may have lost the record of a resend'
+        WHERE o.operation_id = v_op.operation_id;
+      END IF;
+    END IF;
+  END LOOP;
+END $$;
+
+-- awaits_resend reports whether the last known attempt of an unknown operation was not executed.
+CREATE OR REPLACE FUNCTION leasehold.awaits_resend(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operation_id) IN ('not_sent','not_executed') $$;
+
+-- This trigger sees every registration. Outside a recovery it makes three lookups for each statement.
+CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (SELECT FROM leasehold.lost_history l WHERE NOT l.released)
+     OR EXISTS (SELECT FROM leasehold.failover_tasks)
+     OR EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.recorded_as IS NULL) THEN
+    PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
+    PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
+  END IF;
+  RETURN NULL;
+END $$;
+CREATE OR REPLACE TRIGGER tool_operations_failover AFTER INSERT ON leasehold.tool_operations REFERENCING NEW TABLE AS added
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.hold_new_operations();
+
+-- held_by_lost_history lists the open operations whose hold 'failover' has started.
+CREATE OR REPLACE FUNCTION leasehold.held_by_lost_history()
+RETURNS TABLE (operation_id text, tool_name text, status text, created_at timestamptz)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT o.operation_id, o.tool_name, o.status, o.created_at FROM operation_holds h
+  CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = h.operation_id OFFSET 0) o
+  WHERE h.reason = 'failover' AND h.starts_at <= now() AND o.status IN ('prepared','unknown')
+  UNION SELECT o.operation_id, o.tool_name, o.status, o.created_at FROM tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover'
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.held_by_lost_history TO leasehold_operator, leasehold_auditor;
+
+-- presume_sent journals the claim that the lost history may have had, which makes a locked, prepared
+-- operation unknown. Like a real claim, it needs the operation's turn and its resource, and otherwise
+-- returns false.
+CREATE OR REPLACE FUNCTION leasehold.presume_sent(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_until timestamptz := p_at + interval '1 microsecond';
+BEGIN
+  IF (p.capabilities ? 'once_within_ms' AND NOT had_turn(p.operation_id))
+     OR (p.resource_key IS NOT NULL AND NOT try_resource(p.tool_name, p.resource_key)) THEN
+    RETURN false;
+  END IF;
+  UPDATE tool_operations o
+  SET status = 'dispatching', hold = NULL, dispatch_owner = 'lost history', dispatch_until = v_until, last_send_until = v_until,
+      first_send_at = p_at, attempts = 1, revision = o.revision + 1, updated_at = p_at
+  WHERE o.operation_id = p.operation_id;
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, created_at)
+  VALUES (p.operation_id, p.revision + 1, 'claim', 'prepared', 'dispatching', 'lost history', p.revision + 1, 'unknown', true, p_at);
+  PERFORM FROM abandon_claims(ARRAY[p.operation_id], v_until, jsonb_build_object('failover', database_incarnation()), p_at);
+  RETURN true;
+END $$;
+
+-- withdraw_possible_sends runs before the prepared operations of runs, or of some steps, are cancelled.
+-- A cancellation tells the workflow that there is no effect, so those that may have been sent become
+-- unknown instead. They are never sent again.
+CREATE OR REPLACE FUNCTION leasehold.withdraw_possible_sends(p_runs uuid[], p_steps text[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_op tool_operations;
+BEGIN
+  FOR v_op IN
+    SELECT * FROM tool_operations o
+    WHERE o.run_id = ANY (p_runs) AND (p_steps IS NULL OR o.step_id = ANY (p_steps))
+      AND CASE WHEN o.status = 'prepared' THEN has_hold(o.operation_id, 'failover') END
+    FOR NO KEY UPDATE
+  LOOP
+    CONTINUE WHEN NOT presume_sent(v_op, p_at);
+    PERFORM add_hold(v_op.operation_id, 'failover'), add_hold(v_op.operation_id, 'withdrawn');
+    UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'its run gave it up, but a failover may have lost the record of a send'
+    WHERE o.operation_id = v_op.operation_id;
+  END LOOP;
+END $$;
+
+-- release_failover_holds_v2 records an operator's statement that the lost history has sent no call of
+-- p_tool, or of any tool if that is empty, other than those that are recorded or that an audit has found.
+-- p_despite_audit drops those findings too. It returns the number of operations whose wait it has ended.
+CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v2(p_tool text, p_despite_audit boolean, p_actor text, p_reason text)
+RETURNS bigint
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_op    tool_operations;
+  v_count bigint := 0;
+BEGIN
+  PERFORM require_reason(p_reason);
+  PERFORM pg_current_xact_id();
+  PERFORM enter_gate(false);
+  UPDATE lost_history l SET released = l.released OR p_tool = '', released_tools = array_remove(l.released_tools, p_tool) || p_tool;
+  DELETE FROM failover_tasks WHERE p_tool = '';
+  DELETE FROM lost_effects e WHERE p_despite_audit AND e.recorded_as IS NULL AND p_tool IN ('', e.tool_name, tool_pattern(e.tool_name));
+  FOR v_op IN
+    SELECT * FROM tool_operations o
+    WHERE o.operation_id = ANY (ARRAY(SELECT h.operation_id FROM operation_holds h WHERE h.reason = 'failover'
+                                      UNION SELECT h.operation_id FROM held_by_lost_history() h))
+      AND p_tool IN ('', o.tool_name, tool_pattern(o.tool_name))
+    ORDER BY o.operation_id FOR NO KEY UPDATE
+  LOOP
+    IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
+      DELETE FROM operation_holds h WHERE h.operation_id = v_op.operation_id;
+    ELSIF lost_history_hold(v_op) IS NULL THEN
+      v_count := v_count + ('failover' = ANY (holds_of(v_op.operation_id)))::integer;
+      PERFORM release_operation(v_op, p_actor, p_reason, clock_timestamp());
+    END IF;
+  END LOOP;
+  PERFORM write_audit(p_actor, 'release', NULL, NULL, NULL, p_reason,
+                      jsonb_build_object('tool', p_tool, 'operations', v_count, 'despite_audit', p_despite_audit));
+  RETURN v_count;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds_v2 TO leasehold_operator;
+
+-- release_operation treats a locked operation as one that the lost history has not sent.
+CREATE OR REPLACE FUNCTION leasehold.release_operation(p leasehold.tool_operations, p_actor text, p_reason text, p_at timestamptz)
+RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_by jsonb := jsonb_build_object('actor', p_actor, 'reason', p_reason, 'released', 'failover');
+BEGIN
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  SELECT p.operation_id, p.revision, nextval('operation_evidence_seq'), 'approval', p.status, v_by, p_at
+  WHERE 'failover' = ANY (holds_of(p.operation_id));
+  PERFORM lift_holds(p.operation_id, '{failover}', p_at);
+  IF NOT has_hold(p.operation_id, 'withdrawn') THEN
+    UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(p_at, o.reconcile_until)
+    WHERE o.operation_id = p.operation_id AND o.next_attempt_at IS NULL AND awaits_resend(p);
+  ELSIF NOT p.capabilities @> '{"second_person":true}' AND NOT seen_succeeded(p.operation_id) AND p.settled_at IS NULL THEN
+    -- Its only attempt is the presumed one.
+    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
+                                   basis, trusted, evidence, created_at)
+    SELECT p.operation_id, p.revision, nextval('operation_evidence_seq'), 'query', 'unknown', 'unknown', c.owner, c.revision,
+           'not_sent', true, v_by, p_at
+    FROM operation_journal c WHERE c.operation_id = p.operation_id AND c.kind = 'claim';
+    PERFORM write_decision(p.operation_id, 'failed_final', NULL, NULL, p_actor, p_reason, p_at);
+  END IF;
+END $$;

@@ -1,0 +1,50 @@
+-- The send fence: the one check that lets a request leave. start_claims calls it for a first send,
+-- and grant_request for a resend. A compensation's calls are operations like any other.
+--
+-- The caller locks the operation first, and reads the operation, its run and the clock in a later
+-- statement. The reconciler chooses its action with tools.Converge, but this has the last word.
+
+-- send_fence returns null if p may be sent between p_at and p_until, and otherwise why not. The
+-- first matching row counts. p_run_live is run_may_send of its run. p_held_from is the earliest start
+-- of its rows in operation_holds. The function reads no table itself, so that it is inlined.
+CREATE OR REPLACE FUNCTION leasehold.send_fence(
+  p leasehold.tool_operations, p_run_live boolean, p_held_from timestamptz, p_at timestamptz, p_until timestamptz
+) RETURNS text
+LANGUAGE sql STABLE AS $$
+  SELECT CASE
+    WHEN p.status NOT IN ('prepared','unknown') THEN 'it is being sent, or is final'
+    WHEN p.hold IS NOT NULL OR p_held_from <= p_until THEN 'it is held'
+    WHEN p_run_live IS NOT TRUE AND (p.status = 'prepared' OR NOT leasehold.outlives_run(p))
+      THEN 'the run is not live: a query or a person decides'
+    WHEN p.status = 'prepared' AND p.approved_until <= p_at THEN 'its approval has expired'
+    -- A first send. Claims skip a paused tool as a whole.
+    WHEN p.status = 'prepared' THEN NULL
+
+    WHEN leasehold.in_flight_until(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
+    WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'the tool has called back that it is done'
+    WHEN leasehold.tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
+    WHEN p.settled_at IS NOT NULL THEN 'a person has settled it'
+    WHEN leasehold.none_executed(p.operation_id) THEN NULL
+    WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
+    -- An operator has accepted a duplicate.
+    WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
+    WHEN leasehold.may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
+    WHEN NOT leasehold.deduplicates_at(p, p_until) THEN 'the tool may have forgotten the key'
+  END
+$$;
+
+CREATE OR REPLACE FUNCTION leasehold.run_may_send(p_run leasehold.agent_runs, p_at timestamptz) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS
+$$ SELECT p_run.status IN ('pending','running') AND (p_run.deadline IS NULL OR p_run.deadline > p_at) $$;
+
+-- outlives_run reports whether the tool or an operator wants a resend even after the run has ended.
+CREATE OR REPLACE FUNCTION leasehold.outlives_run(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p.capabilities @> '{"on_cancel":"complete"}' OR resend_authorized(p.operation_id, p.revision) IS NOT NULL $$;
+
+-- may_duplicate reports whether a second send may cause a second effect.
+CREATE OR REPLACE FUNCTION leasehold.may_duplicate(p_capabilities jsonb) RETURNS boolean
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+  SELECT coalesce(p_capabilities ->> 'class', 'none') NOT IN ('idempotency_key','deterministic_id')
+     AND NOT coalesce((p_capabilities ->> 'read_only')::boolean, false)
+$$;

@@ -1,0 +1,77 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// ListedEffect is an entry of a remote service's list of effects.
+type ListedEffect struct {
+	OperationID protocol.OperationID `json:"operation_id"`
+	Tool        string               `json:"tool_name"`
+	// Capabilities are the tool's, in their stored form.
+	Capabilities json.RawMessage `json:"capabilities"`
+
+	// The rest is zero if the list does not give it.
+	RemoteID string          `json:"remote_id"`
+	At       time.Time       `json:"at,omitzero"`
+	Result   json.RawMessage `json:"-"`
+	// Request has at least the value at the tool's intent_key, encrypted as a worker would. Digest is its digest.
+	Request json.RawMessage `json:"request,omitempty"`
+	Digest  string          `json:"digest,omitempty"`
+}
+
+// EffectVerdict says what an audit does with a [ListedEffect].
+type EffectVerdict struct {
+	// TaskID is the root task of the effect's family, if that has survived and is known.
+	TaskID protocol.TaskID
+	// RecordedAs is the operation that already accounts for the effect, if any.
+	RecordedAs protocol.OperationID
+	// SameCall reports whether the operation with the effect's id is proven to be its call.
+	SameCall bool
+	// Records reports whether that operation is marked succeeded.
+	Records bool
+	// Keeps reports whether the effect is stored. It holds its family's writes until an operation accounts for it.
+	Keeps bool
+	// RestoresIntent reports whether the effect gets its intent back, and so stops repeats.
+	RestoresIntent bool
+}
+
+const effectVerdictColumns = `SELECT coalesce((v.effect).root_task, ''), coalesce((v.effect).recorded_as, ''),
+    v.same_call, v.records, v.keeps, v.restores_intent`
+
+// -- name: JudgeEffect
+const judgeEffectSQL = effectVerdictColumns + ` FROM leasehold.judge_effect($1, $2) v`
+
+// -- name: ApplyEffect
+const applyEffectSQL = effectVerdictColumns + ` FROM leasehold.apply_effect($1, $2, $3, $4) v`
+
+// AuditEffect compares an effect with the ledger after a possible loss of history. If applyAs is nil,
+// it changes nothing. Otherwise it applies the verdict, which can be repeated, and the error wraps
+// ErrInvalid unless such a loss has been acknowledged.
+func (s *Store) AuditEffect(ctx context.Context, e ListedEffect, applyAs *Actor) (EffectVerdict, error) {
+	verb := fmt.Sprintf("audit the effect of operation %s", e.OperationID)
+	entry, err := json.Marshal(e)
+	if err == nil && e.Result != nil {
+		e.Result, _, err = protocol.ToStorable(e.Result)
+	}
+	if err != nil {
+		return EffectVerdict{}, fmt.Errorf("%s: %w", verb, err)
+	}
+	if applyAs == nil {
+		return queryRow(ctx, s, retried(verb, judgeEffectSQL, jsonText(entry), jsonText(e.Result)), pgx.RowToStructByPos[EffectVerdict])
+	}
+	v, err := queryRow(ctx, s, retried(verb, applyEffectSQL, jsonText(entry), jsonText(e.Result), applyAs.Name, applyAs.Reason),
+		pgx.RowToStructByPos[EffectVerdict])
+	if v.Records || v.RestoresIntent {
+		s.notifier.send(ChannelResults)
+		s.notifier.send(ChannelRuns)
+	}
+	return v, err
+}

@@ -1,0 +1,151 @@
+package store_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func effectOf(op store.NewOperation) store.ListedEffect {
+	return store.ListedEffect{
+		OperationID: op.ID, Tool: op.Tool, Capabilities: op.Capabilities, RemoteID: "id-" + string(op.StepID), At: time.Now(), Result: []byte(`{"ok":true}`),
+	}
+}
+
+func effectWithIntent(op store.NewOperation) store.ListedEffect {
+	e := effectOf(op)
+	e.Request, e.Digest = op.Body, op.Digest
+	return e
+}
+
+// applyEffect requires that the dry run predicts what is applied.
+func (b *bundle) applyEffect(e store.ListedEffect) store.EffectVerdict {
+	b.t.Helper()
+	predicted, err := b.operator.AuditEffect(b.ctx, e, nil)
+	b.noError(err)
+	applied, err := b.operator.AuditEffect(b.ctx, e, &ann)
+	if err != nil || applied != predicted {
+		b.t.Fatalf("predicted %+v, applied %+v, %v", predicted, applied, err)
+	}
+	return applied
+}
+
+func TestAuditedEffectIsRecordedWhenItsCallIsMadeAgain(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	plan, code := b.runningPlan(), b.running()
+	survivor := code.plan("survivor", "pay", classNone)
+	if _, err := b.operator.AuditEffect(b.ctx, effectOf(survivor), &ann); !errors.Is(err, protocol.ErrInvalid) {
+		t.Errorf("without a loss: %v", err)
+	}
+	b.loseHistory()
+	step, once := plan.operation("step", "pay", classNone, `{}`), plan.operation("once", "pay", oncePerInvoice, `{"invoice":1}`)
+	equal := code.operation("equal", "pay", oncePerInvoice, `{"invoice":2}`)
+	for range 2 {
+		for _, e := range []store.ListedEffect{effectOf(survivor), effectOf(step), effectOf(once), effectWithIntent(equal)} {
+			b.applyEffect(e)
+		}
+	}
+	b.releaseTool("")
+	plan.planWith(step, "")
+	plan.planWith(once, "")
+	code.planWith(equal, "")
+	b.decideRepeats()
+	for _, op := range []store.NewOperation{survivor, step, once, equal} {
+		if o := b.shown(op.ID); o.Status != protocol.OperationSucceeded || o.RemoteID != "id-"+string(op.StepID) || string(o.Result) != `{"ok": true}` {
+			t.Errorf("%+v", o)
+		}
+	}
+	b.wantClaimed("pay", plan.plan("next", "pay", classNone).ID, code.plan("next", "pay", classNone).ID)
+	b.requireHealthy()
+}
+
+func TestUnaccountedEffectHoldsItsFamilyPastTheRelease(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	agent, other := b.running(), b.running()
+	b.loseHistory()
+	lost := effectOf(agent.operation("call-1", "pay", keyed, `{"to":"ann"}`))
+	b.applyEffect(lost)
+	b.releaseTool("")
+
+	// The model now makes another call first.
+	first, moved := agent.plan("call-1", "pay", keyed), agent.plan("call-2", "pay", keyed)
+	if v := b.applyEffect(lost); v.SameCall || v.Records || v.TaskID != "task-1" {
+		t.Errorf("the id alone gave %+v", v)
+	}
+	b.wantClaimed("pay", other.plan("s", "pay", keyed).ID)
+	b.noError(b.markHappened(moved.ID, lost.RemoteID))
+	if v := b.applyEffect(lost); v.RecordedAs != moved.ID || v.Keeps {
+		t.Errorf("after the decision: %+v", v)
+	}
+	// The service would answer this key with the result of the other request.
+	b.releaseTool("")
+	b.wantHolds("failover", first.ID)
+	b.wantClaimed("pay", agent.plan("call-3", "pay", keyed).ID)
+}
+
+func TestAuditedEffectWithoutAResultCannotBeDeniedOrSent(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	op := b.running().plan("ship", "ship", classNone)
+	b.loseHistory()
+	e := effectOf(op)
+	e.Result = nil
+	b.applyEffect(e)
+	b.releaseTool("")
+	_, amended := b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{}`), Actor: ann})
+	for _, err := range []error{amended, b.operator.DenyOperation(b.ctx, approvalOf(op)), b.operator.ApproveOperation(b.ctx, approvalOf(op))} {
+		if !errors.Is(err, protocol.ErrNotAllowed) {
+			t.Errorf("decision: %v", err)
+		}
+	}
+	b.wantClaimed("ship")
+	_, err := b.operator.ReleaseDespiteAudit(b.ctx, "ship", ann)
+	b.noError(err)
+	b.wantClaimed("ship", op.ID)
+}
+
+func TestAuditedEffectOfALostTaskStopsItsRepeats(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.running()
+	b.loseHistory()
+	early := b.refund("")
+	lost := effectWithIntent(early.NewOperation)
+	lost.OperationID = "default/01900000-0000-7000-8000-000000000001/refund/1"
+	if v := b.applyEffect(lost); !v.RestoresIntent || v.Keeps {
+		t.Errorf("%+v", v)
+	}
+	b.releaseTool("")
+	late := b.refund("")
+	b.decideRepeats()
+	for _, r := range []refund{early, late} {
+		if o := b.shown(r.ID); o.Status != protocol.OperationCancelled || o.Repeats == "" {
+			t.Errorf("%+v", o)
+		}
+	}
+	b.noError(b.operator.AllowRepeat(b.ctx, late.ID, ann))
+	b.refunded("")
+	b.requireHealthy()
+}
+
+func TestErasureRemovesAuditedEffects(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	b.loseHistory()
+	e := effectOf(h.operation("s", "pay", classNone, `{}`))
+	if !b.applyEffect(e).Keeps {
+		t.Fatal("the effect was not kept")
+	}
+	b.cancel(h.lease.RunID)
+	b.erase("task-1")
+	b.applyEffect(e)
+	if n := b.text(`SELECT count(*)::text FROM leasehold.lost_effects`); n != "0" {
+		t.Errorf("%s effects are left", n)
+	}
+}
