@@ -263,8 +263,9 @@ func (e *env) failoverOpen() *cobra.Command {
 	return &cobra.Command{
 		Use: "open --reason REASON", Short: "Reopen the gate on the same server", Example: `  leasehold failover open --reason "switchover called off"`,
 		Args: noArgs,
-		Long: `Reopen the gate on the same server, for example after a cancelled switchover. On
-a new primary, use "leasehold failover acknowledge".`,
+		Long: `Reopen the gate on the same server, after a cancelled switchover or an
+acknowledgement with --no-dispatch. On a new primary, first use "leasehold
+failover acknowledge".`,
 		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
@@ -287,17 +288,18 @@ a new primary, use "leasehold failover acknowledge".`,
 
 func (e *env) failoverRelease() *cobra.Command {
 	var tool string
-	var all bool
+	var all, despite bool
 	cmd := &cobra.Command{
 		Use: "release (--tool TOOL | --all) --reason REASON", Short: "Release operations held after a failover", Example: `  leasehold failover release --tool payments --reason "compared with their statement"
   leasehold failover release --all --reason "compared with all remotes"`,
 		Args: noArgs,
-		Long: `Release operations held after a failover. First check at the remote service that
-they were not already executed.
+		Long: `State that the lost history has sent none of the held operations. First apply
+"leasehold failover audit", and resolve the other calls that have happened.
 
---tool releases one tool's operations. --all releases all of them and stops
-holding new operations of the affected tasks. For a single operation, use
-"leasehold operation approve" or "leasehold operation deny".`,
+--tool covers one tool's present and future calls, and --all every tool's. An
+operation that needs approval still needs it. A task with an audited effect that
+no operation accounts for stays held: decide its calls with "leasehold
+operation resolve", "approve" or "deny".`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		switch {
@@ -306,14 +308,20 @@ holding new operations of the affected tasks. For a single operation, use
 		case all == (tool != ""):
 			return usageError{errors.New("exactly one of --tool and --all must be given")}
 		}
-		n, err := st.ReleaseFailoverHolds(ctx, tool, e.by())
+		release := st.ReleaseFailoverHolds
+		if despite {
+			release = st.ReleaseDespiteAudit
+		}
+		n, err := release(ctx, tool, e.by())
 		if err != nil {
 			return err
 		}
+		e.nameHeld(ctx, st)
 		return e.printPairs(map[string]int64{"released": n}, []pair{{"released", strconv.FormatInt(n, 10)}})
 	})
 	cmd.Flags().StringVar(&tool, "tool", "", "release only this tool's operations")
 	cmd.Flags().BoolVar(&all, "all", false, "release all held operations and stop holding new ones")
+	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for; their calls may be repeated")
 	return cmd
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ import (
 )
 
 func (e *env) failoverAcknowledge() *cobra.Command {
-	var fenced, despite bool
+	var fenced, despite, noDispatch bool
 	cmd := &cobra.Command{
 		Use: "acknowledge --fenced --reason REASON", Short: "Accept this server as the primary and resume writes", Example: `  leasehold failover status
   leasehold failover audit --since 1h
@@ -30,9 +31,9 @@ The command runs doctor, increments the incarnation (in the witness first),
 marks dispatching operations as unknown, ends all leases and raises their
 epochs.
 
-If committed data may be lost, it holds operations for approval when their tools
-cannot deduplicate requests (classes none and operation_query). This covers
-prepared operations and future operations of tasks that have a live run.
+If committed data may be lost, it holds the calls that may have been sent and
+that no idempotency key protects, and prints what waits. Then also give
+--no-dispatch, so that nothing is sent until "leasehold failover open".
 
 Exits with code 4 if there is nothing to acknowledge, doctor finds an error, or
 commits are waiting for a missing standby.`,
@@ -71,7 +72,7 @@ commits are waiting for a missing standby.`,
 			return err
 		}
 		done, err := st.AcknowledgeFailover(ctx, store.Acknowledgement{
-			Seen: s.Contract.Incarnation, Next: next, Lost: lost, Water: water, By: e.by(),
+			Seen: s.Contract.Incarnation, Next: next, Lost: lost, Water: water, NoDispatch: noDispatch, By: e.by(),
 		})
 		if err != nil {
 			return err
@@ -79,7 +80,13 @@ commits are waiting for a missing standby.`,
 		e.say("started incarnation %d: %d operations marked unknown, %d lease epochs raised, %d operations held", done.Incarnation,
 			done.Doubts, done.Raised, done.Held)
 		if lost {
-			e.say("review the held operations with: operation list --needs-approval, failover audit, failover release")
+			e.nameHeld(ctx, st)
+			e.say("until the release, these also wait: further calls and undos of unfinished or retried tasks, except plan steps " +
+				"that an idempotency key protects, and new calls of tools with once_within in every task")
+			e.say("next: failover audit, failover audit --apply, failover release")
+		}
+		if noDispatch {
+			e.say("nothing is sent until: failover open")
 		}
 		return e.printPairs(done, []pair{
 			{"incarnation", strconv.FormatInt(int64(done.Incarnation), 10)},
@@ -90,7 +97,25 @@ commits are waiting for a missing standby.`,
 	})
 	cmd.Flags().BoolVar(&fenced, "fenced", false, "confirm that the old primary cannot accept writes")
 	cmd.Flags().BoolVar(&despite, "despite-doctor", false, "continue even if doctor finds errors")
+	cmd.Flags().BoolVar(&noDispatch, "no-dispatch", false, `let runs and operators continue, but send nothing until "failover open"`)
 	return cmd
+}
+
+// nameHeld prints how many operations of each tool wait because of lost history. It follows an action
+// that has succeeded, so it does not fail.
+func (e *env) nameHeld(ctx context.Context, st *store.Store) {
+	names, failed := st.OpenTools(ctx)
+	slices.Sort(names)
+	for _, name := range names {
+		held, err := st.HeldSinceFailover(ctx, name)
+		failed = errors.Join(failed, err)
+		if len(held) > 0 {
+			e.say("%s: %d held, the oldest is %s", name, len(held), held[0].OperationID)
+		}
+	}
+	if failed != nil {
+		e.say("cannot list the held operations: %v", failed)
+	}
 }
 
 // nameUnauditable prints the tools that need a manual comparison with the ledger. This machine may

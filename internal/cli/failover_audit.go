@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,7 @@ const (
 	auditOrphan      = "orphan"      // the effect exists, but the ledger has no such operation
 	auditUnrecorded  = "unrecorded"  // the effect exists, but the ledger does not record it
 	auditHappened    = "happened"    // the operation is held, and its effect exists
+	auditCompare     = "compare"     // an effect has the operation's id, but may be that of another request
 	auditNotListed   = "not listed"  // the operation is held, and its effect is not listed
 	auditUnauditable = "unauditable" // the tool cannot list, at least with this configuration
 )
@@ -34,31 +36,48 @@ type difference struct {
 	RemoteID  string               `json:"remote_id,omitempty"`
 	At        string               `json:"at,omitempty"` // by the remote clock
 	Detail    string               `json:"detail,omitempty"`
+	Task      protocol.TaskID      `json:"task_id,omitempty"` // the root of its family, if that has survived
+	// Apply is what --apply does, or has done.
+	Apply []string `json:"apply,omitempty"`
+
+	effect *tools.Effect // nil unless the remote service lists it
 }
 
 func (e *env) failoverAudit() *cobra.Command {
 	var since time.Duration
+	var apply bool
 	cmd := &cobra.Command{
-		Use: "audit", Short: "Compare remote services' records with recorded operations", Example: `  leasehold failover audit --since 1h`,
+		Use: "audit", Short: "Compare remote services' records with recorded operations", Example: `  leasehold failover audit --since 1h
+  leasehold failover audit --since 1h --apply --reason "restored from the backup"`,
 		Args: noArgs,
 		Long: `Compare remote services' records with recorded operations after a restore or a
-failover with data loss. Run it before "leasehold failover acknowledge", and
-again afterwards for the held operations. It is read-only and needs the tools'
-credentials.
+failover with data loss. It needs the tools' credentials. Without --apply it is
+a dry run.
 
   orphan       executed remotely, but missing from the database
   unrecorded   executed remotely, but not recorded as succeeded
-  happened     held, but already executed remotely: deny it
-  not listed   held and not found remotely: approve it if the listing
-               covers the lost period
+  happened     held, but already executed remotely
+  compare      an effect has this id, but the workflow or model may have used
+               it for another request: compare the two
+  not listed   held and not found remotely
   unauditable  the tool cannot list operations or is not configured here:
                compare manually
+
+After "leasehold failover acknowledge", --apply does what the last column says:
+
+  record        mark the operation succeeded, with the listed result
+  keep          store the effect, and hold its task's calls until an operation
+                accounts for it; record it when the same call is made again
+  stop repeats  give the effect its once_within intent back
 
 Exits with code 1 if a listing fails.`,
 	}
 	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 		if since <= 0 {
 			return usageError{errors.New("--since must be positive")}
+		}
+		if apply && e.reason == "" {
+			return usageError{errors.New("--reason must be given with --apply")}
 		}
 		reg, err := e.remotes()
 		if err != nil {
@@ -68,18 +87,21 @@ Exits with code 1 if a listing fails.`,
 			e.say("no tool is configured, so there is nothing to compare")
 		}
 		found, failed := audit(ctx, st, reg, time.Now().Add(-since))
+		found, err = e.judgeEffects(ctx, st, reg, found, apply)
+		failed = errors.Join(failed, err)
 		rows := make([][]string, 0, len(found))
 		for _, d := range found {
 			subject := string(d.Operation)
 			if subject == "" {
 				subject = "-"
 			}
-			rows = append(rows, []string{subject, d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail})
+			rows = append(rows, []string{subject, d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail, string(d.Task), strings.Join(d.Apply, ", ")})
 		}
-		err = e.print(found, []string{"operation", "tool", "verdict", "ledger", "remote id", "at", "detail"}, rows)
+		err = e.print(found, []string{"operation", "tool", "verdict", "ledger", "remote id", "at", "detail", "task", "apply"}, rows)
 		return errors.Join(err, failed, reg.Close())
 	})
 	cmd.Flags().DurationVar(&since, "since", 24*time.Hour, "how far back to list remote records; must cover the lost period")
+	cmd.Flags().BoolVar(&apply, "apply", false, "record what the lists prove; first read the output without it")
 	return cmd
 }
 
@@ -192,7 +214,7 @@ func compare(ctx context.Context, st *store.Store, name string, batch []tools.Ef
 		known[k.OperationID] = k
 	}
 	for _, e := range batch {
-		d := difference{Tool: name, Operation: e.OperationID, RemoteID: e.RemoteID, At: stamp(e.At)}
+		d := difference{Tool: name, Operation: e.OperationID, RemoteID: e.RemoteID, At: stamp(e.At), effect: &e}
 		switch k, ok := known[e.OperationID]; {
 		case !ok:
 			d.Verdict = auditOrphan

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -118,7 +120,7 @@ func (e *env) printOperation(o store.OperationView, events []store.OperationEven
 		{"revision", strconv.FormatInt(int64(o.Revision), 10)},
 		{"sends", strconv.Itoa(o.Attempts)},
 		{"first sent", stampOf(o.FirstSendAt)},
-		{"held for", o.Hold},
+		{"held for", cmp.Or(strings.Join(o.Holds, ", "), o.Hold)},
 		{"approved until", stampOf(o.ApprovedUntil)},
 		{"amended to version", nonzero(o.Amended)},
 		{"digest", o.Digest},
@@ -162,7 +164,8 @@ func (e *env) operationResolve() *cobra.Command {
 		Short: "Record whether an unknown operation took effect",
 		Long: `Resolve an unknown operation. Check the remote service and "leasehold operation
 show" first: the decision is final and audited. With --happened, give
---remote-id or --no-remote-id.
+--remote-id or --no-remote-id. --happened also applies to an operation that is
+held after a failover.
 
 If the tool requires two operators, the first decision is a proposal (exit code
 4) that another operator must repeat within 24 hours. A later response that

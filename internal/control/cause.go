@@ -177,6 +177,9 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 	const retried = "Check the tool's service and configuration. The call is sent once the error is gone."
 	unknown, evidence := o.Status == protocol.OperationUnknown, describeEvidence(o.Basis, o.Evidence)
 	switch {
+	case o.Hold == "failover":
+		return cause(store.CauseApproval, "call to "+o.Tool+" is held, because a failover may have lost the record of a send",
+			"Check the remote service. If the call took effect, mark it succeeded. Otherwise release, approve or deny it.")
 	case o.NeedsApproval:
 		return cause(store.CauseApproval, "call to "+o.Tool+" needs approval", "Approve or deny the operation.")
 	case unknown && o.Attention != "":

@@ -24,7 +24,8 @@ func CheckResolution(d store.Decision, noRemoteID bool) (warning, err error) {
 	)
 }
 
-// DecideOperation resolves an unknown operation. The tool's data policy applies to d.Result.
+// DecideOperation resolves an unknown operation, or marks one as succeeded that a lost history has sent.
+// The tool's data policy applies to d.Result.
 func (s *Service) DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error) {
 	ctx, err := s.admitOperation(ctx, d.OperationID)
 	if err != nil {

@@ -122,7 +122,7 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	if err != nil {
 		caps = tools.Capabilities{Class: tools.ClassNone} // the most cautious class
 	}
-	return Review{Facts: d, Capabilities: caps, Choices: tools.Choices(caps, tools.Desk{
+	choices := tools.Choices(caps, tools.Desk{
 		Status: string(d.Status),
 		Facts: tools.Facts{
 			Basis: tools.Kind(d.LastBasis), CoversAll: d.NoneExecuted, RunLive: d.RunLive,
@@ -130,7 +130,28 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 		},
 		SeenSucceeded: d.SeenSucceeded, Settled: d.Settled, InHand: d.InHand, Paused: d.Paused,
 		NeedsApproval: d.NeedsApproval, Contradicted: d.Contradictions > 0,
-	})}, nil
+	})
+	return Review{Facts: d, Capabilities: caps, Choices: afterLostHistory(d, choices)}, nil
+}
+
+// afterLostHistory adapts the choices for an operation that a lost history may have sent.
+func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
+	const lost = "a failover may have lost the record of a send"
+	for i, c := range choices {
+		switch {
+		case !c.Allowed:
+		case c.Decision == tools.DecideResend && slices.Contains(d.Holds, "withdrawn"):
+			choices[i] = tools.Choice{Decision: c.Decision, Why: "its run gave it up before it was approved or released"}
+		case c.Decision == tools.DecideResend && slices.Contains(d.Holds, "failover"):
+			choices[i].AcceptDuplicate, choices[i].Why = true, lost+", so a resend can cause a second effect"
+		case d.LostHistory && d.Status == protocol.OperationPrepared:
+			choices[i].Why = lost + ": choose this only if the remote service does not have the effect"
+		}
+	}
+	if d.LostHistory && d.Status == protocol.OperationPrepared && !slices.Contains(d.Holds, "repeat") {
+		return slices.Insert(choices, 0, tools.Choice{Decision: tools.DecideHappened, Allowed: true, Why: lost})
+	}
+	return choices
 }
 
 // Choices returns the choices of Review.

@@ -80,7 +80,7 @@ type Canceller interface {
 
 // Lister is implemented by adapters that can list past effects. After a lossy
 // failover or a restore, "leasehold failover audit" compares the list with the
-// ledger. Nothing acts on the list automatically.
+// ledger. Only an operator applies what it finds.
 type Lister interface {
 	// List calls found, in any order, for each effect created at or after since by the
 	// remote clock, and stops at the first error. It may include older effects and
@@ -104,6 +104,12 @@ type Effect struct {
 	OperationID protocol.OperationID
 	RemoteID    string    // empty if not reported
 	At          time.Time // remote clock; zero if not reported
+	// Result is the result of the call, as JSON. Set it only if the call has succeeded. An audit can
+	// then record the success without an operator.
+	Result string
+	// Intent is the request's value at the tool's intent_key, or without one the whole request, as
+	// JSON. It is empty if not reported, and must be for an effect of another tool.
+	Intent string
 }
 
 // Bounded is implemented by adapters whose calls and queries have a timeout. It is

@@ -175,7 +175,7 @@ func TestUnplannedFailoverRunbookRunsAsWritten(t *testing.T) {
 	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	lost := lab.OpID(r.runTask("before"), "lost")
 	r.f.AddEffect(lost, nil)
-	r.checkAudit(r.follow("Unplanned failover"), lost)
+	r.checkAudit(r.follow("Unplanned failover")+r.follow("Recover lost history"), lost)
 	r.runTask("after")
 }
 
@@ -214,7 +214,7 @@ func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 		}
 		started <- err
 	}()
-	r.checkAudit(r.follow("Restore from a backup"), lab.OpID(lost, "s1"))
+	r.checkAudit(r.follow("Restore from a backup")+r.follow("Recover lost history"), lab.OpID(lost, "s1"))
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}

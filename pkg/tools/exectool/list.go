@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/listing"
 	"github.com/leasehold/leasehold/pkg/tools/paging"
@@ -45,12 +46,17 @@ var (
 func (l lists) List(ctx context.Context, tool string, since time.Time, found func(tools.Effect) error) error {
 	a := l.of
 	// The configuration is constant and valid, so ignore validation errors.
-	reader := listing.New(paging.Config{OperationID: "/operation_id", RemoteID: "/remote_id", At: "/at", Whole: true}, false,
+	reader := listing.New(paging.Config{OperationID: "/operation_id", RemoteID: "/remote_id", At: "/at", Intent: "/intent", Whole: true}, false,
 		func(string, string, ...any) {})
 	return reader.Walk(since, a.known, func(json.RawMessage) (listing.Page, error) {
 		doc, err := a.runList(ctx, tool, since)
-		return listing.Page{Doc: doc}, err
+		return listing.Page{Doc: doc, Result: listedResult}, err
 	}, found)
+}
+
+func listedResult(entry json.RawMessage) json.RawMessage {
+	result, _ := protocol.Lookup(entry, "/result") // it is optional
+	return result
 }
 
 // runList runs the list command and returns its output.

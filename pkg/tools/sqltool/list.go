@@ -30,12 +30,14 @@ func (a *adapter) List(ctx context.Context, tool string, since time.Time, found 
 		return a.listError(err)
 	}
 	var e tools.Effect
+	var result []byte
 	var stop error // the error from found
-	_, err = pgx.ForEachRow(rows, []any{&e.OperationID, &e.At}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&e.OperationID, &e.At, &result}, func() error {
 		// The record was written manually or for another ledger.
 		if _, err := protocol.ParseOperationID(e.OperationID); err != nil {
 			return nil
 		}
+		e.Result = string(a.succeeded("the effect record exists", result).Result)
 		stop = found(e)
 		return stop
 	})

@@ -41,7 +41,7 @@ const findRecordSQL = `SELECT digest, result::text, ` + commitSettings + ` FROM 
 
 // -- name: ListRecords
 // Results are not selected, because they may be large.
-const listRecordsSQL = `SELECT operation_id, recorded_at FROM leasehold_effects
+const listRecordsSQL = `SELECT operation_id, recorded_at, result FROM leasehold_effects
 WHERE tool = $1 AND recorded_at >= $2 ORDER BY recorded_at, operation_id`
 
 // -- name: RecordPersistence

@@ -28,6 +28,7 @@ func New(cfg paging.Config, elsewhere bool, refuse func(key, format string, args
 		{"operation_id", cfg.OperationID},
 		{"remote_id", cfg.RemoteID},
 		{"at", cfg.At},
+		{"intent", cfg.Intent},
 		{"next.token", cfg.Next.Token},
 		{"next.last", cfg.Next.Last},
 		{"next.more", cfg.Next.More},
@@ -38,6 +39,9 @@ func New(cfg paging.Config, elsewhere bool, refuse func(key, format string, args
 	}
 	if cfg.OperationID == "" {
 		refuse("operation_id", "is missing: set the JSON Pointer to an entry's operation ID")
+	}
+	if cfg.Intent != "" && cfg.At == "" {
+		refuse("intent", "requires list.at, from which the window of once_within counts")
 	}
 	if cfg.Kept < 0 {
 		refuse("kept", "must not be below zero")

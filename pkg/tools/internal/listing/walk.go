@@ -27,15 +27,20 @@ type Page struct {
 	Doc json.RawMessage
 	// Next is the next page's token if it is outside Doc, or nil.
 	Next json.RawMessage
+	// Result, if set, returns the result of the call that an entry shows, or nil unless it has succeeded.
+	Result func(entry json.RawMessage) json.RawMessage
 }
 
 // Walk reads all pages and calls found for each entry with a Leasehold operation ID. fetch receives
 // the page token, a JSON string or number, or nil for the first page. Walk returns found's error
-// unchanged, and redacts remote IDs and other errors.
+// unchanged, and redacts remote IDs, results and other errors.
 func (r *Reader) Walk(since time.Time, known *secret.Redactor, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
 	var stop error
 	err := r.read(since, fetch, func(e tools.Effect) error {
 		e.RemoteID = known.Text(e.RemoteID)
+		if e.Result != "" {
+			e.Result = string(known.JSON([]byte(e.Result)))
+		}
 		stop = found(e)
 		return stop
 	})
@@ -62,7 +67,7 @@ func (r *Reader) read(since time.Time, fetch func(token json.RawMessage) (Page, 
 		if err != nil {
 			return err
 		}
-		if err := w.entries(items, found); err != nil {
+		if err := w.entries(page, items, found); err != nil {
 			return err
 		}
 		token, err = w.next(page, items)
@@ -118,7 +123,7 @@ func (r *Reader) items(doc json.RawMessage) ([]json.RawMessage, error) {
 	return items, nil
 }
 
-func (w *walk) entries(items []json.RawMessage, found func(tools.Effect) error) error {
+func (w *walk) entries(page Page, items []json.RawMessage, found func(tools.Effect) error) error {
 	w.pages++
 	for _, item := range items {
 		w.total++
@@ -128,6 +133,9 @@ func (w *walk) entries(items []json.RawMessage, found func(tools.Effect) error) 
 		}
 		if !ours {
 			continue
+		}
+		if page.Result != nil {
+			e.Result = string(page.Result(item))
 		}
 		if err := found(e); err != nil {
 			return err
@@ -158,6 +166,10 @@ func (w *walk) effect(item json.RawMessage) (e tools.Effect, ours bool, err erro
 	}
 	if w.cfg.RemoteID != "" {
 		e.RemoteID, _ = textAt(item, w.cfg.RemoteID)
+	}
+	if w.cfg.Intent != "" {
+		intent, _ := protocol.Lookup(item, w.cfg.Intent) // an audit reports an effect without one
+		e.Intent = string(intent)
 	}
 	if w.cfg.At != "" {
 		if e.At, err = dateAt(item, w.cfg.At); err != nil {
