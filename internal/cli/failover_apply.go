@@ -30,27 +30,26 @@ func (e *env) judgeEffects(ctx context.Context, st *store.Store, reg *tools.Regi
 		applyAs = new(e.by())
 	}
 	dropSharedIntents(found)
-	judged := []difference{}
 	var failed error
-	for i, d := range found {
-		if d.effect == nil {
-			judged = append(judged, d)
-			continue
-		}
-		tool, _ := reg.Get(d.Tool)
-		// The effect is applied even without its intent, because it must hold its task.
-		listed, err := listedEffect(tool, sealer, *d.effect)
-		failed = errors.Join(failed, err)
-		verdict, err := st.AuditEffect(ctx, listed, applyAs)
-		if err != nil {
-			return append(judged, found[i:]...), errors.Join(failed, err)
-		}
-		if verdict.RecordedAs == "" {
+	// Orphans go first, because a recorded call lets its run go on to them.
+	for _, orphans := range []bool{true, false} {
+		for i := range found {
+			d := &found[i]
+			if d.effect == nil || orphans != (d.Verdict == auditOrphan) {
+				continue
+			}
+			tool, _ := reg.Get(d.Tool)
+			// The effect is applied even without its intent, because it must hold its task.
+			listed, err := listedEffect(tool, sealer, *d.effect)
+			failed = errors.Join(failed, err)
+			verdict, err := st.AuditEffect(ctx, listed, applyAs)
+			if err != nil {
+				return found, errors.Join(failed, err)
+			}
 			d.explain(verdict, tool.Capabilities.OnceWithinMS > 0 && (listed.Request == nil || listed.At.IsZero()))
-			judged = append(judged, d)
 		}
 	}
-	return judged, failed
+	return slices.DeleteFunc(found, func(d difference) bool { return d.accounted }), failed
 }
 
 // dropSharedIntents removes the intent of an effect that several tools list. Under the wrong tool it
@@ -72,7 +71,7 @@ func dropSharedIntents(found []difference) {
 // listedEffect puts an effect into the form that may be stored.
 func listedEffect(tool tools.Tool, sealer *datapolicy.Requests, effect tools.Effect) (store.ListedEffect, error) {
 	listed := store.ListedEffect{OperationID: effect.OperationID, Tool: tool.Name, RemoteID: effect.RemoteID, At: effect.At}
-	listed.Capabilities, _ = json.Marshal(tool.Capabilities) // plain values always encode
+	listed.Capabilities = tool.Capabilities.Snapshot()
 	// An entry may have a protected value in a place that the data policy does not name.
 	if tool.Guard == nil && effect.Result != "" && len(effect.Result) <= protocol.MaxValueBytes {
 		listed.Result = json.RawMessage(effect.Result)
@@ -106,7 +105,7 @@ func nestAt(pointer, value string) json.RawMessage {
 
 // explain sets what --apply does, and what is left to the operator.
 func (d *difference) explain(v store.EffectVerdict, intentUnknown bool) {
-	d.Task = v.TaskID
+	d.Task, d.accounted = v.TaskID, v.RecordedAs != ""
 	if v.Records {
 		d.Apply = append(d.Apply, "record")
 	} else if v.Keeps {
@@ -120,7 +119,7 @@ func (d *difference) explain(v store.EffectVerdict, intentUnknown bool) {
 	case d.Verdict == auditHappened && !v.SameCall:
 		d.Verdict, d.Detail = auditCompare, "if the requests are equal: operation resolve --happened"
 	case d.Verdict == auditHappened:
-		d.Detail = "give its result: operation resolve --happened"
+		d.Detail = "operation resolve --happened; if an orphan has undone its task, cancel the run first"
 	case d.Verdict == auditOrphan && intentUnknown:
 		d.Detail = "no list.intent: a repeat is sent after the release"
 	}

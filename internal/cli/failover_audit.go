@@ -40,7 +40,8 @@ type difference struct {
 	// Apply is what --apply does, or has done.
 	Apply []string `json:"apply,omitempty"`
 
-	effect *tools.Effect // nil unless the remote service lists it
+	effect    *tools.Effect // nil unless the remote service lists it
+	accounted bool          // another operation has recorded the effect
 }
 
 func (e *env) failoverAudit() *cobra.Command {

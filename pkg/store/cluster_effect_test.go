@@ -149,3 +149,24 @@ func TestErasureRemovesAuditedEffects(t *testing.T) {
 		t.Errorf("%s effects are left", n)
 	}
 }
+
+func TestAuditDoesNotFinishARunThatWasUndone(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningPlan()
+	charge, last := h.undoable("charge", "pay", classNone), h.operation("last", "pay", classNone, `{}`)
+	b.loseHistory()
+	undo := effectOf(h.operation("undo", "undo", classNone, `{}`))
+	undo.OperationID = protocol.OperationID(b.text(`SELECT 'default/' || leasehold.compensation_run_id($1) || '/undo/1'`, h.lease.RunID.String()))
+	for _, e := range []store.ListedEffect{undo, effectOf(last), effectOf(charge)} {
+		b.applyEffect(e)
+	}
+	h.planWith(last, "")
+	if got := b.status(charge.ID) + " " + b.status(last.ID); got != "succeeded prepared" {
+		t.Errorf("before the cancellation, the calls are %s", got)
+	}
+	b.cancel(h.lease.RunID)
+	if !b.applyEffect(effectOf(last)).Records {
+		t.Error("the last call was not recorded after the cancellation")
+	}
+}

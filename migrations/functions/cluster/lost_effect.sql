@@ -55,7 +55,22 @@ CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e l
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT is_same_call(p, e) AND e.result IS NOT NULL AND p.status IN ('prepared','unknown') AND p.settled_at IS NULL
      AND NOT p.capabilities @> '{"second_person":true}' AND NOT p.capabilities ? 'hidden' AND NOT cancel_requested(p.operation_id)
+     AND NOT precedes_lost_undo(e)
 $$;
+
+-- precedes_lost_undo reports whether e is the last effect of a live run, and the lost history has compensated
+-- that run or a live ancestor. Recording e could let the run succeed, although its effects are undone.
+CREATE OR REPLACE FUNCTION leasehold.precedes_lost_undo(e leasehold.lost_effects) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_task   text := run_task(e.run_id);
+  v_others uuid[] := ARRAY(SELECT x.run_id FROM lost_effects x
+                           WHERE x.lineage = e.lineage AND x.recorded_as IS NULL AND x.operation_id <> e.operation_id);
+BEGIN
+  RETURN e.run_id <> ALL (v_others) AND EXISTS (
+    SELECT FROM agent_tasks t WHERE t.task_id = ANY (v_task || ARRAY(SELECT a.parent FROM parent_edges(v_task) a))
+      AND compensation_run_id(t.active_run_id) = ANY (v_others) AND task_is_live(t.task_id));
+END $$;
 
 -- record_own_effect marks a locked operation as succeeded, if an audit has found its effect.
 CREATE OR REPLACE FUNCTION leasehold.record_own_effect(p_id text) RETURNS void
@@ -145,7 +160,7 @@ BEGIN
   effect := jsonb_populate_record(NULL::lost_effects, p_entry);
   effect.run_id := split_part(effect.operation_id, '/', 2);
   effect.lineage := lineage_of(effect.run_id);
-  effect.incarnation := v_loss.incarnation;
+  effect.incarnation := coalesce(v_loss.incarnation, database_incarnation() + 1);
   effect.result := CASE WHEN (v_op.capabilities ? 'hidden') IS NOT TRUE THEN p_result END;
   effect.intent := CASE WHEN p_entry -> 'capabilities' ? 'intent_key'
     THEN nullif(value_at_pointer(p_entry #>> '{capabilities,intent_key}', p_entry -> 'request'), '') ELSE p_entry ->> 'digest' END;

@@ -100,5 +100,7 @@ BEGIN
     'compensate', nullif(v_intent.compensable, false), 'undoes', nullif(v_intent.undoes, false)))))], v_at);
   UPDATE run_waits w SET operations = array_replace(w.operations, p.operation_id, v_new.operation_id)
   WHERE w.run_id = p.run_id AND p.operation_id = ANY (w.operations);
+  -- An audit may already have its effect, if this amendment repeats a lost one.
+  PERFORM wake_waiters(ARRAY[o.operation_id]) FROM find_operation(v_new.operation_id) o WHERE o.status = 'succeeded';
   RETURN v_new.operation_id;
 END $$;

@@ -50,13 +50,13 @@ func (l lists) List(ctx context.Context, tool string, since time.Time, found fun
 		func(string, string, ...any) {})
 	return reader.Walk(since, a.known, func(json.RawMessage) (listing.Page, error) {
 		doc, err := a.runList(ctx, tool, since)
-		return listing.Page{Doc: doc, Result: listedResult}, err
+		return listing.Page{Doc: doc, Judge: addResult}, err
 	}, found)
 }
 
-func listedResult(entry json.RawMessage) json.RawMessage {
+func addResult(entry json.RawMessage, e *tools.Effect) {
 	result, _ := protocol.Lookup(entry, "/result") // it is optional
-	return result
+	e.Result = string(result)
 }
 
 // runList runs the list command and returns its output.

@@ -30,8 +30,8 @@ func TestListRunsCommandAndSkipsForeignEntries(t *testing.T) {
 	got, err := list(t, `
 		read -r asked
 		case $asked in '{"mode":"list","tool":"test.tool","since":"2026-01-02T03:04:05Z","until":"'*) ;; *) echo "asked $asked" >&2; exit 1 ;; esac
-		echo '[{"operation_id":"`+id+`","remote_id":17,"at":"2026-01-02T03:04:06Z"},{"operation_id":"by hand"},{}]'`)
-	want := tools.Effect{OperationID: id, RemoteID: "17", At: time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC)}
+		echo '[{"operation_id":"`+id+`","remote_id":17,"result":{"n":1},"intent":"a","at":"2026-01-02T03:04:06Z"},{"operation_id":"by hand"},{}]'`)
+	want := tools.Effect{OperationID: id, RemoteID: "17", At: time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC), Result: `{"n":1}`, Intent: `"a"`}
 	if err != nil || len(got) != 1 || got[0] != want {
 		t.Errorf("%+v, %v", got, err)
 	}

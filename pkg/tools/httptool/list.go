@@ -172,7 +172,7 @@ func (a *adapter) fetchPage(ctx context.Context, v values, token json.RawMessage
 	case x.Oversized:
 		return listing.Page{}, nil, fmt.Errorf("a page has more than max_answer (%d bytes): reduce the page size", a.maxAnswer)
 	}
-	page := listing.Page{Doc: document(x), Result: a.listedResult}
+	page := listing.Page{Doc: document(x), Judge: a.judgeEntry}
 	if page.Doc == nil {
 		return page, nil, errors.New("a page is not readable as JSON")
 	}
@@ -184,16 +184,17 @@ func (a *adapter) fetchPage(ctx context.Context, v values, token json.RawMessage
 	return page, hreq.URL, nil
 }
 
-// listedResult judges an entry as if a call had got it with status 200, because a list may also
+// judgeEntry judges an entry as if a call had got it with status 200, because a list may also
 // have failed and unfinished objects.
-func (a *adapter) listedResult(entry json.RawMessage) json.RawMessage {
+func (a *adapter) judgeEntry(entry json.RawMessage, e *tools.Effect) {
 	x := a.decode(sendonce.Exchange{Status: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: entry})
 	o := a.call.judge(x, values{}, func(status int) (tools.Kind, string) { return byHTTP(status, a.caps.Class, 1) })
-	// With a poll or a callback, the entry may be a job that has only been accepted.
-	if o.Kind != tools.Succeeded || a.poll != nil || a.caps.CallsBack {
-		return nil
+	switch {
+	case o.Kind != tools.Succeeded:
+		e.Intent = "" // a repeat must not be told that it is done
+	case a.poll == nil && !a.caps.CallsBack: // otherwise the entry may be a job that has only been accepted
+		e.Result = string(o.Result)
 	}
-	return o.Result
 }
 
 // address resolves the URL of the next page. It must have the list's origin, because the request

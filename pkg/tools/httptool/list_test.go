@@ -153,6 +153,7 @@ func TestListSendsTimeRangeAndSkipsForeignEntries(t *testing.T) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	want := tools.Effect{OperationID: operation, RemoteID: "7", At: since.Add(time.Second)}
+	want.Result = `{"number":7,"body":"It broke.\n<!-- leasehold operation ` + ours(1) + ` -->","at":"2026-01-02T03:04:06Z"}`
 	if got[0] != want {
 		t.Errorf("listed %+v", got[0])
 	}
@@ -289,5 +290,16 @@ func TestListConfigErrorsNameTheKey(t *testing.T) {
 				t.Errorf("error %v, want %q", err, tc.want)
 			}
 		})
+	}
+}
+
+func TestListGivesOnlyASucceededEntryAResult(t *testing.T) {
+	t.Parallel()
+	paid := `{"op":"` + ours(1) + `","state":"paid","order":9007199254740993}`
+	r := serve(t, says(200, `[`+paid+`,{"op":"`+ours(2)+`","state":"declined","order":2}]`))
+	got, err := listed(t, `answers: [{status: [200], pointer: /state, in: [declined], means: rejected}]
+list: {url: URL, operation_id: /op, intent: /order, at: /at, whole: true}`, r.URL)
+	if err != nil || len(got) != 2 || got[0].Result != paid || got[0].Intent != "9007199254740993" || got[1].Result+got[1].Intent != "" {
+		t.Errorf("%+v, %v", got, err)
 	}
 }

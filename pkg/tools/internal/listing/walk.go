@@ -27,8 +27,8 @@ type Page struct {
 	Doc json.RawMessage
 	// Next is the next page's token if it is outside Doc, or nil.
 	Next json.RawMessage
-	// Result, if set, returns the result of the call that an entry shows, or nil unless it has succeeded.
-	Result func(entry json.RawMessage) json.RawMessage
+	// Judge, if set, completes or corrects the effect that an entry shows.
+	Judge func(entry json.RawMessage, e *tools.Effect)
 }
 
 // Walk reads all pages and calls found for each entry with a Leasehold operation ID. fetch receives
@@ -134,8 +134,8 @@ func (w *walk) entries(page Page, items []json.RawMessage, found func(tools.Effe
 		if !ours {
 			continue
 		}
-		if page.Result != nil {
-			e.Result = string(page.Result(item))
+		if page.Judge != nil {
+			page.Judge(item, &e)
 		}
 		if err := found(e); err != nil {
 			return err

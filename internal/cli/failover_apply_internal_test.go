@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+)
+
+func TestListedEffectKeepsNoProtectedValue(t *testing.T) {
+	t.Parallel()
+	keysets, err := datapolicy.NewKeysets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := datapolicy.NewKeys(t.Context(), datapolicy.Source{Seal: keysets.Seal, Digest: keysets.Digest})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := &datapolicy.Policy{Request: map[string]datapolicy.Action{"/to/a~1b": datapolicy.ActionEncrypt}}
+	tool := tools.Tool{Name: "pay", Guard: datapolicy.NewGuard(policy, keys), Capabilities: tools.Capabilities{IntentKey: "/to/a~1b", OnceWithinMS: 1}}
+	sealer := datapolicy.NewRequests(keys, map[string]*datapolicy.Policy{"pay": policy})
+	listed, err := listedEffect(tool, sealer, tools.Effect{
+		OperationID: "acme/0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60/pay/1", Intent: `"card-number"`, Result: `{"elsewhere":"card-number"}`,
+	})
+	if err != nil || strings.Contains(string(listed.Request)+string(listed.Result), "card-number") {
+		t.Fatalf("%s, %s, %v", listed.Request, listed.Result, err)
+	}
+	repeat, _, err := sealer.Seal("pay", "another call", "acme", json.RawMessage(`{"to":{"a/b":"card-number"}}`), nil, false)
+	if _, digest, _ := protocol.DigestRequest(repeat); err != nil || digest != listed.Digest {
+		t.Errorf("a repeat has the digest %s, and the effect %s: %v", digest, listed.Digest, err)
+	}
+}
+
+func TestEffectThatTwoToolsListHasNoIntent(t *testing.T) {
+	t.Parallel()
+	var found []difference
+	for _, row := range [][2]string{{"pay", "a"}, {"refund", "a"}, {"pay", "b"}} {
+		found = append(found, difference{Tool: row[0], RemoteID: row[1], effect: &tools.Effect{Intent: row[1]}})
+	}
+	dropSharedIntents(found)
+	if got := found[0].effect.Intent + found[1].effect.Intent + found[2].effect.Intent; got != "b" {
+		t.Errorf("the intents %q are left", got)
+	}
+}
