@@ -8,8 +8,10 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# Fewer garbage collections make the compiler and the linker faster.
+FAST_GC = GOGC=400
 # The build is static and reproducible, as in deploy/Dockerfile.
-GO_BUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false \
+GO_BUILD = $(FAST_GC) CGO_ENABLED=0 go build -trimpath -buildvcs=false \
 	-ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$(VERSION)"
 PROGRAMS = ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
 # Set these on the command line. A variable of the same name in the environment must not push an image.
@@ -31,7 +33,7 @@ demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
 
 .PHONY: test
 test: ## Run the quick tests on real PostgreSQL; needs only Go
-	@.ci/test.sh quick
+	@$(FAST_GC) .ci/test.sh quick
 
 .PHONY: test-more
 test-more: ## Run the other product tests, the race detector, system suites and examples

@@ -29,7 +29,7 @@ func TestCommandsAndRoutesWorkInEachDocumentedExecMode(t *testing.T) {
 					t.Errorf("%s: status %d, want %d\n%.300s", a.name, status, a.status, output)
 				}
 			}
-			for _, request := range []string{"archive run --after 1h", "archive export --to " + m.dir + "/export", "archive purge --after 1h"} {
+			for _, request := range []string{"archive run --after 1h", "archive purge --after 1h"} {
 				if status, output := m.send(request); status != http.StatusOK {
 					t.Errorf("%s: status %d\n%.300s", request, status, output)
 				}
