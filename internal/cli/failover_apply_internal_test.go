@@ -16,7 +16,7 @@ func TestListedEffectKeepsNoProtectedValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := datapolicy.NewKeys(t.Context(), datapolicy.Source{Seal: keysets.Seal, Digest: keysets.Digest})
+	keys, err := datapolicy.NewKeys(t.Context(), datapolicy.Source{Seal: string(keysets.Seal), Digest: string(keysets.Digest)})
 	if err != nil {
 		t.Fatal(err)
 	}

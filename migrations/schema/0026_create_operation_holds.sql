@@ -30,7 +30,7 @@ SELECT true, min(f.incarnation), '-infinity', min(f.created_at), '{}', false FRO
 CREATE TABLE leasehold.lost_effects (
   operation_id text COLLATE "C" NOT NULL,
   tool_name    text COLLATE "C" NOT NULL,
-  remote_id    text NOT NULL,  -- empty if the list has none
+  remote_id    text COLLATE "C" NOT NULL,  -- empty if the list has none
   run_id       uuid NOT NULL,
   -- lineage_of(run_id), and the family's root task if that is known.
   lineage      uuid NOT NULL,

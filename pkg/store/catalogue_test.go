@@ -249,22 +249,22 @@ func TestGrantedFunctionsTakeALeaseOrListTheirGuard(t *testing.T) {
 
 // withoutGate lists the functions that write even if the gate is closed, and why.
 var withoutGate = map[string]string{
-	"set_schedule_paused":  "drops a backlog before the gate opens, and creates no task",
-	"set_gate":             "is the gate's switch",
-	"close_gate":           "is the gate's switch",
-	"mark_drained":         "records the result of closing it",
-	"set_durability":       "must work without a standby, or synchronous durability could not be turned off",
-	"acknowledge_failover": "opens it, and no other write passes before its commit",
-	"reopen_after_restart": "opens it for the same server",
-	"supersede_gate":       "closes it",
-	"beat_contract":        "goes on while an operator has closed it, so that a switchover ends with a beat; compares the server itself",
-	"record_evidence":      "the remote will not repeat its response",
-	"receive_callback":     "the remote will not repeat its callback",
-	"pause_tool":           "records a Retry-After or a refused connection",
-	"hold_tool":            "lets an operator pause a tool before opening the gate",
-	"release_tool":         "undoes hold_tool, and starts no work",
-	"pause_queue":          "lets an operator pause a queue before opening the gate",
-	"resume_queue":         "undoes pause_queue, and starts no work",
+	"set_schedule_paused":     "drops a backlog before the gate opens, and creates no task",
+	"set_gate":                "is the gate's switch",
+	"close_gate":              "is the gate's switch",
+	"mark_drained":            "records the result of closing it",
+	"set_durability":          "must work without a standby, or synchronous durability could not be turned off",
+	"acknowledge_failover_v2": "opens it, and no other write passes before its commit",
+	"reopen_after_restart":    "opens it for the same server",
+	"supersede_gate":          "closes it",
+	"beat_contract":           "goes on while an operator has closed it, so that a switchover ends with a beat; compares the server itself",
+	"record_evidence":         "the remote will not repeat its response",
+	"receive_callback":        "the remote will not repeat its callback",
+	"pause_tool":              "records a Retry-After or a refused connection",
+	"hold_tool":               "lets an operator pause a tool before opening the gate",
+	"release_tool":            "undoes hold_tool, and starts no work",
+	"pause_queue":             "lets an operator pause a queue before opening the gate",
+	"resume_queue":            "undoes pause_queue, and starts no work",
 }
 
 // mayBeLost lists the functions whose acknowledged writes a crash may undo if the login has turned

@@ -382,7 +382,7 @@ func TestReleasedProcessesCannotBypassTheGuard(t *testing.T) {
 	if got := b.text(`SELECT string_agg(run_id::text, ' ') FROM leasehold.acquire_runs_v2('{old}', '{wf}', '{default}', 60000, 'old', false, 2)`); got != "null" {
 		t.Errorf("a worker of journal format 2 has taken %s", got)
 	}
-	b.asSuperuser(`UPDATE leasehold.tool_operations SET hold = NULL WHERE hold = 'repeat'`)
+	b.asSuperuser(`SELECT leasehold.lift_holds($1, '{repeat}', now())`, string(second.ID))
 	if _, err := b.probe.Exec(b.ctx, claim); !refused(err) {
 		t.Errorf("claim without a turn: %v", err)
 	}

@@ -37,18 +37,22 @@ BEGIN
           WHERE e.operation_id = p.operation_id AND CASE WHEN e.recorded_as IS NULL THEN is_same_call(p, e) END LIMIT 1);
 END $$;
 
--- has_lost_effects reports whether a run's family may have an effect that no operation accounts for.
-CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolean
+-- unaccounted_effects lists the effects that may be of a run's family, and that no operation accounts for.
+CREATE OR REPLACE FUNCTION leasehold.unaccounted_effects(p_run uuid) RETURNS SETOF leasehold.lost_effects
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  RETURN EXISTS (
-    SELECT FROM lost_effects e
+  RETURN QUERY
+    SELECT * FROM lost_effects e
     WHERE e.lineage = lineage_of(p_run) AND e.recorded_as IS NULL
       AND (coalesce(e.root_task, root_task(e.run_id)) = (SELECT root_task(p_run))) IS NOT FALSE
       -- A query, or a resend with the same key, has found it too.
       AND NOT EXISTS (SELECT FROM find_operation(e.operation_id) o
-                      WHERE o.status = 'succeeded' AND (o.remote_id = e.remote_id OR is_same_call(o, e))));
+                      WHERE o.status = 'succeeded' AND (o.remote_id = e.remote_id OR is_same_call(o, e)));
 END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN EXISTS (SELECT FROM unaccounted_effects(p_run)); END $$;
 
 -- can_record reports whether an effect decides p without an operator. A workflow needs the result.
 CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean

@@ -127,6 +127,9 @@ BEGIN
       RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
       RETURN;
     END IF;
+    -- It follows no other effect if it has recorded that one as its own.
+    EXIT WHEN v_turn.follows IS NULL OR v_turn.follows IN (
+      SELECT lost_turn_id(e.operation_id, e.intent) FROM lost_effects e WHERE e.lineage = lineage_of(v_op.run_id) AND e.recorded_as = v_op.operation_id);
     v_turn := (SELECT h FROM operation_intents h WHERE h.operation_id = v_turn.follows);
   END LOOP;
 END $$;
@@ -146,11 +149,12 @@ BEGIN
     RETURN NULL;
   END IF;
 
-  -- An operation does not repeat its own effect from a lost history.
+  -- An effect that its family has lost may be its own. It then waits with the hold 'failover'.
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows
-     OR (own_lost_effect(p_op)).operation_id IS NOT NULL THEN
+     OR (own_lost_effect(p_op)).operation_id IS NOT NULL
+     OR v_holder.operation_id IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p_op.run_id) e) THEN
     UPDATE operation_intents i
-    SET follows = nullif(v_holder.operation_id, lost_turn_id(p.operation_id, p.intent)), turn = 1 + coalesce((
+    SET follows = v_holder.operation_id, turn = 1 + coalesce((
       SELECT max(h.turn) FROM operation_intents h WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent), 0)
     WHERE i.operation_id = p.operation_id;
     PERFORM hold_possible_sends(ARRAY[p.operation_id], v_at);

@@ -72,7 +72,7 @@ func identity() []mutant {
 		},
 		{
 			"failover: repeated plan", "a step lost in a failover sends its effect again",
-			[]edit{trigger("tool_operations_failover")},
+			[]edit{{file: lostHistorySQL, old: "CREATE OR REPLACE TRIGGER tool_operations_failover ", through: ";\n"}},
 			failover("TestLossyPromotionHoldsOperationsOfNonIdempotentTools"),
 		},
 	}
