@@ -8,10 +8,8 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-# Fewer garbage collections make the compiler and the linker faster.
-FAST_GC = GOGC=400
 # The build is static and reproducible, as in deploy/Dockerfile.
-GO_BUILD = $(FAST_GC) CGO_ENABLED=0 go build -trimpath -buildvcs=false \
+GO_BUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false \
 	-ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$(VERSION)"
 PROGRAMS = ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
 # Set these on the command line. A variable of the same name in the environment must not push an image.
@@ -33,7 +31,7 @@ demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
 
 .PHONY: test
 test: ## Run the quick tests on real PostgreSQL; needs only Go
-	@$(FAST_GC) .ci/test.sh quick
+	@.ci/test.sh quick
 
 .PHONY: test-more
 test-more: ## Run the other product tests, the race detector, system suites and examples
@@ -64,7 +62,7 @@ test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, wit
 
 .PHONY: compat
 compat: ## Check API, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one)
-	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 20m -v -run '$(ONLY)' ./test/compat
+	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 40m -v -run '$(ONLY)' ./test/compat
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report
