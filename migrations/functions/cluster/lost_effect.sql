@@ -45,9 +45,9 @@ BEGIN
     SELECT * FROM lost_effects e
     WHERE e.lineage = lineage_of(p_run) AND e.recorded_as IS NULL
       AND (coalesce(e.root_task, root_task(e.run_id)) = (SELECT root_task(p_run))) IS NOT FALSE
-      -- A query, or a resend with the same key, has found it too.
+      -- A query, or a resend with the same key, has found it too. Or an operator has compensated it.
       AND NOT EXISTS (SELECT FROM find_operation(e.operation_id) o
-                      WHERE o.status = 'succeeded' AND (o.remote_id = e.remote_id OR is_same_call(o, e)));
+                      WHERE (o.status = 'succeeded' OR o.settled_at IS NOT NULL) AND (o.remote_id = e.remote_id OR is_same_call(o, e)));
 END $$;
 
 CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolean
@@ -178,6 +178,7 @@ BEGIN
   same_call := is_same_call(v_op, effect);
   v_lost := v_loss.incarnation IS NOT NULL AND effect.recorded_as IS NULL AND CASE
     WHEN v_op.status = 'prepared' THEN true
+    WHEN v_op.settled_at IS NOT NULL THEN false
     WHEN v_op.status IN ('dispatching','unknown') THEN same_call OR has_hold(v_op.operation_id, 'failover')
     WHEN v_op.status = 'succeeded' OR v_at < v_since THEN false
     ELSE NOT EXISTS (SELECT FROM agent_tasks t WHERE t.purged_at > v_since AND t.active_run_id = effect.run_id) END;

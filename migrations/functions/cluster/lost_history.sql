@@ -40,7 +40,7 @@ DECLARE
   v_loss lost_history := (SELECT l FROM lost_history l);
 BEGIN
   RETURN CASE
-    WHEN p.capabilities @> '{"read_only":true}' THEN NULL
+    WHEN p.capabilities @> '{"read_only":true}' OR (p.settled_at IS NOT NULL AND v_loss.released) THEN NULL
     -- What an audit has found outlasts a release.
     WHEN (own_lost_effect(p)).operation_id IS NOT NULL THEN key_protects_until(p, v_loss)
     WHEN has_lost_effects(p.run_id) OR turn_is_overtaken(p.operation_id) THEN '-infinity'
@@ -210,7 +210,7 @@ BEGIN
     ORDER BY o.operation_id FOR NO KEY UPDATE
   LOOP
     IF v_op.status IN ('succeeded','failed_final','cancelled') THEN
-      DELETE FROM operation_holds h WHERE h.operation_id = v_op.operation_id;
+      DELETE FROM operation_holds h WHERE h.operation_id = v_op.operation_id AND h.reason = 'failover';
     ELSIF lost_history_hold(v_op) IS NULL THEN
       v_count := v_count + ('failover' = ANY (holds_of(v_op.operation_id)))::integer;
       PERFORM release_operation(v_op, p_actor, p_reason, clock_timestamp());

@@ -203,7 +203,11 @@ END $$;
 -- succeeded.
 CREATE OR REPLACE FUNCTION leasehold.compensation_refusal(p_run uuid, p_fresh boolean) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT CASE WHEN r.status <> 'succeeded' THEN 'compensating' WHEN NOT p_fresh THEN 'compensated' END
+  SELECT CASE WHEN r.status <> 'succeeded' THEN 'compensating' WHEN NOT p_fresh AND EXISTS (
+    -- A call that a lost history turns out not to have sent would have been cancelled, with nothing to undo.
+    SELECT FROM jsonb_array_elements(r.input -> 'steps') AS s(body) WHERE NOT EXISTS (
+      SELECT FROM find_operation(s.body ->> 'operation_id') o WHERE o.status = 'failed_final' AND has_hold(o.operation_id, 'withdrawn')))
+    THEN 'compensated' END
   FROM agent_tasks t JOIN agent_runs r ON r.run_id = t.active_run_id
   WHERE t.compensates = p_run
 $$;

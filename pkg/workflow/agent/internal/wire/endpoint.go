@@ -143,7 +143,7 @@ func (c *call) send(ctx context.Context, api API, req agent.Request) error {
 		return err
 	}
 	post.URL.RawQuery, post.Header = c.endpoint.query, c.header
-	resp, err := c.endpoint.client.Do(post) // Complete closes the body
+	resp, err := c.endpoint.client.Do(post) //nolint:bodyclose // Complete closes it
 	if err != nil {
 		return errors.Unwrap(err) // a *url.Error quotes the query
 	}
