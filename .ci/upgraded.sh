@@ -9,5 +9,8 @@ trap 'rm -rf "$work"' EXIT
 direct=$(go list -deps -f '{{with .Module}}{{if not (or .Main .Indirect)}}{{.Path}}@upgrade{{end}}{{end}}' ./pkg/... | sort -u)
 cd examples/customadapter
 cp go.mod go.sum "$work"
-go get -modfile "$work/go.mod" $direct
+for module in $direct; do
+	# With GOTOOLCHAIN=local, no application on this Go can have a release that needs a newer one.
+	go get -modfile "$work/go.mod" "$module" 2>&1 | tee "$work/log" || grep -q 'requires go >=' "$work/log"
+done
 go build -modfile "$work/go.mod" -mod=mod ./... github.com/leasehold/leasehold/pkg/...

@@ -18,14 +18,21 @@ const shortLockTimeoutSQL = `SET lock_timeout = '100ms'`
 
 // retryOnContention repeats a step that gave way to other sessions, for up to Options.Wait.
 func (r run) retryOnContention(ctx context.Context, step func() error) error {
-	backoff := retry.WithMaxDuration(r.opts.Wait, retry.WithJitterPercent(30,
-		retry.WithCappedDuration(2*time.Second, retry.NewExponential(200*time.Millisecond))))
+	backoff := retry.WithJitterPercent(30, retry.WithCappedDuration(2*time.Second, retry.NewExponential(200*time.Millisecond)))
+	// Newer versions of go-retry have no WithMaxDuration, and an application may require one.
+	limit := time.Now().Add(r.opts.Wait)
+	again := func(err error) error {
+		if time.Now().After(limit) {
+			return err
+		}
+		return retry.RetryableError(err)
+	}
 	var last error // retry.Do drops it when the context ends
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
 		// An application's transaction may last for hours. Each attempt would stall the workers again.
 		if last != nil && r.hasSlowSubmission(ctx) {
 			r.opts.Log.WarnContext(ctx, "migration step waits for an application's transaction", "error", last)
-			return retry.RetryableError(last)
+			return again(last)
 		}
 		if last = step(); !isContention(last) {
 			return last
@@ -34,7 +41,7 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 			last = fmt.Errorf("%w; Leasehold's tables are in use by %s", last, holder)
 		}
 		r.opts.Log.WarnContext(ctx, "migration step is blocked; retrying", "error", last)
-		return retry.RetryableError(last)
+		return again(last)
 	})
 	if err != nil {
 		return errors.Join(ctx.Err(), last)
