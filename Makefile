@@ -49,7 +49,7 @@ test-all: test test-slow ## Run test and test-slow
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run every check: those of CI, and the rest
-	@$(MAKE) -j1 --keep-going test-all lint vuln lint-k8s upgraded compat programs accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
+	@$(MAKE) -j1 --keep-going test-all lint vuln lint-k8s upgraded compat programs operators accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: upgraded
 upgraded: ## Build an example with the newest versions of the direct dependencies
@@ -74,6 +74,11 @@ accept: ## Run the acceptance experiments and print a report
 programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: the first seed)
 	@.ci/setup.sh demo
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms$$' ./test/property/replay
+
+.PHONY: operators
+operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh demo
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' ./test/property/operator
 
 .PHONY: chaos
 chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule

@@ -64,8 +64,8 @@ more() {
 	step "other product tests" testcluster -- go test "${flags[@]}" -skip "$(tests_in "${concurrent[@]}")" "${selected[@]}"
 
 	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|docs/repo|e2e/(conformance|install|observability)|property/mutants)'
-	# TestGeneratedPrograms is `make programs`.
-	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGeneratedPrograms$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
+	# The skipped tests are `make programs` and `make operators`.
+	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGenerated(Programs|Operators)$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
 }
 
 matrix() {
