@@ -1,0 +1,85 @@
+package operator_test
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Each file in testdata is a scenario with one job. One that is named after an exception must still
+// need it. The others are reduced failures, and must have no violation other than a known failure.
+func TestFixedCases(t *testing.T) {
+	t.Parallel()
+	excepted := map[string]bool{}
+	for _, e := range slices.Concat(knownFailures, exclusions) {
+		excepted[e.name] = true
+		if _, err := os.Stat(filepath.Join("testdata", e.name+".json")); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, s := range loadCases(t) {
+		t.Run("trial", func(t *testing.T) {
+			t.Parallel()
+			tr := runTrial(t, s)
+			for i, round := range s.Rounds {
+				for _, action := range round {
+					if !slices.Contains(tr.taken.Rounds[i], action) {
+						t.Errorf("%q did not apply in round %d", action, i)
+					}
+				}
+			}
+			all := tr.violations()
+			for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+				t.Run(name, func(t *testing.T) {
+					found := filter(all, func(v violation) bool { return v.name == name })
+					if excepted[name] && !slices.ContainsFunc(found, func(v violation) bool { return v.exception() == name }) {
+						t.Error("the case passes: remove its exception")
+					}
+					v, unexpected := find(found, func(v violation) bool { return v.exception() != name && !v.isKnownFailure() })
+					if unexpected {
+						t.Error(v)
+					}
+				})
+			}
+		})
+	}
+}
+
+// loadCases names each job after its file. Cases with the same actions on the site share a scenario,
+// because a trial costs seconds and a job little.
+func loadCases(t *testing.T) map[string]scenario {
+	merged := map[string]scenario{}
+	files, _ := filepath.Glob("testdata/*.json")
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name := strings.TrimSuffix(filepath.Base(file), ".json")
+		c := fromJSON[scenario](regexp.MustCompile(`\bjob[0-9]*\b`).ReplaceAllString(string(text), name))
+		// shared has each round up to its last action on the site.
+		shared := map[int][]string{}
+		for i, round := range c.Rounds {
+			for k, action := range round {
+				if !strings.HasPrefix(action, name) {
+					shared[i] = round[:k+1]
+				}
+			}
+		}
+		s := merged[toJSON(shared)]
+		for i, round := range c.Rounds {
+			if i == len(s.Rounds) {
+				s.Rounds = append(s.Rounds, round)
+			} else {
+				s.Rounds[i] = slices.Concat(s.Rounds[i], round[len(shared[i]):])
+			}
+		}
+		maps.Copy(c.Jobs, s.Jobs)
+		merged[toJSON(shared)] = scenario{c.Jobs, s.Rounds}
+	}
+	return merged
+}

@@ -1,0 +1,154 @@
+package operator_test
+
+import (
+	"net/url"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+func isRetry(e event) bool { return e.is(retryVerbs...) }
+
+func (j *activeJob) setLost(events []event) {
+	j.lost = events
+	j.history.setSuperseded(j.name, slices.ContainsFunc(events, isRetry))
+}
+
+// catchUp brings a restored job one step closer to where the lost history left it. It reports
+// whether there may be more to do.
+func (j *activeJob) catchUp() bool {
+	if j.reapplyEarly() || len(filter(j.operations, j.confirmLost)) > 0 {
+		return true
+	}
+	for len(j.lost) > 0 {
+		next := j.lost[0]
+		next.task = j.counterpart(next.task)
+		if isRetry(next) && j.prepareRetry(next.task) {
+			return true
+		}
+		j.setLost(j.lost[1:])
+		if j.reapply(next) {
+			return true
+		}
+	}
+	// An orphan of a compensation run means that the task had failed.
+	orphanUndo := slices.ContainsFunc(j.unrecorded(), func(e event) bool { return e.lostAt > 0 && e.request.Undoes != "" })
+	return orphanUndo && j.Kind == planJob && j.root().live() && j.actOnTask("cancel", j.root().Task) ||
+		j.behind() && j.closeEndedCalls()
+}
+
+// reapplyEarly repeats a lost decision that recording an effect would forestall. A recorded call
+// cannot be settled, and may let a cancelled run succeed.
+func (j *activeJob) reapplyEarly() bool {
+	i := slices.IndexFunc(j.lost, func(e event) bool { return !e.is("signal") })
+	if i < 0 || !j.lost[i].is("settle", "cancel", "cancel-by-filter") {
+		return false
+	}
+	next := j.lost[i]
+	next.task = j.counterpart(next.task)
+	// The run must first register every call that it had made.
+	unregistered := slices.ContainsFunc(j.unrecorded(), func(e event) bool {
+		return e.index < next.index && !slices.ContainsFunc(j.operations, func(o operation) bool { return o.open() && o.Request == e.request })
+	})
+	inFlight := slices.ContainsFunc(j.operations, func(o operation) bool {
+		_, happened := j.effectOf(o)
+		return o.open() && happened
+	})
+	if unregistered || !inFlight || !j.reapply(next) {
+		return false
+	}
+	j.setLost(without(j.lost, i))
+	return true
+}
+
+// counterpart returns the task that stands for one of the lost history, or "". The id of a child or a
+// compensation contains that of a run, which may be another now.
+func (j *activeJob) counterpart(task string) string {
+	r, ok := find(j.runs, func(r run) bool { return r.Task == task })
+	if !ok {
+		r, _ = find(j.runs, func(r run) bool {
+			return r.isChild() && path.Base(r.Task) == path.Base(task) || r.isUndo() && r.failed() && run{Task: task}.isUndo()
+		})
+	}
+	return r.Task
+}
+
+// behind reports whether the lost history went further than the job has come.
+func (j *activeJob) behind() bool {
+	return slices.ContainsFunc(j.lost, func(e event) bool { return e.kind == acted }) ||
+		slices.ContainsFunc(j.unrecorded(), func(e event) bool { return e.lostAt > 0 })
+}
+
+// confirmLost records an operation's lost effect. A call that Leasehold lets pass on its key is left
+// alone, unless the run must get past it before sends resume.
+func (j *activeJob) confirmLost(o operation) bool {
+	if !o.open() || o.SettledAt != "" {
+		return false
+	}
+	effect, happened := j.effectOf(o)
+	// An effect from after a lost retry belongs to the next run, and a settled one is gone.
+	if !happened || slices.ContainsFunc(j.lost, func(e event) bool {
+		return isRetry(e) && e.index < effect.index || e.is("settle") && e.effect == effect.effect
+	}) {
+		return false
+	}
+	inTheWay := j.appliesAudit && (len(j.lost) > 0 || len(j.unrecorded()) > 1)
+	return (o.heldForLoss() || o.needsReview() || inTheWay) && j.confirm(o, effect)
+}
+
+// reapply repeats a lost action, and reports whether it changed anything.
+func (j *activeJob) reapply(e event) bool {
+	o, open := find(j.operations, func(o operation) bool { return o.open() && o.Tool == e.tool && o.Request == e.request })
+	switch {
+	case e.kind == acted && e.operation == "" && e.task == "":
+		return false
+	case e.is("signal"):
+		return !(j.Slow && len(j.lost) == 0 && len(j.unauditable()) == 0) && j.signal()
+	case e.is("cancel", "cancel-by-filter", "withdraw"):
+		return j.actOnTask("cancel", e.task)
+	case e.is("retry-by-filter"):
+		return j.actOnTask("retry", e.task)
+	case isRetry(e):
+		return j.actOnTask(e.verb, e.task)
+	case !open:
+		return false
+	case e.is("amend"):
+		return j.amend(o)
+	case e.is("settle"):
+		return j.settle(o)
+	case e.is("deny") || j.behind():
+		// The operator looks for a rejection in the service's log only to explain what followed it.
+		return j.stop(o)
+	}
+	return false
+}
+
+// stop denies a call. One that is not held can only be cancelled with its run.
+func (j *activeJob) stop(o operation) bool {
+	if o.Status == "prepared" {
+		return j.deny(o) || j.actOnTask("cancel", o.Task)
+	}
+	j.Within(lab.Limit, 200*time.Millisecond, "no request of "+o.ID+" can be in flight", func() bool {
+		now := fromJSON[operation](j.get("/operations/" + url.PathEscape(o.ID)))
+		return now.Status != "unknown" || j.deny(now)
+	})
+	return true
+}
+
+// closeEndedCalls fails the unknown calls of ended runs that did not happen. They hold up
+// compensations and retries.
+func (j *activeJob) closeEndedCalls() bool {
+	retry, retried := find(j.lost, isRetry)
+	return len(filter(j.operations, func(o operation) bool {
+		effect, happened := j.effectOf(o)
+		return o.unknown() && !j.isLive(o.Run) && (!happened || retried && effect.index > retry.index) && j.stop(o)
+	})) > 0
+}
+
+// prepareRetry ends a task that had ended in the lost history. It reports whether it changed anything.
+func (j *activeJob) prepareRetry(task string) bool {
+	live := slices.ContainsFunc(j.runs, func(r run) bool { return r.Task == task && r.live() })
+	return j.closeEndedCalls() || live && j.actOnTask("cancel", task)
+}

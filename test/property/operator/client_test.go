@@ -1,0 +1,172 @@
+package operator_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+
+	"github.com/leasehold/leasehold/test/property/operator/internal/script"
+)
+
+type planCall struct {
+	Tool    string          `json:"tool,omitempty"`
+	Request json.RawMessage `json:"request,omitempty"`
+}
+
+type planStep struct {
+	planCall
+	ID         string    `json:"id"`
+	Signal     string    `json:"signal,omitempty"`
+	Needs      []string  `json:"needs,omitempty"`
+	Approval   bool      `json:"approval,omitempty"`
+	OnRepeat   string    `json:"on_repeat,omitempty"`
+	Compensate *planCall `json:"compensate,omitempty"`
+}
+
+func planOf(steps []script.Step) string {
+	var plan []planStep
+	for i, s := range steps {
+		p := planStep{ID: s.ID, Approval: s.Approval}
+		if s.Kind == script.Wait {
+			p.Signal = script.Signal
+		} else {
+			p.Tool, p.OnRepeat = s.Tool, "reuse"
+			p.Request = json.RawMessage(toJSON(script.Request{Step: s.ID, Amount: script.Amount}))
+		}
+		if s.Undo != "" {
+			p.Compensate = &planCall{s.Undo, script.UndoRequest(s)}
+		}
+		if i > 0 {
+			p.Needs = []string{steps[i-1].ID}
+		}
+		plan = append(plan, p)
+	}
+	return toJSON(map[string][]planStep{"steps": plan})
+}
+
+// submit makes the client's request.
+func (j *activeJob) submit() bool {
+	task, workflow, input := j.name, "plan", planOf(j.Steps)
+	switch j.Kind {
+	case mcpJob:
+		j.callTool()
+		return true
+	case invoiceJob:
+		task = fmt.Sprint(j.name, "-", len(j.events()))
+	case familyJob:
+		workflow, input = script.Name, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
+	case agentJob:
+		approve := []string{}
+		for _, s := range j.Steps {
+			if s.Approval && !slices.Contains(approve, s.Tool) {
+				approve = append(approve, s.Tool)
+			}
+		}
+		workflow = "agent"
+		input = fmt.Sprintf(`{"model": "main", "prompt": %q, "tools": %s, "approve": %s}`, j.name, toJSON(callTools), toJSON(approve))
+	}
+	file := j.File(fmt.Sprintf(`{"task_id": %q, "tenant": %q, "workflow": %q, "input": %s}`, task, j.name, workflow, input))
+	return j.do(event{verb: "submit", task: task}, "task create", "-f", file)
+}
+
+// mcpReply is a reply of /mcp.
+type mcpReply struct {
+	Status, Call, Receipt string
+	Result                script.Receipt
+}
+
+func (r mcpReply) open() bool {
+	return r.Status == "pending" || r.Status == "awaiting_approval" || r.Status == "unknown"
+}
+
+func (j *activeJob) callTool() {
+	j.history.add(event{kind: acted, job: j.name, verb: "submit"})
+	s := j.Steps[0]
+	j.mcp(s.Tool, fmt.Sprintf(`{"step": %q, "amount": %d, "repeat_after": %q}`, s.ID, script.Amount, j.repeatAfter))
+}
+
+// repeatOnPurpose asks for a successor of the succeeded call.
+func (j *activeJob) repeatOnPurpose() bool {
+	if j.reply.Receipt == "" || j.reply.Result.ID == "" {
+		return false
+	}
+	j.repeatAfter = j.reply.Receipt
+	j.history.add(event{kind: acted, job: j.name, verb: "repeat-after", effect: j.reply.Result.ID})
+	j.callTool()
+	return true
+}
+
+func (j *activeJob) withdraw() bool {
+	return j.reply.open() && j.history.attempt(event{job: j.name, verb: "withdraw", task: j.reply.Call}, func() bool {
+		j.mcp("leasehold_cancel", fmt.Sprintf(`{"call": %q}`, j.reply.Call))
+		return j.reply.Status == "cancelled"
+	})
+}
+
+func (j *activeJob) mcp(tool, arguments string) {
+	body := fmt.Sprintf(`{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": %q, "arguments": %s}}`, tool, arguments)
+	j.Until("/mcp is available", func() bool {
+		response := fromJSON[struct {
+			Result struct{ Content [1]struct{ Text string } }
+		}](j.request(http.MethodPost, "/mcp?tenant="+j.name, j.clientToken, body))
+		j.reply = fromJSON[mcpReply](response.Result.Content[0].Text)
+		return j.reply.Status != "unavailable"
+	})
+	report := script.Report{Step: j.Steps[0].ID, Effect: j.reply.Result.ID}
+	switch j.reply.Status {
+	case "succeeded":
+		report.Outcome = script.Succeeded
+	case "undone":
+		report.Outcome = script.Undone
+	case "failed", "denied", "cancelled", "expired":
+		report.Outcome = script.NoEffect
+	default:
+		return
+	}
+	j.history.tell(j.name, mcpClient, report)
+}
+
+// readOutcome lets the client read the outcome of its task, once for each run.
+func (j *activeJob) readOutcome() {
+	root := j.root()
+	switch {
+	case root.ID == "" || root.live():
+	case j.Kind == mcpJob:
+		if j.reply.open() {
+			j.mcp("leasehold_wait", fmt.Sprintf(`{"call": %q}`, j.reply.Call))
+		}
+	case j.outcomeRead == root.ID:
+	case root.Status == "succeeded":
+		j.outcomeRead = root.ID
+		receipts := fromJSON[script.Receipts](string(fromJSON[run](j.get("/runs/" + root.ID)).Result))
+		for _, s := range script.Calls(j.Steps) {
+			if receipt, ok := receipts.Steps[s.ID]; ok {
+				j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Succeeded, Effect: receipt.ID})
+			}
+		}
+	case j.ended():
+		j.outcomeRead = root.ID
+		j.readFailure(root)
+	}
+}
+
+// readFailure reads a failed task whose compensations have succeeded. Each call with a compensation
+// is then undone, unless the run reports its effect as standing.
+func (j *activeJob) readFailure(root run) {
+	var standing []operation
+	for _, r := range filter(j.runs, run.failed) {
+		standing = append(standing, fromJSON[struct {
+			Effects []operation `json:"standing_effects"`
+		}](j.get("/runs/"+r.ID)).Effects...)
+	}
+	for _, s := range script.Calls(j.Steps) {
+		if s.Undo != "" && !slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID }) {
+			j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Undone})
+		}
+	}
+	if slices.ContainsFunc(j.operations, func(o operation) bool { return o.Task == "compensate/"+root.ID && o.Status == "succeeded" }) {
+		j.history.tell(j.name, submitter, script.Report{Outcome: script.Undone})
+	}
+}

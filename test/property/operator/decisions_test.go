@@ -1,0 +1,95 @@
+package operator_test
+
+import (
+	"slices"
+	"strconv"
+)
+
+func about(verb string, o operation) event {
+	return event{verb: verb, task: o.Task, tool: o.Tool, operation: o.ID, request: o.Request}
+}
+
+// decide lets an operation of the inbox go on. The operator looks at the service only where Leasehold
+// says that the call may have been sent. Otherwise that care would hide a missing hold.
+func (j *activeJob) decide(o operation) bool {
+	effect, happened := j.effectOf(o)
+	switch {
+	case o.SettledAt != "":
+		return false
+	case happened && (o.heldForLoss() || o.Status == "unknown"):
+		return j.confirm(o, effect)
+	case o.Status == "unknown", o.heldForLoss() && j.idIsTaken(o):
+		return j.deny(o)
+	}
+	return o.needsApproval() && j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
+}
+
+// idIsTaken reports whether the service has executed another request under the operation's id.
+func (j *activeJob) idIsTaken(o operation) bool {
+	return slices.ContainsFunc(j.events(), func(e event) bool {
+		return e.kind == executed && e.operation == o.ID && e.tool == o.Tool && e.request != o.Request
+	})
+}
+
+// confirm records that a call has happened.
+func (j *activeJob) confirm(o operation, effect event) bool {
+	if o.Status == "prepared" && !j.appliesAudit {
+		return j.deny(o) // as the runbook of that release says
+	}
+	e := about("confirm", o)
+	e.effect = effect.effect
+	accepted := j.do(e, "operation resolve", o.ID, "--happened", "--remote-id", effect.effect, "--result", toJSON(recordOf(effect)))
+	j.recorded[effect.effect] = accepted
+	return accepted
+}
+
+// deny records that a call has not happened, and must not.
+func (j *activeJob) deny(o operation) bool {
+	if o.Status == "unknown" {
+		return j.do(about("deny", o), "operation resolve", o.ID, "--did-not-happen", "--revision", strconv.Itoa(o.Revision))
+	}
+	return j.do(about("deny", o), "operation deny", o.ID, "--digest", o.Digest)
+}
+
+func (j *activeJob) amend(o operation) bool {
+	amended := o.Request
+	amended.Amount -= 10
+	return j.do(about("amend", o), "operation amend", o.ID, "--digest", o.Digest, "--request", j.File(toJSON(amended)))
+}
+
+// resend tries the safe form first. The operator accepts a duplicate only of a call that is never
+// undone, because a compensation would undo only one of the two effects.
+func (j *activeJob) resend(o operation) bool {
+	revision := "--revision=" + strconv.Itoa(o.Revision)
+	return j.do(about("resend", o), "operation resend", o.ID, revision) ||
+		j.call(o.Request.Step).Undo == "" && !o.heldForLoss() &&
+			j.do(about("accept-duplicate", o), "operation resend", o.ID, revision, "--accept-duplicate")
+}
+
+// settle undoes by hand whatever a call of an ended run has done.
+func (j *activeJob) settle(o operation) bool {
+	if j.isLive(o.Run) || o.Request.Undoes != "" || j.has("resend", "accept-duplicate") {
+		return false
+	}
+	e := about("settle", o)
+	effect, _ := j.effectOf(o)
+	e.effect = effect.effect
+	accepted := j.do(e, "operation settle", o.ID, "--external", "ticket", "--revision", strconv.Itoa(o.Revision))
+	j.recorded[effect.effect] = accepted
+	return accepted
+}
+
+// cancelCaller cancels the run that waits for a call.
+func (j *activeJob) cancelCaller(o operation) bool {
+	return j.isLive(o.Run) && o.Request.Undoes == "" && j.actOnTask("cancel", o.Task)
+}
+
+func (j *activeJob) query(o operation) bool {
+	return j.do(about("query", o), "operation query", o.ID)
+}
+
+func (j *activeJob) allowRepeat(o operation) bool {
+	e := about("allow-repeat", o)
+	e.effect = o.RemoteID
+	return j.clientRepeats() && j.do(e, "operation allow-repeat", o.ID)
+}

@@ -1,0 +1,120 @@
+package operator_test
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	fixedSeeds  = 4
+	parallelism = 2
+)
+
+func durationSetting(t *testing.T, name, fallback string) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv(name), fallback))
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return d
+}
+
+// seeds returns the first seed, and how many run regardless of the duration.
+func seeds(t *testing.T, duration time.Duration) (first, count uint64) {
+	switch {
+	case os.Getenv("SEED") != "":
+		first, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
+		if err != nil {
+			t.Fatalf("SEED: %v", err)
+		}
+		return first, 1
+	case duration > 0:
+		return uint64(time.Now().UnixMilli()), 1
+	}
+	return 1, fixedSeeds
+}
+
+// tally counts what the trials have exercised.
+type tally struct {
+	mu                            sync.Mutex // guards all below
+	commands, actions, exceptions map[string]int
+	effects, lostEffects          int
+}
+
+func (c *tally) add(t *trial) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, n := range t.accepted {
+		c.commands[name] += n
+	}
+	for _, action := range slices.Concat(t.taken.Rounds...) {
+		verb, rest, _ := strings.Cut(action, " ")
+		if siteActions[verb] == nil {
+			verb = rest
+		}
+		c.actions[verb]++
+	}
+	for _, v := range t.violations() {
+		c.exceptions[cmp.Or(v.exception(), "none")]++
+	}
+	c.effects += len(t.history.where(event.isEffect))
+	c.lostEffects += len(t.history.where(func(e event) bool { return e.isEffect() && e.lostAt > 0 }))
+}
+
+// Not parallel: it needs the machine.
+func TestGeneratedOperators(t *testing.T) {
+	duration, shrinkLimit := durationSetting(t, "DURATION", "0s"), durationSetting(t, "SHRINK", "2m")
+	first, count := seeds(t, duration)
+	total := tally{commands: map[string]int{}, actions: map[string]int{}, exceptions: map[string]int{}}
+	var running sync.WaitGroup
+	slots, next := make(chan struct{}, parallelism), first
+	for began := time.Now(); ; next++ {
+		slots <- struct{}{}
+		if next >= first+count && time.Since(began) >= duration || t.Failed() && shrinkLimit > 0 {
+			break
+		}
+		seed := next
+		running.Go(func() {
+			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runSeed(t, seed, shrinkLimit, &total) })
+			<-slots
+		})
+	}
+	running.Wait()
+	t.Logf("%d seeds from %d: %d effects, %d of them in a lost history\nactions: %v\nexceptions: %v",
+		next-first, first, total.effects, total.lostEffects, total.actions, total.exceptions)
+	if count != fixedSeeds || t.Failed() {
+		return
+	}
+	if total.lostEffects < total.effects/10 {
+		t.Error("the restores lost too few effects")
+	}
+	for _, c := range changes {
+		if c.omitted == "" && c.command != "" && total.commands[c.command] == 0 {
+			t.Errorf("no generated operator succeeded with %q", c.command)
+		}
+	}
+}
+
+// runSeed reports the first violation of each job, and shrinks that of the first.
+func runSeed(t *testing.T, seed uint64, shrinkLimit time.Duration, total *tally) {
+	s := generate(seed)
+	if os.Getenv("JOB") != "" {
+		s = s.only(os.Getenv("JOB"))
+	}
+	var tr *trial
+	if !t.Run("trial", func(t *testing.T) { tr = runTrial(t, s) }) {
+		return
+	}
+	total.add(tr)
+	failures := filter(tr.violations(), func(v violation) bool { return v.exception() == "" })
+	for _, v := range slices.CompactFunc(failures, func(a, b violation) bool { return a.name == b.name }) {
+		t.Errorf("seed %d: %s", seed, shrinkViolation(t, tr.taken, v, shrinkLimit))
+		shrinkLimit = 0
+	}
+}

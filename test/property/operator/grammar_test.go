@@ -1,0 +1,140 @@
+package operator_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// change is a way to change state: a command, and the methods of control.Service behind it.
+type change struct {
+	command, methods string
+	// omitted says why generated operators do not use it. The fixed seeds must use the other commands.
+	omitted string
+}
+
+const (
+	onlyInbox     = "it changes only the inbox, and no call or outcome"
+	onlyCreates   = "a tick is an ordinary task; test/chaos checks that each fires once"
+	needsAnHour   = "it needs tasks that ended an hour ago; test/chaos and test/property/replay archive"
+	needsReleases = "it needs a second release or configuration, and a trial has one"
+	installs      = "it sets an installation up, before any work exists"
+)
+
+var changes = []change{
+	{command: "task create", methods: "CreateTasks"},
+	{command: "task retry", methods: "RetryTask ApplyBulk"},
+	{command: "run cancel", methods: "CancelRun CancelTask"},
+	{command: "run signal", methods: "SendSignal"},
+	{command: "operation approve", methods: "ApproveOperation"},
+	{command: "operation deny", methods: "DenyOperation"},
+	{command: "operation amend", methods: "AmendOperation"},
+	{command: "operation resolve", methods: "DecideOperation"},
+	{command: "operation resend", methods: "AuthorizeResend"},
+	{command: "operation settle", methods: "SettleOperation"},
+	{command: "operation query", methods: "QueryDoubts"},
+	{command: "operation allow-repeat", methods: "AllowRepeat"},
+	{command: "queue pause", methods: "PauseQueue"},
+	{command: "queue resume", methods: "ResumeQueue"},
+	{command: "tool pause", methods: "HoldTool"},
+	{command: "tool resume", methods: "ReleaseTool"},
+	{command: "archive purge"},
+	{command: "failover close"},
+	{command: "failover open", methods: "SetGate"},
+	{command: "failover acknowledge"},
+	{command: "failover audit"},
+	{command: "failover release"},
+	{methods: "StartCall CancelCall"}, // at /mcp
+
+	{"operation assign", "AssignOperation", onlyInbox},
+	{"operation snooze", "SnoozeOperation", onlyInbox},
+	{"operation acknowledge", "AcknowledgeContradiction", onlyInbox},
+	{"", "RevealQuestion", "it writes only an audit entry"},
+	{"task say", "", "it sends a signal, as run signal does"},
+	{"run continue", "ContinueRun", "it allows repeats without naming them, so the operator cancels a blocked run"},
+	{"schedule create", "CreateSchedule", onlyCreates},
+	{"schedule update", "UpdateSchedule", onlyCreates},
+	{"schedule trigger", "TriggerSchedule", onlyCreates},
+	{"schedule pause", "PauseSchedule", onlyCreates},
+	{"schedule resume", "ResumeSchedule", onlyCreates},
+	{"schedule delete", "DeleteSchedule", onlyCreates},
+	{"archive run", "", needsAnHour},
+	{"archive verify", "", needsAnHour},
+	{"rollout canary", "", needsReleases},
+	{"rollout enforce", "", needsReleases},
+	{"rollout rollback", "", needsReleases},
+	{"keys rotate", "", needsReleases},
+	{"failover durability", "", "it needs a standby; test/e2e/failover has one"},
+	{"migrate up", "", installs},
+	{"migrate roles", "", installs},
+	{"dev", "", installs},
+}
+
+// otherCommands change no state, or start a process.
+var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion \w+|config (print|validate)|` +
+	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|questions|watch)|` +
+	`archive check|rollout inventory|doctor|process|size|top|version)$`)
+
+// The reference is generated from the commands, and a test of package cli keeps it current.
+func TestGrammarCoversEveryCommand(t *testing.T) {
+	t.Parallel()
+	reference, err := os.ReadFile(filepath.Join(programs.Root, "docs/reference/cli.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var found, listed []string
+	for _, heading := range regexp.MustCompile(`(?m)^#+ leasehold (.+)$`).FindAllStringSubmatch(string(reference), -1) {
+		isGroup := bytes.Contains(reference, []byte("# leasehold "+heading[1]+" "))
+		if !isGroup && !otherCommands.MatchString(heading[1]) {
+			found = append(found, heading[1])
+		}
+	}
+	for _, c := range changes {
+		if c.command != "" {
+			listed = append(listed, c.command)
+		}
+	}
+	compareWithChanges(t, found, listed)
+}
+
+// Every change through the API or the console is audited, so its method takes an actor.
+func TestGrammarCoversEveryControlMethod(t *testing.T) {
+	t.Parallel()
+	var found, listed []string
+	for method := range reflect.TypeFor[*control.Service]().Methods() {
+		if slices.ContainsFunc(slices.Collect(method.Type.Ins()), hasActor) {
+			found = append(found, method.Name)
+		}
+	}
+	for _, c := range changes {
+		listed = append(listed, strings.Fields(c.methods)...)
+	}
+	compareWithChanges(t, found, listed)
+}
+
+func hasActor(t reflect.Type) bool {
+	return t == reflect.TypeFor[store.Actor]() ||
+		t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return hasActor(f.Type) })
+}
+
+func compareWithChanges(t *testing.T, found, listed []string) {
+	t.Helper()
+	for _, name := range found {
+		if !slices.Contains(listed, name) {
+			t.Errorf("%q may change state: add it to the grammar, or to changes with a reason", name)
+		}
+	}
+	for _, name := range listed {
+		if !slices.Contains(found, name) {
+			t.Errorf("changes lists %q, which does not exist", name)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+// Package script is a Go workflow that executes generated steps, and reports what it is told about
+// them. It uses only released API, so it also builds in the source tree of an earlier release.
+package script
+
+// Kinds of [Step]. A call has none.
+const (
+	// Wait receives [Signal].
+	Wait = "wait"
+	// Child runs Steps in a child.
+	Child = "child"
+	// Abandon starts a child, receives [Signal], and then cancels and compensates the child.
+	Abandon = "abandon"
+	// Continue runs the remaining steps after a continue-as-new.
+	Continue = "continue"
+)
+
+// Signal is the name of the only signal.
+const Signal = "go"
+
+// Amount is the amount of every request that has not been amended.
+const Amount = 900
+
+// Step is a call, or one of the kinds above.
+type Step struct {
+	// ID is unique in a job, and names the effect that a call is meant to have.
+	ID   string `json:"id"`
+	Kind string `json:"kind,omitempty"`
+	Tool string `json:"tool,omitempty"`
+	// Undo is the tool of the call's compensation.
+	Undo     string `json:"undo,omitempty"`
+	Approval bool   `json:"approval,omitempty"`
+	// Fault and UndoFault say how the service mistreats the call and its compensation.
+	Fault     string `json:"fault,omitempty"`
+	UndoFault string `json:"undo_fault,omitempty"`
+	// Optional lets the workflow go on after the step has failed.
+	Optional bool `json:"optional,omitempty"`
+	// Timeout lets the workflow go on if the call takes long.
+	Timeout bool `json:"timeout,omitempty"`
+	// Revert compensates the call as soon as it has succeeded.
+	Revert bool   `json:"revert,omitempty"`
+	Steps  []Step `json:"steps,omitempty"`
+}
+
+// Calls returns the calls among steps and their descendants.
+func Calls(steps []Step) (calls []Step) {
+	for _, s := range steps {
+		if s.Kind == "" {
+			calls = append(calls, s)
+		}
+		calls = append(calls, Calls(s.Steps)...)
+	}
+	return calls
+}
+
+// Request is the body of a call.
+type Request struct {
+	Step   string `json:"step"`
+	Amount int    `json:"amount"`
+	// Undoes is the id of the effect that a compensation undoes.
+	Undoes string `json:"undoes,omitempty"`
+}
+
+// Receipt is the part of a response that identifies the effect.
+type Receipt struct {
+	ID string `json:"id"`
+}
+
+// Receipts is the result of a run: the effects that it relies on, by step. A plan's has this form too.
+type Receipts struct {
+	Steps map[string]Receipt `json:"steps"`
+}
+
+// Outcomes of a [Report].
+const (
+	Succeeded = "succeeded"
+	Undone    = "undone"
+	NoEffect  = "had no effect"
+)
+
+// Report is what a caller was told about a step.
+type Report struct {
+	Step, Outcome string
+	// Effect is the id in the result of a success.
+	Effect string
+}

@@ -1,0 +1,175 @@
+package script
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// Name is the workflow's name.
+const Name = "script"
+
+// callTimeout limits a call with [Step.Timeout].
+const callTimeout = 300 * time.Millisecond
+
+// Input is the workflow's input.
+type Input struct {
+	// ReportURL receives lists of [Report]. They bypass the ledger, so a restore does not lose them.
+	ReportURL string
+	Steps     []Step
+	// Earlier holds the receipts from before a continue-as-new.
+	Earlier map[string]Receipt
+}
+
+// UndoRequest returns the request of a call's compensation.
+func UndoRequest(s Step) json.RawMessage {
+	return fmt.Appendf(nil, `{"step": %q, "amount": %d, "undoes": {"$ref": "result#/id"}}`, s.ID, Amount)
+}
+
+// New returns the workflow.
+func New() workflow.Workflow { return workflow.Define(Name, execute) }
+
+type execution struct {
+	run       *workflow.Run
+	reportURL string
+	receipts  map[string]Receipt
+}
+
+func execute(ctx context.Context, run *workflow.Run, in Input) (Receipts, error) {
+	e := execution{run, in.ReportURL, map[string]Receipt{}}
+	maps.Copy(e.receipts, in.Earlier)
+	for i, s := range in.Steps {
+		var err error
+		switch s.Kind {
+		case Wait:
+			err = e.wait(ctx, s)
+		case Child:
+			err = e.child(ctx, s)
+		case Abandon:
+			err = e.abandon(ctx, s)
+		case Continue:
+			err = workflow.ContinueAsNew(Input{in.ReportURL, in.Steps[i+1:], e.receipts})
+		default:
+			err = e.call(ctx, s)
+		}
+		if err != nil {
+			return Receipts{}, err
+		}
+	}
+	return Receipts{e.receipts}, nil
+}
+
+func (e execution) wait(ctx context.Context, s Step) error {
+	_, err := workflow.Signal[json.RawMessage](Signal).Receive(ctx, e.run, workflow.StepID(s.ID+".signal"))
+	return err
+}
+
+func (e execution) call(ctx context.Context, s Step) error {
+	receipt, err := e.send(ctx, s)
+	_, refused := errors.AsType[*workflow.CallError](err)
+	repeat, stopped := errors.AsType[*workflow.RepeatError](err)
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	switch {
+	case timedOut && errors.Is(err, workflow.ErrMayTakeEffect):
+		return nil
+	case timedOut, refused && s.Optional:
+		return e.report(ctx, s.ID+".failed", []Report{{Step: s.ID, Outcome: NoEffect}})
+	case stopped:
+		err = json.Unmarshal(repeat.Result, &receipt)
+	case err == nil && s.Revert && s.Undo != "":
+		return e.compensate(ctx, s)
+	}
+	if err != nil {
+		return err
+	}
+	e.receipts[s.ID] = receipt
+	return nil
+}
+
+func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
+	tool := workflow.Tool[Request, Receipt]{Name: s.Tool}
+	if s.Approval {
+		tool.Hold = workflow.HoldApproval
+	}
+	if s.Undo != "" {
+		tool.Compensate = &workflow.Compensation{Tool: s.Undo, Request: UndoRequest(s), Inherited: true}
+	}
+	if s.Timeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+	}
+	return tool.Call(ctx, e.run, workflow.StepID(s.ID), Request{Step: s.ID, Amount: Amount})
+}
+
+func (e execution) start(ctx context.Context, s Step) workflow.Future[Receipts] {
+	return workflow.Child[Input, Receipts](Name).Start(ctx, e.run, workflow.StepID(s.ID), Input{ReportURL: e.reportURL, Steps: s.Steps})
+}
+
+func (e execution) child(ctx context.Context, s Step) error {
+	result, err := e.start(ctx, s).Get(ctx)
+	_, failed := errors.AsType[*workflow.ChildError](err)
+	if !failed || !s.Optional {
+		maps.Copy(e.receipts, result.Steps)
+		return err
+	}
+	if errors.Is(err, workflow.ErrMayTakeEffect) {
+		return e.compensate(ctx, s)
+	}
+	var reports []Report
+	for _, call := range Calls(s.Steps) {
+		reports = append(reports, Report{Step: call.ID, Outcome: NoEffect})
+	}
+	return e.report(ctx, s.ID+".failed", reports)
+}
+
+func (e execution) abandon(ctx context.Context, s Step) error {
+	child := e.start(ctx, s)
+	if err := e.wait(ctx, s); err != nil {
+		return err
+	}
+	if err := child.Cancel(ctx); err != nil {
+		return err
+	}
+	return e.compensate(ctx, s)
+}
+
+func (e execution) compensate(ctx context.Context, s Step) error {
+	if err := e.run.Compensate(ctx, workflow.StepID(s.ID)); err != nil {
+		return err
+	}
+	var reports []Report
+	for _, call := range Calls([]Step{s}) {
+		if call.Undo != "" {
+			reports = append(reports, Report{Step: call.ID, Outcome: Undone})
+		}
+	}
+	return e.report(ctx, s.ID+".undone", reports)
+}
+
+// report is a step, so that neither a replay nor a rehearsal repeats it.
+func (e execution) report(ctx context.Context, id string, reports []Report) error {
+	_, err := workflow.Do(ctx, e.run, workflow.StepID(id), func(ctx context.Context) (bool, error) {
+		body, err := json.Marshal(reports)
+		if err != nil {
+			return false, err
+		}
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.reportURL, bytes.NewReader(body))
+		if err != nil {
+			return false, err
+		}
+		resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+		if err != nil {
+			return false, err
+		}
+		return true, resp.Body.Close()
+	})
+	return err
+}

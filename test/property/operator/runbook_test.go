@@ -1,0 +1,157 @@
+package operator_test
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// restorePoint is a backup, with what the operator knew when it was taken.
+type restorePoint struct {
+	backup   backup
+	index    int // in the history
+	recorded map[string]bool
+}
+
+func (t *trial) note(verb string) event { return t.history.add(event{kind: acted, verb: verb}) }
+
+func (t *trial) takeBackup() {
+	index := t.note("backup").index
+	t.point = &restorePoint{t.dump(), index, maps.Clone(t.recorded)}
+}
+
+func (t *trial) switchover() {
+	t.must("failover close")
+	t.killRoles()
+	t.note("switchover")
+	t.load(nil)
+	t.must("failover acknowledge", "--fenced")
+	t.startRoles()
+}
+
+// promote is an asynchronous failover that happens to lose nothing.
+func (t *trial) promote() {
+	t.killRoles()
+	t.takeBackup()
+	t.restore(false)
+}
+
+// restore returns to the latest backup. A late one outlasts the shortest retention of keys.
+func (t *trial) restore(late bool) {
+	point := t.point
+	if point == nil {
+		return
+	}
+	t.killRoles()
+	t.Until("the service has forgotten its short-lived keys", func() bool {
+		return !late || len(t.history.where(func(e event) bool {
+			return e.kind == executed && tools[e.tool].retention == shortRetention && time.Since(e.at) < shortRetention
+		})) == 0
+	})
+	t.load(point.backup)
+	t.point, t.recorded = nil, point.recorded
+	t.history.lose(point.index, t.note("restore").index)
+	for _, j := range t.jobs {
+		j.signalled, j.outcomeRead = "", ""
+		j.setLost(filter(j.events(), func(e event) bool {
+			return e.index > point.index && (e.kind == rejected || e.is(retryVerbs...) ||
+				e.is("signal", "deny", "amend", "settle", "cancel", "cancel-by-filter", "withdraw"))
+		}))
+	}
+	t.followRunbook()
+}
+
+// followRunbook follows docs/operations/failover.md, as of the release under test.
+func (t *trial) followRunbook() {
+	t.recovering = true
+	if t.appliesAudit {
+		t.must("failover audit")
+		t.must("failover acknowledge", "--fenced", "--no-dispatch")
+		t.Until("the decisions that precede the audit are repeated", func() bool {
+			t.read()
+			return len(filter(t.jobs, (*activeJob).reapplyEarly)) == 0
+		})
+		t.must("failover audit", "--apply")
+	} else {
+		// The audit of that release changes nothing, and the operator has the service's list.
+		t.must("failover acknowledge", "--fenced")
+	}
+	for target, paused := range t.paused {
+		t.applyPause(target, paused && target != wholeQueue) // runs must move to catch up
+	}
+	t.startRoles()
+	t.repeat((*activeJob).catchUp)
+	for _, j := range t.jobs {
+		// Clients do not wait for the recovery.
+		if j.clientRepeats() && j.has("submit") && !j.Slow {
+			j.submit()
+		}
+	}
+	if t.appliesAudit {
+		t.must("failover open")
+		t.note("open")
+	}
+	t.repeat((*activeJob).catchUp)
+	t.releaseHolds()
+	t.repeat(onOperation(func(o operation) bool { return o.heldForLoss() && o.Hold != "repeat" }, (*activeJob).decide))
+	for _, j := range t.jobs {
+		j.repeatErasures()
+		j.resubmit()
+	}
+	t.applyPause(wholeQueue, t.paused[wholeQueue])
+	t.recovering = false
+	t.refresh()
+}
+
+// repeat takes a step for every job, until none has a step left.
+func (t *trial) repeat(step func(*activeJob) bool) {
+	t.Until("the operator has finished a step of the runbook", func() bool {
+		t.refresh()
+		return len(filter(t.jobs, step)) == 0
+	})
+}
+
+// releaseHolds releases every tool, except those with an unlisted effect that a live run may register again.
+func (t *trial) releaseHolds() {
+	keep := map[string]bool{}
+	for _, j := range t.jobs {
+		for _, e := range j.unauditable() {
+			if !j.ended() && t.appliesAudit {
+				keep[e.tool] = true
+			}
+		}
+	}
+	t.note("release")
+	if len(keep) == 0 {
+		t.must("failover release", "--all")
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(tools)) {
+		if !keep[name] {
+			t.must("failover release", "--tool", name)
+		}
+	}
+}
+
+// unerased returns the erased tasks that a restore has brought back.
+func (j *activeJob) unerased() []run {
+	return filter(j.runs, func(r run) bool {
+		return slices.ContainsFunc(j.events(), func(e event) bool { return e.is("erase", "request-erasure") && e.task == r.Task })
+	})
+}
+
+func (j *activeJob) repeatErasures() {
+	for _, r := range j.unerased() {
+		if j.ended() {
+			j.readOutcome()
+			j.eraseTask(r.Task)
+		}
+	}
+}
+
+// resubmit submits a lost task again, unless it has an orphan effect or is no longer wanted.
+func (j *activeJob) resubmit() {
+	if len(j.runs) == 0 && j.has("submit") && !j.clientRepeats() && len(j.unrecorded()) == 0 && !j.has("erase", "cancel", "cancel-by-filter", "deny") {
+		j.submit()
+	}
+}

@@ -1,0 +1,74 @@
+package operator_test
+
+import (
+	"fmt"
+	"time"
+)
+
+// tool is an endpoint of the service, and its configuration.
+type tool struct {
+	// retention is how long the service deduplicates by key. Zero means that it does not.
+	retention time.Duration
+	// listed gives the tool `list`, and listsIntent adds `list.intent`.
+	listed, listsIntent bool
+	query, approval     bool
+	// once gives the tool `once_within`, and exposes it at /mcp.
+	once bool
+}
+
+// shortRetention passes during a late restore.
+const shortRetention = 3 * time.Second
+
+var tools = map[string]tool{
+	"charge": {retention: time.Hour, listed: true, listsIntent: true},
+	"book":   {retention: time.Hour, listed: true},
+	"label":  {retention: time.Hour},
+	"ticket": {retention: shortRetention},
+	"order":  {query: true, listed: true},
+	"post":   {listed: true},
+	"mail":   {},
+	"wire":   {approval: true, listed: true, listsIntent: true},
+	"ship":   {once: true, listed: true, listsIntent: true},
+	"gift":   {once: true, retention: time.Hour},
+	"refund": {retention: time.Hour, listed: true, listsIntent: true},
+	"credit": {listed: true},
+	"void":   {},
+}
+
+var (
+	callTools = []string{"charge", "book", "label", "ticket", "order", "post", "mail", "wire", "ship", "gift"}
+	onceTools = []string{"ship", "ship", "gift"}
+	undoTools = []string{"refund", "credit", "void"}
+)
+
+// entry returns the tool's item of the configuration, as YAML.
+func (t tool) entry(name, serviceURL string, r release) string {
+	address := serviceURL + "/tools/" + name
+	config := fmt.Sprintf("url: %q, timeout: 1s, connect_timeout: 900ms, remote_id: /id", address)
+	capabilities := fmt.Sprintf("max_request: 1s, approval: %t", t.approval)
+	exposure := ""
+	switch {
+	case t.retention > 0:
+		capabilities += ", class: idempotency_key, retention: " + t.retention.String()
+	case t.query:
+		capabilities += ", class: operation_query"
+		config += fmt.Sprintf(`, query: {url: "%s/find?operation=${operation_id}"}`, address)
+	default:
+		capabilities += ", class: none"
+	}
+	intent := ", intent: /request"
+	if t.once {
+		capabilities += ", once_within: 1h, intent_key: /step"
+		exposure = "expose: true, repeat: approve, "
+		intent += "/step"
+	}
+	if !t.listsIntent || !r.appliesAudit {
+		intent = ""
+	}
+	if t.listed {
+		config += fmt.Sprintf(", list: {url: %q, whole: true, items: /data, operation_id: /operation, remote_id: /id, at: /at%s}", address, intent)
+	}
+	const schema = "{type: object, properties: {step: {type: string}, amount: {type: integer}}}"
+	return fmt.Sprintf("  - {name: %s, kind: http, description: A tool., input_schema: %s, %sconfig: {%s, capabilities: {%s}}}\n",
+		name, schema, exposure, config, capabilities)
+}

@@ -1,0 +1,141 @@
+package operator_test
+
+import (
+	"encoding/json"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/test/property/operator/internal/script"
+)
+
+// run and operation are what the API shows. The operator acts on them, and the judge ignores them.
+type run struct {
+	ID            string `json:"run_id"`
+	Task          string `json:"task_id"`
+	Job           string `json:"tenant_id"`
+	Status, Error string
+	Cause         struct{ Kind, Summary string }
+	Result        json.RawMessage
+}
+
+func (r run) live() bool    { return r.Status == "pending" || r.Status == "running" }
+func (r run) failed() bool  { return r.Status == "failed" || r.Status == "cancelled" }
+func (r run) isChild() bool { return strings.HasPrefix(r.Task, "child/") }
+func (r run) isUndo() bool  { return strings.HasPrefix(r.Task, "compensate/") }
+func (r run) isRoot() bool  { return !r.isChild() && !r.isUndo() }
+
+type operation struct {
+	ID                            string `json:"operation_id"`
+	Run                           string `json:"run_id"`
+	Task                          string `json:"task_id"`
+	RemoteID                      string `json:"remote_id"`
+	Digest                        string `json:"request_digest"`
+	SettledAt                     string `json:"settled_at"`
+	Tool, Status, Hold, Attention string
+	Holds                         []string
+	Revision                      int
+	Request                       script.Request
+}
+
+func (o operation) open() bool {
+	return o.Status == "prepared" || o.Status == "dispatching" || o.Status == "unknown"
+}
+
+func (o operation) unknown() bool { return o.Status == "unknown" && o.SettledAt == "" }
+
+func (o operation) needsApproval() bool {
+	return o.Status == "prepared" && o.Hold != "" && o.Hold != "repeat"
+}
+
+func (o operation) needsReview() bool {
+	return o.unknown() && o.Attention != ""
+}
+
+func (o operation) heldForLoss() bool {
+	return o.open() && o.SettledAt == "" && (o.Hold == "failover" || slices.Contains(o.Holds, "failover"))
+}
+
+func list[T any](s *site, route string) (items []T) {
+	for cursor := ""; ; {
+		page := fromJSON[struct {
+			Items []T
+			Next  string
+		}](s.get(route + "?limit=1000&cursor=" + url.QueryEscape(cursor)))
+		items, cursor = append(items, page.Items...), page.Next
+		if cursor == "" {
+			return items
+		}
+	}
+}
+
+func (t *trial) refresh() {
+	t.rest()
+	t.read()
+}
+
+// read reads every job's runs and operations.
+func (t *trial) read() {
+	for _, j := range t.jobs {
+		j.runs, j.operations = nil, nil
+	}
+	seen := map[string]bool{}
+	for _, r := range list[run](t.site, "/runs") {
+		j := t.job(r.Job)
+		if r.isChild() && r.Status == "succeeded" {
+			j.succeededChildren[path.Base(r.Task)] = true
+		}
+		if !seen[r.Task] {
+			j.runs, seen[r.Task] = append(j.runs, r), true
+		}
+	}
+	for _, o := range slices.Backward(list[operation](t.site, "/operations")) {
+		if t.requests[o.Digest].Step == "" {
+			t.requests[o.Digest] = fromJSON[operation](t.get("/operations/" + url.PathEscape(o.ID))).Request
+		}
+		o.Request = t.requests[o.Digest]
+		j := t.job(jobOf(o.ID))
+		j.operations = append(j.operations, o)
+		if o.Status == "succeeded" {
+			t.recorded[o.RemoteID] = true
+		}
+	}
+}
+
+// root returns the latest run of the job's newest top-level task.
+func (j *activeJob) root() run {
+	root, _ := find(j.runs, run.isRoot)
+	return root
+}
+
+func (j *activeJob) isLive(runID string) bool {
+	return slices.ContainsFunc(j.runs, func(r run) bool { return r.ID == runID && r.live() })
+}
+
+// ended reports whether nothing of the job is left to do.
+func (j *activeJob) ended() bool {
+	return !slices.ContainsFunc(j.runs, func(r run) bool { return r.live() || r.isUndo() && r.failed() }) &&
+		!slices.ContainsFunc(j.operations, func(o operation) bool { return o.open() && o.SettledAt == "" })
+}
+
+// unrecorded returns the job's effects and undos that the service has, and no operation accounts for.
+func (j *activeJob) unrecorded() []event {
+	all := filter(j.events(), func(e event) bool { return e.kind == executed })
+	return filter(all, func(e event) bool {
+		// An accepted duplicate has the operation of its original.
+		return !slices.ContainsFunc(all, func(o event) bool {
+			return j.recorded[o.effect] && o.operation == e.operation && o.request == e.request
+		})
+	})
+}
+
+// effectOf looks for an operation's request among the unrecorded effects.
+func (j *activeJob) effectOf(o operation) (event, bool) {
+	return find(j.unrecorded(), func(e event) bool { return e.tool == o.Tool && e.request == o.Request })
+}
+
+// unauditable returns the unrecorded effects of a lost history that Leasehold cannot learn of.
+func (j *activeJob) unauditable() []event {
+	return filter(j.unrecorded(), func(e event) bool { return e.lostAt > 0 && !tools[e.tool].listed })
+}
