@@ -46,6 +46,5 @@ CREATE TABLE leasehold.lost_effects (
   PRIMARY KEY (operation_id, tool_name, remote_id)
 );
 CREATE INDEX lost_effects_lineage_idx ON leasehold.lost_effects (lineage);
-CREATE INDEX lost_effects_open_idx ON leasehold.lost_effects (lineage) WHERE recorded_as IS NULL;
 
 GRANT SELECT ON leasehold.operation_holds, leasehold.lost_history, leasehold.lost_effects TO leasehold_auditor, leasehold_operator;

@@ -85,6 +85,9 @@ func TestUnaccountedEffectHoldsItsFamilyPastTheRelease(t *testing.T) {
 	// The service would answer this key with the result of the other request.
 	b.releaseTool("")
 	b.wantHolds("failover", first.ID)
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(first)); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("approve: %v", err)
+	}
 	b.wantClaimed("pay", agent.plan("call-3", "pay", keyed).ID)
 }
 

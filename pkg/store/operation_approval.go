@@ -38,6 +38,8 @@ func (s *Store) decideApproval(ctx context.Context, verb string, approve bool, a
 		return r.err(verb, "the tool has separate_approver, and "+a.Actor.Name+" amended the request; another operator must approve")
 	case r.Outcome == "unknown_creator":
 		return r.err(verb, "the tool has separate_approver, and the task or its schedule is too old to have a recorded creator; deny it and create it again")
+	case r.Outcome == "key_used":
+		return r.err(verb, "a lost history has used its idempotency key for another request; deny or amend it")
 	case r.Outcome != "ok":
 		return r.err(verb, fmt.Sprintf("the operation is %s and does not need approval", r.Status))
 	case approve:

@@ -54,6 +54,15 @@ CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolea
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN EXISTS (SELECT FROM unaccounted_effects(p_run)); END $$;
 
+-- key_is_used reports whether the lost history has used p's id for the call of another operation. The tool
+-- would answer p with that call's result, and not execute it.
+CREATE OR REPLACE FUNCTION leasehold.key_is_used(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN NOT may_duplicate(p.capabilities) AND EXISTS (
+    SELECT FROM lost_effects e WHERE e.operation_id = p.operation_id AND e.tool_name = p.tool_name AND e.recorded_as <> p.operation_id);
+END $$;
+
 -- can_record reports whether an effect decides p without an operator. A workflow needs the result.
 CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

@@ -43,9 +43,7 @@ BEGIN
     WHEN p.capabilities @> '{"read_only":true}' OR (p.settled_at IS NOT NULL AND v_loss.released) THEN NULL
     -- What an audit has found outlasts a release.
     WHEN (own_lost_effect(p)).operation_id IS NOT NULL THEN key_protects_until(p, v_loss)
-    WHEN has_lost_effects(p.run_id) OR turn_is_overtaken(p.operation_id) THEN '-infinity'
-    -- The tool would answer this key with the result of another request.
-    WHEN NOT may_duplicate(p.capabilities) AND EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = p.operation_id) THEN '-infinity'
+    WHEN has_lost_effects(p.run_id) OR turn_is_overtaken(p.operation_id) OR key_is_used(p) THEN '-infinity'
     WHEN v_loss.released OR v_loss.released_tools && ARRAY[p.tool_name, tool_pattern(p.tool_name)] THEN NULL
     -- Any task of the lost history may have had the same intent.
     WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released) THEN key_protects_until(p, v_loss)
@@ -121,7 +119,8 @@ CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGU
 BEGIN
   IF EXISTS (SELECT FROM leasehold.lost_history l WHERE NOT l.released)
      OR EXISTS (SELECT FROM leasehold.failover_tasks)
-     OR EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.recorded_as IS NULL) THEN
+     OR (EXISTS (SELECT FROM leasehold.lost_effects) AND EXISTS (
+       SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))) THEN
     PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
     PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
   END IF;

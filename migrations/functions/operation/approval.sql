@@ -39,7 +39,7 @@ END $$;
 
 -- judge_approval approves an operation for a limited time, or denies it. The decision applies only
 -- to the request that the operator saw, and the operation's single claim uses it up.
--- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect),
+-- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect) | key_used,
 -- or a refusal of approver_outcome.
 CREATE OR REPLACE FUNCTION leasehold.judge_approval(
   p_id text, p_digest text, p_approve boolean, p_valid_ms bigint, p_actor text, p_reason text
@@ -67,6 +67,7 @@ BEGIN
   v_outcome := CASE
     WHEN NOT needs_approval(v_op, v_at) THEN 'not_allowed'
     WHEN (own_lost_effect(v_op)).operation_id IS NOT NULL AND (NOT p_approve OR 'failover' = ANY (holds_of(p_id))) THEN 'happened'
+    WHEN p_approve AND key_is_used(v_op) THEN 'key_used'
     WHEN p_approve THEN approver_outcome(v_op, p_actor) ELSE 'ok' END;
   IF v_outcome <> 'ok' THEN
     RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
