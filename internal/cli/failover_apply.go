@@ -39,6 +39,10 @@ func (e *env) judgeEffects(ctx context.Context, st *store.Store, reg *tools.Regi
 				continue
 			}
 			tool, _ := reg.Get(d.Tool)
+			// An entry may have a protected value in a place that the data policy does not name.
+			if settings, _ := cfg.Tool(d.Tool); settings.Data != nil {
+				d.effect.Result = ""
+			}
 			// The effect is applied even without its intent, because it must hold its task.
 			listed, err := listedEffect(tool, sealer, *d.effect)
 			failed = errors.Join(failed, err)
@@ -72,8 +76,7 @@ func dropSharedIntents(found []difference) {
 func listedEffect(tool tools.Tool, sealer *datapolicy.Requests, effect tools.Effect) (store.ListedEffect, error) {
 	listed := store.ListedEffect{OperationID: effect.OperationID, Tool: tool.Name, RemoteID: effect.RemoteID, At: effect.At}
 	listed.Capabilities = tool.Capabilities.Snapshot()
-	// An entry may have a protected value in a place that the data policy does not name.
-	if tool.Guard == nil && effect.Result != "" && len(effect.Result) <= protocol.MaxValueBytes {
+	if effect.Result != "" && len(effect.Result) <= protocol.MaxValueBytes {
 		listed.Result = json.RawMessage(effect.Result)
 	}
 	if effect.Intent == "" || effect.Intent == "null" {
@@ -119,7 +122,7 @@ func (d *difference) explain(v store.EffectVerdict, intentUnknown bool) {
 	case d.Verdict == auditHappened && !v.SameCall:
 		d.Verdict, d.Detail = auditCompare, "if the requests are equal: operation resolve --happened"
 	case d.Verdict == auditHappened:
-		d.Detail = "operation resolve --happened; if an orphan has undone its task, cancel the run first"
+		d.Detail = "if undone, cancel the run first; operation resolve --happened"
 	case d.Verdict == auditOrphan && intentUnknown:
 		d.Detail = "no list.intent: a repeat is sent after the release"
 	}

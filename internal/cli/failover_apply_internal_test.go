@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-func TestListedEffectKeepsNoProtectedValue(t *testing.T) {
+func TestListedEffectEncryptsItsIntent(t *testing.T) {
 	t.Parallel()
 	keysets, err := datapolicy.NewKeysets()
 	if err != nil {
@@ -21,13 +21,13 @@ func TestListedEffectKeepsNoProtectedValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	policy := &datapolicy.Policy{Request: map[string]datapolicy.Action{"/to/a~1b": datapolicy.ActionEncrypt}}
-	tool := tools.Tool{Name: "pay", Guard: datapolicy.NewGuard(policy, keys), Capabilities: tools.Capabilities{IntentKey: "/to/a~1b", OnceWithinMS: 1}}
+	tool := tools.Tool{Name: "pay", Capabilities: tools.Capabilities{IntentKey: "/to/a~1b", OnceWithinMS: 1}}
 	sealer := datapolicy.NewRequests(keys, map[string]*datapolicy.Policy{"pay": policy})
 	listed, err := listedEffect(tool, sealer, tools.Effect{
-		OperationID: "acme/0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60/pay/1", Intent: `"card-number"`, Result: `{"elsewhere":"card-number"}`,
+		OperationID: "acme/0197f5d2-7d8e-4a43-9d2b-1f2c3d4e5f60/pay/1", Intent: `"card-number"`,
 	})
-	if err != nil || strings.Contains(string(listed.Request)+string(listed.Result), "card-number") {
-		t.Fatalf("%s, %s, %v", listed.Request, listed.Result, err)
+	if err != nil || strings.Contains(string(listed.Request), "card-number") {
+		t.Fatalf("%s, %v", listed.Request, err)
 	}
 	repeat, _, err := sealer.Seal("pay", "another call", "acme", json.RawMessage(`{"to":{"a/b":"card-number"}}`), nil, false)
 	if _, digest, _ := protocol.DigestRequest(repeat); err != nil || digest != listed.Digest {

@@ -134,3 +134,46 @@ func TestAuditListsDifferencesBetweenRemoteAndLedger(t *testing.T) {
 		t.Errorf("a list that may lack some: %v %+v", got, a)
 	}
 }
+
+func TestAuditStoresNoResultOfAToolWithADataPolicy(t *testing.T) {
+	t.Parallel()
+	w := labtest.New(t, &programs)
+	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute)
+	config := "tools:"
+	for tool, policy := range map[string]string{"public": "", "masked": "data: {result: {/card: mask}}"} {
+		survivor, orphan := h.Plan(tool, lab.Keyed(), tool)[0], lab.OpID(h.Lease.RunID, tool+"-lost")
+		remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Get("page") != "1" {
+				fmt.Fprint(w, `[]`)
+				return
+			}
+			fmt.Fprintf(w, `[{"made_for":%q,"card":"4242"},{"made_for":%q,"card":"4242"}]`, survivor, orphan)
+		}))
+		t.Cleanup(remote.Close)
+		config += fmt.Sprintf(`
+  - name: %s
+    kind: http
+    %s
+    config:
+      url: %[3]q
+      timeout: 1s
+      list: {url: %[3]q, operation_id: /made_for, next: {count: pages}, page: {param: page}}`, tool, policy, remote.URL)
+	}
+	operator, by := w.Open("operator", nil), store.Actor{Name: "operator", Reason: "restored"}
+	if err := operator.SetGate(t.Context(), "closed", by); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := operator.AcknowledgeFailover(t.Context(), store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: by}); err != nil {
+		t.Fatal(err)
+	}
+	if a := w.Leasehold(w.AsOperator(), "failover", "audit", "--apply", "--reason", "restored", "--config", w.File(config)); a.Code != 0 {
+		t.Fatalf("%+v", a)
+	}
+	var stored string
+	err := operator.Pool().QueryRow(t.Context(), `SELECT string_agg(tool_name, ' ') FROM (
+		SELECT tool_name, result FROM leasehold.tool_operations
+		UNION ALL SELECT tool_name, result FROM leasehold.lost_effects) r WHERE result ->> 'card' = '4242'`).Scan(&stored)
+	if err != nil || stored != "public public" {
+		t.Errorf("the card is stored for %q: %v", stored, err)
+	}
+}
