@@ -45,7 +45,11 @@ const decidedByOneSQL = `
   FROM checked_operation_journal d JOIN leasehold.tool_operations o USING (operation_id)
   WHERE d.kind = 'decide' AND (o.capabilities ->> 'second_person')::boolean AND NOT EXISTS (
     SELECT FROM leasehold.operation_journal p
-    WHERE p.operation_id = d.operation_id AND p.revision = d.revision - 1 AND p.kind = 'propose'
+    WHERE p.operation_id = d.operation_id AND p.kind = 'propose'
+      -- The decision of a prepared operation first journals its lost claim.
+      AND p.revision + 1 = coalesce((
+        SELECT min(c.revision) FROM leasehold.operation_journal c
+        WHERE c.operation_id = d.operation_id AND c.kind = 'claim' AND c.owner = 'lost history' AND c.created_at = d.created_at), d.revision)
       AND p.evidence #>> '{content,status}' = d.to_status
       AND lower(btrim(p.evidence ->> 'actor')) <> lower(btrim(d.evidence ->> 'actor'))
       AND (p.evidence ->> 'until')::timestamptz > d.created_at)`
