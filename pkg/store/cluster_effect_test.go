@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -172,4 +174,56 @@ func TestAuditDoesNotFinishARunThatWasUndone(t *testing.T) {
 	if !b.applyEffect(effectOf(last)).Records {
 		t.Error("the last call was not recorded after the cancellation")
 	}
+}
+
+// The lost history sent a call and undid it. Other tasks may then have had the same intent.
+func TestUndoOfARecordedEffectFreesOnlyItsOwnTurn(t *testing.T) {
+	t.Parallel()
+	for _, order := range []string{"own", "own other", "other own", "other own another"} {
+		t.Run(order, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			h := b.runningPlan()
+			b.loseHistory()
+			first := refund{h, h.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`)}
+			for name := range strings.FieldsSeq(order) {
+				e := effectWithIntent(first.NewOperation)
+				if name != "own" {
+					e.OperationID = protocol.OperationID("default/01900000-0000-7000-8000-000000000001/" + name + "/1")
+				}
+				b.applyEffect(e)
+			}
+			h.planWith(first.NewOperation, `"compensate": {"tool": "undo", "request": {}}`)
+			b.decideRepeats()
+			b.releaseTool("")
+			h.refund(h.operation("refund.undo", "undo", keyed, `{}`), `"undoes": "refund"`).send(protocol.OperationSucceeded)
+			repeat := b.refund("")
+			if b.decideRepeats(); order == "own" {
+				b.wantClaimed("refund", repeat.ID)
+			} else if o := b.shown(repeat.ID); !strings.Contains(string(o.Repeats), "other") {
+				t.Errorf("the repeat is %s, and repeats %q", o.Status, o.Repeats)
+			}
+			standing := b.text(`SELECT leasehold.times_done(i)::text FROM leasehold.operation_intents i WHERE operation_id = $1`, string(first.ID))
+			if want := strconv.Itoa(strings.Count(order, "other")); standing != want {
+				t.Errorf("%s effects are counted, want %s", standing, want)
+			}
+			b.requireHealthy()
+		})
+	}
+}
+
+func TestTwoOperatorsRecordAHeldCall(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	op := b.running().plan("wire", "wire", `{"class":"none","second_person":true}`)
+	b.loseHistory()
+	if err := b.markHappened(op.ID, "w1"); b.status(op.ID) != "prepared" {
+		t.Fatalf("one operator decided it: %v", err)
+	}
+	_, err := b.operator.DecideOperation(b.ctx, store.Decision{
+		OperationID: op.ID, Revision: b.shown(op.ID).Revision, Status: protocol.OperationSucceeded, RemoteID: "w1", Result: []byte(`{"ok":true}`),
+		Actor: store.Actor{Name: "second operator", Reason: "confirmed"},
+	})
+	b.noError(err)
+	b.requireHealthy()
 }

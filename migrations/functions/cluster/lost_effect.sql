@@ -118,6 +118,18 @@ CREATE OR REPLACE FUNCTION leasehold.lost_turn_id(p_id text, p_intent text) RETU
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
 
+-- turn_is_recorded reports whether p is the turn of a lost effect that an operation of the same intent
+-- has recorded. That operation's turn then counts in its place.
+CREATE OR REPLACE FUNCTION leasehold.turn_is_recorded(p leasehold.operation_intents) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_lineage uuid := lineage_of(split_part(p.operation_id, '/', 2)::uuid);
+BEGIN
+  RETURN EXISTS (SELECT FROM lost_effects e
+                 WHERE e.lineage = v_lineage AND lost_turn_id(e.operation_id, e.intent) = p.operation_id
+                   AND (SELECT i.intent FROM operation_intents i WHERE i.operation_id = e.recorded_as) = p.intent);
+END $$;
+
 -- turn_is_overtaken reports whether a lost effect has taken a later turn of an open operation's intent.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_overtaken(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -129,12 +141,14 @@ BEGIN
 END $$;
 
 -- restore_intent gives an effect the next turn of its intent, in the form that a purge leaves. An unsent
--- operation that has taken the intent meanwhile waits as a repeat again.
+-- operation that has taken the intent meanwhile waits as a repeat again. The turn follows the one before it,
+-- which holds the intent again if this effect is undone.
 CREATE OR REPLACE FUNCTION leasehold.restore_intent(e leasehold.lost_effects, p_happened_at timestamptz, p_window interval) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_tenant text := split_part(e.operation_id, '/', 1);
   v_last   operation_intents;
+  v_unsent boolean;
 BEGIN
   IF NOT lock_intent(v_tenant, e.tool_name, e.intent) THEN
     RAISE serialization_failure USING MESSAGE = 'another transaction is deciding this intent';
@@ -143,11 +157,12 @@ BEGIN
   WHERE (h.tenant_id, h.tool_name, h.intent) = (v_tenant, e.tool_name, e.intent) AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1;
   -- A list has any order, and the newest turn decides the window.
   p_happened_at := greatest(p_happened_at, turn_succeeded_at(v_last));
+  v_unsent := (lock_operation(v_last.operation_id, false)).status = 'prepared';
   INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, repeat_allowed, compensable, undoes,
-                                 created_at, succeeded_at, expires_at)
+                                 created_at, succeeded_at, expires_at, follows)
   VALUES (lost_turn_id(e.operation_id, e.intent), v_tenant, e.tool_name, e.intent, coalesce(v_last.turn, 0) + 1, false, false, false,
-          clock_timestamp(), p_happened_at, p_happened_at + p_window);
-  IF (lock_operation(v_last.operation_id, false)).status = 'prepared' THEN
+          clock_timestamp(), p_happened_at, p_happened_at + p_window, CASE WHEN v_unsent THEN v_last.follows ELSE v_last.operation_id END);
+  IF v_unsent THEN
     PERFORM add_hold(v_last.operation_id, 'repeat');
     UPDATE operation_intents i SET turn = NULL WHERE i.operation_id = v_last.operation_id;
   END IF;

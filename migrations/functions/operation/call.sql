@@ -32,6 +32,7 @@ BEGIN
     WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn IS NOT NULL
     ORDER BY h.turn DESC LIMIT 1000
   LOOP
+    CONTINUE WHEN v_turn.succeeded_at IS NOT NULL AND turn_is_recorded(v_turn);
     v_until := CASE WHEN v_turn.succeeded_at IS NOT NULL THEN v_turn.expires_at ELSE (
       SELECT o.updated_at + capability_ms(o.capabilities, 'once_within_ms') FROM find_operation(v_turn.operation_id) o
       WHERE o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT v_turn.compensable OR effect_state(o) IS NOT NULL)) END;

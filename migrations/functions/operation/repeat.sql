@@ -117,7 +117,7 @@ BEGIN
     SELECT * INTO v_op FROM find_operation(v_turn.operation_id);
     state := CASE
       WHEN v_turn.expires_at IS NOT NULL THEN  -- its operation is purged
-        CASE WHEN v_turn.succeeded_at + capability_ms(p_capabilities, 'once_within_ms') > p_at THEN 'done' END
+        CASE WHEN v_turn.succeeded_at + capability_ms(p_capabilities, 'once_within_ms') > p_at AND NOT turn_is_recorded(v_turn) THEN 'done' END
       WHEN v_op.status IN ('failed_final','cancelled') OR v_op.settled_at IS NOT NULL THEN NULL
       WHEN v_op.status IS DISTINCT FROM 'succeeded' THEN 'open'
       WHEN v_op.updated_at + capability_ms(p_capabilities, 'once_within_ms') <= p_at THEN NULL
@@ -127,9 +127,6 @@ BEGIN
       RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
       RETURN;
     END IF;
-    -- It follows no other effect if it has recorded that one as its own.
-    EXIT WHEN v_turn.follows IS NULL OR v_turn.follows IN (
-      SELECT lost_turn_id(e.operation_id, e.intent) FROM lost_effects e WHERE e.lineage = lineage_of(v_op.run_id) AND e.recorded_as = v_op.operation_id);
     v_turn := (SELECT h FROM operation_intents h WHERE h.operation_id = v_turn.follows);
   END LOOP;
 END $$;
