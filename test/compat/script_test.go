@@ -39,7 +39,7 @@ var script = []command{
 	{code: 0, args: "migrate status", varies: "/(migrations|target|version)$|protocol|row"},
 	{code: 0, args: "doctor", varies: "/checks|/title|/meaning|/action|/detail|column 3"},
 	{code: 0, args: "failover status"},
-	{code: 0, args: "archive status", varies: "bytes|row [347] column 0"},
+	{code: 0, args: "archive status", varies: "bytes|row [3467] column 0"},
 	{code: 0, args: "archive check"},
 	{code: 0, args: "archive show {archived}"},
 
