@@ -88,6 +88,7 @@ func (s *shop) shows(texts ...string) (view store.RunView) {
 	s.t.Helper()
 	var shown []byte
 	eventually(s.t, fmt.Sprint("the run to show ", texts), func() bool {
+		s.exec(endPausesSQL)
 		var err error
 		if view, err = s.operator.GetRun(s.t.Context(), s.id); err != nil {
 			s.t.Fatal(err)
@@ -121,12 +122,21 @@ func (s *shop) retry() {
 	}
 }
 
-// pay calls the tool, and parks afterwards.
+// endPausesSQL ends the sleep of pay, once the run has parked for it.
+const endPausesSQL = `
+WITH ended AS (
+  UPDATE leasehold.run_journal j SET created_at = j.created_at - interval '1 day' FROM leasehold.run_queue q
+  WHERE q.run_id = j.run_id AND j.step_id LIKE 'after-%' AND j.payload ? 'sleep' AND j.created_at > now() - interval '1 hour'
+  RETURNING j.run_id)
+UPDATE leasehold.run_queue SET available_at = now() WHERE run_id IN (SELECT run_id FROM ended)`
+
+// pay calls the tool, and parks afterwards. A short sleep could pass before the run parks, and then
+// nothing would be replayed.
 func pay(ctx context.Context, r *workflow.Run, step protocol.StepID) error {
 	if _, err := r.Call(ctx, step, "echo", step); err != nil {
 		return err
 	}
-	return r.Sleep(ctx, "after-"+step, 5*time.Millisecond)
+	return r.Sleep(ctx, "after-"+step, time.Hour)
 }
 
 // failsOnce returns a step that fails the first time it runs.
