@@ -207,7 +207,7 @@ var costCases = []string{
 	"failover open --reason test",
 	// Without a drain or a witness, commits may be lost, so the acknowledgement holds operations.
 	`PUT /api/v1/gate {"state":"closed","reason":"test"}`,
-	"failover acknowledge --fenced --reason test => review the held operations",
+	"failover acknowledge --fenced --reason test => next: failover audit",
 	"failover release --all --reason test",
 }
 
