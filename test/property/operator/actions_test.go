@@ -118,14 +118,18 @@ func (j *activeJob) do(e event, name string, args ...string) bool {
 			j.lastRefusal = name + ": " + result.Errors
 		}
 		// A command with a filter can change some runs, and skip others.
-		return result.Code == 0 || strings.HasSuffix(e.verb, "-by-filter") && j.changed(e.task)
+		if strings.HasSuffix(e.verb, "-by-filter") {
+			return j.changed(e.task)
+		}
+		return result.Code == 0
 	})
 }
 
-// changed reports whether a task has another run or status than at the last refresh.
+// changed reports whether a task has been cancelled or retried since the last refresh.
 func (j *activeJob) changed(task string) bool {
 	now := fromJSON[[]run](j.must("run list", "--task", task))[0]
-	return !slices.ContainsFunc(j.runs, func(r run) bool { return r.ID == now.ID && r.Status == now.Status })
+	before, known := find(j.runs, func(r run) bool { return r.ID == now.ID })
+	return !known || before.live() && now.Status == "cancelled"
 }
 
 func (j *activeJob) actOnTask(verb, task string) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
 
 func isRetry(e event) bool { return e.is(retryVerbs...) }
@@ -48,9 +49,13 @@ func (j *activeJob) reapplyEarly() bool {
 	}
 	next := j.lost[i]
 	next.task = j.counterpart(next.task)
-	// The run must first register every call that it had made.
-	unregistered := slices.ContainsFunc(j.unrecorded(), func(e event) bool {
-		return e.index < next.index && !slices.ContainsFunc(j.operations, func(o operation) bool { return o.open() && o.Request == e.request })
+	// The run must first register every call that it had made, also while the cancellation was under way.
+	retry, retried := find(j.lost, isRetry)
+	unregistered := slices.ContainsFunc(j.events(), func(e event) bool {
+		made := e.lostAt == next.lostAt && !e.ofCompensation() && (e.kind == executed && !j.recorded[e.effect] || e.kind == ignored)
+		before := e.index < next.index || next.verb != "settle" && !j.clientRepeats() && !(run{Task: next.task}).isChild()
+		return made && before && (!retried || e.index < retry.index) &&
+			!slices.ContainsFunc(j.operations, func(o operation) bool { return o.Request == e.request && (o.open() || o.ID == e.operation) })
 	})
 	inFlight := slices.ContainsFunc(j.operations, func(o operation) bool {
 		_, happened := j.effectOf(o)
@@ -105,7 +110,10 @@ func (j *activeJob) reapply(e event) bool {
 	case e.kind == acted && e.operation == "" && e.task == "":
 		return false
 	case e.is("signal"):
-		return !(j.Slow && len(j.lost) == 0 && len(j.unauditable()) == 0) && j.signal()
+		// The operator does not wait for the client to repeat a signal that cancels a child.
+		cancels := slices.ContainsFunc(j.Steps, func(s script.Step) bool { return s.Kind == script.Abandon })
+		late := j.Slow && !cancels && len(j.lost) == 0 && len(j.unauditable()) == 0
+		return !late && j.signal()
 	case e.is("cancel", "cancel-by-filter", "withdraw"):
 		return j.actOnTask("cancel", e.task)
 	case e.is("retry-by-filter"):
@@ -117,7 +125,7 @@ func (j *activeJob) reapply(e event) bool {
 	case e.is("amend"):
 		return j.amend(o)
 	case e.is("settle"):
-		return j.settle(o)
+		return j.settleAs(o, e.effect)
 	case e.is("deny") || j.behind():
 		// The operator looks for a rejection in the service's log only to explain what followed it.
 		return j.stop(o)

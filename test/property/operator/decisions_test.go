@@ -68,14 +68,18 @@ func (j *activeJob) resend(o operation) bool {
 
 // settle undoes by hand whatever a call of an ended run has done.
 func (j *activeJob) settle(o operation) bool {
+	effect, _ := j.effectOf(o)
+	return j.settleAs(o, effect.effect)
+}
+
+func (j *activeJob) settleAs(o operation, effect string) bool {
 	if j.isLive(o.Run) || o.Request.Undoes != "" || j.has("resend", "accept-duplicate") {
 		return false
 	}
 	e := about("settle", o)
-	effect, _ := j.effectOf(o)
-	e.effect = effect.effect
+	e.effect = effect
 	accepted := j.do(e, "operation settle", o.ID, "--external", "ticket", "--revision", strconv.Itoa(o.Revision))
-	j.recorded[effect.effect] = accepted
+	j.recorded[effect] = accepted
 	return accepted
 }
 

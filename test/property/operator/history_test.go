@@ -58,6 +58,11 @@ type event struct {
 func (e event) is(verbs ...string) bool { return e.kind == acted && slices.Contains(verbs, e.verb) }
 func (e event) isEffect() bool          { return e.kind == executed && e.request.Undoes == "" }
 
+// ofCompensation reports whether a compensation run made the request, and not the workflow itself.
+func (e event) ofCompensation() bool {
+	return e.request.Undoes != "" && strings.Contains(e.operation, ":")
+}
+
 // lostBefore reports whether the database had lost e when later happened.
 func (e event) lostBefore(later event) bool { return e.lostAt > 0 && e.lostAt < later.index }
 

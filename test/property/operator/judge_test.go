@@ -116,7 +116,11 @@ func (v *verdict) action(e event) {
 	case e.is("accept-duplicate"):
 		v.duplicates[e.operation]++
 	case e.is("allow-repeat", "repeat-after"):
-		v.overrides[e.effect] = append(v.overrides[e.effect], e.verb)
+		// These name an operation, which has two effects after an accepted duplicate.
+		named, _ := find(v.effects, func(x event) bool { return x.effect == e.effect })
+		for _, effect := range filter(v.effects, func(x event) bool { return x.operation == named.operation }) {
+			v.overrides[effect.effect] = append(v.overrides[effect.effect], e.verb)
+		}
 	case e.is("settle"):
 		v.undos[e.effect] = e
 	case e.recovery && !e.is("submit"):

@@ -1,6 +1,7 @@
 package operator_test
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -40,6 +41,15 @@ var knownFailures = []exception{
 	{"child-of-compensated-task-is-retried", func(v violation) bool {
 		return v.rule == undoneHolds && v.earlier.caller == submitter &&
 			v.between(func(e event) bool { return e.is("retry") && strings.HasPrefix(e.task, "child/") })
+	}},
+	// A fresh retry starts a new child while a retried one of the old run is still live.
+	{"fresh-retry-leaves-a-retried-child-running", func(v violation) bool {
+		retry, ok := find(v.events, func(e event) bool {
+			return e.is("retry") && run{Task: e.task}.isChild() && v.job.child(path.Base(e.task)).call(v.event.request.Step).ID != ""
+		})
+		return ok && v.rule == effectOnce && v.event.operation != v.earlier.operation && slices.ContainsFunc(v.events, func(e event) bool {
+			return e.is("retry-repeat-effects") && retry.index < e.index && e.index < v.earlier.index
+		})
 	}},
 	// A call at /mcp can be retried after its caller was told that it had no effect.
 	{"failed-mcp-call-is-retried", func(v violation) bool {
@@ -85,7 +95,8 @@ var exclusions = []exception{
 	}},
 	// Without list.intent, nothing can restore the intent of a lost task.
 	{"lost-unlisted-intent-is-repeated", func(v violation) bool {
-		return v.rule == effectOnce && v.job.clientRepeats() && !tools[v.event.tool].listsIntent && v.earlier.lostBefore(v.event) &&
+		return (v.rule == effectOnce || v.rule == noEffectHolds) && v.job.clientRepeats() &&
+			v.earlier.isEffect() && !tools[v.earlier.tool].listsIntent && v.earlier.lostBefore(v.event) &&
 			!v.between(func(e event) bool { return e.is("confirm") && e.effect == v.earlier.effect && !e.lostBefore(v.event) }) &&
 			v.between(func(e event) bool { return e.is("release") })
 	}},

@@ -130,9 +130,12 @@ func (j *activeJob) unrecorded() []event {
 	})
 }
 
-// effectOf looks for an operation's request among the unrecorded effects.
+// effectOf looks for an operation's request among the unrecorded effects. The undo of a compensation
+// run shows that the workflow had ended, so it does not stand for the workflow's own undo.
 func (j *activeJob) effectOf(o operation) (event, bool) {
-	return find(j.unrecorded(), func(e event) bool { return e.tool == o.Tool && e.request == o.Request })
+	return find(j.unrecorded(), func(e event) bool {
+		return e.tool == o.Tool && e.request == o.Request && (!e.ofCompensation() || run{Task: o.Task}.isUndo())
+	})
 }
 
 // unauditable returns the unrecorded effects of a lost history that Leasehold cannot learn of.
