@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -31,29 +32,55 @@ func (e *env) judgeEffects(ctx context.Context, st *store.Store, reg *tools.Regi
 	}
 	dropSharedIntents(found)
 	var failed error
-	// Orphans go first, because a recorded call lets its run go on to them.
-	for _, orphans := range []bool{true, false} {
-		for i := range found {
-			d := &found[i]
-			if d.effect == nil || orphans != (d.Verdict == auditOrphan) {
-				continue
-			}
-			tool, _ := reg.Get(d.Tool)
-			// An entry may have a protected value in a place that the data policy does not name.
-			if settings, _ := cfg.Tool(d.Tool); settings.Data != nil {
-				d.effect.Result = ""
-			}
-			// The effect is applied even without its intent, because it must hold its task.
-			listed, err := listedEffect(tool, sealer, *d.effect)
-			failed = errors.Join(failed, err)
-			verdict, err := st.AuditEffect(ctx, listed, applyAs)
-			if err != nil {
-				return found, errors.Join(failed, err)
-			}
+	for _, step := range applyOrder(found) {
+		d, effect := step.finding, *step.finding.effect
+		tool, _ := reg.Get(d.Tool)
+		settings, _ := cfg.Tool(d.Tool)
+		// An entry may have a protected value in a place that the data policy does not name.
+		if settings.Data != nil {
+			effect.Result, effect.RemoteID = "", ""
+		}
+		if step.keepOnly {
+			effect.Result, effect.At = "", time.Time{}
+		}
+		// The effect is applied even without its intent, because it must hold its task.
+		listed, invalid := listedEffect(tool, sealer, effect)
+		verdict, err := st.AuditEffect(ctx, listed, applyAs)
+		if err != nil {
+			return found, errors.Join(failed, err)
+		}
+		if !step.keepOnly {
+			failed = errors.Join(failed, invalid)
 			d.explain(verdict, tool.Capabilities.OnceWithinMS > 0 && (listed.Request == nil || listed.At.IsZero()))
 		}
 	}
 	return slices.DeleteFunc(found, func(d difference) bool { return d.accounted }), failed
+}
+
+// auditStep is one call of AuditEffect.
+type auditStep struct {
+	finding *difference
+	// keepOnly leaves out the result and the time, so that the effect decides no operation and takes no turn.
+	keepOnly bool
+}
+
+// applyOrder first keeps the effects of prepared operations, or an orphan would take their once_within
+// turn. They are recorded only after the orphans, because a recorded call lets its run go on to those.
+func applyOrder(found []difference) []auditStep {
+	var prepared, orphans, known []auditStep
+	for i := range found {
+		switch d := &found[i]; {
+		case d.effect == nil:
+		case d.Verdict == auditOrphan:
+			orphans = append(orphans, auditStep{finding: d})
+		default:
+			known = append(known, auditStep{finding: d})
+			if d.Status == string(protocol.OperationPrepared) && d.effect.Intent != "" {
+				prepared = append(prepared, auditStep{finding: d, keepOnly: true})
+			}
+		}
+	}
+	return slices.Concat(prepared, orphans, known)
 }
 
 // dropSharedIntents removes the intent of an effect that several tools list. Under the wrong tool it

@@ -45,7 +45,7 @@ func TestAuditedEffectIsRecordedWhenItsCallIsMadeAgain(t *testing.T) {
 	}
 	b.loseHistory()
 	step, once := plan.operation("step", "pay", classNone, `{}`), plan.operation("once", "pay", oncePerInvoice, `{"invoice":1}`)
-	equal := code.operation("equal", "pay", oncePerInvoice, `{"invoice":2}`)
+	equal := code.operation("equal", "pay", `{"class":"none","once_within_ms":3600000}`, `{"invoice":2}`)
 	for range 2 {
 		for _, e := range []store.ListedEffect{effectOf(survivor), effectOf(step), effectOf(once), effectWithIntent(equal)} {
 			b.applyEffect(e)
@@ -225,5 +225,35 @@ func TestTwoOperatorsRecordAHeldCall(t *testing.T) {
 		Actor: store.Actor{Name: "second operator", Reason: "confirmed"},
 	})
 	b.noError(err)
+	b.requireHealthy()
+}
+
+func TestEqualIntentKeyDoesNotRecordAnotherRequest(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	agent := b.running()
+	b.loseHistory()
+	b.applyEffect(effectWithIntent(agent.operation("call", "pay", oncePerInvoice, `{"amount":10,"invoice":1}`)))
+	changed := agent.operation("call", "pay", oncePerInvoice, `{"amount":99,"invoice":1}`)
+	agent.planWith(changed, "")
+	b.decideRepeats()
+	b.releaseTool("")
+	b.wantHolds("failover", changed.ID)
+	if err := b.operator.ApproveOperation(b.ctx, approvalOf(changed)); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("approve: %v", err)
+	}
+}
+
+func TestCallWithAnAuditedEffectKeepsItsTurn(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	survivor := b.refund("")
+	b.loseHistory()
+	own, later := effectWithIntent(survivor.NewOperation), effectWithIntent(survivor.NewOperation)
+	own.Result, later.OperationID = nil, "default/01900000-0000-7000-8000-000000000001/refund/1"
+	b.applyEffect(own)
+	b.applyEffect(later)
+	b.cancel(survivor.lease.RunID)
+	b.noError(b.markHappened(survivor.ID, own.RemoteID))
 	b.requireHealthy()
 }

@@ -226,3 +226,42 @@ func TestCallThatMayHaveBeenSentIsNotCancelled(t *testing.T) {
 	}
 	b.requireHealthy()
 }
+
+// A lost retry has made the call again, so the repeated retry must not take it for a handled rejection.
+func TestRetrySeesAWithdrawnCallAsCancelled(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	withRun, timedOut := h.plan("ship", "ship", classNone), h.plan("slow", "mail", classNone)
+	b.loseHistory()
+	h.must(store.WriteEvent, func(w *store.Write) { w.StepID, w.Payload = "slow", []byte(`{"cancel":{"steps":["slow"]}}`) })
+	b.cancel(h.lease.RunID)
+	b.releaseTool("")
+	state, err := b.worker.ReadRun(b.ctx, b.resumed("task-1").lease)
+	b.noError(err)
+	seen := map[protocol.OperationID]store.Operation{}
+	for _, op := range state.Operations {
+		seen[op.ID] = op
+	}
+	if op := seen[withRun.ID]; op.Status != protocol.OperationCancelled || op.Reason != "" {
+		t.Errorf("the call of the cancelled run is %s, for the reason %q", op.Status, op.Reason)
+	}
+	if op := seen[timedOut.ID]; op.Status != protocol.OperationFailedFinal {
+		t.Errorf("the call whose failure the code could read is %s", op.Status)
+	}
+}
+
+func TestAcceptedDuplicateDoesNotReviveOldEvidence(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	id := b.unknown(h, "mail", classNone, "not_executed")
+	b.loseHistory()
+	b.noError(b.operator.AuthorizeResend(b.ctx, id, 2, true, ann))
+	b.cancel(h.lease.RunID)
+	taken := b.take("mail")
+	err := b.conclude(resolutionOf(taken, taken.Claim, protocol.OperationFailedFinal, "retry", "not_executed"))
+	if !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("the verdict: %v", err)
+	}
+}

@@ -69,6 +69,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT is_same_call(p, e) AND e.result IS NOT NULL AND p.status IN ('prepared','unknown') AND p.settled_at IS NULL
      AND NOT p.capabilities @> '{"second_person":true}' AND NOT p.capabilities ? 'hidden' AND NOT cancel_requested(p.operation_id)
      AND NOT precedes_lost_undo(e)
+     -- An intent key says nothing about the rest of the request.
+     AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p))
 $$;
 
 -- precedes_lost_undo reports whether e is the last effect of a live run, and the lost history has compensated
@@ -148,6 +150,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_tenant text := split_part(e.operation_id, '/', 1);
   v_last   operation_intents;
+  v_op     tool_operations;
   v_unsent boolean;
 BEGIN
   IF NOT lock_intent(v_tenant, e.tool_name, e.intent) THEN
@@ -157,7 +160,8 @@ BEGIN
   WHERE (h.tenant_id, h.tool_name, h.intent) = (v_tenant, e.tool_name, e.intent) AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1;
   -- A list has any order, and the newest turn decides the window.
   p_happened_at := greatest(p_happened_at, turn_succeeded_at(v_last));
-  v_unsent := (lock_operation(v_last.operation_id, false)).status = 'prepared';
+  v_op := lock_operation(v_last.operation_id, false);
+  v_unsent := v_op.status = 'prepared' AND (own_lost_effect(v_op)).operation_id IS NULL;
   INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, repeat_allowed, compensable, undoes,
                                  created_at, succeeded_at, expires_at, follows)
   VALUES (lost_turn_id(e.operation_id, e.intent), v_tenant, e.tool_name, e.intent, coalesce(v_last.turn, 0) + 1, false, false, false,

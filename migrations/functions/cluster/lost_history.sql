@@ -184,6 +184,20 @@ BEGIN
   END LOOP;
 END $$;
 
+-- replayed_status is the status that workflow code sees. A call that was withdrawn at the end of its run, and has
+-- not happened, would have been cancelled without the loss. A retry must make it again, as a lost retry did.
+CREATE OR REPLACE FUNCTION leasehold.replayed_status(p_id text) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op tool_operations := (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
+BEGIN
+  IF v_op.status = 'failed_final' AND has_hold(p_id, 'withdrawn') AND (
+      SELECT r.status NOT IN ('pending','running') AND r.updated_at <= v_op.first_send_at FROM agent_runs r WHERE r.run_id = v_op.run_id) THEN
+    RETURN 'cancelled';
+  END IF;
+  RETURN v_op.status;
+END $$;
+
 -- release_failover_holds_v2 records an operator's statement that the lost history has sent no call of
 -- p_tool, or of any tool if that is empty, other than those that are recorded or that an audit has found.
 -- p_despite_audit drops those findings too. It returns the number of operations whose wait it has ended.

@@ -4,7 +4,7 @@
 --   approval   its tool or step requires approval            an approval
 --   intent     its task has the same intent open             an approval
 --   repeat     it waits for its turn under once_within       decide_repeat
---   failover   a lost history may have sent it               a release, an approval or an accepted duplicate
+--   failover   a lost history may have sent it               a release or an approval
 --   withdrawn  it has that hold, and its run has given it up nothing
 --
 -- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes

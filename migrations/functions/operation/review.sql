@@ -62,9 +62,8 @@ BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
           jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
-  IF p_accept_duplicate THEN
-    PERFORM lift_holds(p_id, '{failover}', v_at);
-  END IF;
+  -- The hold no longer stops the send. It stays, because the journal may still lack an attempt.
+  UPDATE operation_holds h SET starts_at = 'infinity' WHERE p_accept_duplicate AND h.operation_id = p_id AND h.reason = 'failover';
   UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
   WHERE o.operation_id = p_id;
   PERFORM write_audit(p_actor, 'authorize', NULL, v_op.run_id, p_id, p_reason,

@@ -139,8 +139,8 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT h.id, o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
-           CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END,
+           s.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
+           CASE WHEN o.status IN ('failed_final','cancelled') AND s.status = o.status THEN rejection_reason(o.operation_id) ELSE '' END,
            CASE WHEN o.status = 'cancelled' THEN cancellation_detail(o.operation_id)
                 WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision) END
     FROM unnest(v_held) AS h(id)
@@ -150,7 +150,8 @@ BEGIN
       SELECT a.run_id, a.depth + 1
       FROM agent_runs r CROSS JOIN LATERAL run_ancestry(r.resumed_from) a
       WHERE r.run_id = h.id AND r.resumed_from IS NOT NULL) a
-    CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = a.run_id OFFSET 0) o;
+    CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = a.run_id OFFSET 0) o
+    CROSS JOIN LATERAL (SELECT CASE WHEN o.resolved_by = 'operator' THEN replayed_status(o.operation_id) ELSE o.status END AS status) s;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations_v3 TO leasehold_worker;
 

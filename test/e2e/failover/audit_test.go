@@ -140,7 +140,7 @@ func TestAuditStoresNoResultOfAToolWithADataPolicy(t *testing.T) {
 	w := labtest.New(t, &programs)
 	h := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute)
 	config := "tools:"
-	for tool, policy := range map[string]string{"public": "", "masked": "data: {result: {/card: mask}}"} {
+	for tool, policy := range map[string]string{"public": "", "masked": "data: {request: {/card: omit-from-logs}, result: {/card: mask}}"} {
 		survivor, orphan := h.Plan(tool, lab.Keyed(), tool)[0], lab.OpID(h.Lease.RunID, tool+"-lost")
 		remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Get("page") != "1" {
@@ -157,7 +157,7 @@ func TestAuditStoresNoResultOfAToolWithADataPolicy(t *testing.T) {
     config:
       url: %[3]q
       timeout: 1s
-      list: {url: %[3]q, operation_id: /made_for, next: {count: pages}, page: {param: page}}`, tool, policy, remote.URL)
+      list: {url: %[3]q, operation_id: /made_for, remote_id: /card, next: {count: pages}, page: {param: page}}`, tool, policy, remote.URL)
 	}
 	operator, by := w.Open("operator", nil), store.Actor{Name: "operator", Reason: "restored"}
 	if err := operator.SetGate(t.Context(), "closed", by); err != nil {
@@ -171,9 +171,9 @@ func TestAuditStoresNoResultOfAToolWithADataPolicy(t *testing.T) {
 	}
 	var stored string
 	err := operator.Pool().QueryRow(t.Context(), `SELECT string_agg(tool_name, ' ') FROM (
-		SELECT tool_name, result FROM leasehold.tool_operations
-		UNION ALL SELECT tool_name, result FROM leasehold.lost_effects) r WHERE result ->> 'card' = '4242'`).Scan(&stored)
-	if err != nil || stored != "public public" {
+		SELECT tool_name, result, remote_id FROM leasehold.tool_operations
+		UNION ALL SELECT tool_name, result, remote_id FROM leasehold.lost_effects) r WHERE '4242' IN (result ->> 'card', remote_id)`).Scan(&stored)
+	if err != nil || stored != "public public public" {
 		t.Errorf("the card is stored for %q: %v", stored, err)
 	}
 }
