@@ -34,10 +34,17 @@ func (j *activeJob) catchUp() bool {
 			return true
 		}
 	}
-	// An orphan of a compensation run means that the task had failed.
-	orphanUndo := slices.ContainsFunc(j.unrecorded(), func(e event) bool { return e.lostAt > 0 && e.request.Undoes != "" })
-	return orphanUndo && j.Kind == planJob && j.root().live() && j.actOnTask("cancel", j.root().Task) ||
-		j.behind() && j.closeEndedCalls()
+	return j.wasCompensated() && j.root().live() && j.actOnTask("cancel", j.root().Task) || j.behind() && j.closeEndedCalls()
+}
+
+// wasCompensated reports whether an orphan undo shows that the task had failed. In a family it may be a
+// child's, so the operator also asks the submitter.
+func (j *activeJob) wasCompensated() bool {
+	return slices.ContainsFunc(j.unrecorded(), func(undo event) bool {
+		return undo.lostAt > 0 && undo.ofCompensation() && (j.Kind == planJob || slices.ContainsFunc(j.events(), func(e event) bool {
+			return e.lostAt == undo.lostAt && e.index > undo.index && e.caller == submitter && e.outcome == script.Undone
+		}))
+	})
 }
 
 // reapplyEarly repeats a lost decision that recording an effect would forestall. A recorded call
@@ -118,6 +125,9 @@ func (j *activeJob) reapply(e event) bool {
 		return j.actOnTask("cancel", e.task)
 	case e.is("retry-by-filter"):
 		return j.actOnTask("retry", e.task)
+	case e.is("retry-fresh"):
+		// The restored run may have started a child before its cancellation was repeated.
+		return j.actOnTask(e.verb, e.task) || j.actOnTask("retry-repeat-effects", e.task)
 	case isRetry(e):
 		return j.actOnTask(e.verb, e.task)
 	case !open:
