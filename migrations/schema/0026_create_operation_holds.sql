@@ -47,4 +47,7 @@ CREATE TABLE leasehold.lost_effects (
 );
 CREATE INDEX lost_effects_lineage_idx ON leasehold.lost_effects (lineage);
 
+-- The listed result of an effect whose task is lost. Its repeats get it.
+ALTER TABLE leasehold.operation_intents ADD COLUMN lost_result jsonb;
+
 GRANT SELECT ON leasehold.operation_holds, leasehold.lost_history, leasehold.lost_effects TO leasehold_auditor, leasehold_operator;

@@ -133,6 +133,9 @@ func TestAuditedEffectOfALostTaskStopsItsRepeats(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	}
+	if got := b.text(`SELECT result::text FROM leasehold.operation_journal WHERE operation_id = $1 AND kind = 'cancel'`, string(late.ID)); got != `{"ok": true}` {
+		t.Errorf("the repeat gets the result %s", got)
+	}
 	b.noError(b.operator.AllowRepeat(b.ctx, late.ID, ann))
 	b.refunded("")
 	b.requireHealthy()
@@ -256,4 +259,37 @@ func TestCallWithAnAuditedEffectKeepsItsTurn(t *testing.T) {
 	b.cancel(survivor.lease.RunID)
 	b.noError(b.markHappened(survivor.ID, own.RemoteID))
 	b.requireHealthy()
+}
+
+func TestRepeatWaitsWhileALostHistoryMayHaveUndoneItsHolder(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	holder := b.refunded(`"compensate": {"tool": "undo", "request": {}}`)
+	b.loseHistory()
+	repeat := b.refund("")
+	b.decideRepeats()
+	b.wantHolds("failover repeat", repeat.ID)
+	b.releaseTool("")
+	b.decideRepeats()
+	if o := b.shown(repeat.ID); o.Status != protocol.OperationCancelled || o.Repeats != holder.ID {
+		t.Errorf("after the release: %+v", o)
+	}
+}
+
+func TestRepeatWaitsUntilASurvivingHolderHasCaughtUp(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningPlan()
+	b.loseHistory()
+	own := h.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`)
+	b.applyEffect(effectWithIntent(own))
+	b.releaseTool("")
+	repeat := b.refund("")
+	b.decideRepeats()
+	h.planWith(own, "")
+	b.decideRepeats()
+	b.decideRepeats()
+	if o := b.shown(repeat.ID); o.Status != protocol.OperationCancelled || o.Repeats != own.ID {
+		t.Errorf("the repeat is %s, and repeats %s", o.Status, o.Repeats)
+	}
 }

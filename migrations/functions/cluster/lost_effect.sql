@@ -142,6 +142,34 @@ BEGIN
                  WHERE (h.tenant_id, h.tool_name, h.intent) = (v_own.tenant_id, v_own.tool_name, v_own.intent) AND h.turn > v_own.turn);
 END $$;
 
+-- awaits_recovery reports whether it is too early to stop the repeat p. Its holder's family has yet to record
+-- the effect, or the lost history may have undone it. A family never waits for itself.
+CREATE OR REPLACE FUNCTION leasehold.awaits_recovery(p leasehold.operation_intents) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op     tool_operations := (SELECT o FROM tool_operations o WHERE o.operation_id = p.operation_id);
+  v_holder operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = (
+    SELECT h.operation_id FROM intent_holder(p, v_op.capabilities, clock_timestamp()) h
+    WHERE h.state = 'done' AND NOT h.repeat_allowed AND h.operation_id IS DISTINCT FROM p.follows));
+  v_run    uuid := split_part(v_holder.operation_id, '/', 2);
+BEGIN
+  IF v_run IS NULL OR v_op.status IS DISTINCT FROM 'prepared' OR root_task(v_run) = root_task(v_op.run_id) OR may_have_held(v_op, v_holder.operation_id) THEN
+    RETURN false;
+  END IF;
+  RETURN v_holder.operation_id IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(v_run) e WHERE e.intent IS NOT NULL)
+    OR (v_holder.compensable AND (has_lost_effects(v_run) OR (
+      EXISTS (SELECT FROM failover_tasks f WHERE f.task_id IN (run_task(v_run), root_task(v_run)))
+      AND NOT EXISTS (SELECT FROM lost_history l WHERE l.released_tools && ARRAY[v_op.tool_name, tool_pattern(v_op.tool_name)]))));
+END $$;
+
+-- may_have_held reports whether the lost history may have sent the repeat p itself, with the effect that now holds its intent.
+CREATE OR REPLACE FUNCTION leasehold.may_have_held(p leasehold.tool_operations, p_holder text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ((own_lost_effect(p)).operation_id IS NOT NULL
+    OR p_holder IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p.run_id) e)) IS TRUE;
+END $$;
+
 -- restore_intent gives an effect the next turn of its intent, in the form that a purge leaves. An unsent
 -- operation that has taken the intent meanwhile waits as a repeat again. The turn follows the one before it,
 -- which holds the intent again if this effect is undone.
@@ -163,9 +191,11 @@ BEGIN
   v_op := lock_operation(v_last.operation_id, false);
   v_unsent := v_op.status = 'prepared' AND (own_lost_effect(v_op)).operation_id IS NULL;
   INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, repeat_allowed, compensable, undoes,
-                                 created_at, succeeded_at, expires_at, follows)
+                                 created_at, succeeded_at, expires_at, follows, lost_result)
   VALUES (lost_turn_id(e.operation_id, e.intent), v_tenant, e.tool_name, e.intent, coalesce(v_last.turn, 0) + 1, false, false, false,
-          clock_timestamp(), p_happened_at, p_happened_at + p_window, CASE WHEN v_unsent THEN v_last.follows ELSE v_last.operation_id END);
+          clock_timestamp(), p_happened_at, p_happened_at + p_window, CASE WHEN v_unsent THEN v_last.follows ELSE v_last.operation_id END,
+          -- A surviving family records the result itself, and can erase it.
+          CASE WHEN NOT EXISTS (SELECT FROM lost_effects x WHERE x.operation_id = e.operation_id) THEN e.result END);
   IF v_unsent THEN
     PERFORM add_hold(v_last.operation_id, 'repeat');
     UPDATE operation_intents i SET turn = NULL WHERE i.operation_id = v_last.operation_id;

@@ -147,9 +147,7 @@ BEGIN
   END IF;
 
   -- An effect that its family has lost may be its own. It then waits with the hold 'failover'.
-  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows
-     OR (own_lost_effect(p_op)).operation_id IS NOT NULL
-     OR v_holder.operation_id IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p_op.run_id) e) THEN
+  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id) THEN
     UPDATE operation_intents i
     SET follows = v_holder.operation_id, turn = 1 + coalesce((
       SELECT max(h.turn) FROM operation_intents h WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent), 0)
@@ -158,6 +156,8 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
+  ELSIF awaits_recovery(p) THEN
+    RETURN NULL;
   END IF;
 
   UPDATE operation_intents i SET repeats = v_holder.operation_id WHERE i.operation_id = p.operation_id;
@@ -166,7 +166,8 @@ BEGIN
   -- The result is copied, so that a replay needs no other run.
   INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, result, evidence, created_at)
   VALUES (p.operation_id, p_op.revision + 1, 'cancel', 'prepared', 'cancelled',
-          coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h), '{"$purged": true}'),
+          coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h),
+                   (SELECT h.lost_result FROM operation_intents h WHERE h.operation_id = v_holder.operation_id), '{"$purged": true}'),
           jsonb_build_object('repeats', v_holder.operation_id), v_at);
   RETURN 'stopped';
 END $$;
@@ -193,6 +194,8 @@ BEGIN
              SELECT h.operation_id FROM operation_intents h
              WHERE h.tenant_id = w.tenant_id AND h.tool_name = w.tool_name AND h.intent = w.intent AND h.turn IS NOT NULL
              ORDER BY h.turn DESC LIMIT 1))) IS NOT TRUE
+      AND CASE WHEN EXISTS (SELECT FROM lost_history l WHERE NOT l.released) OR EXISTS (SELECT FROM lost_effects e WHERE e.recorded_as IS NULL)
+               THEN NOT awaits_recovery(w) ELSE true END
     ORDER BY w.created_at, w.operation_id LIMIT 100);
   IF v_due = '{}' THEN
     RETURN;
@@ -268,7 +271,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, leasehold_auditor;
 CREATE OR REPLACE TRIGGER operation_intents_identity
-  BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes ON leasehold.operation_intents
+  BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes, lost_result ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
 -- Only an unsent operation that waits as a repeat again may give its turn back (restore_intent).
 CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
