@@ -115,6 +115,8 @@ type State struct {
 	Logger *slog.Logger
 	// IntentKeys has the intent_key of each tool or pattern that has no once_within. "" means none.
 	IntentKeys map[string]string
+	// Edition is the edition of the run. Zero means 1.
+	Edition int
 }
 
 // CheckpointEntry is one journaled checkpoint.

@@ -75,8 +75,13 @@ func (c Child[In, Out]) StartWith(ctx context.Context, run *Run, id StepID, inpu
 		if err := cmp.Or(err, protocol.ValidateStepID(id)); err != nil {
 			return nil, Fail(fmt.Errorf("child of step %q: %w", id, err))
 		}
+		var inputShape string
+		if t := reflect.TypeFor[In](); run.state.Edition >= 2 {
+			inputShape = run.shapes.of(t).hash
+			run.shapes.name(inputShape, t)
+		}
 		return run.startChild(ctx, id, reflect.TypeFor[Out](), childRecord{
-			TaskID: protocol.ChildTaskID(run.RunID(), id), Workflow: string(c), Digest: digest, Input: body,
+			TaskID: protocol.ChildTaskID(run.RunID(), id), Workflow: string(c), Digest: digest, Input: body, InputShape: inputShape,
 			Queue: options.Queue, ConcurrencyKey: options.ConcurrencyKey, ConcurrencyLimit: options.ConcurrencyLimit,
 		})
 	})}

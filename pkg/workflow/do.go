@@ -61,6 +61,9 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 	if r.assuming {
 		return json.RawMessage("null"), nil
 	}
+	if err := r.checkNewDo(id); err != nil {
+		return nil, err
+	}
 	if err := r.mayExecute(); err != nil {
 		return nil, err
 	}

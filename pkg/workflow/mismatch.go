@@ -215,7 +215,13 @@ func (r *Run) sameRequest(in Intent, step protocol.StepID) bool {
 // checkEnd blocks an execution that ends off the recorded path. Otherwise its error would use up
 // attempts and start the compensation, or its success would hide an effect.
 func (r *Run) checkEnd(failed bool) error {
-	return r.checkSkipped(r.skipped(), func() string { return "the end of the workflow" }, func(m milestone) string {
+	requested := func() string { return "the end of the workflow" }
+	if r.options.Strict || !failed {
+		if err := r.checkPatches(requested); err != nil {
+			return err
+		}
+	}
+	return r.checkSkipped(r.skipped(), requested, func(m milestone) string {
 		if r.options.Strict && (failed || m.mayBeEffect()) {
 			return reasonSkipped
 		}

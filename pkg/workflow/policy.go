@@ -152,6 +152,11 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 			todo = append(todo, s)
 		}
 	}
+	if len(todo) > 0 {
+		if err := r.checkNewDo(todo[0].attempt); err != nil {
+			return err
+		}
+	}
 	finished := make(chan *localStep)
 	for next, running := 0, 0; ; running-- {
 		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.endedError() == nil; next, running = next+1, running+1 {

@@ -41,7 +41,9 @@ type childRecord struct {
 	Digest   string          `json:"digest"`
 	// Input is stored with the child, not in the journal.
 	Input json.RawMessage `json:"input,omitempty"`
-	Adopt bool            `json:"adopt,omitempty"`
+	// InputShape is the hash of the input's shape, under edition 2.
+	InputShape string `json:"input_shape,omitempty"`
+	Adopt      bool   `json:"adopt,omitempty"`
 	// Resume retries an adopted child that failed or was cancelled.
 	Resume bool `json:"resume,omitempty"`
 

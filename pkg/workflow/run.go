@@ -62,6 +62,8 @@ type Run struct {
 	mailbox     mailbox
 	// oversized is the error of the last result that exceeded max_answer.
 	oversized error
+	// localsReached is set once the code has reached every recorded Do.
+	localsReached bool
 	// wrote reports that this execution has added to the journal.
 	wrote bool
 	// busy is set while a call is running.
@@ -156,6 +158,12 @@ func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
 	r.used[id] = struct{}{}
 	r.reach(position)
 	delete(r.journal.unvisited, id)
+	// Edition 1 allows a new local step before a patch.
+	if position == 0 && (kind == "Call" || kind == "Child" || r.state.Edition >= 2) {
+		if err := r.checkPatches(func() string { return fmt.Sprintf("%s %q", kind, id) }); err != nil {
+			return err
+		}
+	}
 	return r.checkKind(id, kind)
 }
 

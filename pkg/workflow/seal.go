@@ -17,6 +17,11 @@ var errNoSeal = errors.New("its request is encrypted in the ledger, and this wor
 // A worker without the tool cannot know its policy, and returns [ErrUnknownTool]. Return that error
 // from the step, so that another worker can retry it.
 func (r *Run) Encrypt(id protocol.StepID, tool string, request json.RawMessage) (json.RawMessage, error) {
+	if worker, ok := r.backend.(interface{ AwaitRules(tool string) error }); ok {
+		if err := r.recordStop(worker.AwaitRules(tool)); err != nil {
+			return nil, err
+		}
+	}
 	if worker, ok := r.backend.(interface{ HasTool(name string) bool }); ok && !worker.HasTool(tool) {
 		return nil, fmt.Errorf("encrypt for tool %q: %w", tool, ErrUnknownTool)
 	}

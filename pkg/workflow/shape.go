@@ -24,6 +24,10 @@ const (
 	// These shapes have a name instead of a hash.
 	inputShape      = "input"
 	checkpointShape = "checkpoint"
+	// Other runs read these: the input type at a continue-as-new, if it has changed since the run began,
+	// and the result type of a child.
+	nextShape   = "next"
+	resultShape = "result"
 
 	maxShapeFields = 500
 )
@@ -168,11 +172,15 @@ type storedValue struct {
 	data  json.RawMessage
 }
 
+func (v storedValue) mismatch() protocol.Mismatch {
+	return protocol.Mismatch{Reason: "the recorded " + v.noun + " does not fit its type", Recorded: v.source}
+}
+
 // checkFit blocks the run if v does not fit type t. err is the error of decoding it, and is
 // returned if an operator has allowed the mismatch.
 func (r *Run) checkFit(v storedValue, t reflect.Type, err error) error {
-	m := protocol.Mismatch{Reason: "the recorded " + v.noun + " does not fit its type", Recorded: v.source}
 	if err != nil {
+		m := v.mismatch()
 		m.Requested = fmt.Sprintf("%s as %s", v.source, t)
 		// The error's text may quote the value.
 		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" {
@@ -180,7 +188,12 @@ func (r *Run) checkFit(v storedValue, t reflect.Type, err error) error {
 		}
 		return cmp.Or(r.block(m), err)
 	}
-	before, now := r.shapes.journaled[v.shape], r.shapes.of(t).fields
+	return r.checkRenamed(v, r.shapes.journaled[v.shape], t)
+}
+
+// checkRenamed blocks the run if t has another name for a field that v had in the shape before.
+func (r *Run) checkRenamed(v storedValue, before []string, t reflect.Type) error {
+	m, now := v.mismatch(), r.shapes.of(t).fields
 	if slices.Equal(before, now) {
 		return nil
 	}
@@ -197,7 +210,7 @@ func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMe
 	var out, zero T
 	err := decode(raw, &out)
 	recorded := r.shapes.steps[id]
-	if err == nil && recorded == "" {
+	if err == nil && recorded == "" && (kind != "Child" || r.state.Edition < 2) {
 		return out, nil
 	}
 	if err != nil {
@@ -206,18 +219,27 @@ func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMe
 	if _, oversized := errors.AsType[*json.SyntaxError](err); oversized {
 		return zero, fmt.Errorf("%w: %w", err, ErrOversized)
 	}
-	if err := r.checkFit(storedValue{"result", fmt.Sprintf("%s %q", kind, id), recorded, raw}, reflect.TypeFor[T](), err); err != nil {
+	v := storedValue{"result", fmt.Sprintf("%s %q", kind, id), recorded, raw}
+	err = r.checkFit(v, reflect.TypeFor[T](), err)
+	if child, ok := r.journal.children[id]; ok && err == nil && r.state.Edition >= 2 {
+		err = checkWriter[T](r, v, child.TaskID, nil)
+	}
+	if err != nil {
 		return zero, err
 	}
 	return out, nil
 }
 
 // decodeInput decodes a run's input. Input that never fitted T fails the run. Input that an earlier
-// execution has read blocks it.
+// execution has read, or that another release has written, blocks it.
 func decodeInput[T any](r *Run) (input T, err error) {
 	t := reflect.TypeFor[T]()
-	if err = decode(r.RawInput(), &input); r.journal.length+len(r.state.Checkpoints) > 0 {
-		err = r.checkFit(storedValue{"input", "the input", inputShape, r.RawInput()}, t, err)
+	v := storedValue{"input", "the input", inputShape, r.RawInput()}
+	err = decode(v.data, &input)
+	if r.journal.length+len(r.state.Checkpoints) > 0 {
+		err = r.checkFit(v, t, err)
+	} else {
+		err = checkWriter[T](r, v, "", err)
 	}
 	if err != nil {
 		return input, cmp.Or(r.endedError(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))

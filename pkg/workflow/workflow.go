@@ -100,7 +100,12 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 		if err != nil {
 			return nil, err
 		}
-		return fn(ctx, run, input)
+		declareResult[Out](run) // with the first record, which saves a write
+		out, err := fn(ctx, run, input)
+		if !run.busy.Load() {
+			declareOutput[In, Out](run, err)
+		}
+		return out, err
 	}}
 	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Strict: true, Errors: knownErrors}}}
 }

@@ -13,6 +13,7 @@ const exportFormat = 1
 // export is one run as the SQL function export_run writes it.
 type export struct {
 	Format     int             `json:"format"`
+	Edition    int             `json:"edition"`
 	RunID      protocol.RunID  `json:"run_id"`
 	TaskID     protocol.TaskID `json:"task_id"`
 	Tenant     string          `json:"tenant_id"`
@@ -52,7 +53,7 @@ type export struct {
 
 func (x export) state() workflow.State {
 	s := workflow.State{
-		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt,
+		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt, Edition: x.Edition,
 		Awaiting: x.Awaiting,
 	}
 	for _, e := range x.Journal {

@@ -1,0 +1,122 @@
+package workflow
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// During a rollout, two releases of a workflow take turns on its runs. These checks keep one from
+// acting on what the other has written with another meaning.
+
+// checkWriter blocks the run if another run wrote v with a type that has another name for a field of T.
+// child is empty for the run's input. decodeErr is the error of decoding v.
+func checkWriter[T any](r *Run, v storedValue, child protocol.TaskID, decodeErr error) error {
+	backend, ok := r.backend.(interface {
+		WriterShape(child protocol.TaskID) ([]string, error)
+	})
+	t := reflect.TypeFor[T]()
+	// The query is needed only if T drops a field.
+	if !ok || r.shapes.of(t).fields == nil || decodesWhole[T](v.data) {
+		return decodeErr
+	}
+	before, err := backend.WriterShape(child)
+	switch {
+	case err != nil:
+		return r.abort(err)
+	case before == nil:
+		return decodeErr
+	case decodeErr != nil && r.state.Edition >= 2:
+		return r.checkFit(v, t, decodeErr)
+	case decodeErr != nil:
+		return decodeErr
+	}
+	return r.checkRenamed(v, before, t)
+}
+
+func decodesWhole[T any](data json.RawMessage) bool {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	return dec.Decode(new(T)) == nil
+}
+
+// declareResult queues the result type of a child for the journal, and reports whether it is new.
+func declareResult[Out any](r *Run) bool {
+	return r.state.Edition >= 2 && r.TaskID().IsChild() && r.shapes.name(resultShape, reflect.TypeFor[Out]())
+}
+
+// declareOutput journals the type of what a run hands to another, unless the journal has it. err is what the code returned.
+func declareOutput[In, Out any](r *Run, err error) {
+	missing := err == nil && declareResult[Out](r)
+	if _, continues := errors.AsType[*continuation](err); continues {
+		t := reflect.TypeFor[In]()
+		_, declared := r.shapes.journaled[nextShape]
+		missing = (declared || !slices.Equal(r.shapes.of(t).fields, r.shapes.journaled[inputShape])) && r.shapes.name(nextShape, t)
+	}
+	if missing && !r.state.DryRun {
+		r.pending = append(r.pending, note{})
+	}
+}
+
+// skippedLocal returns the oldest recorded Do, sleep or select after a position that the code has not reached.
+// What followed a step that is tried again does not count.
+func (r *Run) skippedLocal(after int, match func(step) bool) (id protocol.StepID, found bool) {
+	j := r.journal
+	after = max(after, r.checkpoints.resumedAt)
+	before := min(j.firstRetried, j.firstResumed)
+	for retried := range j.retried {
+		if start := j.startOf(retried); start > 0 {
+			before = min(before, start)
+		}
+	}
+	for name, s := range j.steps {
+		_, used := r.used[name]
+		if !used && after < s.position && s.position < before && match(s) && !slices.Contains(j.excused, name) {
+			id, before, found = name, s.position, true
+		}
+	}
+	return id, found && !r.rehearsing
+}
+
+// checkPatches blocks code that lacks a recorded patch, and has passed over a step that followed it. Code from
+// which only the call of [Run.Patched] was removed reaches those steps.
+func (r *Run) checkPatches(requested func() string) error {
+	first := math.MaxInt
+	for _, p := range r.journal.patches {
+		if p.applied && !p.reached {
+			first = min(first, p.position)
+		}
+	}
+	if first == math.MaxInt {
+		return nil
+	}
+	// Without strict replay, steps may come in any order. Reaching one shows that the code has the patch.
+	if !r.options.Strict && r.reached > first {
+		return nil
+	}
+	id, skipped := r.skippedLocal(first, func(step) bool { return true })
+	if !skipped {
+		return nil
+	}
+	return r.block(protocol.Mismatch{Reason: "the code lacks a recorded patch", Recorded: fmt.Sprintf("step %q", id), Requested: requested()}, id)
+}
+
+// checkNewDo blocks, under edition 2, a Do that may be a recorded one under another id. Its new result
+// could differ from the one that the run has acted on.
+func (r *Run) checkNewDo(id protocol.StepID) error {
+	if r.state.Edition < 2 || !r.options.Strict || r.localsReached {
+		return nil
+	}
+	recorded, skipped := r.skippedLocal(0, func(s step) bool { return s.Do != nil })
+	if !skipped {
+		r.localsReached = true
+		return nil
+	}
+	return r.block(protocol.Mismatch{Reason: "a recorded step was skipped", Recorded: fmt.Sprintf("Do %q", recorded), Requested: fmt.Sprintf("Do %q", id)}, recorded)
+}
