@@ -143,6 +143,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/internal/document
+            - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/tools
             - github.com/leasehold/leasehold/pkg/workflow/agent$
@@ -178,6 +179,7 @@ linters:
           list-mode: lax
           files: ["${base-path}/pkg/worker/**", "!$test"]
           allow:
+            - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/pkg/internal/textstream
@@ -240,12 +242,21 @@ linters:
             - github.com/leasehold/leasehold/internal/cron
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/internal/pooling
+            - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/store/internal/
           deny: [{pkg: github.com/leasehold/leasehold/, desc: "tools, workflows and roles reach the store only as data"}]
         # This rule also covers a new package until it is assigned to a layer.
+        rules:
+          list-mode: lax
+          files: ["${base-path}/internal/rules/**", "!$test"]
+          allow:
+            - github.com/leasehold/leasehold/internal/dbconn
+            - github.com/leasehold/leasehold/pkg/backoff
+            - github.com/leasehold/leasehold/pkg/protocol
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "the store and the configuration both import it"}]
         leaves:
           list-mode: lax
           files:
@@ -253,7 +264,7 @@ linters:
             - "!${base-path}/pkg/{command,devdb,runner,worker,dispatcher,reconciler,client,workflow,tools}/**"
             - "!${base-path}/pkg/internal/{sending,ledgerwriter}/**"
             - "!${base-path}/pkg/store/*.go"
-            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,contract,prefilter,testutil}/**"
+            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,contract,prefilter,rules,testutil}/**"
             - "!$test"
           allow:
             - github.com/leasehold/leasehold/pkg/backoff
@@ -296,7 +307,7 @@ linters:
           files:
             - "${base-path}/{cmd,internal,migrations,pkg}/**"
             - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/tools/sqltool}/**"
-            - "!${base-path}/internal/{app,dbconn,localpg,pooling,testutil}/**"
+            - "!${base-path}/internal/{app,dbconn,localpg,pooling,rules,testutil}/**"
             - "!$test"
           deny: [{pkg: github.com/jackc/pgx, desc: "only the store knows which driver errors mean that a write may have happened"}]
         goose:

@@ -1,7 +1,9 @@
-# Leasehold configuration, shared by all processes. Every key shows its default.
+# Leasehold configuration, shared by all processes. Every key but edition shows its default.
 # Precedence: --set worker.slots=20, LEASEHOLD_WORKER_SLOTS, this file.
 # `leasehold config print` shows the effective values.
 # Reference: docs/reference/configuration.md
+
+edition: 2 # safer defaults; without this key, 1 (docs/reference/editions.md)
 
 database:
   dsn: "" # a URL or keyword=value pairs; prefer dsn_file or LEASEHOLD_DATABASE_DSN

@@ -48,6 +48,8 @@ func (r Role) load(o config.Options) (*config.Config, error) {
 // Prepared is a role that is ready to start.
 type Prepared struct {
 	Start Start
+	// Tools has the capabilities of the role's tools.
+	Tools map[string]tools.Capabilities
 	// Close releases what Prepare opened, and may be nil. It is called after the role ends, or if
 	// it never starts.
 	Close func() error

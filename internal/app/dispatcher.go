@@ -32,7 +32,7 @@ func Dispatcher(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 			start := func(env Env) (func(context.Context) error, error) {
 				return startDispatcher(env, dc, reg)
 			}
-			return Prepared{Start: start, Close: reg.Close}, nil
+			return Prepared{Start: start, Tools: capabilitiesOf(reg), Close: reg.Close}, nil
 		},
 	}
 }

@@ -172,8 +172,15 @@ func (p *process) work(ctx context.Context) error {
 		return fmt.Errorf("start %s: %w", p.role.Name, err)
 	}
 	run = p.watched(st, run)
-	p.log.InfoContext(ctx, "role started")
-	if err := run(ctx); err != nil {
+	report, err := p.cfg.Report(ctx, p.role.Name, p.made.Tools, p.role.Factories)
+	if err != nil {
+		return err
+	}
+	err = Reporting(ctx, st, report, p.registry, p.log, func(ctx context.Context) error {
+		p.log.InfoContext(ctx, "role started")
+		return run(ctx)
+	})
+	if err != nil {
 		return fmt.Errorf("run %s: %w", p.role.Name, err)
 	}
 	return nil

@@ -44,7 +44,7 @@ func Reconciler(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 			start := func(env Env) (func(context.Context) error, error) {
 				return startReconciler(env, cfg, rc, reg, routes)
 			}
-			return Prepared{Start: start, Close: reg.Close}, nil
+			return Prepared{Start: start, Tools: capabilitiesOf(reg), Close: reg.Close}, nil
 		},
 	}
 }

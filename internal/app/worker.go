@@ -56,6 +56,7 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 				return Prepared{}, err
 			}
 			wc := workerConfig(cfg.Worker, capabilitiesByTool)
+			wc.Edition = cfg.Edition
 			if serves {
 				wc.Models = modelNames(cfg, models)
 			}
@@ -73,7 +74,7 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 				run, err := startWorker(env, wc, chosen, cfg.Worker.Prefilter)
 				return func(ctx context.Context) error { return run(agent.WithConfig(ctx, agents)) }, err
 			}
-			return Prepared{Start: start}, nil
+			return Prepared{Start: start, Tools: capabilitiesByTool}, nil
 		},
 	}
 }

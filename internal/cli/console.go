@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/internal/mcpserver"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/devdb"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -172,7 +173,16 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		work.Go(func() error { return admin(ctx) })
 	}
 	work.Go(func() error { return c.Run(ctx) })
-	work.Go(func() error { return server.Run(ctx) })
+	work.Go(func() error {
+		if f.reads || f.alone { // such a console may have any file
+			return server.Run(ctx)
+		}
+		report := rules.Report{Role: "console", Edition: cfg.Edition, Tools: map[string]rules.Tool{}}
+		for _, tool := range list {
+			report.Tools[tool.Name] = tool.Rules
+		}
+		return app.Reporting(ctx, st, report, registry, log, server.Run)
+	})
 	return work.Wait()
 }
 

@@ -233,7 +233,7 @@ var unmeasured = map[string]string{
 	"starts a process":                          `dev, process`,
 	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,
-	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume,
+	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume, tool dismiss,
 		schedule create, schedule pause, schedule resume, schedule delete, schedule update, schedule trigger,
 		POST /api/v1/schedules/{name}/update, POST /api/v1/schedules/{name}/trigger, POST /schedules/{name}/update, POST /schedules/{name}/trigger,
 		operation resolve, operation approve, operation deny, operation amend, operation acknowledge, operation resend,

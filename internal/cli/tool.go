@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -19,7 +22,7 @@ import (
 
 func (e *env) toolCommand() *cobra.Command {
 	return group("tool", "List, pause and resume tools",
-		e.toolList(), e.toolPause(), e.toolResume())
+		e.toolList(), e.toolPause(), e.toolResume(), e.toolDismiss())
 }
 
 func (e *env) toolList() *cobra.Command {
@@ -28,7 +31,8 @@ func (e *env) toolList() *cobra.Command {
 		Use:   "list [--discover [SERVER|TOOL]]",
 		Short: "List configured tools and their capabilities",
 		Long: `List the configured tools, their capabilities and how their unknown operations
-are resolved. Pauses are shown if the database is reachable.
+are resolved. If the database is reachable, it adds pauses, the rules in force,
+and the processes whose configuration differs.
 
 --discover lists the tools of all configured MCP servers, or of the one named by
 a tool, URL or command. Server annotations are shown as the server reports them.
@@ -117,7 +121,7 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 	if err != nil {
 		return usageError{err}
 	}
-	pauses, unknown := e.pauses(ctx)
+	pauses, fleet, unknown := e.toolState(ctx)
 	list := make([]listedTool, 0, len(cfg.Tools))
 	rows := make([][]string, 0, len(cfg.Tools))
 	for _, t := range cfg.Tools {
@@ -151,31 +155,69 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 		Tools        []listedTool `json:"tools"`
 		PausesKnown  bool         `json:"pauses_known"`
 		PausesReason string       `json:"pauses_unknown_because,omitempty"`
-	}{list, unknown == nil, ""}
+		Rules        rules.Fleet  `json:"rules,omitzero"`
+	}{list, unknown == nil, "", fleet}
 	if unknown != nil {
 		document.PausesReason = unknown.Error()
 	}
+	defer e.sayRules(fleet)
 	return e.print(document,
 		[]string{"tool", "kind", "class", "recovery", "resource key", "approval", "callbacks", "slots", "paused until"}, rows)
 }
 
-// pauses returns the paused tools. The tool list is useful without a database, so the caller only
-// displays an error.
-func (e *env) pauses(ctx context.Context) (map[string]store.ToolPause, error) {
+func (e *env) sayRules(fleet rules.Fleet) {
+	if len(fleet.Tools) > 0 {
+		e.say("the fleet is at edition %d", fleet.Edition)
+	}
+	for _, name := range slices.Sorted(maps.Keys(fleet.Tools)) {
+		if text := fleet.Tools[name].String(); text != "" {
+			e.say("%s: in force: %s", name, text)
+		}
+	}
+	for _, d := range fleet.Differences {
+		e.say("%s", d)
+	}
+}
+
+// toolState returns the paused tools and the fleet's rules. The tool list is useful without a database,
+// so the caller only displays an error.
+func (e *env) toolState(ctx context.Context) (map[string]store.ToolPause, rules.Fleet, error) {
 	st, err := e.open(ctx)
 	if err != nil {
-		return nil, err
+		return nil, rules.Fleet{}, err
 	}
 	defer st.Close()
-	list, err := e.service(st).ToolPauses(ctx)
+	service := e.service(st)
+	list, err := service.ToolPauses(ctx)
 	if err != nil {
-		return nil, err
+		return nil, rules.Fleet{}, err
 	}
-	out := make(map[string]store.ToolPause, len(list))
+	pauses := make(map[string]store.ToolPause, len(list))
 	for _, p := range list {
-		out[p.Tool] = p
+		pauses[p.Tool] = p
 	}
-	return out, nil
+	fleet, err := service.FleetRules(ctx)
+	return pauses, fleet, err
+}
+
+func (e *env) toolDismiss() *cobra.Command {
+	return &cobra.Command{
+		Use:   "dismiss PROCESS --reason TEXT",
+		Short: "Drop the rules that a process has reported",
+		Long: `Drop a process's report until it restarts. Rules that no other process has
+reported end at once. "leasehold tool list" names the processes that differ.
+
+Under edition 2, this acknowledges a change of how intents are computed. A call
+from before the change then no longer stops its repeat.`,
+		Example: `  leasehold tool dismiss worker-7d9f/1 --reason "its configuration was wrong"`,
+		Args:    exactArgs("PROCESS"),
+		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
+			if err := e.service(st).DismissReport(ctx, args[0], e.by()); err != nil {
+				return err
+			}
+			return e.print(map[string]string{"dismissed": args[0]}, nil, [][]string{{args[0], "dismissed"}})
+		}),
+	}
 }
 
 func yes(b bool) string {

@@ -33,6 +33,7 @@ func TestExampleConfigListsAllDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	defaults := Default()
+	defaults.Edition = 2 // new installations start with the newest
 	want := leavesOf(&defaults)
 	for i, got := range leavesOf(c) {
 		if !same(got.value, want[i].value) {
@@ -168,6 +169,10 @@ func keyTables(t *testing.T, comments map[string]string) string {
 			continue
 		}
 		name := f.Tag.Get(tagName)
+		if f.Type.Kind() != reflect.Struct {
+			fmt.Fprintf(&b, "\n### `%s`\n\n%s Default: `%v`.\n", name, comments["Config."+f.Name], v.Field(i))
+			continue
+		}
 		fmt.Fprintf(&b, "\n### `%s`\n\n%s\n\n| key | default | meaning |\n|---|---|---|\n", name, comments[f.Type.Name()])
 		keyRows(t, &b, v.Field(i), name, comments)
 	}

@@ -50,6 +50,7 @@ func (c *Config) EffectiveTools() (string, error) {
 		var n yaml.Node
 		if err := n.Encode(struct {
 			Name        string
+			Formerly    string `yaml:",omitempty"`
 			Kind        string
 			Description string   `yaml:",omitempty"`
 			InputSchema Document `yaml:"input_schema,omitempty"`
@@ -64,7 +65,7 @@ func (c *Config) EffectiveTools() (string, error) {
 			Data      *datapolicy.Policy `yaml:",omitempty"`
 			Card      card.Card          `yaml:",omitempty"`
 			Overrides *yaml.Node         `yaml:",omitempty"`
-		}{t.Name, t.Kind, t.Description, t.InputSchema, t.Expose, t.Repeat, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card, maskOverrides(t.Overrides)}); err != nil {
+		}{t.Name, t.Formerly, t.Kind, t.Description, t.InputSchema, t.Expose, t.Repeat, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card, maskOverrides(t.Overrides)}); err != nil {
 			return "", fmt.Errorf("print tool %s: %w", t.Name, err)
 		}
 		list.Content = append(list.Content, &n)

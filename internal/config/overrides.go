@@ -22,7 +22,7 @@ func (t Tool) checkPattern(path string, p *problems) {
 	default:
 		for key, set := range map[string]bool{
 			"description": t.Description != "", "input_schema": t.InputSchema != "", "fleet": t.Fleet.Limited(), "callback": t.Callback != nil,
-			"expose": t.Expose,
+			"expose": t.Expose, "formerly": t.Formerly != "",
 		} {
 			if set {
 				p.add(path+"."+key, t.place, "applies to one tool: put it in overrides")

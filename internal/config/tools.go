@@ -18,6 +18,8 @@ import (
 type Tool struct {
 	// Unique name, used by steps and metrics. `NAME.*` offers all tools of an MCP server as `NAME.TOOL`.
 	Name string
+	// The first name of a renamed tool with `once_within`. Its intents stay under that name.
+	Formerly string
 	// Adapter, such as `http`.
 	Kind string
 	// What the tool does, for an agent's model. MCP tools default to their own.
@@ -116,6 +118,9 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 		case "name":
 			v, err = leaf{value: ""}.parseNode(value)
 			t.Name, _ = v.(string)
+		case "formerly":
+			v, err = leaf{value: ""}.parseNode(value)
+			t.Formerly, _ = v.(string)
 		case "kind":
 			v, err = leaf{value: ""}.parseNode(value)
 			t.Kind, _ = v.(string)
@@ -151,7 +156,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Overrides = value
 		default:
 			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{
-				"name", "kind", "description", "input_schema", "expose", "repeat", "slots", "rate", "fleet", "config", "callback", "data", "card", "overrides",
+				"name", "formerly", "kind", "description", "input_schema", "expose", "repeat", "slots", "rate", "fleet", "config", "callback", "data", "card", "overrides",
 			}))
 		}
 		if err != nil {
@@ -174,6 +179,9 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	default:
 		p.add(path+".name", t.place, fmt.Sprintf(
 			"must be 1 to 100 letters, digits, dots, dashes and underscores, not %q", t.Name))
+	}
+	if t.Formerly != "" && (!toolName.MatchString(t.Formerly) || t.Formerly == t.Name) {
+		p.add(path+".formerly", t.place, fmt.Sprintf("must be the name that the tool had before, not %q", t.Formerly))
 	}
 	if t.Kind == "" {
 		p.add(path+".kind", t.place, "is missing: name an adapter, such as http")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -24,4 +25,16 @@ func TestFleetShowsWhatEachWorkerServes(t *testing.T) {
 	s.expect("vera", "/fleet", "agents-1", "agent gpu main 4", "orders-1", "order , refund default , bulk 64", "!Other workers may")
 	s.Plan("mail", mail, `{}`) // takes a lease under a name without a report
 	s.expect("vera", "/fleet", "Other workers may be running")
+}
+
+func TestFleetShowsTheRulesInForceAndWhoDiffers(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	for name, approval := range map[string]bool{"old-1": false, "new-1": true} {
+		report := rules.Report{Role: "worker", Edition: 1, Tools: map[string]rules.Tool{"pay": {Approval: approval}}}
+		if _, err := rules.On(s.Worker.Pool()).NewProcess(name, report).Report(t.Context(), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.expect("vera", "/fleet", "pay approval", "worker old-1 differs in approval", "!new-1")
 }

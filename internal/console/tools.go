@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -97,6 +98,7 @@ type fleetPage struct {
 	Live     store.LiveWorkers
 	Workers  []store.WorkerLoad
 	Sessions []store.Session
+	Rules    rules.Fleet
 	Missing  []string // roles without a connected process
 }
 
@@ -107,6 +109,9 @@ func (c *Console) fleet(q *request) error {
 		return err
 	}
 	if p.Live, err = c.Control.LiveWorkers(q.Context()); err != nil {
+		return err
+	}
+	if p.Rules, err = c.Control.FleetRules(q.Context()); err != nil {
 		return err
 	}
 	if p.Sessions, err = c.Control.FleetSessions(q.Context()); err != nil {

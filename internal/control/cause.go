@@ -86,7 +86,7 @@ func parkCause(f store.RunFacts) *store.Cause {
 			"Deploy the code that wrote the journal, or let the run continue with the current code.")
 	case f.MissingTool != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker with tool "+f.MissingTool+" has taken it",
-			"Check the name, or add the tool to the workers' configuration.")
+			"Check the name, or add the tool and its data rules to the workers' configuration (see leasehold tool list).")
 	}
 	return nil
 }
@@ -180,6 +180,9 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 	case o.Hold == "failover":
 		return cause(store.CauseApproval, "call to "+o.Tool+" is held, because a failover may have lost the record of a send",
 			"Check the remote service. If the call took effect, mark it succeeded. Otherwise release, approve or deny it.")
+	case o.Hold == "rule":
+		return cause(store.CauseLimit, "call to "+o.Tool+" has no usable value for the intent or resource under the rules in force",
+			"Finish or reverse the rollout (see leasehold tool list), amend the request with the missing or encrypted value, or cancel the run.")
 	case o.NeedsApproval:
 		return cause(store.CauseApproval, "call to "+o.Tool+" needs approval", "Approve or deny the operation.")
 	case unknown && o.Attention != "":
@@ -210,7 +213,7 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 		return cause(store.CauseLimit, "call to "+o.Tool+" waits for an earlier call with the same intent or resource",
 			"Resolve the tool's open operations.")
 	}
-	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool.")
+	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
 }
 
 // errorText returns the message of a masked failure, attempt, step error or model reply.

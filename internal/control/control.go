@@ -13,6 +13,7 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -33,6 +34,7 @@ type Service struct {
 
 	store   *store.Store
 	options Options
+	rules   *rules.Database
 	// privateTools names the configured tools that have hidden fields.
 	privateTools []string
 	workers      *workerCache
@@ -57,6 +59,9 @@ func New(st *store.Store, o Options) *Service {
 		o.Config = func() (*config.Config, error) { return &config.Config{}, nil }
 	}
 	s := &Service{plainQueries: st, store: st, options: o, workers: &workerCache{}}
+	if st != nil {
+		s.rules = rules.On(st.Pool())
+	}
 	// Without a readable configuration, the policy stored with each operation still applies.
 	if cfg, err := o.Config(); err == nil {
 		for _, t := range cfg.Tools {

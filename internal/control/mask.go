@@ -1,12 +1,10 @@
 package control
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -70,22 +68,8 @@ func (s *Service) privateRuns(ctx context.Context, runs []store.RunView) (func(s
 			tasks = append(tasks, r.TaskID)
 		}
 	}
-	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
-	return func(r store.RunView) bool {
-		// A plan names its tools before it has operations.
-		named := func(tool string) bool { return namesTool(r.Input, tool) }
-		return slices.Contains(private, r.TaskID) || slices.ContainsFunc(s.privateTools, named)
-	}, err
-}
-
-// namesTool reports whether an input may name a tool, directly or through a pattern. If tool is a
-// pattern, any tool that it matches counts.
-func namesTool(input json.RawMessage, tool string) bool {
-	if prefix, ok := strings.CutSuffix(tool, "*"); ok {
-		return bytes.Contains(input, []byte(`"`+prefix))
-	}
-	pattern := protocol.ToolPattern(tool)
-	return bytes.Contains(input, []byte(`"`+tool+`"`)) || pattern != "" && bytes.Contains(input, []byte(`"`+pattern+`"`))
+	private, err := s.hiddenTasks(ctx, tasks)
+	return func(r store.RunView) bool { return slices.Contains(private, r.TaskID) }, err
 }
 
 // maskRuns redacts runs in place, and adds their causes and errors.

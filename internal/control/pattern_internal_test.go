@@ -27,21 +27,3 @@ func TestToolScopeAllowsAPatternOnlyIfItHasThatPattern(t *testing.T) {
 		}
 	}
 }
-
-func TestInputIsPrivateIfAPatternReachesAPrivateTool(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		private, named string
-		want           bool
-	}{
-		{"fs.write", "fs.*", true},
-		{"fs.*", "fs.write", true},
-		{"fs.*", "fs.*", true},
-		{"fs.write", "fs.read", false},
-		{"fs.*", "fs2.read", false},
-	} {
-		if got := namesTool(json.RawMessage(`{"tools": ["`+c.named+`"]}`), c.private); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
-		}
-	}
-}

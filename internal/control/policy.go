@@ -28,6 +28,12 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	if err != nil {
 		return nil, err
 	}
+	// checkStillEncrypted covers a request that is encrypted already.
+	if !protocol.HoldsSealed(op.Request) {
+		if err := s.requireDataRules(ctx, cfg, op.Tool, "request"); err != nil {
+			return nil, err
+		}
+	}
 	sealer, err := cfg.Sealer(ctx)
 	if err != nil {
 		return nil, err
@@ -100,6 +106,9 @@ func restoreCopies(stored, shown, edited json.RawMessage) (json.RawMessage, erro
 func (s *Service) protectResult(ctx context.Context, id protocol.OperationID, result json.RawMessage) (json.RawMessage, error) {
 	op, cfg, err := s.operationAndConfig(ctx, id)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.requireDataRules(ctx, cfg, op.Tool, "result"); err != nil {
 		return nil, err
 	}
 	guard, err := cfg.ResultGuard(ctx, op.Tool)

@@ -24,7 +24,7 @@ func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.
 	if err != nil || !r.Status.Terminal() || len(s.privateTools) == 0 {
 		return r, err
 	}
-	// The database masks by the policies stored with operations. Apply the configured ones too.
+	// The database masks by the policies that it knows. Apply the configured ones too.
 	run, err := s.GetRun(ctx, r.RunID)
 	if errors.Is(err, protocol.ErrNotFound) {
 		return store.TaskResult{TaskID: id, RunID: r.RunID, Status: r.Status, Purged: r.Status != protocol.RunCancelled}, nil

@@ -121,9 +121,13 @@ func (s *Service) GetSchedule(ctx context.Context, name string) (store.ScheduleV
 	if err != nil {
 		return store.ScheduleView{}, err
 	}
+	named, err := s.rules.InputIsHidden(ctx, v.Workflow, v.Input, s.privateTools)
+	if err != nil {
+		return store.ScheduleView{}, err
+	}
 	// A purged task no longer shows whether it had hidden fields.
 	purged := v.LastTaskID != "" && v.LastStatus == "" || v.TriggeredTaskID != "" && v.TriggeredStatus == ""
-	v.Input = maskDocument(v.Input, private(last[0]) || private(last[1]) || purged && len(s.privateTools) > 0)
+	v.Input = maskDocument(v.Input, named || private(last[0]) || private(last[1]) || purged && len(s.privateTools) > 0)
 	list := []store.ScheduleView{v}
 	err = s.hideForeignTasks(ctx, tenants, list)
 	return list[0], err

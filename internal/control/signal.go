@@ -46,7 +46,7 @@ func (s *Service) ListQuestions(ctx context.Context, p store.Page) ([]store.Open
 	for i, q := range questions {
 		tasks[i] = q.TaskID
 	}
-	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
+	private, err := s.hiddenTasks(ctx, tasks)
 	if err != nil {
 		return nil, err
 	}

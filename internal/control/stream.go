@@ -205,16 +205,9 @@ func (st *Stream) checkPrivacy(ctx context.Context, records []store.JournalEntry
 	if st.private || records[0].Kind == "run" && !newAttempt {
 		return nil
 	}
-	run := store.RunView{TaskID: st.task, Input: json.RawMessage("null")}
-	var err error
-	if st.inspected != st.at.Run && len(st.service.privateTools) > 0 {
-		if run, err = st.service.store.GetRun(ctx, st.at.Run); err != nil {
-			return err
-		}
-	}
-	private, err := st.service.privateRuns(ctx, []store.RunView{run})
+	private, err := st.service.hiddenTasks(ctx, []protocol.TaskID{st.task})
 	if err == nil {
-		st.private, st.inspected = private(run), st.at.Run
+		st.private, st.inspected = len(private) > 0, st.at.Run
 	}
 	return err
 }

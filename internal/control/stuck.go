@@ -28,7 +28,7 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 		q.Tenants = tenants.List()
 	}
 	q.Tenants = slices.DeleteFunc(slices.Clone(q.Tenants), func(t string) bool { return !tenants.Allows(t) })
-	facts, err := s.store.LiveRunFacts(ctx, q, s.privateTools)
+	facts, err := s.store.LiveRunFacts(ctx, q, nil)
 	if err != nil {
 		return out, err
 	}
@@ -95,7 +95,7 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 		}
 	}
 	for batch := range slices.Chunk(ids, 1000) {
-		facts, err := s.store.RunFacts(ctx, batch, s.privateTools)
+		facts, err := s.store.RunFacts(ctx, batch, nil)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (s *Service) maskFacts(ctx context.Context, facts []store.RunFacts) error {
 			tasks = append(tasks, f.TaskID)
 		}
 	}
-	private, err := s.store.TasksWithHiddenFields(ctx, tasks)
+	private, err := s.hiddenTasks(ctx, tasks)
 	if err != nil {
 		return err
 	}
@@ -152,10 +152,10 @@ func (s *Service) maskFacts(ctx context.Context, facts []store.RunFacts) error {
 			privateRuns = append(privateRuns, f.RunID)
 		}
 		for _, doc := range []*json.RawMessage{&f.Failure, &f.AttemptError, &f.StepError, &f.ModelError} {
-			*doc = maskDocument(*doc, hides || f.NamesTool)
+			*doc = maskDocument(*doc, hides)
 		}
 		if f.Question != nil {
-			maskQuestion(f.Question, f.TaskID, f.Workflow, hides || f.NamesTool)
+			maskQuestion(f.Question, f.TaskID, f.Workflow, hides)
 		}
 	}
 	masks, err := s.familyMasks(ctx, privateRuns...)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
@@ -21,8 +22,9 @@ type Tool struct {
 	Slots        int                `json:"slots"`
 	Capabilities tools.Capabilities `json:"capabilities"`
 	// Recovery summarizes how unknown operations are resolved.
-	Recovery string    `json:"in_doubt"`
-	Card     card.Card `json:"-"`
+	Recovery string     `json:"in_doubt"`
+	Card     card.Card  `json:"-"`
+	Rules    rules.Tool `json:"-"`
 
 	// The remaining fields are for the MCP endpoint.
 	Encrypts    bool            `json:"-"`
@@ -35,7 +37,7 @@ type Tool struct {
 // NewTool describes a tool's entry, except for Recovery.
 func NewTool(t config.Tool, c tools.Capabilities) Tool {
 	tool := Tool{
-		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Card: t.Card,
+		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Card: t.Card, Rules: t.Rules(c),
 		Exposed: t.Expose, Repeat: t.Repeat, Description: t.Description, InputSchema: t.InputSchema.JSON(),
 	}
 	if t.Data != nil {

@@ -1,4 +1,4 @@
--- Function signatures of protocol 1. Released programs call them, and read journal format 1 only.
+-- Function signatures that only released programs call. Those of protocol 1 read journal format 1 only.
 
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
   p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean
@@ -122,7 +122,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   SELECT v.operation_id, v.revision, v.run_id, v.step_id, v.effect_version, v.tool_name, v.request_digest, v.attempts,
          v.first_send_at, v.remote_id, v.prepared_at, v.waited_ms, v.registered_incarnation, v.registered_epoch,
          v.request_body, v.capabilities
-  FROM claim_operations_v2(p_owner, p_tools, p_slots, p_ttl_ms, p_repeat, '{}', '{}', '{}', '{}', '{}', '{}', '{}') v
+  FROM claim_operations_v3(p_owner, p_tools, p_slots, p_ttl_ms, p_repeat, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL) v
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.claim_operations TO leasehold_dispatcher;
 
@@ -177,3 +177,36 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   SELECT release_failover_holds_v2(p_tool, false, p_actor, p_reason)
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds TO leasehold_operator;
+
+CREATE OR REPLACE FUNCTION leasehold.claim_operations_v2(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
+  p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
+  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[]
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
+  waited_ms bigint, registered_incarnation bigint, registered_epoch bigint, request_body jsonb, capabilities jsonb,
+  lane text, lane_head timestamptz, limited_by text, retry_ms bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM claim_operations_v3(p_owner, p_tools, p_slots, p_ttl_ms, p_repeat, p_lanes_end, p_lanes, p_since, p_last,
+    p_fleet_slots, p_fleet_rate, p_fleet_burst, NULL);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
+
+CREATE OR REPLACE FUNCTION leasehold.take_doubts(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, rounds integer,
+  unknown_ms bigint, resend_after_ms bigint, retention_left_ms bigint, settle_left_ms bigint,
+  run_live boolean, last_basis text, none_executed boolean, late_status text,
+  taken_at timestamptz, since_send_ms bigint, cancelling boolean, authorized boolean,
+  registered_incarnation bigint, registered_epoch bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM take_doubts_v2(p_owner, p_tools, p_slots, p_ttl_ms, NULL);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;

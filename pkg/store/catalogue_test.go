@@ -99,6 +99,17 @@ var withoutLease = map[string]string{
 	"deliver_signals_to":        "as deliver_signals",
 	"task_result":               "reads one task's masked result",
 	"tasks_with_hidden_fields":  "reads which tasks are masked",
+	"hidden_tasks":              "as tasks_with_hidden_fields",
+	"input_is_hidden":           "compares its arguments with the rules",
+	"unencrypted_field":         "compares its arguments with the rules",
+	"names_tool":                "reads no table",
+	"rules_in_force":            "reads the rules",
+	"differing_reports":         "reads the reports",
+	"report_rules":              "adds rules, and lets those of stopped processes lapse; audited",
+	"dismiss_report":            "operator; audited",
+	"acquire_runs_v3":           "as acquire_runs",
+	"claim_operations_v3":       "as claim_operations",
+	"take_doubts_v2":            "as take_doubts",
 	"value_sources":             "reads run ids",
 	"open_submissions":          "reads which transactions have submitted a task",
 	"retry_task":                "operator; only a final run of a task without open operations",
@@ -254,6 +265,7 @@ var withoutGate = map[string]string{
 	"close_gate":              "is the gate's switch",
 	"mark_drained":            "records the result of closing it",
 	"set_durability":          "must work without a standby, or synchronous durability could not be turned off",
+	"acknowledge_failover":    "calls acknowledge_failover_v2",
 	"acknowledge_failover_v2": "opens it, and no other write passes before its commit",
 	"reopen_after_restart":    "opens it for the same server",
 	"supersede_gate":          "closes it",
@@ -277,7 +289,7 @@ var mayBeLost = map[string]string{
 var (
 	rowLock = regexp.MustCompile(`(?i)\bfor\s+(?:no\s+key\s+)?update\b`)
 	write   = regexp.MustCompile(`(?i)\b(?:insert\s+into|update|delete\s+from)\b`)
-	call    = regexp.MustCompile(`\b([a-z_]+)\s*\(`)
+	call    = regexp.MustCompile(`\b([a-z_0-9]+)\s*\(`)
 )
 
 // reaches reports whether the code of a function, or of one that it calls, satisfies has.

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -14,7 +15,7 @@ import (
 const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name,
     request_digest, attempts, first_send_at, remote_id, waited_ms, registered_incarnation, registered_epoch,
     request_body, capabilities, lane, lane_head, limited_by, retry_ms
-  FROM leasehold.claim_operations_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)`
+  FROM leasehold.claim_operations_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb)`
 
 // -- name: ReadClaimed
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
@@ -27,7 +28,7 @@ const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM lea
 // ErrOutcomeUnknown, repeat the request with Recover set. Otherwise the claimed operations expire
 // unsent and become unknown.
 func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedOperation, error) {
-	c := s.claimColumnsOf(r)
+	c := s.claimColumnsOf(ctx, r)
 	if len(c.tools) == 0 && !r.Recover {
 		return nil, nil
 	}
@@ -43,7 +44,7 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 func (c *claimColumns) args(r ClaimRequest, repeat bool) []any {
 	return []any{
 		r.Owner.String(), orEmpty(c.tools), c.slots, r.TTL.Milliseconds(), repeat,
-		c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts,
+		c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts, c.senders,
 	}
 }
 
@@ -73,16 +74,17 @@ func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([
 	return list, nil
 }
 
-// claimColumns holds the array arguments of claim_operations_v2.
+// claimColumns holds the array arguments of claim_operations_v3.
 type claimColumns struct {
 	tools                   []string
 	slots                   []int32
 	lanes                   laneColumns
 	fleetSlots, fleetBursts []int32
 	fleetRates              []float64
+	senders                 *string
 }
 
-func (s *Store) claimColumnsOf(r ClaimRequest) (c claimColumns) {
+func (s *Store) claimColumnsOf(ctx context.Context, r ClaimRequest) (c claimColumns) {
 	for tool, n := range r.Slots {
 		if n <= 0 || r.Recover {
 			continue
@@ -95,6 +97,7 @@ func (s *Store) claimColumnsOf(r ClaimRequest) (c claimColumns) {
 			c.fleetRates = append(c.fleetRates, l.PerSecond)
 		}
 	}
+	c.senders = rules.Senders(ctx, c.tools)
 	return c
 }
 

@@ -26,7 +26,7 @@ func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult,
 		completed, err = pgx.CollectRows(rows, scanCompletedRow)
 		return err
 	})
-	c := s.claimColumnsOf(r)
+	c := s.claimColumnsOf(ctx, r)
 	batch.Queue(claimOperationsSQL, c.args(r, r.Recover)...).Query(func(rows pgx.Rows) (err error) {
 		claimed, err = pgx.CollectRows(rows, scanClaimRow)
 		return err

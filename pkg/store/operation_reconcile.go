@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -41,7 +42,7 @@ const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_ve
     attempts, first_send_at, remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
     run_live, last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
     registered_incarnation, registered_epoch
-  FROM leasehold.take_doubts($1, $2, $3, $4)`
+  FROM leasehold.take_doubts_v2($1, $2, $3, $4, $5::text::jsonb)`
 
 // -- name: ReadDoubts
 const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_status, late_remote_id, late_result,
@@ -67,7 +68,7 @@ func (s *Store) TakeDoubts(
 		return nil, nil
 	}
 	// After a lost reply, the claims simply expire after ttl.
-	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds()),
+	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds(), rules.Senders(ctx, tools)),
 		func(row pgx.CollectableRow) (Doubt, error) { return scanUnknown(row, owner) })
 	if err != nil || len(list) == 0 {
 		return nil, err

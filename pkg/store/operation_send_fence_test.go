@@ -16,7 +16,7 @@ func TestSendFenceDecidesEveryFirstSend(t *testing.T) {
 		hold         = `INSERT INTO leasehold.operation_holds VALUES ($1, 'failover', now() + interval `
 		setOperation = `UPDATE leasehold.tool_operations SET `
 		itself       = ` WHERE operation_id = $1`
-		claim        = `SELECT count(*)::text FROM leasehold.start_claims('owner', ROW(ARRAY[$1], '{x}', '{epoch}', '{}'), '30 s', clock_timestamp())`
+		claim        = `SELECT count(*)::text FROM leasehold.start_claims('owner', ROW(ARRAY[$1], '{x}', '{epoch}', '{}'), '{}', NULL, '30 s', clock_timestamp())`
 	)
 	for _, tt := range []struct{ name, change, claimed string }{
 		{"approved", setOperation + `approved_until = now() + interval '1 h'` + itself, "1"},

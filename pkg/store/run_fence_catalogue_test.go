@@ -15,7 +15,7 @@ import (
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
-	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current",
+	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
 }
 
 func TestStaleLeaseChangesNoRow(t *testing.T) {
@@ -55,6 +55,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"read_events":          {`SELECT count(*) FROM leasehold.read_events($1, $2, $3, '{go}')`, []any{run, owner, l.Epoch}},
 			"read_traceparent":     {`SELECT count(*) FROM leasehold.read_traceparent($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"read_writer_shape":    {`SELECT count(*) FROM leasehold.read_writer_shape($1, $2, $3, '')`, []any{run, owner, l.Epoch}},
 			"read_journals":        {`SELECT count(*) FROM leasehold.read_journals(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_runs_operations": {`SELECT count(*) FROM leasehold.read_runs_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"finished_operations":  {`SELECT count(*) FROM leasehold.finished_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4])`, []any{run, owner, l.Epoch, string(op.ID)}},

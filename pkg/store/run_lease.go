@@ -16,15 +16,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// journalFormat is the newest journal format that this release replays. Format 2 adds notes, and
-// format 3 calls to tools with once_within.
-const journalFormat = "3"
+// journalFormat is the newest journal format that this release replays. Format 2 adds notes,
+// format 3 calls to tools with once_within, and format 4 edition 2.
+const journalFormat = "4"
 
 const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, queue, status, revision, attempts,
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
 // -- name: AcquireRuns
-const acquireRunsSQL = `SELECT outcome, keyed, ` + acquiredColumns + ` FROM leasehold.acquire_runs_v2($1, $2, $3, $4, $5, $6, ` + journalFormat + `)`
+const acquireRunsSQL = `SELECT outcome, keyed, edition, ` + acquiredColumns + `
+  FROM leasehold.acquire_runs_v3($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7)`
 
 // AcquireRuns takes up to len(r.Owners) runs (at most 100) from the queue. An empty queue yields an
 // empty list. After a lost reply it looks the runs up by owner, so no acquired run is forgotten.
@@ -36,18 +37,19 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		outcome string
 	}
 	args := func(repeat bool) []any {
-		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat}
+		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition}
 	}
 	acquire := retried("acquire runs", acquireRunsSQL, args(false)...)
 	acquire.retryArgs = args(true)
 	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offered, error) {
 		var (
-			o     offered
-			keyed bool
-			err   error
+			o       offered
+			keyed   bool
+			edition int
+			err     error
 		)
-		o.Acquired, err = scanAcquired(row, &o.outcome, &keyed)
-		o.TTL, o.Keyed = r.TTL, keyed
+		o.Acquired, err = scanAcquired(row, &o.outcome, &keyed, &edition)
+		o.TTL, o.Keyed, o.Edition = r.TTL, keyed, edition
 		return o, err
 	})
 	out := make([]Acquired, 0, len(list))

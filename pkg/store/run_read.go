@@ -236,3 +236,21 @@ func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Op
 	return query(ctx, s, retried("read compensated operations", readCompensatedSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
 		scanOperation)
 }
+
+// -- name: ReadWriterShape
+const readWriterShapeSQL = `SELECT leasehold.read_writer_shape($1, $2, $3, $4)`
+
+// ReadWriterShape returns the JSON fields of the type that the writer of a run's input had, or the writer of
+// a child's result if child is not empty. It returns nil if they are not known. The error wraps ErrLeaseLost
+// if the lease is no longer held.
+func (s *Store) ReadWriterShape(ctx context.Context, lease protocol.Lease, child protocol.TaskID) ([]string, error) {
+	rows, err := query(ctx, s, retried("read the writer's shape", readWriterShapeSQL,
+		uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch), string(child)), pgx.RowTo[[]string])
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("read %s: %w", lease, protocol.ErrLeaseLost)
+	}
+	return rows[0], nil
+}

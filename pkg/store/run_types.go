@@ -74,6 +74,8 @@ type AcquireRequest struct {
 	// "busy" if the lease is held or the rows are locked, and "missing" if the run has ended and
 	// has no lease.
 	Missed func(outcome string)
+	// Edition is given to the runs that are acquired for the first time. Zero means 1.
+	Edition int
 }
 
 // Acquired is a run whose lease was acquired. The same call starts a pending run, at revision 1.
@@ -104,6 +106,8 @@ type Acquired struct {
 	LockWait time.Duration
 	// Budget may be set by the caller to limit the responses that [Store.ReadRuns] reads.
 	Budget *ResponseBudget
+	// Edition is the edition of the run. [Store.AcquireRuns] sets it.
+	Edition int
 
 	// state is the run's state if it came with the lease. Otherwise ReadRuns queries it.
 	state *RunState

@@ -83,6 +83,7 @@ func (w *Worker) acquire(ctx context.Context, n int) int {
 		Queues:    w.cfg.Queues,
 		TTL:       w.cfg.LeaseTTL,
 		Worker:    w.cfg.Name,
+		Edition:   w.cfg.Edition,
 		Missed:    w.metrics.LeaseAcquired,
 	})
 	if err != nil {

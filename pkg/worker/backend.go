@@ -35,7 +35,7 @@ func (s *session) Commit(ctx context.Context, rec workflow.Record) error {
 		return s.parkForTool(ctx, tool)
 	}
 	for _, in := range rec.Intents {
-		if err := checkKeys(in, s.worker.tool(s.ctx, in.Tool).Capabilities); err != nil {
+		if err := checkKeys(in, s.snapshotFor(in).Capabilities); err != nil {
 			return fmt.Errorf("%w: request of step %q: %w", protocol.ErrInvalid, in.Step, err)
 		}
 	}
@@ -76,23 +76,23 @@ func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 	for i, in := range intents {
 		ops[i] = store.NewOperation{
 			ID: in.ID, StepID: in.Step, EffectVersion: in.Version, Tool: in.Tool,
-			Digest: in.Digest, Body: in.Body, Capabilities: s.worker.tool(s.ctx, in.Tool).stored, Hold: in.Hold,
+			Digest: in.Digest, Body: in.Body, Capabilities: s.snapshotFor(in).stored, Hold: in.Hold,
 		}
 	}
 	return ops
 }
 
-// missingTool returns a tool that the intents need and this worker does not have.
+// missingTool returns a tool that the intents need and this worker does not have, or lacks a rule of.
 func (s *session) missingTool(intents []workflow.Intent) (tool string, missing bool) {
 	for _, in := range intents {
-		if s.worker.tool(s.ctx, in.Tool) == nil {
+		if s.worker.tool(s.ctx, in.Tool) == nil || s.worker.missingRule(in.Tool) != "" {
 			return in.Tool, true
 		}
 		if in.Compensate == nil {
 			continue
 		}
 		// An effect is not registered if its compensation could not be.
-		if s.worker.tool(s.ctx, in.Compensate.Tool) == nil {
+		if s.worker.tool(s.ctx, in.Compensate.Tool) == nil || s.worker.missingRule(in.Compensate.Tool) != "" {
 			return in.Compensate.Tool, true
 		}
 	}

@@ -1,11 +1,9 @@
 package worker
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -53,7 +51,7 @@ func (e *execution) openText(step protocol.StepID) (write func(string), stop fun
 	s := e.session.Load()
 	w := s.worker.chunks
 	// An invalid id could fail the write for all runs.
-	if w.store == nil || protocol.ValidateStepID(step) != nil || s.worker.namesHidingTool(e.input) {
+	if w.store == nil || protocol.ValidateStepID(step) != nil {
 		return nil, func() {}
 	}
 	revision := s.journal.revision()
@@ -70,22 +68,6 @@ func (e *execution) openText(step protocol.StepID) (write func(string), stop fun
 		defer w.mu.Unlock()
 		t.stop()
 	}
-}
-
-// namesHidingTool reports whether a run's input names a tool with hidden fields, such as a tool of a
-// sub-agent. Such a run is masked before the database knows of the policy.
-func (w *Worker) namesHidingTool(input []byte) bool {
-	for name, tool := range w.cfg.Tools {
-		if tool.Hidden == nil {
-			continue
-		}
-		// A name that is a pattern stands for all tools with its prefix.
-		server, _, _ := strings.Cut(name, ".")
-		if bytes.Contains(input, []byte(strings.TrimSuffix(`"`+name+`"`, `*"`))) || bytes.Contains(input, []byte(`"`+server+`.*"`)) {
-			return true
-		}
-	}
-	return false
 }
 
 func (w *chunkWriter) add(t *textStream, piece string) {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // chunkLog records writes, and reports each third one as failed although it keeps its chunks.
@@ -71,16 +70,4 @@ func TestChunksAreWholeCharactersAtALimitedRateAndSize(t *testing.T) {
 			t.Errorf("%d writes in %.2f s ended %d stream(s)", log.writes, seconds, len(log.ended))
 		}
 	})
-}
-
-func TestInputThatNamesAHidingToolIsRecognized(t *testing.T) {
-	t.Parallel()
-	w := &Worker{cfg: Config{Tools: map[string]tools.Capabilities{"crm.card": {Hidden: &tools.Hidden{}}, "crm.name": {}, "hr.*": {Hidden: &tools.Hidden{}}}}}
-	for input, want := range map[string]bool{
-		`{"tools":["hr.salary"]}`: true, `{"agents":{"a":{"tools":["crm.card"]}}}`: true, `{"tools":["crm.*"]}`: true, `{"tools":["crm.name"]}`: false,
-	} {
-		if got := w.namesHidingTool([]byte(input)); got != want {
-			t.Errorf("%s: %v", input, got)
-		}
-	}
 }

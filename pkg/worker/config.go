@@ -53,6 +53,8 @@ type Config struct {
 	Tracer *tracing.Tracer
 	// Seal encrypts the request fields that the tools' data policies hide. Nil disables encryption.
 	Seal workflow.Seal
+	// Edition is that of the runs which this worker is the first to execute: 1 or 2. Zero means 1.
+	Edition int
 }
 
 // DefaultConfig returns settings for a database in the same region.
@@ -81,6 +83,8 @@ func (c Config) Validate() error {
 	switch {
 	case c.Slots < 1:
 		return refuse("Slots must be at least 1, not %d", c.Slots)
+	case c.Edition < 0 || c.Edition > 2:
+		return refuse("Edition must be 1 or 2, not %d", c.Edition)
 	case len(c.Queues) == 0:
 		return refuse("Queues is empty")
 	case c.PollInterval <= 0:

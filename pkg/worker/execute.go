@@ -90,6 +90,7 @@ func (s *session) resumeOrStart() (*execution, error) {
 	s.journal.lastPark = lastPark(state.Journal)
 	s.begin(state.ReadAt, time.Now().Add(state.CreatedAt.Sub(state.ReadAt)))
 	from := stateOf(state)
+	from.Edition = s.acquired.Edition
 	// The logger has no lease attributes, because an execution can outlive its session.
 	from.Seal, from.Logger, from.IntentKeys = s.worker.cfg.Seal, s.worker.log, s.worker.intents.keys
 	return startExecution(s, from), nil

@@ -35,7 +35,6 @@ type execution struct {
 	// size estimates the memory that the execution holds.
 	size   atomic.Int64
 	buffer writeBuffer
-	input  []byte // of the run
 
 	finished chan struct{} // closed when outcome is set
 	outcome  workflow.Outcome
@@ -58,7 +57,7 @@ func (c sessionValues) Value(key any) any {
 
 // startExecution calls the workflow in session s.
 func startExecution(s *session, from workflow.State) *execution {
-	e := &execution{finished: make(chan struct{}), buffer: writeBuffer{disabled: s.journal.bufferRefused}, input: from.Input}
+	e := &execution{finished: make(chan struct{}), buffer: writeBuffer{disabled: s.journal.bufferRefused}}
 	e.session.Store(s)
 	e.ctx, e.cancel = context.WithCancelCause(sessionValues{s.worker.alive, e})
 	e.size.Store(int64(executionOverhead + len(from.Input) + len(from.Checkpoint)))
@@ -100,6 +99,27 @@ func (e *execution) Ready(ctx context.Context) error { return e.session.Load().R
 func (e *execution) HasTool(name string) bool {
 	_, ok := protocol.LookupTool(e.session.Load().worker.tools, name)
 	return ok
+}
+
+// AwaitRules precedes workflow.Run.Encrypt. It parks the run if this worker cannot apply the tool's rules.
+func (e *execution) AwaitRules(tool string) error {
+	s := e.session.Load()
+	if s.worker.missingRule(tool) == "" {
+		return nil
+	}
+	if err := e.Flush(); err != nil {
+		return err
+	}
+	return s.parkForTool(s.ctx, tool)
+}
+
+// WriterShape lets a workflow compare its input, or a child's result, with the type that wrote it.
+func (e *execution) WriterShape(child protocol.TaskID) ([]string, error) {
+	s := e.session.Load()
+	if s.worker.store.shapes == nil {
+		return nil, nil
+	}
+	return s.worker.store.shapes.ReadWriterShape(s.ctx, s.lease.Lease, child)
 }
 
 // Compensated implements workflow.Backend.

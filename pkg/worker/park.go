@@ -101,18 +101,24 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 const missingToolGrace = 10
 
 // parkForTool leaves the run to a worker that has the tool. After the grace period, it returns
-// ErrUnknownTool to the workflow instead.
+// ErrUnknownTool to the workflow instead. The wait for a worker that can apply the tool's rules has no limit.
 //
 // During a rollout, workers with old and new configurations run side by side. If the old ones used
 // up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
 // attempt, and after its timeout any worker can acquire the run.
 func (s *session) parkForTool(ctx context.Context, tool string) error {
-	s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.journal.revision(), "tool", tool)
+	rule := s.worker.missingRule(tool)
+	lacksRule := rule != "" || s.worker.tool(s.ctx, tool) != nil // the rule may have lapsed since the caller's check
+	if lacksRule {
+		s.log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "revision", s.journal.revision(), "tool", tool, "rule", rule)
+	} else {
+		s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.journal.revision(), "tool", tool)
+	}
 	rec := parkRecord{MissingTool: tool, Since: s.clock.dbStart}
 	if s.journal.lastPark.MissingTool == tool && !s.journal.lastPark.Since.IsZero() {
 		rec.Since = s.journal.lastPark.Since
 	}
-	if tool != "" && s.clock.dbStart.Sub(rec.Since) < missingToolGrace*s.worker.cfg.LeaseTTL {
+	if lacksRule || tool != "" && s.clock.dbStart.Sub(rec.Since) < missingToolGrace*s.worker.cfg.LeaseTTL {
 		if err := s.park(ctx, store.Wait{Timeout: s.worker.cfg.LeaseTTL}, rec, nil); err != nil {
 			return err
 		}

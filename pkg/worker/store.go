@@ -55,6 +55,9 @@ type (
 	annotationStore interface {
 		ReadOnlyTools(ctx context.Context) ([]string, error)
 	}
+	shapeStore interface {
+		ReadWriterShape(ctx context.Context, lease protocol.Lease, child protocol.TaskID) ([]string, error)
+	}
 	policyStore interface {
 		TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error)
 	}
@@ -68,6 +71,7 @@ type adaptedStore struct {
 	repeats     repeatStore
 	budgets     budgetStore
 	policies    policyStore
+	shapes      shapeStore
 	reports     reportStore
 	chunks      chunkStore
 	annotations annotationStore
@@ -85,6 +89,10 @@ func adaptStore(st Store) adaptedStore {
 	}
 	if s.budgets, _ = st.(budgetStore); s.budgets == nil {
 		s.missing["ReadOperationsWithin"] = "response limit of waiting runs"
+	}
+	s.shapes, _ = st.(shapeStore)
+	if s.shapes == nil {
+		s.missing["ReadWriterShape"] = "noticing a field that another release has renamed"
 	}
 	if s.policies, _ = st.(policyStore); s.policies == nil {
 		s.missing["TasksWithHiddenFields"] = "withholding logged errors of tasks with hidden fields"

@@ -8,8 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
 // toolSnapshot is a tool's capabilities, and their form in the ledger.
@@ -20,6 +22,8 @@ type toolSnapshot struct {
 	// ifReadOnly applies instead if the tool's server annotates it as read-only. It is nil unless
 	// that server is trusted.
 	ifReadOnly *toolSnapshot
+	// keyless leaves the keys and once_within to the database. It is nil if the tool has none.
+	keyless *toolSnapshot
 }
 
 func newToolSnapshot(c tools.Capabilities) (*toolSnapshot, error) {
@@ -31,6 +35,13 @@ func newToolSnapshot(c tools.Capabilities) (*toolSnapshot, error) {
 		return nil, fmt.Errorf("encode capabilities: %w", err)
 	}
 	snapshot := &toolSnapshot{Capabilities: c, stored: stored}
+	keyless := c
+	keyless.OnceWithinMS, keyless.IntentKey, keyless.ResourceKey = 0, "", ""
+	if keyless != c {
+		if snapshot.keyless, err = newToolSnapshot(keyless); err != nil {
+			return nil, err
+		}
+	}
 	if c.TrustAnnotations && !c.ReadOnly {
 		c.ReadOnly, c.OnceWithinMS, c.IntentKey = true, 0, "" // a read has no effect to repeat
 		snapshot.ifReadOnly, err = newToolSnapshot(c)
@@ -49,6 +60,19 @@ func (w *Worker) tool(ctx context.Context, name string) *toolSnapshot {
 	}
 	return t
 }
+
+// snapshotFor returns the snapshot for a new operation. If a rollout has brought a key that the request
+// lacks, the database holds the call, where a refusal would fail the run.
+func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
+	t := s.worker.tool(s.ctx, in.Tool)
+	if t.keyless != nil && rules.KeysAreNew(s.worker.alive, in.Tool, s.lease.RunID.MintedAt()) && checkKeys(in, t.Capabilities) != nil {
+		return t.keyless
+	}
+	return t
+}
+
+// missingRule returns a rule in force that this worker cannot apply to the tool's requests, or "".
+func (w *Worker) missingRule(tool string) string { return rules.MissingForRequest(w.alive, tool) }
 
 const (
 	annotationsMaxAge  = time.Second

@@ -101,7 +101,10 @@ BEGIN
   PERFORM lock_retention();
   FOR v_run IN
     SELECT r.run_id, r.task_id, retention_of(r.tenant_id, r.workflow, r.queue, p_tenant, p_workflow, p_queue, p_age_ms) AS age
-    FROM agent_runs r WHERE r.run_id = ANY (p_runs) AND NOT starts_with(r.task_id, 'compensate/') ORDER BY r.run_id
+    FROM agent_runs r WHERE r.run_id = ANY (p_runs) AND NOT starts_with(r.task_id, 'compensate/') AND NOT EXISTS (
+      SELECT FROM reported_retention(p_actor) o
+      WHERE (r.finished_at <= now() - retention_of(r.tenant_id, r.workflow, r.queue, o.tenants, o.workflows, o.queues, o.archive_ms)) IS NOT TRUE)
+    ORDER BY r.run_id
   LOOP
     v_whole := v_run.task_id <> ALL (v_tried);
     v_tried := v_tried || v_run.task_id;

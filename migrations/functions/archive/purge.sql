@@ -151,6 +151,9 @@ BEGIN
     v_found := purge_members(v_run.task_id, v_run.segment);
     CONTINUE WHEN v_found.runs && v_runs OR purge_refusal(
       v_run.task_id, v_run.segment, v_found.tasks, v_found.runs, p_tenant, p_workflow, p_queue, p_age_ms, p_export) IS NOT NULL;
+    CONTINUE WHEN EXISTS (
+      SELECT FROM reported_retention(p_actor) r WHERE purge_refusal(
+        v_run.task_id, v_run.segment, v_found.tasks, v_found.runs, r.tenants, r.workflows, r.queues, r.purge_ms, r.export) IS NOT NULL);
     IF NOT p_dry_run THEN
       IF cardinality(v_found.runs) > 100 AND (SELECT count(*) > 100 FROM unnest(v_found.runs) AS r(id) WHERE ends_segment(r.id)) THEN
         deferred := deferred + 1;

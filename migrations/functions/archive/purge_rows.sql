@@ -163,7 +163,8 @@ CREATE OR REPLACE FUNCTION leasehold.expire_records(p_forget_ms bigint, p_actor 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET lock_timeout = '1s' AS $$
 DECLARE
-  v_before  timestamptz := now() - nullif(greatest(p_forget_ms, 0), 0) * interval '1 millisecond';
+  v_before  timestamptz := now() - interval '1 millisecond' * (
+    SELECT CASE WHEN least(p_forget_ms, min(r.forget_ms)) > 0 THEN greatest(p_forget_ms, max(r.forget_ms)) END FROM reported_retention(p_actor) r);
   v_intents text[] := ARRAY(SELECT i.operation_id FROM operation_intents i WHERE i.expires_at <= now() ORDER BY i.expires_at LIMIT 1000);
   v_keys    purged_signal_keys[] := ARRAY(SELECT k FROM purged_signal_keys k WHERE k.purged_at <= v_before ORDER BY k.purged_at LIMIT 1000);
   v_tasks   text[] := ARRAY(SELECT t.task_id FROM agent_tasks t

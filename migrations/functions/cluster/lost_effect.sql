@@ -67,7 +67,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT is_same_call(p, e) AND e.result IS NOT NULL AND p.status IN ('prepared','unknown') AND p.settled_at IS NULL
-     AND NOT p.capabilities @> '{"second_person":true}' AND NOT p.capabilities ? 'hidden' AND NOT cancel_requested(p.operation_id)
+     AND NOT has_flag(p, 'second_person') AND NOT p.capabilities ? 'hidden' AND NOT cancel_requested(p.operation_id)
      AND NOT precedes_lost_undo(e)
      -- An intent key says nothing about the rest of the request.
      AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p))
@@ -181,6 +181,7 @@ DECLARE
   v_op     tool_operations;
   v_unsent boolean;
 BEGIN
+  e.tool_name := coalesce((SELECT r.required ->> 'formerly' FROM rules_of(e.tool_name) r), e.tool_name);
   IF NOT lock_intent(v_tenant, e.tool_name, e.intent) THEN
     RAISE serialization_failure USING MESSAGE = 'another transaction is deciding this intent';
   END IF;
@@ -223,7 +224,12 @@ BEGIN
   effect.run_id := split_part(effect.operation_id, '/', 2);
   effect.lineage := lineage_of(effect.run_id);
   effect.incarnation := coalesce(v_loss.incarnation, database_incarnation() + 1);
-  effect.result := CASE WHEN (v_op.capabilities ? 'hidden') IS NOT TRUE THEN p_result END;
+  effect.result := p_result;
+  -- The caller may lack the tool's data policy.
+  IF v_op.capabilities ? 'hidden' OR EXISTS (SELECT FROM rules_of(effect.tool_name) r WHERE r.rules ? 'protected') THEN
+    effect.result := NULL;
+    effect.remote_id := '';
+  END IF;
   effect.intent := CASE WHEN p_entry -> 'capabilities' ? 'intent_key'
     THEN nullif(value_at_pointer(p_entry #>> '{capabilities,intent_key}', p_entry -> 'request'), '') ELSE p_entry ->> 'digest' END;
   effect.recorded_as := (SELECT max(e.recorded_as) FROM lost_effects e WHERE e.operation_id = effect.operation_id AND e.remote_id = effect.remote_id);
@@ -267,7 +273,7 @@ BEGIN
   IF NOT FOUND THEN
     RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
   END IF;
-  PERFORM lock_operation(p_entry ->> 'operation_id', false);
+  PERFORM lock_bound_operation(p_entry ->> 'operation_id');
   SELECT * INTO v_verdict FROM judge_effect(p_entry, p_result);
   effect := v_verdict.effect;
   effect.actor := p_actor;

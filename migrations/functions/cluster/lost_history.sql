@@ -5,7 +5,11 @@
 -- next_loss is the row of lost_history after an acknowledgement at p_at.
 CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timestamptz) RETURNS leasehold.lost_history
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false
+  SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false,
+    (SELECT jsonb_object_agg(s.tool, s.contracts) FROM (
+       SELECT c.tool, jsonb_agg(DISTINCT c.contract) FROM (
+         SELECT r.subject, r.rules -> 'sender' FROM rule_reports r WHERE r.rules ? 'sender'
+         UNION ALL SELECT e.key, jsonb_array_elements(e.value) FROM jsonb_each(l.senders) e) c(tool, contract) GROUP BY 1) s(tool, contracts))
   FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released
 $$;
 
@@ -249,7 +253,7 @@ BEGIN
   IF NOT has_hold(p.operation_id, 'withdrawn') THEN
     UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(p_at, o.reconcile_until)
     WHERE o.operation_id = p.operation_id AND o.next_attempt_at IS NULL AND awaits_resend(p);
-  ELSIF NOT p.capabilities @> '{"second_person":true}' AND NOT seen_succeeded(p.operation_id) AND p.settled_at IS NULL THEN
+  ELSIF NOT has_flag(p, 'second_person') AND NOT seen_succeeded(p.operation_id) AND p.settled_at IS NULL THEN
     -- Its only attempt is the presumed one.
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
                                    basis, trusted, evidence, created_at)

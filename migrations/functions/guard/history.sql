@@ -137,3 +137,11 @@ CREATE OR REPLACE TRIGGER lost_history_untruncated BEFORE TRUNCATE ON leasehold.
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER lost_effects_untruncated BEFORE TRUNCATE ON leasehold.lost_effects
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER process_reports_untruncated BEFORE TRUNCATE ON leasehold.process_reports
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER rule_reports_untruncated BEFORE TRUNCATE ON leasehold.rule_reports
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER tool_rules_untruncated BEFORE TRUNCATE ON leasehold.tool_rules
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER operation_senders_untruncated BEFORE TRUNCATE ON leasehold.operation_senders
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

@@ -179,7 +179,7 @@ CREATE OR REPLACE TRIGGER lease_journal_term AFTER INSERT ON leasehold.lease_jou
 
 CREATE OR REPLACE TRIGGER tool_operations_identity
   BEFORE UPDATE OF operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body, created_at,
-    registered_incarnation, registered_epoch, capabilities, resource_key, intent_key, lane ON leasehold.tool_operations
+    registered_incarnation, registered_epoch, lane ON leasehold.tool_operations
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_transition() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

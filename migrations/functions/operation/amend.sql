@@ -50,6 +50,8 @@ BEGIN
       RAISE EXCEPTION 'request is unchanged' USING ERRCODE = 'LH003';
     ELSIF v_op.capabilities ? 'resource_key' AND resource_of(v_op.capabilities, p_body) IS NULL THEN
       RAISE EXCEPTION 'request lacks the field % of resource_key', v_op.capabilities ->> 'resource_key' USING ERRCODE = 'LH003';
+    ELSIF sealing_is_changing(v_op.tool_name, p_body) THEN
+      RAISE EXCEPTION 'request cannot be amended while the encryption of its intent changes: see leasehold tool list' USING ERRCODE = 'LH003';
     ELSIF lacks_intent(v_op.capabilities, p_body) THEN
       RAISE EXCEPTION '%', coalesce('request lacks the field ' || (v_op.capabilities ->> 'intent_key') || ' of intent_key',
         'request has a value that was encrypted for another purpose than once_within') USING ERRCODE = 'LH003';

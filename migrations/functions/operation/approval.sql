@@ -23,7 +23,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit
 DECLARE
   v_creators text;
 BEGIN
-  IF NOT p.capabilities @> '{"separate_approver":true}' THEN
+  IF NOT has_flag(p, 'separate_approver') THEN
     RETURN 'ok';
   END IF;
   SELECT t.creators INTO v_creators FROM agent_tasks t WHERE t.task_id = run_task(p.run_id);

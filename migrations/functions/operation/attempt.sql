@@ -12,12 +12,12 @@ CREATE OR REPLACE FUNCTION leasehold.rejection_covers_all(
 ) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_key_first CONSTANT boolean := p.capabilities @> '{"key_checked_first":true}';
+  v_key_first CONSTANT boolean := p.capabilities @> '{"key_checked_first":true}' AND NOT sender_differs(p.operation_id);
   v_queried   CONSTANT text := CASE p_by WHEN 'query' THEN coalesce(p_evidence ->> 'asked', 'rejected') END;
 BEGIN
-  IF p.capabilities @> '{"read_only":true}'
+  IF reliable_capabilities(p) @> '{"read_only":true}'
      -- Older reconcilers report an empty query after a rejected resend as a rejection.
-     OR (v_queried = 'absent' AND p.capabilities @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at) THEN
+     OR (v_queried = 'absent' AND reliable_capabilities(p) @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at) THEN
     RETURN true;
   END IF;
   RETURN (

@@ -162,7 +162,11 @@ DECLARE
   v_own      jsonb;  -- the newest call with this prefix
   v_held     jsonb;  -- the call of the holder
   v_last     jsonb;  -- the call of the newest turn
+  -- The caller may have a laxer setting.
+  v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
 BEGIN
+  p_capabilities := (bound_capabilities(p_capabilities, p_tool, p_body, true)).capabilities;
+  p_tool := coalesce(p_capabilities ->> 'formerly', p_tool);
   v_key.tenant_id := p_tenant;
   v_key.tool_name := p_tool;
   v_key.intent := coalesce(value_at_pointer(p_capabilities ->> 'intent_key', p_body), p_digest);
@@ -170,7 +174,7 @@ BEGIN
     SELECT * INTO v_followed FROM operation_intents h
     WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent
       AND h.turn = substring(p_receipt FROM '^r([0-9]{1,9})-')::integer;
-    IF turn_receipt(v_followed) IS DISTINCT FROM p_receipt THEN
+    IF turn_receipt(v_followed) IS DISTINCT FROM p_receipt OR v_repeat = 'never' THEN
       RETURN;
     END IF;
     existing := (SELECT read_call(call_of(s.operation_id)) FROM (
@@ -214,7 +218,7 @@ BEGIN
     follows := v_followed.operation_id;
     -- A purged call that succeeded, but whose turns of this intent had no effect, was amended to another intent.
     -- This request may be the one that the operator replaced, and nothing is left to compare it with.
-    approval := EXISTS (
+    approval := (v_repeat = 'approve') IS TRUE OR EXISTS (
       SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
                    WHERE x.task_id BETWEEN v_prefix || '000000001' AND v_task ORDER BY x.task_id DESC LIMIT 1000) t
       WHERE t.purged_status = 'succeeded' AND (

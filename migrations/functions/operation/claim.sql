@@ -1,15 +1,15 @@
 -- Claims of prepared operations. lane.sql decides their order.
 
--- claim_operations_v2 claims at most p_slots[i] operations of each tool, and 100 in all. It never
+-- claim_operations_v3 claims at most p_slots[i] operations of each tool, and 100 in all. It never
 -- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
--- The lanes of tool i end at index p_lanes_end[i] of p_lanes.
+-- The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools (sender.sql).
 --
 -- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try
 -- again. Its limited_by is null if another transaction was using the limit.
-CREATE OR REPLACE FUNCTION leasehold.claim_operations_v2(
+CREATE OR REPLACE FUNCTION leasehold.claim_operations_v3(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
   p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
-  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[]
+  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb
 ) RETURNS TABLE (
   operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
   request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
@@ -28,6 +28,9 @@ DECLARE
   v_room  integer;
   v_from  integer;
   v_to    integer := 0;
+  v_skip  boolean;
+  -- The capabilities that each tool's rules require.
+  v_required jsonb := '{}';
 BEGIN
   IF p_repeat THEN
     RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM live_claims(p_owner, clock_timestamp()) c;
@@ -41,8 +44,12 @@ BEGIN
     v_want := least(p_slots[i], 100 - cardinality(v_all.ids));
     v_room := v_want;
     tool_name := p_tools[i];
-    CONTINUE WHEN v_want <= 0 OR EXISTS (
-      SELECT FROM tool_state s WHERE s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])) AND s.paused_until > clock_timestamp());
+    CONTINUE WHEN v_want <= 0;
+    SELECT lacks_data_rule(for_tool(p_senders, p_tools[i]), r.rules) OR EXISTS (
+             SELECT FROM tool_state s WHERE s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])) AND s.paused_until > clock_timestamp()),
+           CASE WHEN r.required <> '{}' THEN jsonb_set(v_required, p_tools[i:i], r.required) ELSE v_required END
+    INTO v_skip, v_required FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
+    CONTINUE WHEN v_skip;
     IF p_fleet_slots[i] > 0 OR p_fleet_rate[i] > 0 THEN
       CONTINUE WHEN (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL;
       SELECT least(f.room, v_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms
@@ -64,10 +71,10 @@ BEGIN
   END LOOP;
   IF cardinality(v_all.ids) > 0 THEN
     PERFORM enter_gate(true);
-    RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM start_claims(p_owner, v_all, v_ttl, clock_timestamp()) c;
+    RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM start_claims(p_owner, v_all, v_required, p_senders, v_ttl, clock_timestamp()) c;
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v3 TO leasehold_dispatcher;
 
 -- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
 --
@@ -76,8 +83,9 @@ GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v2 TO leasehold_dispatcher;
 -- for the operation's lock, and then finds it dispatching.
 --
 -- Requests are returned only if all are small. read_claimed returns the others.
-CREATE OR REPLACE FUNCTION leasehold.start_claims(p_owner text, p_batch leasehold.claim_batch, p_ttl interval, p_at timestamptz)
-RETURNS SETOF leasehold.claimed_operation
+CREATE OR REPLACE FUNCTION leasehold.start_claims(
+  p_owner text, p_batch leasehold.claim_batch, p_required jsonb, p_senders jsonb, p_ttl interval, p_at timestamptz
+) RETURNS SETOF leasehold.claimed_operation
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_until timestamptz := p_at + p_ttl;
@@ -94,7 +102,8 @@ BEGIN
         FROM tool_operations x
         WHERE x.operation_id = f.id AND send_fence(
           x, (SELECT run_may_send(r, p_at) FROM agent_runs r WHERE r.run_id = x.run_id),
-          (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = x.operation_id), p_at, v_until) IS NULL
+          (SELECT min(hold_start(h, x, p_senders)) FROM operation_holds h WHERE h.operation_id = x.operation_id),
+          p_required -> x.tool_name, p_at, v_until) IS NULL
         OFFSET 0) o
     ), claimed AS (
       UPDATE tool_operations o
@@ -108,14 +117,18 @@ BEGIN
                 CASE WHEN f.small THEN o.request_body END, CASE WHEN f.small THEN o.capabilities END, f.lane, f.head
     ), journaled AS (
       -- Invariant 4: the request may be sent from now on, so the newest evidence says "unknown".
-      INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, created_at)
-      SELECT c.operation_id, c.revision, 'claim', 'prepared', 'dispatching', p_owner, c.revision, 'unknown', true, p_at FROM claimed c
+      INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, evidence, created_at)
+      SELECT c.operation_id, c.revision, 'claim', 'prepared', 'dispatching', p_owner, c.revision, 'unknown', true,
+             CASE WHEN p_senders IS NOT NULL THEN jsonb_build_object('sender', for_tool(p_senders, c.tool_name) -> 'contract') END, p_at
+      FROM claimed c
     )
     SELECT * FROM claimed;
   GET DIAGNOSTICS v_count = ROW_COUNT;
   IF v_count < cardinality(p_batch.ids) THEN
     -- A hold whose time has come takes its operation out of the queue.
-    PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h WHERE h.operation_id = ANY (p_batch.ids) AND h.starts_at <= v_until;
+    PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h JOIN tool_operations o USING (operation_id)
+    WHERE h.operation_id = ANY (p_batch.ids) AND hold_start(h, o, p_senders) <= v_until;
+    PERFORM bind_prepared(o, p_at) FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared';
   END IF;
 END $$;
 

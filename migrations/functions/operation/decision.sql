@@ -12,7 +12,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 DECLARE
   v_proposal jsonb;
 BEGIN
-  IF NOT coalesce((p_op.capabilities ->> 'second_person')::boolean, false) THEN
+  IF NOT has_flag(p_op, 'second_person') THEN
     RETURN 'takes_effect';
   END IF;
   SELECT j.evidence INTO v_proposal FROM operation_journal j

@@ -6,9 +6,10 @@
 
 -- send_fence returns null if p may be sent between p_at and p_until, and otherwise why not. The
 -- first matching row counts. p_run_live is run_may_send of its run. p_held_from is the earliest start
--- of its rows in operation_holds. The function reads no table itself, so that it is inlined.
+-- of its rows in operation_holds. p_required has the rules in force, for a first send. The function reads no
+-- table itself, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.send_fence(
-  p leasehold.tool_operations, p_run_live boolean, p_held_from timestamptz, p_at timestamptz, p_until timestamptz
+  p leasehold.tool_operations, p_run_live boolean, p_held_from timestamptz, p_required jsonb, p_at timestamptz, p_until timestamptz
 ) RETURNS text
 LANGUAGE sql STABLE AS $$
   SELECT CASE
@@ -17,6 +18,7 @@ LANGUAGE sql STABLE AS $$
     WHEN p_run_live IS NOT TRUE AND (p.status = 'prepared' OR NOT leasehold.outlives_run(p))
       THEN 'the run is not live: a query or a person decides'
     WHEN p.status = 'prepared' AND p.approved_until <= p_at THEN 'its approval has expired'
+    WHEN p.status = 'prepared' AND leasehold.lacks_rules(p.capabilities, p_required, false) THEN 'it lacks a rule that is in force'
     -- A first send. Claims skip a paused tool as a whole.
     WHEN p.status = 'prepared' THEN NULL
 
@@ -28,6 +30,7 @@ LANGUAGE sql STABLE AS $$
     WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
     -- An operator has accepted a duplicate.
     WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
+    WHEN leasehold.sender_differs(p.operation_id) THEN 'it was sent with other settings'
     WHEN leasehold.may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
     WHEN NOT leasehold.deduplicates_at(p, p_until) THEN 'the tool may have forgotten the key'
   END

@@ -1,10 +1,10 @@
 -- Reconciliation. An unknown operation is resolved by a query, late evidence, a resend under the
 -- same id (resend.sql) or an operator (review.sql).
 
--- take_doubts reserves due unknown operations for a reconciler until the TTL ends. The revision
--- stays, because nothing new is known.
-CREATE OR REPLACE FUNCTION leasehold.take_doubts(
-  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint
+-- take_doubts_v2 reserves due unknown operations for a reconciler until the TTL ends. The revision
+-- stays, because nothing new is known. p_senders describes the caller's tools (sender.sql).
+CREATE OR REPLACE FUNCTION leasehold.take_doubts_v2(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb
 ) RETURNS TABLE (
   operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
   request_digest text, attempts integer, first_send_at timestamptz, remote_id text, rounds integer,
@@ -23,7 +23,7 @@ DECLARE
   v_found text[] := '{}';
 BEGIN
   FOR i IN 1 .. cardinality(p_tools) LOOP
-    CONTINUE WHEN p_slots[i] <= 0;
+    CONTINUE WHEN p_slots[i] <= 0 OR EXISTS (SELECT FROM rules_of(p_tools[i]) r WHERE lacks_data_rule(for_tool(p_senders, p_tools[i]), r.rules));
     EXIT WHEN cardinality(v_found) >= 100;
     v_found := v_found || ARRAY(
       SELECT o.operation_id FROM tool_operations o
@@ -36,6 +36,7 @@ BEGIN
   END IF;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
+  PERFORM compare_senders(v_found, p_senders), review_unguarded(v_found);
   RETURN QUERY
     WITH taken AS (
       UPDATE tool_operations o
@@ -61,7 +62,7 @@ BEGIN
            o.registered_incarnation, o.registered_epoch
     FROM taken o JOIN agent_runs r ON r.run_id = o.run_id;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.take_doubts_v2 TO leasehold_reconciler;
 
 -- due_tools returns the tools that have an unknown operation due, with one index probe for each
 -- tool that has any scheduled.
@@ -92,7 +93,7 @@ CREATE OR REPLACE FUNCTION leasehold.read_doubts(p_owner text, p_ids text[]) RET
 )
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
-  SELECT o.operation_id, o.request_body, o.capabilities, late.to_status, late.remote_id, late.result,
+  SELECT o.operation_id, o.request_body, reliable_capabilities(o), late.to_status, late.remote_id, late.result,
          late.message IS NOT NULL
   FROM tool_operations o
   LEFT JOIN LATERAL late_verdict(o) late ON true
@@ -176,7 +177,7 @@ BEGIN
     -- A read-only operation of an ended run needs no evidence to fail.
     WHEN q.status = 'failed_final' AND NOT (o.capabilities @> '{"read_only":true}' AND v_ended) AND NOT CASE
       WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
-      WHEN q.basis = 'absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false) AND absence_proven_at(o) <= p_at
+      WHEN q.basis = 'absent' THEN coalesce((reliable_capabilities(o) ->> 'absence_is_proof')::boolean, false) AND absence_proven_at(o) <= p_at
         AND NOT has_hold(o.operation_id, 'failover')  -- a lost resend may not be visible yet
       WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_ended
       ELSE false END THEN false

@@ -18,8 +18,7 @@ BEGIN
         WHEN p_writes[o.item].kind <> 'plan'
           OR o.operation_id IS DISTINCT FROM operation_id_of(p_writes[o.item].run.tenant_id, o.run_id, o.step_id, o.effect_version)
           OR o.step_id !~ '^[A-Za-z0-9._:-]+$' OR octet_length(o.step_id) > 128 OR o.effect_version < 1
-          OR octet_length(o.operation_id) > 255 OR lacks_intent(o.capabilities, o.request_body)
-          OR (o.capabilities ? 'resource_key' AND resource_of(o.capabilities, o.request_body) IS NULL) THEN 'invalid'
+          OR octet_length(o.operation_id) > 255 OR lacks_key(o.capabilities, o.request_body) THEN 'invalid'
         WHEN p_writes[o.item].run.resumed_from IS NOT NULL
           OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = o.run_id AND x.step_id = o.step_id OFFSET 0)
           THEN check_known_step(o, p_writes[o.item].run.resumed_from, p_payloads[o.item], p_locked) END AS outcome
@@ -79,8 +78,12 @@ CREATE OR REPLACE FUNCTION leasehold.write_plans(
 ) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_has record;
+  v_has     record;
+  v_waiting text[];
 BEGIN
+  IF EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
+    SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
+  END IF;
   SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ? 'intent_key') AS intent_keys,
          bool_or(o.capabilities ? 'once_within_ms') AS once_within,
          EXISTS (SELECT FROM agent_runs r WHERE r.run_id = ANY (array_agg(o.run_id)) AND r.resumed_from IS NOT NULL) AS resumed
@@ -98,6 +101,9 @@ BEGIN
          p_at + (o.item - 1) * p_spacing, p_at + (o.item - 1) * p_spacing, o.lane
   FROM unnest(p_operations) o
   ON CONFLICT (operation_id) DO NOTHING;
+  IF v_waiting IS NOT NULL THEN
+    PERFORM add_hold(w.id, 'rule') FROM unnest(v_waiting) AS w(id);
+  END IF;
   IF v_has.intent_keys THEN
     PERFORM hold_duplicate_intents(ARRAY(SELECT o.operation_id FROM unnest(p_operations) o), p_at);
   END IF;

@@ -38,7 +38,8 @@ BEGIN
              jsonb_path_query_first(p_plans[q.item], '$.calls[*] ? (@.operation_id == $id)', jsonb_build_object('id', q.id)) AS call
       FROM unnest(p_ids, p_items) WITH ORDINALITY AS q(id, item, i)
       CROSS JOIN LATERAL (
-        SELECT split_part(x.operation_id, '/', 1) AS tenant, x.tool_name, coalesce(x.intent_key, x.request_digest) AS intent
+        SELECT split_part(x.operation_id, '/', 1) AS tenant, coalesce(x.capabilities ->> 'formerly', x.tool_name) AS tool_name,
+               coalesce(x.intent_key, x.request_digest) AS intent
         FROM tool_operations x WHERE x.operation_id = q.id AND x.created_at = p_at AND x.capabilities ? 'once_within_ms' OFFSET 0) o
       WHERE q.i = array_position(p_ids, q.id)) n);
 
@@ -217,7 +218,7 @@ BEGIN
     IF outcome = 'stopped' THEN
       v_stopped := v_stopped || v_row.operation_id;
     END IF;
-    RETURN QUERY SELECT v_row.operation_id, v_row.tool_name, outcome;
+    RETURN QUERY SELECT v_row.operation_id, coalesce(v_op.tool_name, v_row.tool_name), outcome;
   END LOOP;
   PERFORM wake_waiters(v_stopped);
 END $$;

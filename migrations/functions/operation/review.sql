@@ -46,6 +46,7 @@ BEGIN
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
     WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
       THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
+    WHEN NOT p_accept_duplicate AND sender_differs(p_id) THEN 'it was sent with other settings: the risk of a duplicate must be accepted'
     WHEN NOT p_accept_duplicate AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at <= v_at)
       THEN 'a failover may have lost the record of a send: the risk of a duplicate must be accepted'
   END;
@@ -195,7 +196,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 #variable_conflict use_column
 BEGIN
   RETURN QUERY
-  SELECT o.status, o.revision, o.capabilities, r.status IN ('pending','running'), last_basis(o.operation_id),
+  SELECT o.status, o.revision, reliable_capabilities(o), r.status IN ('pending','running'), last_basis(o.operation_id),
          none_executed(o.operation_id), seen_succeeded(o.operation_id), milliseconds(in_flight_until(o) - c.at),
          coalesce(milliseconds(resend_until(o) - c.at), 0), o.settled_at IS NOT NULL,
          coalesce(milliseconds(o.reconcile_until - c.at), 0),
@@ -228,7 +229,7 @@ BEGIN
     RAISE EXCEPTION 'status must be succeeded or failed_final, got %', p_status USING ERRCODE = 'LH003';
   END IF;
   PERFORM require_reason(p_reason);
-  v_op := lock_operation(p_id, false);
+  v_op := lock_bound_operation(p_id);
   v_at := clock_timestamp();
   v_outcome := decision_outcome(v_op, v_op.revision <> p_revision);
   IF v_outcome <> 'ok' THEN

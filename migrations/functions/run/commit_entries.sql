@@ -67,7 +67,8 @@ BEGIN
   END IF;
   RETURN (
     SELECT 'invalid' FROM unnest(p_operations) o
-    HAVING bool_or(p_kinds[o.item] IS DISTINCT FROM 'plan' OR o.capabilities ?| '{intent_key,once_within_ms}')
+    HAVING bool_or(p_kinds[o.item] IS DISTINCT FROM 'plan' OR o.capabilities ?| '{intent_key,once_within_ms}'
+                   OR EXISTS (SELECT FROM rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)))
         OR count(DISTINCT o.step_id COLLATE "C") < count(*)
         OR cardinality(check_plans(array_fill(p_write, ARRAY[cardinality(p_kinds)]), p_payloads, p_operations, '{}')) > 0);
 END $$;

@@ -61,6 +61,8 @@ DECLARE
   v_ending uuid[];
   v_slow   boolean;
   v_once   integer[];  -- the items that call a tool with once_within
+  -- The capabilities that each tool's rules require.
+  v_required jsonb;
 BEGIN
   IF (cardinality(p_run) <= 100 AND p_kind <@ '{step,checkpoint,plan,complete}') IS NOT TRUE
      OR 1 > ANY (p_ttl_ms) OR 3600000 < ANY (p_ttl_ms) THEN
@@ -76,14 +78,17 @@ BEGIN
     END IF;
   END LOOP;
   IF cardinality(p_op_id) > 0 THEN
+    SELECT jsonb_object_agg(t.name, r.required) INTO v_required
+    FROM (SELECT DISTINCT unnest(p_op_tool) COLLATE "C") t(name), rules_of(t.name) r WHERE r.required <> '{}';
     SELECT bool_or(
              o.id IS DISTINCT FROM operation_id_of(v_runs[o.item].tenant_id, p_run[o.item], o.step_id, 1)
              OR p_kind[o.item] <> 'plan' OR o.capabilities ?| '{resource_key,approval}'
              OR CASE WHEN o.capabilities ? 'once_within_ms' THEN lacks_intent(o.capabilities, p_op_body[o.i]) ELSE o.capabilities ? 'intent_key' END
+             OR lacks_rules(o.capabilities, v_required -> o.tool, true)
              OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0)),
            array_agg(o.item) FILTER (WHERE o.capabilities ? 'once_within_ms')
     INTO v_slow, v_once
-    FROM unnest(p_op_item, p_op_id, p_op_step, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, capabilities, i);
+    FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, tool, capabilities, i);
   END IF;
   IF 'complete' = ANY (p_kind) AND v_slow IS NOT TRUE THEN
     SELECT array_agg(q.run_id), bool_or(EXISTS (

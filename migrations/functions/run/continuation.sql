@@ -36,7 +36,8 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           d.resumes, greatest(d.journal_format, 2), d.at, d.at
+           -- A new journal gets its edition from its first worker.
+           d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes), 2), d.at, d.at
     FROM derived d
   ), queued AS (
     INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)

@@ -5,6 +5,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 BEGIN
   RETURN (SELECT row_to_json(x)::text FROM (
     SELECT 1 AS format, r.run_id, r.task_id, r.tenant_id, r.workflow, r.input, r.checkpoint, clock_timestamp() AS exported_at,
+      edition_of(r.journal_format) AS edition,
       ARRAY(SELECT row_to_json(j) FROM run_ancestry(p_run) a CROSS JOIN LATERAL (
               SELECT e.run_id, e.revision, e.kind, e.step_id, e.payload, e.created_at FROM run_journal e WHERE e.run_id = a.run_id OFFSET 0) j
             WHERE j.kind IN ('step','plan','note','event') OR (j.kind = 'checkpoint' AND a.depth = 0 AND j.step_id IS NULL)

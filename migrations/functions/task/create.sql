@@ -130,6 +130,9 @@ CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
+  IF 'plan' = ANY (p_workflow) THEN
+    PERFORM require_encrypted(p_workflow, p_input);
+  END IF;
   IF p_lock_timeout_ms > 0 THEN
     PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
   END IF;

@@ -31,11 +31,14 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.value_sources TO leasehold_operator, leasehold_auditor;
 
--- tasks_with_hidden_fields returns those of the tasks whose value_sources have an operation with
--- hidden fields, or had one that is purged. They are read once for each family, from its top.
-CREATE OR REPLACE FUNCTION leasehold.tasks_with_hidden_fields(p_tasks text[]) RETURNS SETOF text
+-- hidden_tasks decides for every view which of the tasks are masked whole: those whose own or ancestor's input is
+-- hidden, and those whose value_sources have an operation with hidden fields, or had one that is purged. The
+-- operations are read once for each family, from its top. p_tools is that of input_is_hidden.
+CREATE OR REPLACE FUNCTION leasehold.hidden_tasks(p_tasks text[], p_tools text[]) RETURNS SETOF text
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_protects boolean := p_tools <> '{}' OR EXISTS (SELECT FROM tool_rules t WHERE t.rules ? 'protected');
 BEGIN
   RETURN QUERY
     WITH RECURSIVE ancestor(task, id) AS (
@@ -45,7 +48,12 @@ BEGIN
       CROSS JOIN LATERAL (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = a.id OFFSET 0) c
     ), hidden AS MATERIALIZED (
       SELECT a.id AS ancestor FROM (SELECT DISTINCT x.id FROM ancestor x) a
-      WHERE CASE WHEN NOT EXISTS (SELECT FROM child_tasks c WHERE c.task_id = a.id OFFSET 0) THEN EXISTS (
+      WHERE CASE WHEN v_protects AND EXISTS (
+        SELECT FROM agent_tasks t, LATERAL (
+          SELECT x.input FROM agent_runs x WHERE x.run_id = t.active_run_id
+          UNION ALL SELECT x.input FROM archived_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+        WHERE t.task_id = a.id AND input_is_hidden(t.workflow, r.input, p_tools) OFFSET 0) THEN true
+      WHEN NOT EXISTS (SELECT FROM child_tasks c WHERE c.task_id = a.id OFFSET 0) THEN EXISTS (
         SELECT FROM value_sources(a.id) d(run_id), LATERAL (
           SELECT FROM tool_operations o WHERE o.run_id = d.run_id AND o.capabilities ? 'hidden'
           UNION ALL SELECT FROM archived_operations o WHERE o.run_id = d.run_id AND o.capabilities ? 'hidden'
@@ -53,6 +61,11 @@ BEGIN
     )
     SELECT DISTINCT a.task FROM ancestor a JOIN hidden h ON h.ancestor = a.id;
 END $$;
+GRANT EXECUTE ON FUNCTION leasehold.hidden_tasks TO leasehold_operator, leasehold_auditor;
+
+CREATE OR REPLACE FUNCTION leasehold.tasks_with_hidden_fields(p_tasks text[]) RETURNS SETOF text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ BEGIN RETURN QUERY SELECT * FROM hidden_tasks(p_tasks, '{}'); END $$;
 GRANT EXECUTE ON FUNCTION leasehold.tasks_with_hidden_fields TO leasehold_operator, leasehold_auditor, leasehold_worker;
 
 -- masked hides the encrypted values in a task's result or failure. A hidden field may be

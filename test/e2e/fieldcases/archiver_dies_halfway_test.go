@@ -81,6 +81,13 @@ func TestKilledArchiverNeitherLosesNorDuplicatesRows(t *testing.T) {
 		t.Errorf("archive check: %+v", a)
 	}
 
+	// The reconcilers so far allow no purge.
+	for name := range strings.FieldsSeq(w.Text(`SELECT string_agg(name, ' ') FROM leasehold.process_reports WHERE role = 'reconciler'`)) {
+		const lapsedMeanwhile = 3
+		if a := w.Leasehold(w.AsOperator(), "tool", "dismiss", name, "--reason", "new retention"); a.Code != lapsedMeanwhile {
+			a.Must(t)
+		}
+	}
 	// A purge is killed between its deletes of the archive and of the task rows.
 	purge := func() *lab.Process {
 		return w.Start("reconciler", lab.Set("retention.rules", "after=1h purge_after=8h"), lab.Set("retention.interval", "1s"),

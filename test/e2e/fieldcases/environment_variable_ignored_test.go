@@ -85,6 +85,8 @@ func (s setting) nonDefault() (text, printed string) {
 		return "queue=bulk after=2h,after=never", "[queue=bulk after=2h, after=never]"
 	case s.Key == "retention.forget_after":
 		return "48h", "48h"
+	case s.Key == "edition":
+		return "2", "2"
 	case s.Key == "log.format":
 		return "text", "text"
 	case s.Value == "false":

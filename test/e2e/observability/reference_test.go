@@ -84,6 +84,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 			telemetry.NewHealth().Register(r)
 			telemetry.NewContract(r, contract.Reasons()...)
 			telemetry.NewTraces(r)
+			telemetry.NewDifferingRules(r)
 		}},
 		{"Workers", func(r prometheus.Registerer) {
 			telemetry.NewWorker(r, 1)

@@ -45,7 +45,7 @@ func outcomes() []mutant {
 		},
 		{
 			"absence: declared proof", "\"not found\" fails an operation of a tool whose queries lag",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)", new: "true"}},
+			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "coalesce((reliable_capabilities(o) ->> 'absence_is_proof')::boolean, false)", new: "true"}},
 			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{

@@ -25,7 +25,7 @@ const (
 
 // table lists all mutants: those of the four invariants, then those of the send fence, of replay and of purging.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), replay(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), rollouts(), replay(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }

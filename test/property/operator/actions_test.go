@@ -57,6 +57,9 @@ var siteActions = map[string]func(*trial, string){
 	"backup":     func(t *trial, _ string) { t.takeBackup() },
 	"restore":    func(t *trial, when string) { t.restore(when == "late") },
 	"promote":    func(t *trial, _ string) { t.promote() },
+	"roll":       (*trial).roll,
+	"dismiss":    func(t *trial, _ string) { t.dismiss() },
+	"age":        func(t *trial, _ string) { t.age() },
 	"switchover": func(t *trial, _ string) { t.switchover() },
 }
 

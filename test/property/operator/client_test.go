@@ -57,6 +57,8 @@ func (j *activeJob) submit() bool {
 		task = fmt.Sprint(j.name, "-", len(j.events()))
 	case familyJob:
 		workflow, input = script.Name, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
+	case chainJob:
+		workflow, input = script.ChainName, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
 	case agentJob:
 		approve := []string{}
 		for _, s := range j.Steps {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	fixedSeeds  = 4
+	fixedSeeds  = 5
 	parallelism = 2
 )
 

@@ -22,11 +22,11 @@ type change struct {
 }
 
 const (
-	onlyInbox     = "it changes only the inbox, and no call or outcome"
-	onlyCreates   = "a tick is an ordinary task; test/chaos checks that each fires once"
-	needsAnHour   = "it needs tasks that ended an hour ago; test/chaos and test/property/replay archive"
-	needsReleases = "it needs a second release or configuration, and a trial has one"
-	installs      = "it sets an installation up, before any work exists"
+	onlyInbox        = "it changes only the inbox, and no call or outcome"
+	onlyCreates      = "a tick is an ordinary task; test/chaos checks that each fires once"
+	needsAnHour      = "it needs tasks that ended an hour ago; test/chaos and test/property/replay archive"
+	replacesPlatform = "it checks or revokes database privileges"
+	installs         = "it sets an installation up, before any work exists"
 )
 
 var changes = []change{
@@ -46,6 +46,7 @@ var changes = []change{
 	{command: "queue resume", methods: "ResumeQueue"},
 	{command: "tool pause", methods: "HoldTool"},
 	{command: "tool resume", methods: "ReleaseTool"},
+	{command: "tool dismiss", methods: "DismissReport"},
 	{command: "archive purge"},
 	{command: "failover close"},
 	{command: "failover open", methods: "SetGate"},
@@ -68,10 +69,10 @@ var changes = []change{
 	{"schedule delete", "DeleteSchedule", onlyCreates},
 	{"archive run", "", needsAnHour},
 	{"archive verify", "", needsAnHour},
-	{"rollout canary", "", needsReleases},
-	{"rollout enforce", "", needsReleases},
-	{"rollout rollback", "", needsReleases},
-	{"keys rotate", "", needsReleases},
+	{"rollout canary", "", "it only chooses the queue of a new task; test/docs follows its recipe"},
+	{"rollout enforce", "", replacesPlatform},
+	{"rollout rollback", "", replacesPlatform},
+	{"keys rotate", "", "it writes only files"},
 	{"failover durability", "", "it needs a standby; test/e2e/failover has one"},
 	{"migrate up", "", installs},
 	{"migrate roles", "", installs},

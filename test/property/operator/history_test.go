@@ -40,6 +40,8 @@ type event struct {
 	request script.Request
 	// effect is the id of the effect that was made, reported or named.
 	tool, operation, effect string
+	// keyed marks a request with an idempotency key.
+	keyed bool
 	// verb is the name of an action, and task its target.
 	verb, task string
 	// caller was told outcome.

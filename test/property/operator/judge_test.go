@@ -18,6 +18,8 @@ const (
 	successHolds  = "a success stays true"
 	undoneHolds   = "what was reported undone stays undone"
 	noEffectHolds = "what had no effect gets none"
+	keptStays     = "a kept task is not purged"
+	quotedOnce    = "a renamed step does not run again"
 	tasksEnd      = "every task ends"
 	erasureWorks  = "an ended task can be erased"
 )
@@ -61,10 +63,14 @@ type verdict struct {
 	// statements are what callers were told, and still rely on.
 	statements []event
 	violations []violation
+	// guardedSince is the index since which a process has had the new rules, or 0. firstRequests has
+	// the index of each operation's first request.
+	guardedSince  int
+	firstRequests map[string]int
 }
 
 func judge(j job, events []event) []violation {
-	v := verdict{job: j, undos: map[string]event{}, overrides: map[string][]string{}, duplicates: map[string]int{}}
+	v := verdict{job: j, undos: map[string]event{}, overrides: map[string][]string{}, duplicates: map[string]int{}, firstRequests: map[string]int{}}
 	for _, e := range events {
 		switch {
 		case e.kind == acted:
@@ -101,7 +107,10 @@ func (v *verdict) isUndone(effect event) bool { return v.undos[effect.effect].ki
 
 func (v *verdict) mayRepeat(effect event) bool {
 	overrides := v.overrides[effect.effect]
-	if !tools[effect.tool].once {
+	if newTools[effect.tool].once && !v.firstSentGuarded(effect) {
+		return true // nothing has guarded its intent
+	}
+	if !tools[effect.tool].once && !newTools[effect.tool].once {
 		return len(overrides) > 0
 	}
 	// No retry overrides once_within, but an undo frees the intent.
@@ -111,6 +120,10 @@ func (v *verdict) mayRepeat(effect event) bool {
 
 func (v *verdict) action(e event) {
 	switch {
+	case e.is("guard"):
+		v.guardedSince = e.index
+	case e.is("unguard"):
+		v.guardedSince = 0
 	case e.is("approve"):
 		v.approvals = append(v.approvals, e)
 	case e.is("accept-duplicate"):
@@ -137,10 +150,11 @@ func (v *verdict) action(e event) {
 }
 
 func (v *verdict) request(e event) {
+	v.firstRequests[e.operation] = cmp.Or(v.firstRequests[e.operation], e.index)
 	previous, repeats := v.latest(e.request.Step)
 	overrides := v.overrides[previous.effect]
 	deliberate := previous.operation != e.operation && slices.Contains(overrides, "repeat-after") && !slices.Contains(overrides, "allow-repeat")
-	needsApproval := deliberate || tools[e.tool].approval || v.job.call(e.request.Step).Approval
+	needsApproval := deliberate || tools[e.tool].approval || v.job.call(e.request.Step).Approval || newTools[e.tool].approval && v.firstSentGuarded(e)
 	if needsApproval && !slices.ContainsFunc(v.approvals, func(a event) bool { return a.operation == e.operation && a.request == e.request }) {
 		v.fail(approvedFirst, e, event{})
 	}
@@ -192,6 +206,11 @@ func (v *verdict) statement(s event) {
 		effect, found := find(v.effectsOf(s.request.Step), func(e event) bool { return e.effect == cmp.Or(s.effect, latest.effect) })
 		if !found || v.isUndone(effect) || s.effect == "" && s.caller == submitter && !v.job.clientRepeats() {
 			v.fail(successHolds, s, v.undos[effect.effect])
+		}
+	case script.Quoted:
+		earlier, again := find(v.statements, func(e event) bool { return e.effect == s.effect && e.request != s.request })
+		if again {
+			v.fail(quotedOnce, s, earlier)
 		}
 	case script.Undone:
 		if exists && !v.isUndone(latest) && len(v.overrides[latest.effect]) == 0 {

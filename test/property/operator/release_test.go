@@ -26,12 +26,14 @@ type release struct {
 	// appliesAudit selects the current runbook. Earlier releases cannot acknowledge without sending,
 	// apply an audit or resolve a held call.
 	appliesAudit bool
+	// edition is the line of the configuration that selects the newest edition, if the release has any.
+	edition string
 }
 
 var buildRelease = sync.OnceValues(func() (release, error) {
 	source := os.Getenv(sourceVariable)
 	if source == "" {
-		return release{programs, true}, nil
+		return release{programs, true, "edition: 2\n"}, nil
 	}
 	dir := filepath.Join(programs.Root, "bin", "test-source", filepath.Base(source))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -52,7 +54,7 @@ var buildRelease = sync.OnceValues(func() (release, error) {
 		return release{}, fmt.Errorf("build in %s: %w\n%s", source, err, out)
 	}
 	help, err := exec.Command(node, "failover", "audit", "--help").Output()
-	return release{&lab.Programs{Root: programs.Root, Dir: dir, Prebuilt: true}, bytes.Contains(help, []byte("--apply"))}, err
+	return release{&lab.Programs{Root: programs.Root, Dir: dir, Prebuilt: true}, bytes.Contains(help, []byte("--apply")), ""}, err
 })
 
 // newWorld returns a database with the release's schema.

@@ -18,6 +18,7 @@ const (
 	mcpJob    = "mcp"
 	// The client of an invoiceJob submits a new one-step plan for each attempt, and relies on once_within.
 	invoiceJob = "invoice"
+	chainJob   = "chain"
 )
 
 // job is what one client wants done. Its name is its tenant, so every run and operation names its job.
@@ -85,20 +86,28 @@ func (g *generator) pick(choices ...string) string { return choices[g.IntN(len(c
 func generate(seed uint64) scenario {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	s := scenario{Jobs: map[string]job{}, Rounds: make([][]string, eras*roundsPerEra+3)}
+	rollout := seed%5 == 0
 	for i := range jobsPerTrial {
 		name := fmt.Sprint("job", i)
 		s.Jobs[name] = g.job()
 		// Most jobs begin shortly before a backup.
 		start := g.IntN(eras)*roundsPerEra + []int{0, 0, 1, 1, 1, 2, 3}[g.IntN(7)]
+		if rollout {
+			s.Jobs[name], start = g.rolloutJob(), g.IntN(len(s.Rounds)-2)
+		}
 		s.Rounds[start] = append(s.Rounds[start], name+" submit")
 		for round := start + 1; round < len(s.Rounds); round++ {
 			s.Rounds[round] = append(s.Rounds[round], name+g.verbs())
 		}
 	}
+	if rollout {
+		g.addRollout(s)
+		return s
+	}
 	for era := range eras {
 		g.addSiteActions(s.Rounds[era*roundsPerEra:])
 	}
-	// Any three consecutive seeds have a switchover and a paused queue.
+	// Some seeds are sure to have a switchover and a paused queue.
 	if seed%3 == 0 {
 		s.Rounds[0] = append(s.Rounds[0], "switchover", "pause "+wholeQueue)
 		s.Rounds[1] = append(s.Rounds[1], "resume "+wholeQueue)

@@ -67,6 +67,7 @@ func respond(w http.ResponseWriter, status int, body string) {
 
 func (s *service) call(w http.ResponseWriter, r *http.Request) {
 	e := event{tool: r.PathValue("tool"), operation: r.Header.Get("X-Operation-Id")}
+	e.keyed = r.Header.Get("Idempotency-Key") != ""
 	e.job = jobOf(e.operation)
 	if json.NewDecoder(r.Body).Decode(&e.request) != nil {
 		panic(http.ErrAbortHandler) // the sender was killed
@@ -75,7 +76,8 @@ func (s *service) call(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	past := s.history.of(e.job)
 	original, known := find(past, func(p event) bool {
-		return p.kind == executed && p.tool == e.tool && p.operation == e.operation && time.Since(p.at) < tools[e.tool].retention
+		return p.kind == executed && p.tool == e.tool && p.operation == e.operation && p.keyed && e.keyed &&
+			time.Since(p.at) < max(tools[e.tool].retention, newTools[e.tool].retention)
 	})
 	status, fault := http.StatusOK, s.fault(e, past)
 	switch {

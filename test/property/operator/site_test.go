@@ -1,6 +1,7 @@
 package operator_test
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -35,16 +36,19 @@ type site struct {
 	*lab.World
 	release
 
-	dir, config, consoleURL string
+	dir, config, newConfig, consoleURL string
+	// processes names the roles' processes, and rolled those that have newConfig.
+	processes []string
+	rolled    map[string]bool
 	// tokenFile holds operatorToken.
 	operatorToken, tokenFile, clientToken string
 	client                                *http.Client
-	roles                                 []*lab.Process
+	roles                                 map[string]*lab.Process
 	// accepted counts the commands that succeeded, by name.
 	accepted map[string]int
 }
 
-func newSite(t *testing.T, serviceURL, modelURL string) *site {
+func newSite(t *testing.T, serviceURL, modelURL string, rollout bool) *site {
 	r, err := buildRelease()
 	if err != nil {
 		t.Fatal(err)
@@ -55,8 +59,17 @@ func newSite(t *testing.T, serviceURL, modelURL string) *site {
 	s.operatorToken, operatorDigest = access.NewToken()
 	s.clientToken, clientDigest = access.NewToken()
 	config := fmt.Sprintf(settings, s.DB.DSN("operator"), filepath.Join(s.dir, "witness.json"), operatorDigest, clientDigest, modelURL)
+	newConfig := config
 	for name, tool := range tools {
 		config += tool.entry(name, serviceURL, r)
+		newConfig += cmp.Or(newTools[name], tool).entry(name, serviceURL, r)
+	}
+	s.processes, s.rolled, s.roles = fleet[:3], map[string]bool{}, map[string]*lab.Process{}
+	if rollout {
+		const retention = "%sretention: {interval: 1s, rules: [%safter=1h purge_after=1h]}\n"
+		s.processes = fleet
+		config += fmt.Sprintf(retention, r.edition, "")
+		s.newConfig = s.File(newConfig + fmt.Sprintf(retention, r.edition, "tenant="+keptJob+" after=never, "))
 	}
 	s.config, s.tokenFile = s.File(config), s.File(s.operatorToken)
 	s.consoleURL = s.StartOther("node", "console", "--config", s.config).AwaitLog(`http://127\.0\.0\.1:[0-9]+`)
@@ -65,8 +78,8 @@ func newSite(t *testing.T, serviceURL, modelURL string) *site {
 }
 
 func (s *site) startRoles() {
-	for _, role := range []string{"worker", "dispatcher", "reconciler"} {
-		s.roles = append(s.roles, s.Start("node", s.As(role), lab.WithFile(s.config)))
+	for _, name := range s.processes {
+		s.startRole(name)
 	}
 	for _, p := range s.roles {
 		p.AwaitLog("role started")
@@ -77,7 +90,6 @@ func (s *site) killRoles() {
 	for _, p := range s.roles {
 		p.Kill()
 	}
-	s.roles = nil
 	s.Until("the sessions of the killed processes have ended", func() bool {
 		return s.Number(`SELECT count(*) FROM pg_stat_activity
 			WHERE datname = current_database() AND usename ~ '(worker|dispatcher|reconciler)$'`) == 0
@@ -88,7 +100,7 @@ func (s *site) killRoles() {
 // console, which saves starting a process and a database session.
 func (s *site) command(name string, args ...string) (result lab.CommandResult) {
 	args = slices.Concat(strings.Fields(name), args, []string{"--reason", "generated", "-o", "json"})
-	if args[0] == "failover" || args[0] == "archive" || name == "operation amend" {
+	if args[0] == "failover" || args[0] == "archive" || slices.Contains([]string{"operation amend", "tool list", "tool dismiss"}, name) {
 		result = s.programs.Run(s.T, s.dir, nil, "node", append(args, "--config", s.config, "--actor", "ann")...)
 	} else {
 		var out, errs strings.Builder

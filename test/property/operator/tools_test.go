@@ -33,6 +33,10 @@ var tools = map[string]tool{
 	"refund": {retention: time.Hour, listed: true, listsIntent: true},
 	"credit": {listed: true},
 	"void":   {},
+	// A rollout changes these.
+	"grant": {},
+	"bonus": {},
+	"relay": {},
 }
 
 var (

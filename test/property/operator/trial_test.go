@@ -70,7 +70,7 @@ func runTrial(t *testing.T, s scenario) *trial {
 		serviceURL: startService(t, s.Jobs, h), history: h, taken: scenario{Jobs: s.Jobs},
 		requests: map[string]script.Request{}, recorded: map[string]bool{}, paused: map[string]bool{},
 	}
-	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h))
+	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s.hasRollout())
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name, succeededChildren: map[string]bool{}})
 	}
@@ -164,6 +164,9 @@ func (t *trial) violations() (all []violation) {
 			found = append(found, violation{rule: tasksEnd})
 		} else if len(j.unerased()) > 0 {
 			found = append(found, violation{rule: erasureWorks})
+		}
+		if j.name == keptJob && j.has("submit") && len(j.runs) == 0 {
+			found = append(found, violation{rule: keptStays})
 		}
 		for _, v := range found {
 			v.name, v.job, v.events, v.state = j.name, j.job, j.events(), j.describe()

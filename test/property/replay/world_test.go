@@ -58,7 +58,9 @@ func newWorld(t *testing.T) *world {
 	w.exec(noLateEvidenceSQL)
 	w.startWorker(func(*worker.Config) {}, undisturbed, interrupted, members)
 	w.startWorker(func(c *worker.Config) { c.ParkAfter = time.Millisecond }, cached)
-	w.startWorker(func(c *worker.Config) { c.CacheBytes = 0 }, replayed, deployed, mixed, archived, purged)
+	w.startWorker(func(c *worker.Config) { c.CacheBytes = 0 }, deployed, mixed, archived, purged)
+	// Code that has not changed must behave alike under both editions.
+	w.startWorker(func(c *worker.Config) { c.CacheBytes, c.Edition = 0, 2 }, replayed)
 	w.every(10*time.Millisecond, w.dispatch)
 	w.every(20*time.Millisecond, w.sweep)
 	w.every(50*time.Millisecond, w.observe)

@@ -76,7 +76,7 @@ const readFacts = `,
     'model', CASE WHEN r.workflow = 'agent' AND r.finished_at IS NULL AND (q.run_id IS NOT NULL OR j.model_error IS NOT NULL)
                   THEN left(r.input ->> 'model', 200) END,
     'names_tool', CASE WHEN r.status = 'failed' OR e.kind = 'retry' OR coalesce(j.step_error, j.model_error, w.questions) IS NOT NULL
-                       THEN EXISTS (SELECT FROM unnest($1::text[]) t(name) WHERE strpos(r.input::text, '"' || t.name || '"') > 0) END,
+                       THEN leasehold.names_tool(r.workflow, r.input, $1::text[]) END,
     'operations', CASE WHEN r.status = 'running' THEN (` + openOperations + `) END)
   FROM found f
   CROSS JOIN LATERAL (SELECT * FROM ` + allRuns + ` WHERE x.run_id = f.run_id LIMIT 1) r

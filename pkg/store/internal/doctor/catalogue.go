@@ -94,6 +94,8 @@ const Triggers = `
     ('run_queue','run_queue_untruncated'), ('run_waits','run_waits_untruncated'), ('tool_state','tool_state_untruncated'),
     ('queue_canaries','queue_canaries_untruncated'), ('worker_reports','worker_reports_untruncated'),
     ('operation_holds','operation_holds_untruncated'), ('lost_history','lost_history_untruncated'), ('lost_effects','lost_effects_untruncated'),
+    ('process_reports','process_reports_untruncated'), ('rule_reports','rule_reports_untruncated'), ('tool_rules','tool_rules_untruncated'),
+    ('operation_senders','operation_senders_untruncated'), ('tool_operations','tool_operations_rules'),
     ('tool_annotations','tool_annotations_untruncated'),
     ('tool_usage','tool_usage_untruncated'), ('tool_bottlenecks','tool_bottlenecks_untruncated'),
     ('queue_pauses','queue_pauses_untruncated'), ('run_blocks','run_blocks_untruncated'), ('run_chunks','run_chunks_untruncated'),

@@ -1,0 +1,103 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+)
+
+// Report returns the safety settings that a process with the given tools reports to the database.
+func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]tools.Capabilities, factories []tools.Factory) (rules.Report, error) {
+	r := rules.Report{Role: string(role), Edition: c.Edition, Tools: map[string]rules.Tool{}, Senders: map[string]rules.Sender{}}
+	var err error
+	for _, t := range c.Tools {
+		own := t.Rules(capabilities[t.Name])
+		switch {
+		case role == RoleWorker && own.OnceWithinMS > 0:
+			own.IntentSealing, err = c.intentSealing(ctx, own)
+		case role == RoleDispatcher || role == RoleReconciler:
+			r.Senders[t.Name], err = t.sender(capabilities[t.Name], factories)
+			own.Sender = r.Senders[t.Name].Contract
+		}
+		if err != nil {
+			return r, fmt.Errorf("tools.%s: %w", t.Name, err)
+		}
+		r.Tools[t.Name] = own
+	}
+	if role == RoleReconciler {
+		r.Retention, err = c.Retention.report()
+	}
+	return r, err
+}
+
+// Rules returns the rules of a tool that every role reports.
+func (t Tool) Rules(c tools.Capabilities) rules.Tool {
+	r := rules.Tool{
+		Approval: c.Approval, SeparateApprover: c.SeparateApprover, SecondPerson: c.SecondPerson,
+		OnceWithinMS: c.OnceWithinMS, IntentKey: c.IntentKey, ResourceKey: c.ResourceKey,
+	}
+	if c.OnceWithinMS > 0 {
+		r.Formerly = t.Formerly
+	}
+	if t.Expose && !c.ReadOnly {
+		r.Repeat = cmp.Or(t.Repeat, RepeatNever)
+	}
+	if t.Data != nil {
+		r.Protected = slices.Concat(protected("request", t.Data.Request), protected("result", t.Data.Result), protected("evidence", t.Data.Evidence))
+	}
+	return r
+}
+
+func protected(part string, actions map[string]datapolicy.Action) (fields []rules.Field) {
+	for _, field := range slices.Sorted(maps.Keys(actions)) {
+		if actions[field] != datapolicy.ActionStore {
+			fields = append(fields, rules.Field{Part: part, Field: field, Action: string(actions[field])})
+		}
+	}
+	return fields
+}
+
+// intentSealing names the encrypted fields of a tool's intent, and the key of their digests.
+func (c *Config) intentSealing(ctx context.Context, t rules.Tool) (string, error) {
+	var fields []string
+	for _, f := range t.Protected {
+		if f.Part == "request" && f.Action == string(datapolicy.ActionEncrypt) && protocol.PointersOverlap(f.Field, t.IntentKey) {
+			fields = append(fields, f.Field)
+		}
+	}
+	if fields == nil {
+		return "none", nil
+	}
+	sealer, err := c.Sealer(ctx)
+	if err != nil {
+		return "", err
+	}
+	// Encrypting any value shows the current key.
+	_, sealing, err := sealer.Seal("", "report", "default", json.RawMessage("0"), &protocol.Sealing{Fields: []string{""}}, false)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%q with key %d", fields, sealing.Key), nil
+}
+
+func (r Retention) report() (*rules.Retention, error) {
+	parsed, err := r.Parsed()
+	out := &rules.Retention{ForgetMS: r.ForgetAfter.Milliseconds()}
+	for _, rule := range parsed {
+		out.Tenants = append(out.Tenants, rule.Tenant)
+		out.Workflows = append(out.Workflows, rule.Workflow)
+		out.Queues = append(out.Queues, rule.Queue)
+		out.ArchiveMS = append(out.ArchiveMS, rule.After.Milliseconds())
+		out.PurgeMS = append(out.PurgeMS, rule.PurgeAfter.Milliseconds())
+		out.Export = append(out.Export, rule.RequireExport)
+	}
+	return out, err
+}

@@ -1,0 +1,84 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+)
+
+// contractSettings returns the settings of an adapter that say where a request goes, and how the service
+// recognizes it again. A setting includes those below it. Of a url, only the origin counts.
+// Other adapters' contracts have only their capabilities.
+func contractSettings(kind string) []string {
+	switch kind {
+	case "http":
+		return []string{"preset", "url", "key", "operation_id", "marks", "query.url", "query.owner", "cancel.url"}
+	case "mcp":
+		return []string{"server.url", "server.command", "tool", "operation_id_argument", "query.tool"}
+	case "exec":
+		return []string{"command", "query"}
+	case "sql":
+		return []string{"dsn"}
+	}
+	return nil
+}
+
+// sender describes how a dispatcher or reconciler with this configuration calls the tool.
+func (t Tool) sender(c tools.Capabilities, factories []tools.Factory) (rules.Sender, error) {
+	s := rules.Sender{Contract: "read_only", Capabilities: c.Snapshot(), Protects: []rules.Field{}}
+	for _, f := range t.Rules(c).Protected {
+		// Every action keeps its field out of the log.
+		s.Protects = append(s.Protects, f, rules.Field{Part: f.Part, Field: f.Field, Action: string(datapolicy.ActionOmit)})
+	}
+	if c.ReadOnly {
+		return s, nil
+	}
+	settings, err := Settings(t, factories)
+	if err != nil {
+		return s, err
+	}
+	digest := sha256.New()
+	fmt.Fprintln(digest, t.Kind, c.Class)
+	if names := contractSettings(t.Kind); names != nil {
+		writeSettings(digest, reflect.ValueOf(settings), "", names)
+	}
+	s.Contract = hex.EncodeToString(digest.Sum(nil)[:8])
+	return s, nil
+}
+
+var urlOrigin = regexp.MustCompile(`^[^/]*//[^/?#]*`)
+
+// writeSettings writes the named settings that have a value. The digest of this text is stored with
+// operations, so a new setting that is not used must add nothing.
+func writeSettings(w io.Writer, v reflect.Value, path string, names []string) {
+	named := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(path+".", name+".") })
+	switch {
+	case !v.IsValid() || v.IsZero():
+	case v.Kind() == reflect.Pointer:
+		writeSettings(w, v.Elem(), path, names)
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			writeSettings(w, v.Index(i), path, names)
+		}
+	case v.Kind() == reflect.Struct:
+		for f, value := range v.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get(tagName), ",")
+			if f.IsExported() {
+				writeSettings(w, value, strings.TrimSuffix(join(path, name), "."), names)
+			}
+		}
+	case named && strings.HasSuffix("."+path, ".url"):
+		fmt.Fprintln(w, path, strings.ToLower(urlOrigin.FindString(v.String())))
+	case named:
+		fmt.Fprintf(w, "%s %q\n", path, fmt.Sprint(v))
+	}
+}

@@ -1,0 +1,146 @@
+package rules
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const (
+	callTimeout = 10 * time.Second
+	// maxAge is how long a process relies on the rules that it has read.
+	maxAge = time.Second
+)
+
+// Database reads and changes the rules. It is safe for concurrent use.
+type Database struct {
+	pool *pgxpool.Pool
+
+	mu     sync.Mutex // guards the fields below
+	recent InForce
+	readAt time.Time
+}
+
+// On returns the Database behind a store's pool.
+func On(pool *pgxpool.Pool) *Database { return &Database{pool: pool} }
+
+// queryValue returns the single value of a query.
+func queryValue[T any](ctx context.Context, d *Database, action, sql string, args pgx.NamedArgs) (value T, err error) {
+	ctx, stop := context.WithTimeout(ctx, callTimeout)
+	defer stop()
+	err = dbconn.With(ctx, d.pool, func(c *pgxpool.Conn) error { return c.QueryRow(ctx, sql, args).Scan(&value) })
+	refusal, refused := errors.AsType[*pgconn.PgError](err)
+	if refused && refusal.Code == "LH001" {
+		err = protocol.ErrGateClosed
+	}
+	if err != nil {
+		return value, fmt.Errorf("%s: %w", action, err)
+	}
+	return value, nil
+}
+
+// -- name: RulesInForce
+const rulesInForceSQL = `SELECT leasehold.rules_in_force()`
+
+// Recent returns the rules that were in force at most a second ago. With an error, it returns the last known ones.
+func (d *Database) Recent(ctx context.Context) (InForce, error) {
+	d.mu.Lock()
+	known, due := d.recent, time.Since(d.readAt) >= maxAge
+	if due && !d.readAt.IsZero() {
+		d.readAt = time.Now() // concurrent callers do not read too
+	}
+	d.mu.Unlock()
+	if !due {
+		return known, nil
+	}
+	read, err := queryValue[InForce](ctx, d, "read the rules in force", rulesInForceSQL, nil)
+	if err != nil {
+		return known, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.recent, d.readAt = read, time.Now()
+	return read, nil
+}
+
+// Fleet has the rules in force, and the reports that differ.
+type Fleet struct {
+	InForce
+
+	Differences []Difference `json:"differences"`
+}
+
+// Difference is a live process's report that differs from the rules in force, or a stopped one's that still counts.
+type Difference struct {
+	// Subject is a tool, a pattern or "(retention)".
+	Subject  string   `json:"subject"`
+	Process  string   `json:"process"`
+	Role     string   `json:"role"`
+	Settings []string `json:"settings"`
+	Stopped  bool     `json:"stopped"`
+	// AwaitsDismissal is set if the report does not lapse by itself.
+	AwaitsDismissal bool `json:"awaits_dismissal"`
+}
+
+func (d Difference) String() string {
+	text := fmt.Sprintf("%s: %s %s differs in %s", d.Subject, d.Role, d.Process, strings.Join(d.Settings, ", "))
+	switch {
+	case d.AwaitsDismissal:
+		return text + "; it has stopped, and its report counts until an operator dismisses it"
+	case d.Stopped:
+		return text + "; it has stopped, and its report is about to lapse"
+	}
+	return text
+}
+
+// -- name: FleetRules
+const fleetRulesSQL = `SELECT leasehold.rules_in_force()
+  || jsonb_build_object('differences', (SELECT coalesce(jsonb_agg(d), '[]') FROM leasehold.differing_reports(NULL) d))`
+
+// Fleet reads the rules in force and at most 500 differences.
+func (d *Database) Fleet(ctx context.Context) (Fleet, error) {
+	return queryValue[Fleet](ctx, d, "read the fleet's rules", fleetRulesSQL, nil)
+}
+
+// -- name: DismissReport
+const dismissReportSQL = `SELECT leasehold.dismiss_report(@process, @actor, @reason)`
+
+// Dismiss drops the report of a process until it restarts. The error wraps protocol.ErrNotFound if there is none.
+func (d *Database) Dismiss(ctx context.Context, process, actor, reason string) error {
+	found, err := queryValue[bool](ctx, d, "dismiss a report", dismissReportSQL, pgx.NamedArgs{"process": process, "actor": actor, "reason": reason})
+	if err == nil && !found {
+		return fmt.Errorf("report of process %q: %w", process, protocol.ErrNotFound)
+	}
+	return err
+}
+
+// -- name: HiddenTasks
+const hiddenTasksSQL = `SELECT coalesce(jsonb_agg(t), '[]') FROM leasehold.hidden_tasks(@tasks, @tools) t`
+
+// HiddenTasks returns those of the tasks that are masked whole. tools has the caller's own tools with hidden fields.
+func (d *Database) HiddenTasks(ctx context.Context, tasks []protocol.TaskID, tools []string) ([]protocol.TaskID, error) {
+	ids := make([]string, len(tasks))
+	for i, id := range tasks {
+		ids[i] = string(id)
+	}
+	return queryValue[[]protocol.TaskID](ctx, d, "find hidden fields", hiddenTasksSQL, pgx.NamedArgs{"tasks": ids, "tools": tools})
+}
+
+// -- name: InputIsHidden
+const inputIsHiddenSQL = `SELECT leasehold.input_is_hidden(@workflow, nullif(@input, '')::jsonb, @tools)`
+
+// InputIsHidden is HiddenTasks for an input that has no task yet.
+func (d *Database) InputIsHidden(ctx context.Context, workflow string, input json.RawMessage, tools []string) (bool, error) {
+	return queryValue[bool](ctx, d, "find hidden fields", inputIsHiddenSQL, pgx.NamedArgs{"workflow": workflow, "input": string(input), "tools": tools})
+}

@@ -1,0 +1,127 @@
+// Package rules reports a process's safety settings to the database, and reads the rules in force.
+// The database combines the reports and enforces the result, so that a process with an older
+// configuration cannot weaken a guard.
+//
+// Released programs report nothing, and neither does a role that is started without package app.
+// Every call of this package can be repeated after a lost response.
+package rules
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Tool has the rules of one tool or pattern, as reported or as combined.
+type Tool struct {
+	Approval         bool   `json:"approval,omitempty"`
+	SeparateApprover bool   `json:"separate_approver,omitempty"`
+	SecondPerson     bool   `json:"second_person,omitempty"`
+	OnceWithinMS     int64  `json:"once_within_ms,omitempty"`
+	IntentKey        string `json:"intent_key,omitempty"`
+	ResourceKey      string `json:"resource_key,omitempty"`
+	// Formerly is the name under which the tool's intents are stored, if it is not its own.
+	Formerly  string  `json:"formerly,omitempty"`
+	Protected []Field `json:"protected,omitempty"`
+
+	// Repeat is set for a tool that is exposed at /mcp.
+	Repeat string `json:"repeat,omitempty"`
+	// IntentSealing identifies the encrypted parts of the intent and their digest key. Only workers report it.
+	IntentSealing string `json:"intent_sealing,omitempty"`
+	// Sender is [Sender.Contract]. It is reported for display, and is never in force.
+	Sender string `json:"sender,omitempty"`
+	// KeysChangedAt is when a key or once_within last came into force. It is not reported.
+	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"`
+}
+
+// String lists the rules by their configuration keys.
+func (t Tool) String() string {
+	var list []string
+	add := func(set bool, text string) {
+		if set {
+			list = append(list, text)
+		}
+	}
+	add(t.Approval, "approval")
+	add(t.SeparateApprover, "separate_approver")
+	add(t.SecondPerson, "second_person")
+	add(t.OnceWithinMS > 0, fmt.Sprint("once_within ", time.Duration(t.OnceWithinMS)*time.Millisecond))
+	add(t.IntentKey != "", "intent_key "+t.IntentKey)
+	add(t.ResourceKey != "", "resource_key "+t.ResourceKey)
+	add(t.Formerly != "", "formerly "+t.Formerly)
+	add(t.Repeat != "", "repeat "+t.Repeat)
+	for _, f := range t.Protected {
+		list = append(list, f.Action+" "+f.Part+f.Field)
+	}
+	return strings.Join(list, ", ")
+}
+
+// Field is one rule of a data policy.
+type Field struct {
+	// Part is "request", "result" or "evidence".
+	Part   string `json:"part"`
+	Field  string `json:"field"`
+	Action string `json:"action"`
+}
+
+// Sender describes how a dispatcher or reconciler calls a tool.
+type Sender struct {
+	// Contract is a digest of the settings that a resend or a proof of absence relies on.
+	Contract     string          `json:"contract"`
+	Capabilities json.RawMessage `json:"capabilities"`
+	// Protects has the data rules that the sender satisfies. It must not be nil.
+	Protects []Field `json:"protects"`
+}
+
+// Retention is a reconciler's retention. The lists have an element for each rule.
+type Retention struct {
+	Tenants   []string `json:"tenants"`
+	Workflows []string `json:"workflows"`
+	Queues    []string `json:"queues"`
+	ArchiveMS []int64  `json:"archive_ms"`
+	PurgeMS   []int64  `json:"purge_ms"`
+	Export    []bool   `json:"export"`
+	ForgetMS  int64    `json:"forget_ms"`
+}
+
+// Report is what a process has configured.
+type Report struct {
+	Role    string
+	Edition int
+	Tools   map[string]Tool
+	// Senders is nil unless the process calls tools, and Retention unless it is a reconciler.
+	Senders   map[string]Sender
+	Retention *Retention
+}
+
+// InForce is the combination of all reports.
+type InForce struct {
+	// Edition applies to what belongs to no run.
+	Edition int             `json:"edition"`
+	Tools   map[string]Tool `json:"tools"`
+}
+
+// For returns the rules of a tool, or else of its pattern.
+func (f InForce) For(tool string) Tool {
+	t, _ := protocol.LookupTool(f.Tools, tool)
+	return t
+}
+
+// Missing returns a rule that the database cannot apply for a process which stores a part of the tool's
+// calls under the rules own. The result is "" if the process has them all.
+func (f InForce) Missing(tool, part string, own Tool) string {
+	inForce := f.For(tool)
+	for _, field := range inForce.Protected {
+		if field.Part == part && field.Action != "omit-from-logs" && !slices.Contains(own.Protected, field) {
+			return fmt.Sprintf("data.%s.%s: %s", part, field.Field, field.Action)
+		}
+	}
+	if f.Edition >= 2 && own.IntentSealing != "" && inForce.IntentSealing != "" && own.IntentSealing != inForce.IntentSealing {
+		return "the encryption of its intents"
+	}
+	return ""
+}

@@ -1,0 +1,190 @@
+-- The rules in force (cluster/rule_report.sql) bind an operation, whatever its worker had configured. They are
+-- added to its capabilities at the registration, or before its first claim if they are newer.
+
+-- with_rules returns capabilities that are at least as strict as p_required. A new operation gets the keys in
+-- force. One that is registered keeps those that it has, because it may hold an intent under them.
+CREATE OR REPLACE FUNCTION leasehold.with_rules(p jsonb, p_required jsonb, p_new boolean) RETURNS jsonb
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_intent CONSTANT text[] := '{intent_key,formerly}';
+  v_add    jsonb := coalesce(p_required, '{}');
+BEGIN
+  IF p @> '{"read_only":true,"trust_annotations":true}' THEN
+    v_add := v_add - v_intent - 'once_within_ms';  -- a read has no effect to repeat
+  ELSIF v_add ? 'once_within_ms' THEN
+    v_add := v_add || jsonb_build_object('once_within_ms', greatest(p -> 'once_within_ms', v_add -> 'once_within_ms'));
+    IF p_new OR NOT p ? 'once_within_ms' THEN
+      p := p - v_intent - 'read_only';
+    ELSE
+      v_add := v_add - v_intent;
+    END IF;
+  ELSIF p ? 'once_within_ms' OR (p ? 'intent_key' AND NOT p_new) THEN
+    v_add := v_add - v_intent;
+  END IF;
+  IF p ? 'resource_key' AND NOT p_new THEN
+    v_add := v_add - 'resource_key';
+  END IF;
+  IF p -> 'hidden' @> (v_add -> 'hidden') THEN
+    v_add := v_add - 'hidden';
+  ELSIF v_add ? 'hidden' THEN
+    v_add := jsonb_set(v_add, '{hidden}', (
+      SELECT jsonb_object_agg(u.part, u.fields) FROM (
+        SELECT h.key, jsonb_agg(DISTINCT f.field)
+        FROM unnest(ARRAY[p, v_add]) AS c(capabilities), jsonb_each(c.capabilities -> 'hidden') h, jsonb_array_elements(h.value) AS f(field)
+        GROUP BY 1) u(part, fields)));
+  END IF;
+  RETURN p || v_add;
+END $$;
+
+-- lacks_rules reports whether with_rules would change p. It is inlined, and a uniform fleet ends at its first rows.
+CREATE OR REPLACE FUNCTION leasehold.lacks_rules(p jsonb, p_required jsonb, p_new boolean) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN p_required IS NULL THEN false
+              WHEN p @> p_required AND (p_required ? 'intent_key' OR NOT p ? 'intent_key') THEN false
+              ELSE leasehold.with_rules(p, p_required, p_new) <> p END
+$$;
+
+-- lacks_key reports whether a request has no value for the intent or the resource.
+CREATE OR REPLACE FUNCTION leasehold.lacks_key(p jsonb, p_body jsonb) RETURNS boolean
+LANGUAGE sql STABLE AS
+$$ SELECT leasehold.lacks_intent(p, p_body) OR (p ? 'resource_key' AND leasehold.resource_of(p, p_body) IS NULL) $$;
+
+-- bound_capabilities is with_rules for a request. If the request lacks a key in force, it gets the other rules,
+-- and waits with the hold 'rule'. A refusal would fail its run in the middle of a rollout.
+CREATE OR REPLACE FUNCTION leasehold.bound_capabilities(
+  p jsonb, p_tool text, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
+)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_required jsonb := (SELECT r.required FROM rules_of(p_tool) r);
+BEGIN
+  capabilities := with_rules(p, v_required, p_new);
+  waits := lacks_key(capabilities, p_body);
+  IF waits THEN
+    capabilities := with_rules(p, v_required - '{once_within_ms,intent_key,formerly,resource_key}'::text[], p_new);
+  END IF;
+END $$;
+
+-- bind_new_operations returns operations with the rules in force, and the ids of those that must wait.
+CREATE OR REPLACE FUNCTION leasehold.bind_new_operations(p leasehold.new_operation[], OUT operations leasehold.new_operation[], OUT waiting text[])
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op    new_operation;
+  v_waits boolean;
+BEGIN
+  FOREACH v_op IN ARRAY p LOOP
+    SELECT * INTO v_op.capabilities, v_waits FROM bound_capabilities(v_op.capabilities, v_op.tool_name, v_op.request_body, true);
+    operations := operations || v_op;
+    IF v_waits AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.operation_id = v_op.operation_id) THEN
+      waiting := waiting || v_op.operation_id;
+    END IF;
+  END LOOP;
+END $$;
+
+-- bind_prepared gives a locked, prepared operation the rules that have come into force since its registration.
+CREATE OR REPLACE FUNCTION leasehold.bind_prepared(p leasehold.tool_operations, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_bound    record := bound_capabilities(p.capabilities, p.tool_name, p.request_body, false);
+  v_new      tool_operations;
+  v_approver text;
+BEGIN
+  IF v_bound.waits THEN
+    PERFORM add_hold(p.operation_id, 'rule');
+  END IF;
+  IF v_bound.capabilities = p.capabilities THEN
+    RETURN;
+  END IF;
+  UPDATE tool_operations o
+  SET capabilities = v_bound.capabilities, resource_key = resource_of(v_bound.capabilities, p.request_body),
+      intent_key = value_at_pointer(v_bound.capabilities ->> 'intent_key', p.request_body), updated_at = p_at
+  WHERE o.operation_id = p.operation_id RETURNING * INTO v_new;
+
+  SELECT j.evidence ->> 'actor' INTO v_approver FROM operation_journal j
+  WHERE j.operation_id = p.operation_id AND j.evidence ? 'approved_until' ORDER BY j.entry DESC LIMIT 1;
+  IF (CASE WHEN v_approver IS NULL THEN v_new.capabilities @> '{"approval":true}' ELSE approver_outcome(v_new, v_approver) <> 'ok' END) THEN
+    PERFORM add_hold(p.operation_id, 'approval');
+  END IF;
+  IF v_new.capabilities ? 'once_within_ms' AND NOT p.capabilities ? 'once_within_ms' THEN
+    PERFORM register_intents(ARRAY[p.operation_id], '{1}', ARRAY[jsonb_build_object('calls', jsonb_build_array(planned_call(p)))], p.created_at);
+    PERFORM hold_possible_sends(ARRAY[p.operation_id], p_at);
+  ELSIF v_new.intent_key IS DISTINCT FROM p.intent_key THEN
+    PERFORM hold_duplicate_intents(ARRAY[p.operation_id], p.created_at);
+  END IF;
+END $$;
+
+-- lock_bound_operation is lock_operation for a caller that may record a prepared operation as sent.
+CREATE OR REPLACE FUNCTION leasehold.lock_bound_operation(p_id text) RETURNS leasehold.tool_operations
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM bind_prepared(o, clock_timestamp()) FROM lock_operation(p_id, false) o WHERE o.status = 'prepared';
+  RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
+END $$;
+
+-- planned_call returns what the run's journal adds to an operation or to the one that it amends, or null.
+CREATE OR REPLACE FUNCTION leasehold.planned_call(p leasehold.tool_operations) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT c.call || jsonb_build_object('operation_id', p.operation_id)
+  FROM run_journal j, jsonb_path_query(j.payload, '$.calls[*]') AS c(call)
+  WHERE j.run_id = p.run_id AND j.kind = 'plan' AND split_part(c.call ->> 'operation_id', '/', 3) = p.step_id
+  ORDER BY j.revision DESC LIMIT 1
+$$;
+
+-- lift_rule_holds ends the wait of the operations whose requests have the keys that are now in force. It waits for none.
+CREATE OR REPLACE FUNCTION leasehold.lift_rule_holds(p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM lift_holds(f.operation_id, '{rule}', p_at) FROM (
+    SELECT o.operation_id FROM tool_operations o
+    WHERE o.operation_id = ANY (ARRAY(SELECT h.operation_id FROM operation_holds h WHERE h.reason = 'rule'))
+      AND CASE WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, o.tool_name, o.request_body, true)).waits ELSE true END
+    LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED) f;
+END $$;
+
+-- sealing_is_changing reports, under edition 2, whether a request may have encrypted its intent in another way
+-- than the stored intents. A worker checks that for its own requests.
+CREATE OR REPLACE FUNCTION leasehold.sealing_is_changing(p_tool text, p_body jsonb) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT fleet_edition() >= 2 AND EXISTS (
+    SELECT FROM rules_of(p_tool) t
+    WHERE (t.rules ->> 'intent_sealing' = 'none' AND p_body @? '$.**."$sealed"."for" ? (@ == "once#")')
+       OR EXISTS (SELECT FROM rule_reports r WHERE r.subject = t.tool_name AND r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
+$$;
+
+-- review_unguarded sends to manual review those of the locked, unknown operations whose next send would be their first
+-- with an effect, and would miss a new approval or once_within. They cannot become prepared again to get it.
+CREATE OR REPLACE FUNCTION leasehold.review_unguarded(p_ids text[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  UPDATE tool_operations o
+  SET next_attempt_at = NULL, attention = 'it was not executed, and its tool has since got approval or once_within: resend it or mark it failed'
+  WHERE o.operation_id = ANY (p_ids) AND CASE WHEN EXISTS (
+      SELECT FROM rules_of(o.tool_name) r
+      WHERE (r.required ? 'approval' AND o.approved_until IS NULL AND NOT o.capabilities ? 'approval')
+         OR (r.required ? 'once_within_ms' AND NOT o.capabilities ?| '{once_within_ms,read_only}'))
+    THEN none_executed(o.operation_id) AND (SELECT r.status = 'running' FROM agent_runs r WHERE r.run_id = o.run_id)
+      AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = o.operation_id AND j.kind = 'authorize') END;
+END $$;
+
+-- has_flag reports whether an operation or the rules in force have a flag, such as second_person.
+CREATE OR REPLACE FUNCTION leasehold.has_flag(p leasehold.tool_operations, p_flag text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT (p.capabilities -> p_flag = 'true') IS TRUE OR EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.required ? p_flag) $$;
+
+-- Only bind_prepared changes these columns.
+CREATE OR REPLACE FUNCTION leasehold.tool_operations_rules() RETURNS trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  IF OLD.status <> 'prepared' OR NEW.capabilities = OLD.capabilities
+     OR NEW.capabilities <> with_rules(OLD.capabilities, (
+       SELECT jsonb_object_agg(m.key, m.value) FROM jsonb_each(NEW.capabilities) m
+       WHERE (m.key IN ('approval','separate_approver','second_person') AND m.value = 'true')
+          OR m.key IN ('once_within_ms','intent_key','formerly','resource_key','hidden')), false)
+     OR NEW.resource_key IS DISTINCT FROM resource_of(NEW.capabilities, NEW.request_body)
+     OR NEW.intent_key IS DISTINCT FROM value_at_pointer(NEW.capabilities ->> 'intent_key', NEW.request_body) THEN
+    PERFORM refuse(TG_OP, TG_TABLE_NAME, 'only an unsent operation can get other rules, and only stricter ones');
+  END IF;
+  RETURN NEW;
+END $$;
+CREATE OR REPLACE TRIGGER tool_operations_rules BEFORE UPDATE OF capabilities, resource_key, intent_key ON leasehold.tool_operations
+  FOR EACH ROW EXECUTE FUNCTION leasehold.tool_operations_rules();

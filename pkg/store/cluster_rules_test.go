@@ -1,0 +1,353 @@
+package store_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+const dayMS = 86400000
+
+type toolRules = map[string]rules.Tool
+
+// reporter is a process that has reported its rules.
+type reporter struct {
+	*rules.Process
+	b *bundle
+}
+
+func (b *bundle) reportAs(name string, r rules.Report) reporter {
+	b.t.Helper()
+	r.Role, r.Edition = "reconciler", max(r.Edition, 1)
+	p := reporter{rules.On(b.reconciler.Pool()).NewProcess(name, r), b}
+	p.again(time.Hour)
+	return p
+}
+
+func (b *bundle) reportTools(name string, tools toolRules) reporter {
+	b.t.Helper()
+	return b.reportAs(name, rules.Report{Tools: tools})
+}
+
+func (p reporter) again(ttl time.Duration) []string {
+	p.b.t.Helper()
+	differing, err := p.Report(p.b.ctx, ttl)
+	p.b.noError(err)
+	return differing
+}
+
+// reportFor makes the reports of a period, each after the given gap.
+func (p reporter) reportFor(period, gap time.Duration) {
+	p.b.t.Helper()
+	p.again(time.Hour)
+	for range period / gap {
+		p.b.asSuperuser(`UPDATE leasehold.rule_reports SET counted_at = counted_at - $1::bigint * interval '1 ms'`, gap.Milliseconds())
+		p.again(time.Hour)
+	}
+}
+
+func (p reporter) outlastGrace() { p.b.t.Helper(); p.reportFor(time.Minute, 10*time.Second) }
+
+func (b *bundle) fleetRules() rules.Fleet {
+	b.t.Helper()
+	fleet, err := rules.On(b.operator.Pool()).Fleet(b.ctx)
+	b.noError(err)
+	return fleet
+}
+
+func (b *bundle) wantRules(tool, want string) {
+	b.t.Helper()
+	if got := b.fleetRules().For(tool).String(); got != want {
+		b.t.Errorf("the rules of %s are %q, want %q", tool, got, want)
+	}
+}
+
+func (b *bundle) dismiss(process string) {
+	b.t.Helper()
+	b.noError(rules.On(b.operator.Pool()).Dismiss(b.ctx, process, ann.Name, ann.Reason))
+}
+
+func (b *bundle) wantFinding(code string, want bool) {
+	b.t.Helper()
+	if found := b.found(); slices.ContainsFunc(found, func(f string) bool { return strings.HasPrefix(f, code) }) != want {
+		b.t.Errorf("doctor finds %v; want %s: %t", found, code, want)
+	}
+}
+
+func TestReportsCombineToTheStrictestRules(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	card, name := rules.Field{Part: "request", Field: "/card", Action: "encrypt"}, rules.Field{Part: "result", Field: "/name", Action: "mask"}
+	old := b.reportTools("old", toolRules{
+		"pay":  {Approval: true, OnceWithinMS: 1000, IntentKey: "/old", Repeat: "allow", Protected: []rules.Field{card}},
+		"fs.*": {}, "fs.read": {}, "mail": {},
+	})
+	b.wantFinding("rules-differ", false)
+	b.reportTools("new", toolRules{
+		"pay":  {SecondPerson: true, OnceWithinMS: 2000, IntentKey: "/new", Repeat: "approve", Protected: []rules.Field{name}},
+		"fs.*": {Approval: true}, "mail": {},
+	})
+	b.wantRules("pay", "approval, second_person, once_within 2s, intent_key /old, repeat approve, encrypt request/card, mask result/name")
+	b.wantRules("fs.read", "approval")
+	if got := fmt.Sprint(old.again(time.Hour)); got != "[fs.* fs.read pay]" {
+		t.Errorf("the old process differs in %s", got)
+	}
+	b.wantFinding("rules-differ", true)
+	if n := b.text(`SELECT count(*)::text FROM leasehold.audit_log WHERE action = 'rules' AND actor = 'reconciler new'`); n != "3" {
+		t.Errorf("%s changes are audited, want 3", n)
+	}
+}
+
+func TestRuleLapsesOnlyAfterOthersHaveReportedWithoutIt(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	strict, lax := b.reportTools("strict", toolRules{"pay": {Approval: true}}), b.reportTools("lax", toolRules{"pay": {}})
+	lax.outlastGrace()
+	strict.again(0)
+	b.reportTools("unrelated", toolRules{"mail": {}}).outlastGrace()
+	lax.reportFor(time.Hour, time.Hour) // an outage
+	b.noError(b.operator.SetGate(b.ctx, "no_dispatch", ann))
+	lax.outlastGrace()
+	b.wantRules("pay", "approval")
+	b.noError(b.operator.SetGate(b.ctx, "open", ann))
+	lax.outlastGrace()
+	b.wantRules("pay", "")
+
+	strict.again(time.Hour)
+	b.wantRules("pay", "approval")
+	b.dismiss("strict")
+	strict.again(time.Hour)
+	b.wantRules("pay", "")
+}
+
+func TestReportedApprovalHoldsQueuedAndNewCalls(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	queued, approved, byCreator := b.running().plan("s", "pay", classNone), b.running().needingApproval("pay"), b.running().needingApproval("pay")
+	waiting := b.running().needingApproval("pay")
+	approveAs := func(op store.NewOperation, name string) error {
+		approval := approvalOf(op)
+		approval.Actor.Name = name
+		return b.operator.ApproveOperation(b.ctx, approval)
+	}
+	creator := b.text(`SELECT min(creators) FROM leasehold.agent_tasks`)
+	b.noError(errors.Join(approveAs(approved, "approver"), approveAs(byCreator, creator)))
+	b.reportTools("new", toolRules{"pay": {Approval: true, SeparateApprover: true}})
+	if approveAs(waiting, creator) == nil {
+		t.Error("the creator approved a call from before the rule")
+	}
+	b.wantHolds("approval", b.running().plan("s", "pay", classNone).ID)
+	b.wantClaimed("pay") // this claim adds the rules
+	b.wantClaimed("pay", approved.ID)
+	b.wantHolds("approval", queued.ID, byCreator.ID)
+	b.noError(approveAs(queued, "approver"))
+	b.wantClaimed("pay", queued.ID)
+	b.requireHealthy()
+}
+
+func (b *bundle) call(tool, capabilities, body string) refund {
+	b.t.Helper()
+	h := b.running()
+	return h.refund(h.operation("s", tool, capabilities, body), "")
+}
+
+func (b *bundle) wantStopped(holder refund, repeats ...refund) {
+	b.t.Helper()
+	b.decideRepeats()
+	for _, r := range repeats {
+		if o := b.shown(r.ID); o.Status != protocol.OperationCancelled || o.Repeats != holder.ID {
+			b.t.Errorf("%s is %s, and repeats %q", r.Body, o.Status, o.Repeats)
+		}
+	}
+}
+
+func TestReportedWindowGuardsTheCallsOfAnOldWorker(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	queued := b.call("pay", classNone, `{"invoice":1,"n":1}`)
+	strict := b.reportTools("new", toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/invoice"}})
+	first, second, keyless := b.call("pay", classNone, `{"invoice":1,"n":2}`), b.call("pay", oncePerInvoice, `{"invoice":1}`), b.call("pay", classNone, `{}`)
+	claimed := b.claim("pay", 10, ttl)
+	if len(claimed) != 1 {
+		t.Fatalf("claimed %d calls", len(claimed))
+	}
+	b.finish(claimed[0], protocol.OperationSucceeded)
+	b.wantStopped(first, queued, second)
+	b.wantHolds("rule", keyless.ID)
+	b.requireHealthy()
+
+	strict.again(0)
+	b.reportTools("old", toolRules{"pay": {}}).outlastGrace()
+	b.wantClaimed("pay", keyless.ID)
+}
+
+func TestStoredIntentKeyStandsUntilAllReportsAgree(t *testing.T) {
+	t.Parallel()
+	for _, edition := range []int{1, 2} {
+		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			old := b.reportAs("old", rules.Report{Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS}}})
+			first := b.call("pay", `{"class":"none","max_request_ms":0,"once_within_ms":86400000}`, `{"invoice":1}`)
+			b.finishNext("pay", protocol.OperationSucceeded)
+			keyed := b.reportAs("new", rules.Report{Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/invoice"}}})
+			b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
+			old.again(0)
+			keyed.outlastGrace()
+			if edition == 2 {
+				b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
+				b.wantFinding("intents-changed", false)
+				b.dismiss("old")
+			}
+			b.wantRules("pay", "once_within 24h0m0s, intent_key /invoice")
+			b.wantFinding("intents-changed", true)
+		})
+	}
+}
+
+func TestRenamedToolKeepsItsIntents(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	once := rules.Tool{OnceWithinMS: dayMS, IntentKey: "/invoice"}
+	b.reportTools("old", toolRules{"refund": once}).again(0)
+	first := b.refunded("")
+	b.reportTools("careless", toolRules{"repay": once})
+	b.wantFinding("intents-changed", true)
+	b.dismiss("careless")
+	once.Formerly = "refund"
+	b.reportTools("new", toolRules{"repay": once})
+	b.wantStopped(first, b.call("repay", oncePerInvoice, `{"invoice":1}`))
+	b.requireHealthy()
+}
+
+func TestReconcilerDeletesOnlyWhatAllReportsAllow(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	for _, tenant := range []string{"acme", "other"} {
+		b.cancel(b.task(func(n *store.NewTask) { n.Tenant = tenant }))
+	}
+	b.age("3 hours")
+	ages := []int64{0, time.Hour.Milliseconds()}
+	b.reportAs("new", rules.Report{Retention: &rules.Retention{
+		Tenants: []string{"acme", ""}, Workflows: []string{"", ""}, Queues: []string{"", ""}, ArchiveMS: ages, PurgeMS: ages,
+	}}).again(0) // it is restarting
+	moved, _, err := b.reconciler.ArchiveTasks(b.ctx, protocol.RunID{}, 10, purgeAfterAnHour, "reconciler")
+	b.noError(err)
+	purged := b.purge(purgeAfterAnHour, nil)
+	forgotten := b.purge(nil, func(p *store.Purge) { p.ForgetAfter = time.Millisecond }).Forgotten
+	if left := b.column(`SELECT tenant_id FROM leasehold.agent_runs`); moved.Tasks != 1 || purged.Tasks != 1 || forgotten != 0 || fmt.Sprint(left) != "[acme]" {
+		t.Errorf("archived %d, purged %d, forgot %d, left %v", moved.Tasks, purged.Tasks, forgotten, left)
+	}
+	if n := b.purge(purgeAfterAnHour, func(p *store.Purge) { p.Actor = ann }).Tasks; n != 1 {
+		t.Errorf("an operator purged %d tasks", n)
+	}
+}
+
+func TestInputIsHiddenByItsToolsAndPlainFields(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	omits := rules.Tool{Protected: []rules.Field{{Part: "request", Field: "/to", Action: "omit-from-logs"}}}
+	tools := toolRules{"email": omits, "crm.add": omits, "fs.*": omits, "pay": {Protected: []rules.Field{{Part: "request", Field: "/card", Action: "encrypt"}}}}
+	old := b.reportTools("old", tools)
+	const plain = `{"steps": [{"tool": "pay", "request": {"card": "4242"}}]}`
+	for input, want := range map[string]bool{
+		`{"steps": [{"tool": "signup", "request": {"email": "email", "tool": "email"}}]}`: false,
+		`{"steps": [{"tool": "signup", "compensate": {"tool": "email"}}]}`:                true,
+		`{"tools": ["crm.*"]}`:                       true,
+		`{"tools": ["crm.list", "fs2.read"]}`:        false,
+		`{"agents": {"a": {"tools": ["fs.write"]}}}`: true,
+		plain: true,
+		`{"steps": [{"tool": "pay", "request": {"$ref": "input#/a"}}], "a": {"card": 1}}`: true,
+		`{"steps": [{"tool": "pay", "request": {"card": {"$sealed": {}}}}]}`:              false,
+		`{"steps": [{"tool": "pay", "request": {"card": {"$ref": "first#/card"}}}]}`:      false,
+	} {
+		task := store.NewTask{TaskID: protocol.TaskID(protocol.NewOwner().String()), Workflow: "agent", Input: []byte(input)}
+		if strings.HasPrefix(input, `{"steps"`) {
+			task.Workflow = "plan"
+		}
+		b.task(func(n *store.NewTask) { *n = task })
+		hidden, err := b.operator.TasksWithHiddenFields(b.ctx, []protocol.TaskID{task.TaskID})
+		if err != nil || len(hidden) == 1 != want {
+			t.Errorf("%s: hidden %v, %v", input, hidden, err)
+		}
+	}
+	b.wantFinding("input-unencrypted", true)
+	if o := b.shown(b.call("email", classNone, `{"to":"ann"}`).ID); string(o.Hidden) != `{"request": ["/to"]}` {
+		t.Errorf("the call of a worker without the rule hides %s", o.Hidden)
+	}
+
+	b.reportAs("new", rules.Report{Edition: 2, Tools: tools})
+	b.task(func(n *store.NewTask) { n.Workflow, n.Input = "plan", []byte(plain) })
+	old.again(0)
+	_, created := b.operator.CreateTasks(b.ctx, ann, []store.NewTask{{TaskID: "t", Workflow: "plan", Input: []byte(plain)}})
+	_, submitted := b.db.Pool(t, "submitter").Exec(b.ctx, `SELECT leasehold.submit_task('t', 'plan', '`+plain+`')`)
+	for _, err := range []error{created, submitted} {
+		if err == nil || !strings.Contains(err.Error(), `field "/card" of tool pay must be encrypted`) {
+			t.Errorf("under edition 2: %v", err)
+		}
+	}
+}
+
+func TestDoctorNamesAProgramThatReportsNoRules(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	for _, version := range []string{"old", "new"} {
+		b.reconciler = b.open("reconciler", func(c *store.Config) { c.AppName = "leasehold reconciler " + version })
+	}
+	b.reportTools("new", nil)
+	found, err := b.operator.Doctor(b.ctx, store.DoctorOptions{Quick: true, Grace: time.Millisecond})
+	if err != nil || len(found) != 1 || found[0].Code != "rules-unreported" || found[0].Total != 1 || found[0].Rows[0].Subject != "leasehold reconciler old" {
+		t.Errorf("%+v, %v", found, err)
+	}
+}
+
+func TestUnexecutedCallNeedsAnOperatorAfterANewApproval(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	id := b.unknown(b.running(), "pay", classNone, "not_executed")
+	b.reportTools("new", toolRules{"pay": {Approval: true}})
+	taken, err := b.reconciler.TakeDoubts(b.ctx, protocol.NewOwner(), map[string]int{"pay": 1}, ttl)
+	if err != nil || len(taken) > 0 || b.shown(id).Attention == "" {
+		t.Fatalf("a reconciler took %d operations: %v", len(taken), err)
+	}
+	b.noError(b.operator.AuthorizeResend(b.ctx, id, 2, false, ann))
+	b.grantResend(b.take("pay"), ttl)
+}
+
+func TestStrictestRepeatSettingBindsEveryConsole(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	first := b.refunded("")
+	q := store.CallQuery{Tenant: "default", Tool: "refund", Capabilities: first.Capabilities, Request: first.Body, Digest: first.Digest}
+	q.Receipt = b.text(`SELECT leasehold.turn_receipt(i) FROM leasehold.operation_intents i`)
+	for _, repeat := range []string{"allow", "approve", "never"} {
+		b.reportTools(repeat, toolRules{"refund": {Repeat: repeat}})
+		found, err := b.operator.FindCall(b.ctx, q)
+		if err != nil || found.Approval != (repeat == "approve") || (found.NextTask == "") != (repeat == "never") {
+			t.Errorf("%s: %+v, %v", repeat, found, err)
+		}
+	}
+}
+
+func TestAmendmentWaitsWhileTheEncryptionOfIntentsChanges(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	op := b.refund("")
+	for _, sealing := range []string{"key 1", "key 2"} {
+		b.reportAs(sealing, rules.Report{Edition: 2, Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
+	}
+	amendment := store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":2}`), Actor: ann}
+	if _, err := b.operator.AmendOperation(b.ctx, amendment); !errors.Is(err, protocol.ErrInvalid) {
+		t.Fatalf("before the dismissal: %v", err)
+	}
+	b.dismiss("key 1")
+	_, err := b.operator.AmendOperation(b.ctx, amendment)
+	b.noError(err)
+}

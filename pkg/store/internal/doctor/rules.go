@@ -1,0 +1,69 @@
+package doctor
+
+// -- name: DoctorRulesDiffer
+const rulesDifferSQL = `
+  SELECT d.subject, d.role || ' ' || d.process || ' differs in ' || array_to_string(d.settings, ', ')
+    || CASE WHEN d.stopped THEN '; it has stopped, and its report counts until it is dismissed' ELSE '' END
+  FROM leasehold.differing_reports(NULL) d WHERE NOT d.stopped OR d.awaits_dismissal`
+
+// A tool whose reports have all stopped, while a newer process runs without it, was renamed or removed.
+//
+// -- name: DoctorIntentsChanged
+const intentsChangedSQL = `
+  SELECT t.tool_name, c.what || ' at ' || c.at FROM leasehold.tool_rules t CROSS JOIN LATERAL (
+    SELECT 'its intents changed', t.intent_changed_at
+    UNION ALL
+    SELECT 'it was renamed or removed', max(p.expires_at) FROM leasehold.rule_reports r JOIN leasehold.process_reports p USING (process_id)
+    WHERE r.subject = t.tool_name AND NOT EXISTS (SELECT FROM leasehold.tool_rules n WHERE n.rules ->> 'formerly' IN (t.tool_name, t.rules ->> 'formerly')
+                                                  AND n.tool_name <> t.tool_name)
+    HAVING max(p.expires_at) <= now() AND EXISTS (SELECT FROM leasehold.process_reports l WHERE l.expires_at > now())) c(what, at)
+  WHERE c.at + (t.rules ->> 'once_within_ms')::bigint * interval '1 millisecond' > now()`
+
+// -- name: DoctorRulesUnreported
+const rulesUnreportedSQL = `
+  SELECT DISTINCT s.program, 'is connected as a ' || s.role || ', and reports no rules' FROM leasehold.fleet_sessions() s
+  WHERE s.role IN ('worker','dispatcher','reconciler') AND s.program ~ '^leasehold (worker|dispatcher|reconciler)( |$)'
+    AND coalesce(s.last_active > now() - interval '1 min', true) AND s.since < now() - $2
+    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p)`
+
+// It reads the 1,000 newest runs, which show whether a submitter still lacks the policy.
+//
+// -- name: DoctorInputUnencrypted
+const inputUnencryptedSQL = `
+  SELECT r.task_id, u.field
+  FROM (SELECT x.task_id, x.workflow, x.input FROM leasehold.agent_runs x ORDER BY x.run_id DESC LIMIT 1000) r,
+    leasehold.unencrypted_field(r.workflow, r.input) AS u(field)
+  WHERE u.field IS NOT NULL AND EXISTS (SELECT FROM leasehold.tool_rules t WHERE t.rules ? 'protected')`
+
+func ruleChecks() []Check {
+	return []Check{
+		{
+			Code: "rules-differ", Group: Ledger, Severity: Warning,
+			Title:   "a process has other safety settings than the fleet",
+			Meaning: "The strictest reported setting applies. A process that lacks a data rule takes no work of that tool.",
+			Action:  "Finish or reverse the rollout. `leasehold tool dismiss` drops a report that is no longer wanted.",
+			sql:     rulesDifferSQL,
+		},
+		{
+			Code: "intents-changed", Group: Ledger, Severity: Warning,
+			Title:   "a tool's intents changed inside its once_within window",
+			Meaning: "A call from before the change does not stop its repeat.",
+			Action:  "Give a renamed tool `formerly`. Otherwise keep callers from repeating earlier calls until the window ends.",
+			sql:     intentsChangedSQL,
+		},
+		{
+			Code: "rules-unreported", Group: Ledger, Severity: Info,
+			Title:   "a process of an older release reports no rules",
+			Meaning: "The rules in force bind its calls and purges, but it uses its own data policy, key and addresses.",
+			Action:  "Finish the upgrade before you change a tool's settings.",
+			sql:     rulesUnreportedSQL,
+		},
+		{
+			Code: "input-unencrypted", Group: Ledger, Severity: Warning,
+			Title:   "a recent plan has a plain value in a field that its tool encrypts",
+			Meaning: "It is older than the rule, or its submitter lacked the policy. Every view masks the task, but the database has the value.",
+			Action:  "Submit with the policy and keys, or through the API. `leasehold archive purge --task` erases the task.",
+			sql:     inputUnencryptedSQL,
+		},
+	}
+}

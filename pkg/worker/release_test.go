@@ -1,0 +1,142 @@
+package worker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// Two releases of one type.
+type (
+	byPage   struct{ Page int }
+	byCursor struct{ Cursor int }
+)
+
+func (c code) strictly() workflow.Workflow {
+	return workflow.WithOptions(c.workflow(), workflow.Options{Strict: true})
+}
+
+// follow makes the shop watch the newest run, once there are n.
+func (s *shop) follow(n int) {
+	s.t.Helper()
+	eventually(s.t, "the next run", func() bool { return s.number(s.t, `SELECT count(*) FROM leasehold.agent_runs`) == n }, func() any { return n })
+	if err := s.admin.QueryRow(s.t.Context(), `SELECT run_id FROM leasehold.agent_runs ORDER BY created_at DESC LIMIT 1`).Scan((*[16]byte)(&s.id)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// sleeps waits until the run has parked for a step.
+func (s *shop) sleeps(step string) {
+	s.t.Helper()
+	eventually(s.t, "the run to sleep", func() bool {
+		return s.number(s.t, `SELECT count(*) FROM leasehold.run_journal JOIN leasehold.run_queue USING (run_id) WHERE step_id = '`+step+`'`) > 0
+	}, func() any { return step })
+}
+
+func TestRenamedFieldOfAContinuationBlocks(t *testing.T) {
+	t.Parallel()
+	for _, writesSteps := range []bool{false, true} {
+		s := newShop(t, store.NewTask{Input: []byte(`{}`)})
+		old := workflow.Define("w", func(ctx context.Context, r *workflow.Run, in byPage) (int, error) {
+			if in.Page > 0 {
+				return 0, pay(ctx, r, "next")
+			}
+			if writesSteps {
+				_ = r.Sleep(ctx, "step", 0)
+			}
+			s.exec(`INSERT INTO leasehold.queue_pauses (queue, actor, reason) VALUES ('default', 'test', 'hand over') ON CONFLICT DO NOTHING`)
+			return 0, workflow.ContinueAsNew(byPage{1})
+		})
+		s.deploy(old)
+		s.follow(2)
+		s.deploy(workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ byCursor) (int, error) { return 0, pay(ctx, r, "again") }))
+		s.exec(`DELETE FROM leasehold.queue_pauses`)
+		s.shows("blocked", "field Page", "field Cursor")
+		s.deploy(old)
+		s.ends(protocol.RunSucceeded, "next")
+	}
+}
+
+func TestRenamedFieldOfAChildBlocksUnderEdition2(t *testing.T) {
+	t.Parallel()
+	parent := code(func(ctx context.Context, r *workflow.Run) error {
+		_, err := workflow.Child[byPage, byPage]("child").Call(ctx, r, "c", byPage{1})
+		return err
+	}).strictly()
+	for noun, child := range map[string]workflow.Workflow{
+		"input":  workflow.Define("child", func(context.Context, *workflow.Run, byCursor) (byPage, error) { return byPage{1}, nil }),
+		"result": workflow.Define("child", func(context.Context, *workflow.Run, byPage) (byCursor, error) { return byCursor{1}, nil }),
+	} {
+		for _, edition := range []int{1, 2} {
+			t.Run(fmt.Sprint(noun, edition), func(t *testing.T) {
+				t.Parallel()
+				s := newShop(t, store.NewTask{})
+				s.cfg.Edition = edition
+				s.start(t, s.cfg, s.open(t, "worker", 2), parent, child)
+				if edition == 1 {
+					s.ends(protocol.RunSucceeded)
+					return
+				}
+				if noun == "input" {
+					s.follow(2)
+				}
+				s.shows("blocked: the recorded " + noun + " does not fit its type")
+			})
+		}
+	}
+}
+
+func TestCodeWithoutARecordedPatchSendsNothing(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, store.NewTask{})
+	wallet := code(func(ctx context.Context, r *workflow.Run) error {
+		return errors.Join(r.Sleep(ctx, "cool-off", time.Hour), pay(ctx, r, "wallet"))
+	})
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
+		_, err := r.Patched(ctx, "wallet")
+		return errors.Join(err, wallet(ctx, r))
+	}).strictly())
+	s.sleeps("cool-off")
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error { return pay(ctx, r, "card") }).strictly())
+	s.shows("blocked: the code lacks a recorded patch")
+	// This release has dropped the marker with the old path, and added a local step.
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
+		_, err := workflow.Do(ctx, r, "log", func(context.Context) (bool, error) { return true, nil })
+		return errors.Join(err, wallet(ctx, r))
+	}).strictly())
+	s.ends(protocol.RunSucceeded, "wallet")
+}
+
+func TestRenamedDoBlocksARunThatBeganUnderEdition2(t *testing.T) {
+	t.Parallel()
+	quoting := func(id, price protocol.StepID) workflow.Workflow {
+		return code(func(ctx context.Context, r *workflow.Run) error {
+			quoted, err := workflow.Do(ctx, r, id, func(context.Context) (protocol.StepID, error) { return price, nil })
+			return errors.Join(err, r.Sleep(ctx, "ask", time.Hour), pay(ctx, r, quoted))
+		}).strictly()
+	}
+	for _, first := range []int{1, 2} {
+		s := newShop(t, store.NewTask{})
+		s.cfg.Edition = first
+		s.deploy(quoting("quote", "100"))
+		s.sleeps("ask")
+		s.cfg.Edition = 3 - first
+		s.deploy(quoting("price", "130"))
+		if first == 1 {
+			s.ends(protocol.RunSucceeded, "130")
+			continue
+		}
+		s.shows("blocked: a recorded step was skipped")
+		if format := s.number(t, `SELECT journal_format FROM leasehold.agent_runs`); format != 4 {
+			t.Errorf("released workers would take the journal format %d", format)
+		}
+		s.deploy(quoting("quote", "130"))
+		s.ends(protocol.RunSucceeded, "100")
+	}
+}

@@ -1,0 +1,32 @@
+package main
+
+// rollouts lists the guards against a process with an older configuration.
+func rollouts() []mutant {
+	change := func(file, in, old, replacement string) []edit {
+		return []edit{{file: "migrations/functions/" + file + ".sql", in: function(in), old: old, new: replacement}}
+	}
+	approval := store("TestReportedApprovalHoldsQueuedAndNewCalls")
+	return []mutant{
+		{
+			"rollout: queued call", "a queued call misses a new approval",
+			change("operation/fence", "send_fence", "leasehold.lacks_rules(p.capabilities, p_required, false)", "false"), approval,
+		},
+		{
+			"rollout: resend", "a call is resent with another key",
+			change("operation/fence", "send_fence", "leasehold.sender_differs(p.operation_id)", "false"),
+			store("TestSenderWithOtherSettingsNeitherResendsNorProvesAbsence"),
+		},
+		{
+			"rollout: data rule", "a sender stores a field that others protect",
+			change("operation/sender", "lacks_data_rule", "IS FALSE", "AND false"), store("TestSenderWithoutADataRuleTakesNoWorkOfTheTool"),
+		},
+		{
+			"rollout: outage", "a rule lapses while no process can report",
+			change("cluster/rule_report", "lapse_reports", "'15 seconds'", "'1 day'"), store("TestRuleLapsesOnlyAfterOthersHaveReportedWithoutIt"),
+		},
+		{
+			"rollout: retention", "an old reconciler purges what a new one keeps",
+			change("cluster/rule_combination", "reported_retention", "p_actor = 'reconciler'", "false"), store("TestReconcilerDeletesOnlyWhatAllReportsAllow"),
+		},
+	}
+}
