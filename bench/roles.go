@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/worker"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -83,7 +85,11 @@ func runToolWorker(
 	if err != nil {
 		return err
 	}
-	r.start(ctx, w.Run)
+	run := w.Run
+	if direct, ok := st.(*store.Store); ok {
+		run = reporting(direct, rules.Report{Role: "worker"}, run)
+	}
+	r.start(ctx, run)
 	return nil
 }
 
@@ -108,8 +114,18 @@ func startToolDispatcher(ctx context.Context, r *roles, d *database, tool tools.
 	if err != nil {
 		return err
 	}
-	r.start(ctx, disp.Run)
+	sender := rules.Sender{Contract: "0123456789abcdef", Capabilities: tool.Capabilities.Snapshot(), Protects: []rules.Field{}}
+	report := rules.Report{Role: "dispatcher", Tools: map[string]rules.Tool{tool.Name: {}}, Senders: map[string]rules.Sender{tool.Name: sender}}
+	r.start(ctx, reporting(st, report, disp.Run))
 	return nil
+}
+
+// reporting makes a role report its rules, and pay for their checks, as the built programs do.
+func reporting(st *store.Store, report rules.Report, run func(context.Context) error) func(context.Context) error {
+	report.Edition = 1
+	return func(ctx context.Context) error {
+		return rules.On(st.Pool()).NewProcess("bench", report).Run(ctx, quiet(), func(int) {}, run)
+	}
 }
 
 // echo is an in-process tool that immediately returns its request.
