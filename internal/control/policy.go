@@ -28,11 +28,8 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	if err != nil {
 		return nil, err
 	}
-	// checkStillEncrypted covers a request that is encrypted already.
-	if !protocol.HoldsSealed(op.Request) {
-		if err := s.requireDataRules(ctx, cfg, op.Tool, "request"); err != nil {
-			return nil, err
-		}
+	if err := s.requireDataRules(ctx, cfg, op, "request"); err != nil {
+		return nil, err
 	}
 	sealer, err := cfg.Sealer(ctx)
 	if err != nil {
@@ -108,7 +105,7 @@ func (s *Service) protectResult(ctx context.Context, id protocol.OperationID, re
 	if err != nil {
 		return nil, err
 	}
-	if err := s.requireDataRules(ctx, cfg, op.Tool, "result"); err != nil {
+	if err := s.requireDataRules(ctx, cfg, op, "result"); err != nil {
 		return nil, err
 	}
 	guard, err := cfg.ResultGuard(ctx, op.Tool)

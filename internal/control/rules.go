@@ -29,14 +29,22 @@ func (s *Service) hiddenTasks(ctx context.Context, tasks []protocol.TaskID) ([]p
 }
 
 // requireDataRules refuses to store a request or result that cfg does not protect as the fleet does.
-func (s *Service) requireDataRules(ctx context.Context, cfg *config.Config, tool, part string) error {
+func (s *Service) requireDataRules(ctx context.Context, cfg *config.Config, op store.OperationView, part string) error {
 	inForce, err := s.rules.Recent(ctx)
 	if err != nil {
 		return err
 	}
-	own, _ := cfg.Tool(tool)
-	if rule := inForce.Missing(tool, part, own.Rules(tools.Capabilities{})); rule != "" {
-		return invalidField(part, fmt.Sprintf("needs a configuration with this rule of the tool %q: %s", tool, rule))
+	tool, _ := cfg.Tool(op.Tool)
+	own := tool.Rules(tools.Capabilities{})
+	// checkStillEncrypted covers the fields that are encrypted already.
+	for _, f := range inForce.For(op.Tool).Protected {
+		value, _ := protocol.Lookup(op.Request, f.Field)
+		if _, sealed := protocol.ParseSealed(value); sealed && f.Part == "request" {
+			own.Protected = append(own.Protected, f)
+		}
+	}
+	if rule := inForce.Missing(op.Tool, part, own); rule != "" {
+		return invalidField(part, fmt.Sprintf("needs a configuration with this rule of the tool %q: %s", op.Tool, rule))
 	}
 	return nil
 }
