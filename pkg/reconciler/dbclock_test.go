@@ -33,7 +33,9 @@ func TestClockJumpResetsSteadyTime(t *testing.T) {
 					steady, _ := c.read(time.Now().Add(ahead), before, protocol.Now())
 					return steady
 				}
-				if steady := read(); steady > time.Millisecond {
+				// An Instant also reads CLOCK_BOOTTIME, which keeps running in the bubble.
+				since := protocol.Now()
+				if steady := read(); steady > since.Elapsed() {
 					t.Errorf("the first reading vouches for %s before it", steady)
 				}
 				for range 10 {
@@ -41,9 +43,12 @@ func TestClockJumpResetsSteadyTime(t *testing.T) {
 					read()
 				}
 				ahead = tc.jump
+				if tc.jump != 0 {
+					since = protocol.Now()
+				}
 				read()
 				pass(tc.passes)
-				if steady := read(); (steady - tc.steady).Abs() > time.Millisecond {
+				if steady := read(); steady < tc.steady || steady > since.Elapsed() {
 					t.Errorf("steady for %s, want %s", steady, tc.steady)
 				}
 			})
@@ -79,9 +84,10 @@ func TestClockJumpIsReportedOnceWithItsSize(t *testing.T) {
 			return c.takeJump()
 		}
 		for _, to := range []time.Duration{0, time.Minute, time.Minute, -time.Hour} {
-			before := ahead
+			pass(time.Second)
+			before, began := ahead, protocol.Now()
 			ahead = to
-			if by := read(); (by - (to - before)).Abs() > 10*time.Millisecond {
+			if by := read(); (by - (to - before)).Abs() > began.Elapsed() {
 				t.Errorf("set from %s to %s: told of %s", before, to, by)
 			}
 			pass(time.Second)
@@ -124,7 +130,7 @@ func TestSettleWindowRequiresSteadyClock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rd := round{before: protocol.Now(), after: protocol.Now(), steady: tc.steady}
 				rd.op.SinceSend, rd.op.SettleLeft = tc.sinceSend, tc.settleLeft
-				if got := rd.facts().SettleLeft; (got - tc.waits).Abs() > 10*time.Millisecond {
+				if got := rd.facts().SettleLeft; (got - tc.waits).Abs() > rd.before.Elapsed() {
 					t.Errorf("waits %s, want %s", got, tc.waits)
 				}
 			})
