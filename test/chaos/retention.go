@@ -22,7 +22,8 @@ func retentionRules() store.Retention {
 const retentionBatch = 10
 
 // retention archives, purges and erases finished work, and then tries to repeat it. It makes the
-// reconciler's calls itself, because a configuration file allows no age under an hour.
+// reconciler's calls itself, because a configuration file allows no age under an hour. It uses its own
+// actor name, because the rules of the real reconcilers would keep everything.
 type retention struct {
 	load                 *workload
 	reconciler, operator *store.Store // their deletes are copied; see copyDeletes
@@ -69,7 +70,7 @@ func skipped(tasks int) error {
 func (r *retention) archive(ctx context.Context) error {
 	failed := 0
 	for from := (protocol.RunID{}); ; {
-		moved, next, err := r.reconciler.ArchiveTasks(ctx, from, retentionBatch, retentionRules(), "reconciler")
+		moved, next, err := r.reconciler.ArchiveTasks(ctx, from, retentionBatch, retentionRules(), retentionApp)
 		r.archived.Add(int64(moved.Runs))
 		if failed, from = failed+moved.Failed, next; err != nil || from.IsZero() {
 			return errors.Join(err, skipped(failed))
@@ -78,7 +79,7 @@ func (r *retention) archive(ctx context.Context) error {
 }
 
 func (r *retention) purge(ctx context.Context) error {
-	done, err := r.reconciler.Purge(ctx, store.Purge{Rules: retentionRules(), Batch: retentionBatch, Actor: store.Actor{Name: "reconciler"}})
+	done, err := r.reconciler.Purge(ctx, store.Purge{Rules: retentionRules(), Batch: retentionBatch, Actor: store.Actor{Name: retentionApp}})
 	r.purged.Add(int64(done.Runs))
 	return errors.Join(err, skipped(done.Failed))
 }
