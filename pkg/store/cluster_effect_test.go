@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -291,5 +292,34 @@ func TestRepeatWaitsUntilASurvivingHolderHasCaughtUp(t *testing.T) {
 	b.decideRepeats()
 	if o := b.shown(repeat.ID); o.Status != protocol.OperationCancelled || o.Repeats != own.ID {
 		t.Errorf("the repeat is %s, and repeats %s", o.Status, o.Repeats)
+	}
+}
+
+func TestAuditNeedsTheIntentKeyInForce(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	lost := effectWithIntent(b.running().operation("s", "refund", oncePerInvoice, `{"invoice":1}`))
+	b.reportTools("old", toolRules{"refund": {OnceWithinMS: dayMS}})
+	b.reportTools("new", toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice"}})
+	b.loseHistory()
+	if _, err := b.operator.AuditEffect(b.ctx, lost, &ann); !errors.Is(err, protocol.ErrInvalid) {
+		t.Fatalf("under another key: %v", err)
+	}
+	b.dismiss("old")
+	if !b.applyEffect(lost).RestoresIntent {
+		t.Error("the intent was not restored")
+	}
+}
+
+func TestAuditObeysADataRuleThatItsCallerLacks(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	e := effectOf(b.running().plan("s", "pay", classNone))
+	b.reportTools("new", toolRules{"pay": {Protected: []rules.Field{{Part: "result", Field: "/card", Action: "mask"}}}})
+	b.loseHistory()
+	e.RemoteID, e.Result = "secret", []byte(`{"card":"secret"}`)
+	b.applyEffect(e)
+	if tables := b.tablesWith("secret"); tables != nil {
+		t.Errorf("the value is in %v", tables)
 	}
 }

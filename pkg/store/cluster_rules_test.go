@@ -312,12 +312,16 @@ func TestUnexecutedCallNeedsAnOperatorAfterANewApproval(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknown(b.running(), "pay", classNone, "not_executed")
-	b.reportTools("new", toolRules{"pay": {Approval: true}})
+	b.reportTools("new", toolRules{"pay": {Approval: true, SeparateApprover: true}})
 	taken, err := b.reconciler.TakeDoubts(b.ctx, protocol.NewOwner(), map[string]int{"pay": 1}, ttl)
 	if err != nil || len(taken) > 0 || b.shown(id).Attention == "" {
 		t.Fatalf("a reconciler took %d operations: %v", len(taken), err)
 	}
-	b.noError(b.operator.AuthorizeResend(b.ctx, id, 2, false, ann))
+	creator := store.Actor{Name: b.text(`SELECT creators FROM leasehold.agent_tasks`), Reason: "mine"}
+	if err := b.operator.AuthorizeResend(b.ctx, id, 2, false, creator); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("the creator's resend: %v", err)
+	}
+	b.noError(b.operator.AuthorizeResend(b.ctx, id, 2, false, store.Actor{Name: "approver", Reason: "checked"}))
 	b.grantResend(b.take("pay"), ttl)
 }
 
@@ -350,4 +354,29 @@ func TestAmendmentWaitsWhileTheEncryptionOfIntentsChanges(t *testing.T) {
 	b.dismiss("key 1")
 	_, err := b.operator.AmendOperation(b.ctx, amendment)
 	b.noError(err)
+}
+
+func TestNewSecondPersonRuleCoversAnUnknownOperation(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	id := b.unknown(b.running(), "pay", classNone, "unknown")
+	b.reportTools("new", toolRules{"pay": {SecondPerson: true}})
+	if err := b.markHappened(id, "p1"); b.status(id) != "unknown" || b.shown(id).Proposal == nil {
+		t.Errorf("after one operator's decision it is %s: %v", b.status(id), err)
+	}
+}
+
+func TestWorkerWithAnotherDigestKeyWaitsUnderEdition2(t *testing.T) {
+	t.Parallel()
+	for _, edition := range []int{1, 2} {
+		b := setup(t)
+		for _, key := range []string{"old", "new"} {
+			report := rules.Report{Role: "worker", Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentSealing: key}}}
+			worker := reporter{rules.On(b.worker.Pool()).NewProcess(key, report), b}
+			worker.again(time.Hour)
+			if rule := rules.MissingForRequest(worker.Context(b.ctx), "pay"); (rule != "") != (edition == 2 && key == "new") {
+				t.Errorf("edition %d, %s key: it lacks %q", edition, key, rule)
+			}
+		}
+	}
 }

@@ -13,11 +13,8 @@ $$ SELECT pg_catalog.rpad(pg_catalog.left(pg_catalog.replace(p_run::pg_catalog.t
 -- root_task is the topmost task of a run's family. A compensation belongs to the family that it undoes.
 CREATE OR REPLACE FUNCTION leasehold.root_task(p_run uuid) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-DECLARE
-  v_task text := run_task(p_run);
 BEGIN
-  RETURN coalesce(root_task(coalesce((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = v_task),
-                                     (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = v_task))), v_task);
+  RETURN family_root(run_task(p_run));
 END $$;
 
 -- is_same_call reports whether an effect is proven to be that of p. The id alone is no proof, because a
@@ -273,6 +270,11 @@ BEGIN
   IF NOT FOUND THEN
     RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
   END IF;
+  -- An intent that is restored under another key would stop no repeat.
+  PERFORM require_field('tools.' || r.tool_name,
+    p_entry -> 'capabilities' ? 'once_within_ms' AND p_entry #> '{capabilities,intent_key}' IS NOT DISTINCT FROM r.required -> 'intent_key',
+    'needs the once_within and intent_key that are in force: see leasehold tool list, and use that configuration or dismiss its report')
+  FROM rules_of(p_entry ->> 'tool_name') r WHERE r.required ? 'once_within_ms';
   PERFORM lock_bound_operation(p_entry ->> 'operation_id');
   SELECT * INTO v_verdict FROM judge_effect(p_entry, p_result);
   effect := v_verdict.effect;

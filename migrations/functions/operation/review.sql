@@ -43,6 +43,9 @@ BEGIN
     WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
     WHEN has_hold(p_id, 'withdrawn') THEN 'its run gave it up before it was approved or released'
     WHEN seen_succeeded(p_id) OR (own_lost_effect(v_op)).operation_id IS NOT NULL THEN 'the effect is known to exist'
+    -- Its tool has got approval since its first send, so this decision stands for one.
+    WHEN v_op.approved_until IS NULL AND has_flag(v_op, 'approval') AND approver_outcome(v_op, p_actor) <> 'ok'
+      THEN 'it has no approval, and separate_approver requires an operator who neither created nor amended it'
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
     WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
       THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'

@@ -18,7 +18,7 @@ const readOperations = `
                    UNION ALL SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.archived_operation_journal x
                    WHERE a.archived_at IS NOT NULL AND x.operation_id = o.operation_id) j
                  WHERE j.trusted AND j.basis IS NOT NULL ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
-       CASE WHEN ` + listed + ` AND o.status IN ('prepared','unknown') AND (o.capabilities ->> 'second_person')::boolean THEN (
+       CASE WHEN ` + listed + ` AND o.status IN ('prepared','unknown') THEN (
          SELECT x.evidence FROM (
            SELECT j.evidence FROM leasehold.operation_journal j
            WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'
