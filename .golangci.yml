@@ -182,6 +182,7 @@ linters:
             - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
+            - github.com/leasehold/leasehold/pkg/internal/missing
             - github.com/leasehold/leasehold/pkg/internal/textstream
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/store
@@ -217,6 +218,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/schemas
             - github.com/leasehold/leasehold/pkg/backoff
+            - github.com/leasehold/leasehold/pkg/internal/missing
             - github.com/leasehold/leasehold/pkg/internal/rejection
             - github.com/leasehold/leasehold/pkg/internal/retryafter
             - github.com/leasehold/leasehold/pkg/internal/textstream

@@ -52,7 +52,7 @@ func (d diagnosis) causeOf(f store.RunFacts) *store.Cause {
 	if f.Status.Terminal() {
 		return nil
 	}
-	causes := []*store.Cause{parkCause(f), d.queueCause(f), d.retryCause(f), d.childCause(f)}
+	causes := []*store.Cause{d.parkCause(f), d.queueCause(f), d.retryCause(f), d.childCause(f)}
 	for _, o := range f.Operations {
 		if c := operationCause(f, o); c != nil {
 			c.OperationID = o.OperationID
@@ -77,7 +77,7 @@ func newCause(kind store.CauseKind, since time.Time, summary, advice string) *st
 }
 
 // parkCause covers the reasons that a worker records when it parks a run.
-func parkCause(f store.RunFacts) *store.Cause {
+func (d diagnosis) parkCause(f store.RunFacts) *store.Cause {
 	switch {
 	case f.Question != nil:
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
@@ -87,6 +87,11 @@ func parkCause(f store.RunFacts) *store.Cause {
 	case f.MissingTool != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker with tool "+f.MissingTool+" has taken it",
 			"Check the name, or add the tool and its data rules to the workers' configuration (see leasehold tool list).")
+	case f.MissingModel != "":
+		if short := shortageOf(d.workers.Reports, demand{f.Workflow, f.Queue, f.MissingModel}); short.missing != "" && !d.workers.Incomplete {
+			return newCause(store.CauseNoWorker, f.Since, short.summary(), short.advice(d.hideShared))
+		}
+		return newCause(store.CauseNoWorker, f.Since, "no worker with model "+f.MissingModel+" has taken it", "Add the model to all workers of its queue.")
 	}
 	return nil
 }
@@ -124,7 +129,7 @@ var serverPrefix = regexp.MustCompile(`^\S+ responded with `)
 func (d diagnosis) retryCause(f store.RunFacts) *store.Cause {
 	switch {
 	case f.AttemptError != nil && !f.Executing:
-		// Any worker with the agent workflow takes the run, and fails the attempt if it lacks the model.
+		// After a grace period, a worker that lacks the model fails the attempt.
 		if short := shortageOf(d.workers.Reports, demand{f.Workflow, f.Queue, f.Model}); short.missing == "model "+f.Model && !d.workers.Incomplete {
 			return newCause(store.CauseNoWorker, f.Since, short.summary(), short.advice(d.hideShared))
 		}

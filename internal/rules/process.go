@@ -155,6 +155,20 @@ func MissingForRequest(ctx context.Context, tool string) string {
 	return inForce.Missing(tool, "request", own)
 }
 
+// FleetHas reports whether a running process may have the tool, any tool of that pattern, or the model.
+func FleetHas(ctx context.Context, tool, model string) bool {
+	p, ok := ctx.Value(processKey{}).(*Process)
+	if !ok {
+		return false
+	}
+	ctx, stop := context.WithTimeout(ctx, reportTimeout)
+	defer stop()
+	fleet, err := p.db.Recent(ctx)
+	return err != nil || slices.Contains(fleet.LiveModels, model) || slices.ContainsFunc(fleet.LiveTools, func(name string) bool {
+		return protocol.MatchesTool([]string{name}, tool) || protocol.MatchesTool([]string{tool}, name)
+	})
+}
+
 // KeysAreNew reports whether the worker of ctx has keys for a tool that a task from the given time could not
 // know of: they came into force later, or others are still in force.
 func KeysAreNew(ctx context.Context, tool string, created time.Time) bool {

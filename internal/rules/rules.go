@@ -103,6 +103,9 @@ type InForce struct {
 	// Edition applies to what belongs to no run.
 	Edition int             `json:"edition"`
 	Tools   map[string]Tool `json:"tools"`
+	// LiveTools and LiveModels are what the running processes have.
+	LiveTools  []string `json:"live_tools"`
+	LiveModels []string `json:"live_models"`
 }
 
 // For returns the rules of a tool, or else of its pattern.

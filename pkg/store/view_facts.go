@@ -40,9 +40,10 @@ type RunFacts struct {
 		Limit int       `json:"limit"`
 		Since time.Time `json:"since"`
 	} `json:"concurrency"`
-	Blocked     *protocol.Mismatch `json:"blocked"`
-	MissingTool string             `json:"missing_tool"`
-	Question    *protocol.Question `json:"question"`
+	Blocked      *protocol.Mismatch `json:"blocked"`
+	MissingTool  string             `json:"missing_tool"`
+	MissingModel string             `json:"missing_model"`
+	Question     *protocol.Question `json:"question"`
 	// Failure ended the run. The other three errors are being retried. Each is nil if there is none.
 	Failure      json.RawMessage `json:"failure"`
 	AttemptError json.RawMessage `json:"attempt_error"`

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -111,6 +112,15 @@ func (e *execution) AwaitRules(tool string) error {
 		return err
 	}
 	return s.parkForTool(s.ctx, tool)
+}
+
+// AwaitWorker parks the run for a local step that needs what this worker lacks.
+func (e *execution) AwaitWorker(need missing.Need) error {
+	if err := e.Flush(); err != nil {
+		return err
+	}
+	s := e.session.Load()
+	return s.parkForWorker(s.ctx, need)
 }
 
 // WriterShape lets a workflow compare its input, or a child's result, with the type that wrote it.

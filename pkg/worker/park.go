@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -14,9 +16,10 @@ import (
 
 // parkRecord is the payload of a park. Operators see it as what the run waits for.
 type parkRecord struct {
+	missing.Need
+
 	PauseMillis int64              `json:"pause_ms,omitempty"`
 	Operations  int                `json:"operations,omitempty"`
-	MissingTool string             `json:"missing_tool,omitempty"`
 	Blocked     *protocol.Mismatch `json:"blocked,omitempty"`
 	// These three fields come from workflow.Awaited. The database reads them.
 	Events    []string            `json:"events,omitempty"`
@@ -24,7 +27,7 @@ type parkRecord struct {
 	Questions []protocol.Question `json:"questions,omitempty"`
 	// CachedBy asks the database to offer the run to this worker first.
 	CachedBy string `json:"cached_by,omitempty"`
-	// Since is when the run first lacked the tool or was blocked, by the database's clock.
+	// Since is when the run first lacked what it needs or was blocked, by the database's clock.
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -66,7 +69,7 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 	rec.PauseMillis, rec.Operations = wait.Timeout.Milliseconds(), len(wait.Operations)
 	var entry *cached
 	longSleep := wait.Timeout > cacheIdle && len(wait.Operations)+len(rec.Events) == 0
-	if e := s.code.attached(); e != nil && rec.MissingTool == "" && !longSleep {
+	if e := s.code.attached(); e != nil && rec.Need == (missing.Need{}) && !longSleep {
 		entry = s.worker.cache.add(s, e)
 	}
 	if entry != nil {
@@ -97,31 +100,42 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 	return &workflow.Stopped{Cause: errParked}
 }
 
-// missingToolGrace is how many lease lifetimes a run waits for a worker that has its tool.
-const missingToolGrace = 10
+// missingGrace is how many lease lifetimes a run waits for a tool or model that no process has.
+const missingGrace = 10
 
-// parkForTool leaves the run to a worker that has the tool. After the grace period, it returns
-// ErrUnknownTool to the workflow instead. The wait for a worker that can apply the tool's rules has no limit.
+// parkForWorker leaves the run to a worker that has what it needs. It returns nil instead if the
+// grace period is over and no running process has that.
 //
 // During a rollout, workers with old and new configurations run side by side. If the old ones used
 // up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
 // attempt, and after its timeout any worker can acquire the run.
-func (s *session) parkForTool(ctx context.Context, tool string) error {
-	rule := s.worker.missingRule(tool)
-	lacksRule := rule != "" || s.worker.tool(s.ctx, tool) != nil // the rule may have lapsed since the caller's check
-	if lacksRule {
-		s.log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "revision", s.journal.revision(), "tool", tool, "rule", rule)
-	} else {
-		s.log.WarnContext(ctx, "run needs a tool that this worker does not have", "revision", s.journal.revision(), "tool", tool)
+func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
+	log := s.log.With("revision", s.journal.revision())
+	rule := s.worker.missingRule(need.Tool)
+	lacksRule := rule != "" || s.worker.tool(s.ctx, need.Tool) != nil // the rule may have lapsed since the caller's check
+	switch {
+	case need.Model != "":
+		log.WarnContext(ctx, "run needs a model that this worker does not have", "model", need.Model)
+	case lacksRule:
+		log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "tool", need.Tool, "rule", rule)
+	default:
+		log.WarnContext(ctx, "run needs a tool that this worker does not have", "tool", need.Tool)
 	}
-	rec := parkRecord{MissingTool: tool, Since: s.clock.dbStart}
-	if s.journal.lastPark.MissingTool == tool && !s.journal.lastPark.Since.IsZero() {
+	rec := parkRecord{Need: need, Since: s.clock.dbStart}
+	if s.journal.lastPark.Need == need && !s.journal.lastPark.Since.IsZero() {
 		rec.Since = s.journal.lastPark.Since
 	}
-	if lacksRule || tool != "" && s.clock.dbStart.Sub(rec.Since) < missingToolGrace*s.worker.cfg.LeaseTTL {
-		if err := s.park(ctx, store.Wait{Timeout: s.worker.cfg.LeaseTTL}, rec, nil); err != nil {
-			return err
-		}
+	inGrace := need != (missing.Need{}) && s.clock.dbStart.Sub(rec.Since) < missingGrace*s.worker.cfg.LeaseTTL
+	if !lacksRule && !inGrace && !rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
+		return nil
+	}
+	return s.park(ctx, store.Wait{Timeout: s.worker.cfg.LeaseTTL}, rec, nil)
+}
+
+// parkForTool is parkForWorker with ErrUnknownTool for the end of the wait.
+func (s *session) parkForTool(ctx context.Context, tool string) error {
+	if err := s.parkForWorker(ctx, missing.Need{Tool: tool}); err != nil {
+		return err
 	}
 	return fmt.Errorf("tool %q: %w", tool, workflow.ErrUnknownTool)
 }

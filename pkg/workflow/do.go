@@ -70,7 +70,7 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 	began := time.Now()
 	value, err := fn(ctx)
 	if err != nil {
-		return nil, r.fail(id, err)
+		return nil, r.fail(id, r.awaitWorker(ctx, err))
 	}
 	result, err := toStorable(value)
 	if err != nil {

@@ -2,6 +2,8 @@ package workflow
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -119,4 +122,17 @@ func (r *Run) checkNewDo(id protocol.StepID) error {
 		return nil
 	}
 	return r.block(protocol.Mismatch{Reason: "a recorded step was skipped", Recorded: fmt.Sprintf("Do %q", recorded), Requested: fmt.Sprintf("Do %q", id)}, recorded)
+}
+
+// awaitWorker parks the run if a local step has failed for lack of a tool or a model. It returns the step's error.
+func (r *Run) awaitWorker(ctx context.Context, err error) error {
+	lack, lacks := errors.AsType[*missing.Error](err)
+	worker, parks := r.backend.(interface{ AwaitWorker(need missing.Need) error })
+	if !lacks || !parks || ctx.Err() != nil {
+		return err
+	}
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	return cmp.Or(r.recordStop(worker.AwaitWorker(lack.Need)), err)
 }

@@ -119,7 +119,9 @@ GRANT EXECUTE ON FUNCTION leasehold.differing_reports TO leasehold_operator, lea
 CREATE OR REPLACE FUNCTION leasehold.rules_in_force() RETURNS jsonb
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT jsonb_build_object('edition', fleet_edition(), 'tools',
-    coalesce(jsonb_object_agg(t.tool_name, t.rules || jsonb_build_object('keys_changed_at', t.keys_changed_at)), '{}'))
+    coalesce(jsonb_object_agg(t.tool_name, t.rules || jsonb_build_object('keys_changed_at', t.keys_changed_at)), '{}'),
+    'live_tools', ARRAY(SELECT DISTINCT r.subject FROM rule_reports r JOIN process_reports p USING (process_id) WHERE p.expires_at > now()),
+    'live_models', ARRAY(SELECT DISTINCT unnest(w.models) FROM worker_reports w WHERE w.expires_at > now()))
   FROM tool_rules t
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.rules_in_force TO leasehold_worker, leasehold_operator, leasehold_auditor;

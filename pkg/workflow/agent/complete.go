@@ -94,8 +94,8 @@ func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retrie
 	if err := a.checkRequest(); err != nil {
 		return Reply{}, workflow.Fail(fmt.Errorf("step %q: %w", step, err))
 	}
-	if a.cfg.Models[a.in.Model] == nil { // during a rollout, another worker may have it
-		return Reply{}, fmt.Errorf("step %q: model %q is not configured on this worker", step, a.in.Model)
+	if a.cfg.Models[a.in.Model] == nil {
+		return Reply{}, fmt.Errorf("step %q: model %w", step, errNoModel(a.in.Model))
 	}
 	reply, err := a.callModel(ctx, step, len(a.history.exchanges), request{InputTokens: estimateTokens(a.history.size)}, tried)
 	if reply.Problem == answerCutOff {

@@ -97,7 +97,7 @@ func (a *agent) describe(ctx context.Context, step, tool string) workflow.Future
 	return describe.Start(ctx, a.run, protocol.StepID(step), protocol.DescribeRequest{Tool: tool})
 }
 
-// listTools fails the attempt, not the run, for an unknown name: during a rollout, another worker may have it.
+// listTools leaves the run to another worker if this one lacks a name.
 func (a *agent) listTools(context.Context) ([]*offer, error) {
 	models := slices.AppendSeq([]string{}, maps.Keys(a.cfg.Models))
 	slices.Sort(models)

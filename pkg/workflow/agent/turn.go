@@ -77,7 +77,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 	model, ok := a.cfg.Models[a.modelName(tried)]
 	if !ok {
-		return request{}, fmt.Errorf("input.model: %q is not configured on this worker", a.in.Model)
+		return request{}, fmt.Errorf("input.model: %w", errNoModel(a.in.Model))
 	}
 	window := infoOf(model).ContextTokens
 	if a.in.Conversation {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -33,11 +34,14 @@ func (v *validator) require(ok bool, field, problem string) {
 }
 
 func (v *validator) check(path string, in Input) {
-	v.require(in.Model == "" || v.models == nil || slices.Contains(v.models, in.Model), path+".model",
-		fmt.Sprintf("%q is not configured; the models are %s", in.Model, strings.Join(v.models, ", ")))
+	if in.Model != "" && v.models != nil && !slices.Contains(v.models, in.Model) {
+		v.lacks(path+".model", missing.Need{Model: in.Model}, fmt.Errorf("%q is not configured; the models are %s", in.Model, strings.Join(v.models, ", ")))
+	}
 	for i, name := range in.Tools {
 		field := fmt.Sprintf("%s.tools[%d]", path, i)
-		v.require(name == AskUser || v.configured(name), field, fmt.Sprintf("%q is not a configured tool", name))
+		if name != AskUser {
+			v.requireTool(field, name)
+		}
 		v.require(slices.Index(in.Tools, name) == i, field, fmt.Sprintf("%q is listed twice", name))
 	}
 	for i, name := range in.Approve {
@@ -45,7 +49,9 @@ func (v *validator) check(path string, in Input) {
 		v.require(name != AskUser || v.tools == nil || slices.Contains(v.tools, name), field, "a question cannot need approval")
 		v.require(in.uses(name), field, fmt.Sprintf("%q is not in the tools of this agent or a sub-agent", name))
 		// A pattern in tools would hide a mistyped name from the check above.
-		v.require(!in.hasPattern() || !in.uses(name) || v.configured(name), field, fmt.Sprintf("%q is not a configured tool", name))
+		if in.hasPattern() && in.uses(name) {
+			v.requireTool(field, name)
+		}
 	}
 	if in.AnswerSchema != nil {
 		_, err := schemas.Compile(in.AnswerSchema)
@@ -63,8 +69,18 @@ func (v *validator) check(path string, in Input) {
 	}
 }
 
-// configured reports whether a tool is configured, or a pattern matches one. Only a server knows
+// requireTool checks that a tool is configured, or that a pattern matches one. Only a server knows
 // its tools, so any name of its pattern passes.
-func (v *validator) configured(name string) bool {
-	return v.tools == nil || slices.ContainsFunc(v.tools, func(tool string) bool { return overlap(tool, name) })
+func (v *validator) requireTool(field, name string) {
+	if v.tools != nil && !slices.ContainsFunc(v.tools, func(tool string) bool { return overlap(tool, name) }) {
+		v.lacks(field, missing.Need{Tool: name}, fmt.Errorf("%q is not a configured tool", name))
+	}
+}
+
+func (v *validator) lacks(field string, need missing.Need, err error) {
+	v.errs = append(v.errs, &protocol.FieldError{Field: field, Err: &missing.Error{Need: need, Err: err}})
+}
+
+func errNoModel(name string) error {
+	return &missing.Error{Need: missing.Need{Model: name}, Err: fmt.Errorf("%q is not configured on this worker", name)}
 }

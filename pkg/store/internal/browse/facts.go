@@ -67,7 +67,7 @@ const readFacts = `,
                     FROM leasehold.queue_pauses p WHERE p.queue = r.queue),
     'concurrency', (SELECT jsonb_build_object('key', s.concurrency_key, 'limit', s.concurrency_limit, 'since', s.available_at)
                     FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state = 'waiting'),
-    'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool',
+    'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool', 'missing_model', e.payload -> 'missing_model',
     'since', coalesce(e.payload -> 'since', to_jsonb(coalesce(w.created_at, r.updated_at))),
     'question', (w.questions -> 0) - 'example',
     'failure', CASE WHEN r.status = 'failed' THEN r.failure END,

@@ -1,0 +1,20 @@
+// Package missing lets a local step say that its worker lacks a tool or a model. During a rollout
+// another worker may have it, so the run waits for one instead of using an attempt.
+package missing
+
+// Need names a tool or a model. A parked run's journal has it.
+type Need struct {
+	Tool  string `json:"missing_tool,omitempty"`
+	Model string `json:"missing_model,omitempty"`
+}
+
+// Error is the error of such a step. The workflow gets it only if the wait ends without a worker.
+type Error struct {
+	Need
+	Err error
+}
+
+func (e *Error) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *Error) Unwrap() error { return e.Err }
