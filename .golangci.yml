@@ -182,6 +182,8 @@ linters:
             - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
+            - github.com/leasehold/leasehold/internal/intentkey
+            - github.com/leasehold/leasehold/pkg/internal/contexts
             - github.com/leasehold/leasehold/pkg/internal/missing
             - github.com/leasehold/leasehold/pkg/internal/textstream
             - github.com/leasehold/leasehold/pkg/protocol
@@ -218,6 +220,8 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/schemas
             - github.com/leasehold/leasehold/pkg/backoff
+            - github.com/leasehold/leasehold/internal/intentkey
+            - github.com/leasehold/leasehold/pkg/internal/contexts
             - github.com/leasehold/leasehold/pkg/internal/missing
             - github.com/leasehold/leasehold/pkg/internal/rejection
             - github.com/leasehold/leasehold/pkg/internal/retryafter
@@ -231,6 +235,7 @@ linters:
           files: ["${base-path}/pkg/tools/**", "!$test"]
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
+            - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/rejection
             - github.com/leasehold/leasehold/pkg/internal/retryafter

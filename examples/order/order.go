@@ -37,7 +37,7 @@ var order = workflow.Define("order", func(ctx context.Context, run *workflow.Run
 	if _, err := charge.Call(ctx, run, "charge", o.Cents); err != nil {
 		return "", err
 	}
-	limited, cancel := context.WithTimeout(ctx, answerWithin)
+	limited, cancel := workflow.WithTimeout(ctx, run, "answer-limit", answerWithin)
 	defer cancel()
 	answer, err := decision.Ask(ctx, run, "review", "Ship the "+o.Item+"?").Get(limited)
 	if err != nil {

@@ -118,6 +118,12 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 	if err := otto.CancelRun(ctx, run, why); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("cancel once more: %v", err)
 	}
+	if plan, err := otto.PlanRetry(ctx, store.RetryTask{TaskID: "t-1"}); err != nil || plan.Refusal != "" {
+		t.Errorf("dry run: %+v, %v", plan, err)
+	}
+	if family, err := otto.TaskEffects(ctx, "t-1"); err != nil || family.Total != 0 {
+		t.Errorf("effects: %+v, %v", family, err)
+	}
 	next, err := otto.RetryTask(ctx, store.RetryTask{TaskID: "t-1", Actor: why})
 	if err != nil || next == run {
 		t.Errorf("retry: %s, %v", next, err)

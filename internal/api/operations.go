@@ -29,6 +29,7 @@ type Filters struct {
 	NeedsPerson   bool   `query:"needs_person" doc:"unknown and waiting for manual review"`
 	NeedsApproval bool   `query:"needs_approval" doc:"waiting for approval"`
 	Contradicted  bool   `query:"contradicted" doc:"has an unacknowledged contradiction"`
+	UndoFailed    bool   `query:"undo_failed" doc:"a compensation has stopped at its undo"`
 	Settled       bool   `query:"settled" doc:"marked as compensated"`
 	AssignedTo    string `query:"assigned_to" doc:"open and assigned to this operator"`
 	Unassigned    bool   `query:"unassigned" doc:"waiting for an operator and unassigned"`
@@ -38,7 +39,7 @@ type Filters struct {
 func (f Filters) store() (store.OperationFilter, error) {
 	out := store.OperationFilter{
 		Status: protocol.OperationStatus(f.Status), Tool: f.Tool, NeedsPerson: f.NeedsPerson, NeedsApproval: f.NeedsApproval,
-		Contradicted: f.Contradicted, Settled: f.Settled, AssignedTo: f.AssignedTo, Unassigned: f.Unassigned, Awake: f.Awake,
+		Contradicted: f.Contradicted, Settled: f.Settled, AssignedTo: f.AssignedTo, Unassigned: f.Unassigned, Awake: f.Awake, UndoFailed: f.UndoFailed,
 	}
 	if f.Run != "" {
 		var err error
@@ -174,19 +175,20 @@ func (a *API) decisionRoutes() {
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "settle-operation", Method: http.MethodPost, Path: "/operations/{id}/settle", Tags: tags, Errors: errs,
-		Summary: "Mark an unknown operation as compensated",
+		Summary: "Mark an effect as undone, or give up its undo",
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
 			Seen
 			CompensatedBy string `json:"compensated_by,omitempty" doc:"an operation of the same tenant that has succeeded"`
 			External      string `json:"external,omitempty" doc:"external reference, such as a ticket"`
+			GiveUp        bool   `json:"give_up,omitempty" doc:"leave the effect of a succeeded operation in place"`
 		}
 	},
 	) (*body[done], error) {
 		return doneResponse(a.Control.SettleOperation(ctx, store.Settlement{
 			OperationID: in.id(), Revision: in.Body.revision(), CompensatedBy: protocol.OperationID(in.Body.CompensatedBy),
-			External: in.Body.External, Actor: by(ctx, in.Body.Reason),
+			External: in.Body.External, GiveUp: in.Body.GiveUp, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
 	type Judged struct {

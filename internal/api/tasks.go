@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -60,18 +61,20 @@ func (a *API) taskRoutes() {
 		ID   string `path:"id"`
 		Body struct {
 			Because
-			Fresh         bool `json:"fresh,omitempty"`
-			RepeatEffects bool `json:"repeat_effects,omitempty"`
-			KeepSignals   bool `json:"keep_signals,omitempty" doc:"move the old run's unreceived signals to the new run"`
+			Fresh         bool     `json:"fresh,omitempty"`
+			RepeatEffects bool     `json:"repeat_effects,omitempty"`
+			KeepSignals   bool     `json:"keep_signals,omitempty" doc:"move the old run's unreceived signals to the new run"`
+			Steps         []string `json:"steps,omitempty" doc:"the failed steps to repeat; other unclear steps keep their failure"`
 		}
 	},
 	) (*body[createdTask], error) {
 		run, err := a.Control.RetryTask(ctx, store.RetryTask{
 			TaskID: protocol.TaskID(in.ID), Fresh: in.Body.Fresh, RepeatEffects: in.Body.RepeatEffects, KeepSignals: in.Body.KeepSignals,
-			Actor: by(ctx, in.Body.Reason),
+			Steps: control.ChosenSteps(in.Body.Steps), Actor: by(ctx, in.Body.Reason),
 		})
 		return answer(createdTask{TaskID: in.ID, RunID: run.String()}, err)
 	})
+	a.taskEffectRoutes()
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-task-runs", Method: http.MethodGet, Path: "/tasks/{id}/runs", Summary: "List a task's runs, the newest first", Tags: []string{"tasks"},
 	}, func(ctx context.Context, in *struct {
@@ -99,5 +102,35 @@ func (a *API) taskCancelRoute() {
 	) (*body[cancelledTask], error) {
 		run, err := a.Control.CancelTask(ctx, protocol.TaskID(in.ID), by(ctx, in.Body.Reason))
 		return answer(cancelledTask{run.String()}, err)
+	})
+}
+
+func (a *API) taskEffectRoutes() {
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "plan-retry", Method: http.MethodGet, Path: "/tasks/{id}/retry", Tags: []string{"tasks"}, Errors: []int{http.StatusNotFound},
+		Summary: "List what a retry would reuse, send again and restart",
+	}, func(ctx context.Context, in *struct {
+		ID            string   `path:"id"`
+		Fresh         bool     `query:"fresh"`
+		RepeatEffects bool     `query:"repeat_effects"`
+		Steps         []string `query:"step,explode" doc:"a failed step to repeat"`
+		NoSteps       bool     `query:"no_steps" doc:"stands for an empty list of steps"`
+	},
+	) (*body[store.RetryPlan], error) {
+		if in.NoSteps {
+			in.Steps = append(in.Steps, "")
+		}
+		return answer(a.Control.PlanRetry(ctx, store.RetryTask{
+			TaskID: protocol.TaskID(in.ID), Fresh: in.Fresh, RepeatEffects: in.RepeatEffects, Steps: control.ChosenSteps(in.Steps),
+		}))
+	})
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "list-task-effects", Method: http.MethodGet, Path: "/tasks/{id}/effects", Tags: []string{"tasks"}, Errors: []int{http.StatusNotFound},
+		Summary: "List the effects of a task and its descendants, and whether they stand",
+	}, func(ctx context.Context, in *struct {
+		ID string `path:"id"`
+	},
+	) (*body[store.TaskEffects], error) {
+		return answer(a.Control.TaskEffects(ctx, protocol.TaskID(in.ID)))
 	})
 }

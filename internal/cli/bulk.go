@@ -27,13 +27,14 @@ func (e *env) withBulk(cmd *cobra.Command, action store.BulkAction) *cobra.Comma
 	statuses := control.BulkStatuses(action)
 	addRunFilters(filters, &r.Filter, statuses)
 	filters.Lookup("status").Usage += " (default: " + statuses[0] + ")"
-	filters.BoolVar(&r.DryRun, "dry-run", false, "list the matching runs and change nothing")
+	filters.BoolVar(&r.DryRun, "dry-run", false, "list what would happen, and change nothing")
 	cmd.Flags().AddFlagSet(filters)
 	cmd.Long += bulkHelp
 
 	checkID, runOne := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(givenFlags(filters)) == 0 {
+		// The retry of one task has a dry run too.
+		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action == store.BulkRetry {
 			return checkID(cmd, args)
 		}
 		return checkBulkFlags(args, givenFlags(filters), givenFlags(single))

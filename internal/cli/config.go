@@ -115,5 +115,10 @@ func (e *env) checkTools() (int, error) {
 	if err != nil {
 		return 0, usageError{err}
 	}
+	for _, name := range registry.Names() {
+		if tool, _ := registry.Get(name); tool.Capabilities.OnceWithinMS > 0 && tool.Capabilities.IntentKey == "" && !tool.Capabilities.SetsState {
+			e.say("warning: tool %s has once_within without intent_key, so a repeat with any other field, even a null, is sent", name)
+		}
+	}
 	return len(registry.Names()), registry.Close()
 }

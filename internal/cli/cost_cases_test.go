@@ -13,6 +13,7 @@ var costCases = []string{
 	"task list --label era=old => h-7001",
 	"task show h-501",
 	"task show h-500",
+	"operation list --undo-failed",
 	"task retry --status failed --since 1h --dry-run",
 
 	"run list => h-1",
@@ -104,6 +105,9 @@ var costCases = []string{
 	"GET /api/v1/tasks?label=era=old",
 	"GET /api/v1/tasks?label=era=old&cursor=$CURSOR",
 	"GET /api/v1/tasks/h-500",
+	"GET /api/v1/tasks/h-500/effects",
+	"GET /api/v1/tasks/h-3/retry",
+	"GET /api/v1/operations?undo_failed=true",
 	"GET /api/v1/tasks/h-500/runs => $ARCHIVED",
 	"GET /api/v1/tasks/h-501/result?wait=1s",
 	"GET /api/v1/tasks/h-501/stream => event: end",

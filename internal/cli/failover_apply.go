@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -109,7 +110,10 @@ func listedEffect(tool tools.Tool, sealer *datapolicy.Requests, effect tools.Eff
 	if effect.Intent == "" || effect.Intent == "null" {
 		return listed, nil
 	}
-	request := nestAt(tool.Capabilities.IntentKey, effect.Intent)
+	request := json.RawMessage(effect.Intent)
+	if fields := intentkey.Fields(tool.Capabilities.IntentKey); len(fields) == 1 {
+		request = nestAt(fields[0], effect.Intent)
+	}
 	parts, err := protocol.ParseOperationID(effect.OperationID)
 	if err == nil && sealer != nil {
 		sealer.SetCapabilities(tool.Name, tool.Capabilities)

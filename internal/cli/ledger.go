@@ -31,6 +31,8 @@ type ledger interface {
 	TaskEvents(ctx context.Context, id protocol.TaskID, cursor string) iter.Seq2[store.TaskEvent, error]
 	GetTask(ctx context.Context, id protocol.TaskID) (store.TaskView, error)
 	RetryTask(ctx context.Context, r store.RetryTask) (protocol.RunID, error)
+	PlanRetry(ctx context.Context, r store.RetryTask) (store.RetryPlan, error)
+	TaskEffects(ctx context.Context, id protocol.TaskID) (store.TaskEffects, error)
 
 	ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error)
 	GetRun(ctx context.Context, id protocol.RunID) (store.RunView, error)

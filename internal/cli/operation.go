@@ -70,6 +70,7 @@ func (e *env) operationList() *cobra.Command {
 	cmd.Flags().StringVar(&run, "run", "", "filter by run; a task id selects the task's latest run")
 	cmd.Flags().BoolVar(&filter.NeedsPerson, "needs-person", false, "only unknown operations that need manual review")
 	cmd.Flags().BoolVar(&filter.Contradicted, "contradicted", false, "only operations with an unacknowledged contradiction")
+	cmd.Flags().BoolVar(&filter.UndoFailed, "undo-failed", false, "only operations at whose undo a compensation has stopped")
 	cmd.Flags().BoolVar(&filter.Settled, "settled", false, "only operations marked as compensated")
 	cmd.Flags().BoolVar(&mine, "mine", false, "only open operations assigned to --actor")
 	cmd.Flags().BoolVar(&filter.Unassigned, "unassigned", false, "only unassigned operations that need an operator")

@@ -53,11 +53,14 @@ func (e *env) operationSettle() *cobra.Command {
 		revision int64
 	)
 	cmd := &cobra.Command{
-		Use:   "settle OPERATION (--compensated-by OPERATION | --external REFERENCE) --reason TEXT",
-		Short: "Mark an unknown operation as compensated",
+		Use:   "settle OPERATION (--compensated-by OPERATION | --external REFERENCE | --give-up) --reason TEXT",
+		Short: "Mark an effect as undone, or give up its undo",
 		Long: `Record that a succeeded operation or a manual action undid any effect of an
 unknown operation. The status stays unknown, and a late response still resolves
-it. It leaves the inbox unless its run still waits for it.`,
+it. It leaves the inbox unless its run still waits for it.
+
+After a failed undo, name the operation that was to be undone. --give-up leaves
+its effect in place. Either way, the compensation goes on with the other effects.`,
 		Example: `  leasehold operation settle default/0190…/charge/1 --compensated-by default/0191…/refund/1 --reason "refunded to be safe"
   leasehold operation settle default/0190…/notify/1 --external OPS-4711 --reason "customer was called"`,
 		Args: exactArgs("OPERATION"),
@@ -74,6 +77,7 @@ it. It leaves the inbox unless its run still waits for it.`,
 		}),
 	}
 	cmd.Flags().StringVar(&by, "compensated-by", "", "id of the compensating operation")
+	cmd.Flags().BoolVar(&q.GiveUp, "give-up", false, "leave the effect of a succeeded operation in place")
 	cmd.Flags().StringVar(&q.External, "external", "", "external reference, such as a ticket")
 	revisionFlag(cmd, &revision)
 	return cmd

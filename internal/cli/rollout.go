@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -179,7 +180,7 @@ nothing.
 
 Exits with code 4 if one of the version's logins can write to tables directly,
 which bypasses leases. With --program, the binary must also report a protocol
-version that the database supports.
+version that the database supports, and know the edition of every unfinished run.
 
 To roll back, run "leasehold failover close", start the older programs and run
 "leasehold failover open". The schema is never rolled back.`,
@@ -244,7 +245,15 @@ func checkProgram(ctx context.Context, dsn, program string) (build, error) {
 	if err := state.Serves(); err != nil {
 		return b, conflictError{fmt.Errorf("%s would not start: %w", program, err)}
 	}
-	return b, nil
+	const editionProtocol = 4
+	if b.Protocol >= editionProtocol || state.Protocol < editionProtocol {
+		return b, nil
+	}
+	n, err := rules.UnfinishedRunsOfEdition2(ctx, dsn)
+	if n > 0 {
+		err = conflictError{fmt.Errorf("%s cannot finish %d run(s) of edition 2: remove that setting and let them finish first", program, n)}
+	}
+	return b, err
 }
 
 // shareScale is the number of parts in a share of 100 %.

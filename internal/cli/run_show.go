@@ -21,6 +21,8 @@ type runDetail struct {
 	Terms      []store.LeaseTerm     `json:"lease_terms"`
 	Journal    []journalEntry        `json:"journal"`
 	Operations []store.OperationView `json:"operations"`
+	// Family is nil with an older server.
+	Family *store.TaskEffects `json:"task_effects,omitempty"`
 }
 
 type journalEntry struct {
@@ -41,7 +43,8 @@ func (e *env) runShow() *cobra.Command {
 		Use:   "show {RUN | TASK}",
 		Short: "Show a run and its steps",
 		Long: `Show a run, or a task's latest run, and its steps with their durations, outputs
-and errors. Leases, journal entries and operations follow with --history, and
+and errors. Then come the effects of the task and its descendants, and whether
+they stand. Leases, journal entries and operations follow with --history, and
 in a pipe. -o json has everything; -o tsv has the history and no steps.`,
 		Example: `  leasehold run show order-1
   leasehold run show order-1 --status failed
@@ -78,6 +81,13 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 			return err
 		}
 	}
+	if e.output != "tsv" && !filtered {
+		if effects, err := l.TaskEffects(ctx, d.TaskID); err == nil {
+			d.Family = &effects
+		} else if !errors.Is(err, protocol.ErrNotFound) {
+			return err
+		}
+	}
 	if e.output == "json" {
 		return e.printJSON(d)
 	}
@@ -86,6 +96,9 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	}
 	if d.Steps != nil {
 		e.printSteps(d.Steps, q.StepID != "")
+	}
+	if d.Family != nil && d.Family.Total > 0 {
+		e.printEffects(*d.Family)
 	}
 	if history {
 		e.printHistory(d)
@@ -128,9 +141,13 @@ func (d *runDetail) summary(history, explain bool) []pair {
 	if history {
 		revision, owner = strconv.FormatInt(int64(d.Revision), 10), d.Owner
 	}
-	failoverState := make([]string, len(d.StandingEffects))
+	compensation := "compensation"
+	if !explain { // TSV keeps its released key
+		compensation = "compensated by"
+	}
+	standing := make([]string, len(d.StandingEffects))
 	for i, effect := range d.StandingEffects {
-		failoverState[i] = describeEffect(effect) + " is not compensated"
+		standing[i] = describeEffect(effect) + " is not compensated"
 	}
 	return []pair{
 		{"run", d.RunID.String()},
@@ -148,7 +165,7 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		{"continues", runOf(d.ContinuedFrom)},
 		{"continued as", runOf(d.ContinuedAs)},
 		{"compensates", runOf(d.Compensates)},
-		{"compensated by", runOf(d.CompensatedBy)},
+		{compensation, runOf(d.CompensatedBy)},
 		{"owner", owner},
 		{"created", stamp(d.CreatedAt)},
 		{"finished", stampOf(d.FinishedAt)},
@@ -157,7 +174,21 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		{"failure", string(d.Failure)},
 		{"last error", string(d.LastError)},
 		{"unreceived", describeSignals(d.UnreceivedSignals)},
-		{"standing", strings.Join(failoverState, "\n")},
+		{"standing", strings.Join(standing, "\n")},
+	}
+}
+
+func (e *env) printEffects(family store.TaskEffects) {
+	_, _ = fmt.Fprintln(e.Out, "\neffects")
+	for _, effect := range family.Effects {
+		e.printLine(fmt.Sprintf("  %-12s %-16s %s", strings.ReplaceAll(effect.State, "_", " "), effect.Tool, effect.OperationID))
+		if effect.State == "undo_failed" && effect.UndoTaskID != "" {
+			e.printLine("      leasehold task retry " + string(effect.UndoTaskID))
+			e.printLine("      leasehold operation settle " + string(effect.OperationID) + " {--external REFERENCE | --give-up} --reason TEXT")
+		}
+	}
+	if more := family.Total - len(family.Effects); more > 0 {
+		e.printLine(fmt.Sprintf("  and %d older ones", more))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -23,7 +24,10 @@ type retriedTask struct {
 }
 
 func (e *env) taskRetry() *cobra.Command {
-	r := store.RetryTask{}
+	var (
+		r     store.RetryTask
+		steps []string
+	)
 	cmd := &cobra.Command{
 		Use:   "retry {TASK | FILTERS}",
 		Short: "Start a new run of a finished task",
@@ -34,29 +38,90 @@ effect is repeated. --fresh starts the latest run from its beginning. If earlier
 effects succeeded, --fresh lists them and requires --repeat-effects and --reason.
 The new run has no deadline.
 
-A task whose effects were compensated cannot resume. It requires all three flags.
+--dry-run lists what would be reused, sent again and restarted. A failed step is
+unclear if other calls followed it, or if the run's error does not wrap it.
+--step names the ones to repeat. Without it, edition 2 refuses such a retry, and
+edition 1 guesses.
 
-A child whose parent has acted on its failure, or still may, requires
---repeat-effects and --reason. Retry the parent instead: that resumes its children.
+A task whose effects were undone cannot resume. It requires --fresh,
+--repeat-effects and --reason. A call of /mcp, and a child whose parent has acted
+on its failure or still may, require the last two. Retry the parent instead: that
+resumes its children.
 
 Signals that the old run did not receive stay with it, unless --keep-signals is
 given. "leasehold run show" lists them.`,
 		Example: `  leasehold task retry order-1 --reason "the provider is back"
+  leasehold task retry order-1 --dry-run
+  leasehold task retry order-1 --step pay-ann --step ship/label
   leasehold task retry order-1 --keep-signals
   leasehold task retry --status failed --workflow order --dry-run`,
 		Args: exactArgs("TASK"),
-		RunE: e.withLedger(func(ctx context.Context, l ledger, args []string) error {
-			r.TaskID, r.Actor = protocol.TaskID(args[0]), e.by()
-			return e.retryTask(ctx, l, r)
-		}),
 	}
+	cmd.RunE = e.withLedger(func(ctx context.Context, l ledger, args []string) error {
+		r.TaskID, r.Actor, r.Steps = protocol.TaskID(args[0]), e.by(), control.ChosenSteps(steps)
+		if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
+			return e.planRetry(ctx, l, r)
+		}
+		return e.retryTask(ctx, l, r)
+	})
+	cmd.Flags().StringArrayVar(&steps, "step", nil, "a failed step to repeat (repeatable); --step= repeats no unclear step")
 	cmd.Flags().BoolVar(&r.Fresh, "fresh", false, "start from the beginning instead of resuming")
 	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "retry even if that may repeat effects (needs --reason)")
 	cmd.Flags().BoolVar(&r.KeepSignals, "keep-signals", false, "move the old run's unreceived signals to the new run")
 	return e.withBulk(cmd, store.BulkRetry)
 }
 
+// refusalError is the refusal that a dry run has found.
+type refusalError string
+
+func (e refusalError) Error() string { return string(e) }
+func (refusalError) Unwrap() error   { return protocol.ErrNotAllowed }
+
+func (e *env) planRetry(ctx context.Context, l ledger, r store.RetryTask) error {
+	plan, err := l.PlanRetry(ctx, r)
+	if err != nil {
+		return err
+	}
+	rows := make([][]string, len(plan.Steps))
+	for i, s := range plan.Steps {
+		var note string
+		if s.CancelledBy != "" {
+			note = "cancelled by " + s.CancelledBy
+		} else if s.Unclear {
+			note = "unclear"
+		}
+		rows[i] = []string{string(s.StepID), s.Action, s.Target, note}
+	}
+	if err := e.print(plan, []string{"step", "action", "target", "note"}, rows); err != nil {
+		return err
+	}
+	if more := plan.Total - len(plan.Steps); more > 0 {
+		e.say("%d more steps are not listed", more)
+	}
+	if plan.Refusal != "" {
+		return refusalError(plan.Message)
+	}
+	e.warnOfGuesses(r, plan)
+	return nil
+}
+
+// warnOfGuesses names what edition 2 would have asked about.
+func (e *env) warnOfGuesses(r store.RetryTask, plan store.RetryPlan) {
+	for _, s := range plan.Steps {
+		switch {
+		case r.Steps != nil || plan.Refusal != "":
+		case s.CancelledBy != "" && s.Action == "restart":
+			e.say("warning: child %s restarts, although %s cancelled it; --step chooses what is repeated", s.StepID, s.CancelledBy)
+		case s.Unclear:
+			e.say("warning: edition 1 guesses whether step %s is safe to repeat; --step chooses what is repeated", s.StepID)
+		}
+	}
+}
+
 func (e *env) retryTask(ctx context.Context, l ledger, r store.RetryTask) error {
+	if plan, err := l.PlanRetry(ctx, r); err == nil { // an older server has no dry run
+		e.warnOfGuesses(r, plan)
+	}
 	before, readErr := l.GetTask(ctx, r.TaskID)
 	run, err := l.RetryTask(ctx, r)
 	var old store.RunView

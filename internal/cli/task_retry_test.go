@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
@@ -34,7 +35,18 @@ func TestRetryOfACompensatedTaskNamesTheFlagsThatWork(t *testing.T) {
 		s.expect("console", page, 200, `!action="/retry"`, "has not succeeded")
 	}
 
-	s.rewrite(`UPDATE leasehold.agent_runs SET status = 'succeeded', result = 'null', finished_at = now() WHERE task_id <> 'trip'`)
+	seat := "default/" + run + "/seat/1"
+	s.expect("cli", "run cancel compensate/"+run, 200)
+	for _, via := range clis {
+		s.expect(via, "operation list --undo-failed", 200, seat)
+		s.expect(via, "run show trip", 200, "undo failed", "operation settle "+seat, "!compensated by")
+		s.expect(via, "operation settle "+seat+" --give-up --external x --reason test", 422, "cannot be combined")
+	}
+	for _, page := range append(pages, "/inbox?show=undo_failed", "/operations/"+seat) {
+		s.expect("console", page, 200, `bad">undo failed`)
+	}
+	s.expect("console", "/decide act=settle&revision=2&external=ticket&reason=test&operation="+seat, 200)
+	s.rewrite(`UPDATE leasehold.agent_runs SET status = 'succeeded', result = 'null', finished_at = now() WHERE status = 'pending'`)
 	for _, via := range clis {
 		s.expect(via, "task retry trip --reason test", 409, "cannot resume", flags)
 		s.expect(via, "task retry trip --fresh --reason test", 409, "--repeat-effects", "--reason", "!resume")
@@ -44,4 +56,42 @@ func TestRetryOfACompensatedTaskNamesTheFlagsThatWork(t *testing.T) {
 	}
 	s.expect("cli", "task retry trip "+flags+" test", 200)
 	s.expect("console", "/runs/"+run, 200, `!action="/retry"`)
+}
+
+func TestUnclearRetryIsRefusedWithTheCommandThatWorks(t *testing.T) {
+	t.Parallel()
+	for via, retry := range map[string]string{
+		"cli": "task retry batch --step quote", "remote-cli": "task retry batch --step quote --reason test",
+		"console": "/retry task=batch&step=&step=quote&reason=test",
+	} {
+		s := serve(t)
+		var repaired atomic.Bool
+		id := runtest.Start(t, s.Scene, workflow.Define("batch", func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
+			_, quoteErr := workflow.Do(ctx, run, "quote", func(context.Context) (int, error) {
+				return 0, map[bool]error{false: errors.New("closed")}[repaired.Load()]
+			})
+			_, err := workflow.Tool[int, struct{}]{Name: "pay"}.Call(ctx, run, "rent", 1)
+			return 0, errors.Join(quoteErr, err)
+		}))
+		runtest.Await(t, s.Scene, id, "failed")
+		repaired.Store(true)
+		s.expect("cli", "task retry batch --dry-run", 200, "edition 1 guesses")
+		s.rewrite(`UPDATE leasehold.agent_runs SET journal_format = 4`)
+		if via == "console" {
+			s.expect(via, "/tasks/batch", 200, `name="repeat" value="quote"`, `!action="/retry"`)
+			s.expect(via, "/tasks/batch?repeat=&repeat=quote", 200, "run again", "reuse", `name="step" value="quote"`)
+		} else {
+			s.expect(via, "task retry batch --reason test", 409, "leasehold task retry batch --reason test --step quote")
+			s.expect(via, "task retry batch --dry-run", 409, "unclear", "rent\treuse")
+			s.expect(via, "task retry batch --dry-run --step=", 200, "quote\tkeep_failure")
+			s.expect(via, "task retry batch --dry-run --step quote", 200, "quote\trun_again")
+			s.expect(via, "task retry batch --step rent --reason test", 422, "not a failed step")
+		}
+		s.expect(via, retry, 200)
+		task, err := s.Operator.GetTask(t.Context(), "batch")
+		if err != nil {
+			t.Fatal(err)
+		}
+		runtest.Await(t, s.Scene, task.ActiveRunID, "succeeded")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -42,7 +43,7 @@ func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]
 func (t Tool) Rules(c tools.Capabilities) rules.Tool {
 	r := rules.Tool{
 		Approval: c.Approval, SeparateApprover: c.SeparateApprover, SecondPerson: c.SecondPerson,
-		OnceWithinMS: c.OnceWithinMS, IntentKey: c.IntentKey, ResourceKey: c.ResourceKey,
+		OnceWithinMS: c.OnceWithinMS, IntentKey: c.IntentKey, ResourceKey: c.ResourceKey, SetsState: c.SetsState,
 	}
 	if c.OnceWithinMS > 0 {
 		r.Formerly = t.Formerly
@@ -65,16 +66,16 @@ func protected(part string, actions map[string]datapolicy.Action) (fields []rule
 	return fields
 }
 
-// intentSealing names the encrypted fields of a tool's intent, and the key of their digests.
+// intentSealing names the encrypted fields of a tool's intent, and the key of their digests, as JSON.
 func (c *Config) intentSealing(ctx context.Context, t rules.Tool) (string, error) {
 	var fields []string
 	for _, f := range t.Protected {
-		if f.Part == "request" && f.Action == string(datapolicy.ActionEncrypt) && protocol.PointersOverlap(f.Field, t.IntentKey) {
+		if f.Part == "request" && f.Action == string(datapolicy.ActionEncrypt) && intentkey.Overlaps(t.IntentKey, f.Field) {
 			fields = append(fields, f.Field)
 		}
 	}
 	if fields == nil {
-		return "none", nil
+		return "{}", nil
 	}
 	sealer, err := c.Sealer(ctx)
 	if err != nil {
@@ -85,7 +86,8 @@ func (c *Config) intentSealing(ctx context.Context, t rules.Tool) (string, error
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%q with key %d", fields, sealing.Key), nil
+	text, err := json.Marshal(protocol.Sealing{Fields: fields, Key: sealing.Key})
+	return string(text), err
 }
 
 func (r Retention) report() (*rules.Retention, error) {

@@ -19,7 +19,7 @@ import (
 const (
 	// reportedRules go into rules.Tool.
 	reportedRules = `formerly expose repeat data capabilities.approval capabilities.separate_approver capabilities.second_person
-		capabilities.once_within capabilities.intent_key capabilities.resource_key`
+		capabilities.once_within capabilities.intent_key capabilities.resource_key capabilities.sets_state`
 	// The SQL function promises_less compares contractCapabilities with an operation's.
 	contractCapabilities = `kind trust_annotations capabilities.class capabilities.read_only capabilities.retention capabilities.max_request
 		capabilities.settle capabilities.absence_is_proof capabilities.key_checked_first`

@@ -3,10 +3,12 @@ package config
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
@@ -146,6 +148,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Fleet, err = readFleet(value)
 		case "config":
 			t.Config = value
+			err = joinIntentKeys(value, "")
 		case "callback":
 			t.Callback, err = readCallback(value)
 		case "data":
@@ -154,6 +157,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Card, err = readCard(value)
 		case "overrides":
 			t.Overrides = value
+			err = joinIntentKeys(value, "")
 		default:
 			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{
 				"name", "formerly", "kind", "description", "input_schema", "expose", "repeat", "slots", "rate", "fleet", "config", "callback", "data", "card", "overrides",
@@ -219,4 +223,23 @@ func collectEnv(n *yaml.Node, names *[]string) {
 	for _, child := range n.Content {
 		collectEnv(child, names)
 	}
+}
+
+// joinIntentKeys replaces a list at capabilities.intent_key with the one string that adapters take. n is the value of the key name.
+func joinIntentKeys(n *yaml.Node, name string) error {
+	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
+		key, value := n.Content[i].Value, n.Content[i+1]
+		if name != "capabilities" || key != "intent_key" || value.Kind != yaml.SequenceNode {
+			if err := joinIntentKeys(value, key); err != nil {
+				return err
+			}
+			continue
+		}
+		var fields []string
+		if value.Decode(&fields) != nil || len(fields) == 0 || slices.ContainsFunc(fields, func(f string) bool { return !strings.HasPrefix(f, "/") }) {
+			return fmt.Errorf("capabilities.intent_key on line %d must list JSON Pointers, such as [/charge, /amount]", value.Line)
+		}
+		*value = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: strings.Join(fields, intentkey.Separator), Line: value.Line, Column: value.Column}
+	}
+	return nil
 }

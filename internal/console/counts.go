@@ -31,7 +31,7 @@ func addInboxCounts(tabs []tab, items []store.InboxItem, all, questions int, use
 	counts := map[string]int{"all": all, "question": questions}
 	partial := map[string]bool{}
 	for _, i := range items {
-		kind := string(i.Waiting)
+		kind := word(i.Waiting)
 		if counts[kind]++; counts[kind] == maxInboxItems {
 			partial[kind], partial["all"], partial["mine"], partial["unassigned"] = true, true, true, true
 		}

@@ -48,7 +48,7 @@ func TestTabsCountTheFilteredList(t *testing.T) {
 	s.expect("vera", "/operations", "all 5 unknown 1 prepared 2 dispatching 0 succeeded 2 failed 0 cancelled 0")
 	s.expect("vera", "/operations?tool=charge&status=prepared", "all 3 unknown 0 prepared 1 dispatching 0 succeeded 2")
 	s.expect("vera", "/operations?run="+runOf(t, unknown), "all 1 unknown 1 prepared 0")
-	s.expect("vera", "/inbox?show=approval", "all 2 question 0 decision 1 approval 1 contradiction 0 mine 0 unassigned 2")
+	s.expect("vera", "/inbox?show=approval", "all 2 question 0 decision 1 approval 1 undo failed 0 contradiction 0 mine 0 unassigned 2")
 
 	s.addRuns("order", "failed", "2 h", "3")
 	s.expect("vera", "/runs?status=cancelled", "all 7 live 4", "pending 0 running 4 succeeded 0 failed 3 cancelled 0")

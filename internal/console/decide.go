@@ -53,7 +53,7 @@ func (c *Console) decide(q *request) (string, error) {
 		}
 		s := store.Settlement{
 			OperationID: id, Revision: rev, CompensatedBy: protocol.OperationID(strings.TrimSpace(q.PostFormValue("compensated_by"))),
-			External: strings.TrimSpace(q.PostFormValue("external")), Actor: by,
+			External: strings.TrimSpace(q.PostFormValue("external")), GiveUp: q.PostFormValue("give_up") != "", Actor: by,
 		}
 		return back + "settled", c.Control.SettleOperation(ctx, s)
 	case tools.DecideApprove, tools.DecideDeny:

@@ -157,7 +157,7 @@ var eventWords = map[string]string{
 	"hold":          "held",
 	"approval":      "approved by an operator",
 	"authorize":     "resend authorized by an operator",
-	"settle":        "marked as compensated",
+	"settle":        "settled by an operator",
 	"assign":        "assigned",
 	"snooze":        "snoozed",
 	"propose":       "proposed; a second operator must confirm",

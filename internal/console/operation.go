@@ -36,6 +36,8 @@ type cardPage struct {
 	Sender string
 	// Conversation shows why an agent made the call. It is nil unless the operation awaits a decision.
 	Conversation *transcript
+	// Undo is set if a compensation has stopped at this operation.
+	Undo *store.EffectView
 }
 
 // Repeatable reports whether the page offers to allow a repeat. An archived holder has no
@@ -122,12 +124,33 @@ func (c *Console) operation(q *request) error {
 		}
 		p.Conversation = newTranscript(p.Run, steps)
 	}
+	if p.Undo, err = c.undoOf(q, o); err != nil {
+		return err
+	}
 	p.Effect = tool.effect(o, p.Promises)
 	if n := c.samples.now(q.Context()).ByTool[o.Tool].Unknown; n > 0 && o.Status == protocol.OperationUnknown {
 		p.Others = n - 1
 	}
 	q.show(200, "operation", p)
 	return nil
+}
+
+func (c *Console) undoOf(q *request, o store.OperationView) (*store.EffectView, error) {
+	if o.Status != protocol.OperationSucceeded {
+		return nil, nil
+	}
+	// The effects of a large family are expensive to read.
+	failed, err := c.Control.ListOperations(q.Context(), store.OperationFilter{RunID: o.RunID, UndoFailed: true}, store.Page{Limit: 1})
+	if len(failed) == 0 {
+		return nil, err
+	}
+	family, err := c.Control.TaskEffects(q.Context(), o.TaskID)
+	for _, e := range family.Effects {
+		if e.OperationID == o.OperationID && e.State == "undo_failed" {
+			return &e, nil
+		}
+	}
+	return nil, err
 }
 
 // eventsOf adds display text to an operation's journal entries.

@@ -58,7 +58,7 @@ func (c *Console) inbox(q *request) error {
 	if err != nil {
 		return err
 	}
-	p.Tabs = q.tabsOf("show", "question", "decision", "approval", "contradiction", "mine", "unassigned")
+	p.Tabs = q.tabsOf("show", "question", "decision", "approval", "undo_failed", "contradiction", "mine", "unassigned")
 	addInboxCounts(p.Tabs, items, p.frame.Inbox, questions, q.person.Name)
 	count := map[string]int{}
 	for _, i := range items {
@@ -82,7 +82,7 @@ func (c *Console) inbox(q *request) error {
 			continue
 		}
 		row := inboxRow{InboxItem: i}
-		if i.Waiting != store.WaitingContradiction { // a contradicted operation is already resolved
+		if i.Waiting == store.WaitingDecision || i.Waiting == store.WaitingApproval { // the others are already resolved
 			row.Due, row.Seen = c.toolOf(i.Tool).due(waitsSince(i.OperationView)), seenOf(i.OperationView)
 		}
 		p.Items = append(p.Items, row)

@@ -176,11 +176,11 @@ func tone(status any) string {
 	switch fmt.Sprint(status) {
 	case "succeeded", "open", "complete", "approved", "active":
 		return "ok"
-	case "unknown", "no_dispatch", "approval", "paused", "expired", "retrying":
+	case "unknown", "no_dispatch", "approval", "paused", "expired", "retrying", "possible", "given_up", "send_again", "restart":
 		return "warn"
-	case "failed", "failed_final", "closed", "contradiction", "decision", "failing":
+	case "failed", "failed_final", "closed", "contradiction", "decision", "failing", "undo_failed":
 		return "bad"
-	case "running", "dispatching", "executing", "waiting":
+	case "running", "dispatching", "executing", "waiting", "being_undone":
 		return "busy"
 	}
 	return "calm"

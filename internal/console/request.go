@@ -230,7 +230,7 @@ var done = map[string]string{
 	"retried":   "The task has a new run.",
 	"decided":   "Decision recorded.",
 	"sent":      "Resend authorized. It starts after earlier attempts have timed out.",
-	"settled":   "Marked as compensated. The status stays unknown until evidence arrives.",
+	"settled":   "Settled. The operation keeps its status.",
 	"asked":     "Query scheduled.",
 	"approved":  "Approved.",
 	"denied":    "Denied. The operation is cancelled.",

@@ -1,27 +1,68 @@
 package console
 
-import "github.com/leasehold/leasehold/pkg/protocol"
+import (
+	"errors"
+	"slices"
 
-// retryOffer is the retry form of a finished task.
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// retryOffer is the retry form of a finished task. It posts the options that its plan was made with.
 type retryOffer struct {
-	Task protocol.TaskID
-	// Compensation is the run that undoes the effects of the task's latest run, or nil. Such a task
-	// cannot resume, and cannot be retried at all until Compensated is set.
-	Compensation *protocol.RunID
-	Compensated  bool
+	store.RetryPlan
+
+	Task  protocol.TaskID
+	Fresh bool
+	// Chosen has the ticked steps and an empty value, or is nil before a choice.
+	Chosen []string
+	// Compensated reports that the task cannot resume.
+	Compensated bool
+	// Risk says why the retry needs the permission to repeat effects, if it does.
+	Risk string
 }
 
-// offerRetry returns nil unless the task's latest run has ended and is not archived.
-func (q *request) offerRetry(id protocol.TaskID) (*retryOffer, error) {
+// IsChosen reports whether the operator has ticked a step.
+func (o retryOffer) IsChosen(id protocol.StepID) bool { return slices.Contains(o.Chosen, string(id)) }
+
+// offerRetry returns nil unless the viewer may act, and the task's latest run has ended and is not archived.
+func (q *request) offerRetry(id protocol.TaskID, mayAct bool) (*retryOffer, error) {
 	ctx, service := q.Context(), q.console.Control
 	task, err := service.GetTask(ctx, id)
-	if err != nil || !task.Status.Terminal() || task.ArchivedAt != nil || task.PurgedAt != nil {
+	if err != nil || !mayAct || !task.Status.Terminal() || task.ArchivedAt != nil || task.PurgedAt != nil {
 		return nil, err
 	}
-	latest, err := service.GetRun(ctx, task.ActiveRunID)
-	if err != nil || latest.CompensatedBy == nil {
-		return &retryOffer{Task: id}, err
+	o := &retryOffer{Task: id, Fresh: q.URL.Query().Has("fresh"), Chosen: q.URL.Query()["repeat"]}
+	plan := func(repeatEffects bool) (store.RetryPlan, error) {
+		return service.PlanRetry(ctx, store.RetryTask{TaskID: id, Fresh: o.Fresh, RepeatEffects: repeatEffects, Steps: control.ChosenSteps(o.Chosen)})
 	}
-	compensation, err := service.GetRun(ctx, *latest.CompensatedBy)
-	return &retryOffer{id, latest.CompensatedBy, compensation.Status == protocol.RunSucceeded}, err
+	o.RetryPlan, err = plan(false)
+	if o.Refusal == "compensated" {
+		o.Fresh, o.Compensated = true, true
+		o.RetryPlan, err = plan(false)
+	}
+	if o.Refusal != "" {
+		o.Risk = o.Message
+		o.RetryPlan, err = plan(true)
+	}
+	return o, err
+}
+
+func (c *Console) retryTask(q *request) (string, error) {
+	r := store.RetryTask{
+		TaskID: protocol.TaskID(q.PostFormValue("task")), Actor: q.by(), Fresh: q.PostFormValue("fresh") != "",
+		RepeatEffects: q.PostFormValue("repeat_effects") != "", KeepSignals: q.PostFormValue("keep_signals") != "",
+	}
+	r.Steps = control.ChosenSteps(q.PostForm["step"])
+	run, err := c.Control.RetryTask(q.Context(), r)
+	var effects *store.EffectsExistError
+	if errors.As(err, &effects) {
+		return "", formError{"A fresh run would repeat effects: " + effects.Error() +
+			". Resume instead, or allow repeating them."}
+	}
+	if err != nil {
+		return "", err
+	}
+	return "/runs/" + run.String() + "?done=retried", nil
 }

@@ -26,6 +26,8 @@ type runPage struct {
 	Trace string
 	// Retry is nil unless the run's task has finished.
 	Retry *retryOffer
+	// Family is read only if the run has failed, was cancelled or has a compensation.
+	Family store.TaskEffects
 }
 
 // resolveRun parses a run id, or else returns the latest run of the task with that id.
@@ -71,7 +73,12 @@ func (c *Console) run(q *request) error {
 		return err
 	}
 	if run.Status.Terminal() {
-		if p.Retry, err = q.offerRetry(run.TaskID); err != nil {
+		if run.Status != protocol.RunSucceeded || run.CompensatedBy != nil {
+			if p.Family, err = c.Control.TaskEffects(q.Context(), run.TaskID); err != nil {
+				return err
+			}
+		}
+		if p.Retry, err = q.offerRetry(run.TaskID, p.MayAct()); err != nil {
 			return err
 		}
 	} else {

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"errors"
 	"maps"
 	"net/url"
 	"slices"
@@ -111,7 +110,8 @@ type taskPage struct {
 	Task store.TaskView
 	Runs []store.RunView
 	// Retry is nil unless the task has finished.
-	Retry *retryOffer
+	Retry  *retryOffer
+	Family store.TaskEffects
 }
 
 func (c *Console) task(q *request) error {
@@ -120,7 +120,10 @@ func (c *Console) task(q *request) error {
 		return err
 	}
 	p := taskPage{frame: q.frame("Task "+string(t.TaskID), "runs"), Task: t}
-	if p.Retry, err = q.offerRetry(t.TaskID); err != nil {
+	if p.Family, err = c.Control.TaskEffects(q.Context(), t.TaskID); err != nil {
+		return err
+	}
+	if p.Retry, err = q.offerRetry(t.TaskID, p.MayAct()); err != nil {
 		return err
 	}
 	if p.Runs, err = c.Control.TaskRuns(q.Context(), t.TaskID); err != nil {
@@ -148,23 +151,6 @@ func (c *Console) continueRun(q *request) (string, error) {
 	}
 	seen := protocol.Mismatch{Reason: q.PostFormValue("mismatch"), Recorded: q.PostFormValue("recorded"), Requested: q.PostFormValue("requested")}
 	return "/runs/" + id.String() + "?done=continued", c.Control.ContinueRun(q.Context(), id, seen, q.by())
-}
-
-func (c *Console) retryTask(q *request) (string, error) {
-	r := store.RetryTask{
-		TaskID: protocol.TaskID(q.PostFormValue("task")), Actor: q.by(), Fresh: q.PostFormValue("fresh") != "",
-		RepeatEffects: q.PostFormValue("repeat_effects") != "", KeepSignals: q.PostFormValue("keep_signals") != "",
-	}
-	run, err := c.Control.RetryTask(q.Context(), r)
-	var effects *store.EffectsExistError
-	if errors.As(err, &effects) {
-		return "", formError{"A fresh run would repeat effects: " + effects.Error() +
-			". Resume instead, or allow repeating them."}
-	}
-	if err != nil {
-		return "", err
-	}
-	return "/runs/" + run.String() + "?done=retried", nil
 }
 
 type searchPage struct {

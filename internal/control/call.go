@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -112,9 +113,11 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 			}
 		}
 		switch earlier := found.Existing; {
-		case earlier != nil && len(earlier.Digests) > 0 && !slices.Contains(earlier.Digests, q.Digest):
-			reason := "a call with the same intent and other arguments has the status " + earlier.Status
-			return Call{CallView: store.CallView{ID: earlier.ID, Tool: tool.Name, Status: CallConflict, TimesDone: earlier.TimesDone, Reason: reason}}, nil
+		case earlier != nil && earlier.Conflict:
+			return Call{CallView: store.CallView{
+				ID: earlier.ID, Tool: tool.Name, Status: CallConflict, TimesDone: earlier.TimesDone, Request: earlier.Request,
+				Reason: describeConflict(earlier.Request) + " has the status " + earlier.Status,
+			}}, nil
 		case earlier != nil:
 			return Call{CallView: *earlier, Replayed: true}, nil
 		case found.NextTask == "":
@@ -131,6 +134,13 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 			return Call{}, created[0].Err
 		}
 	}
+}
+
+func describeConflict(c protocol.Comparison) string {
+	if c == protocol.RequestUnknown {
+		return "a call with the same intent and arguments that cannot be compared"
+	}
+	return "a call with the same intent and other arguments"
 }
 
 // newCallQuery checks a request and encrypts it.
@@ -179,7 +189,7 @@ func checkCall(tool Tool, q store.CallQuery) error {
 	case protocol.HoldsSealed(q.Request):
 		return invalidField("arguments", `"$sealed" is reserved`)
 	}
-	for _, pointer := range []string{tool.Capabilities.IntentKey, tool.Capabilities.ResourceKey} {
+	for _, pointer := range append(intentkey.Fields(tool.Capabilities.IntentKey), tool.Capabilities.ResourceKey) {
 		if value, err := protocol.Lookup(q.Request, pointer); err != nil || string(value) == "null" || string(value) == `""` {
 			return invalidField(pointer, "is required, and cannot be empty")
 		}
@@ -256,11 +266,11 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	switch {
 	case c.IsOpen(): // the operation may have ended since, and its result would contradict the status
 	case c.Status == CallConflict:
-		c.Reason = "another task has made a call with the same intent and other arguments"
+		c.Reason = "another task has made " + describeConflict(c.Request)
 	case c.OperationID != "":
 		op, err := s.GetOperation(ctx, c.OperationID)
 		if errors.Is(err, protocol.ErrNotFound) {
-			op.Result, c.Reason = json.RawMessage(`{"$purged":true}`), "the call has been purged, and may have had other arguments for this intent"
+			op.Result, c.Reason = json.RawMessage(`{"$purged":true}`), "the call's result has been purged"
 		} else if err != nil {
 			return err
 		}

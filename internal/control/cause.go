@@ -79,6 +79,10 @@ func newCause(kind store.CauseKind, since time.Time, summary, advice string) *st
 // parkCause covers the reasons that a worker records when it parks a run.
 func (d diagnosis) parkCause(f store.RunFacts) *store.Cause {
 	switch {
+	case f.FailedUndo != "":
+		c := newCause(store.CauseReview, f.Since, "waits for an undo that has failed", "Retry the undo's task, or settle the operation.")
+		c.OperationID = f.FailedUndo
+		return c
 	case f.Question != nil:
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
 	case f.Blocked != nil:
@@ -86,7 +90,7 @@ func (d diagnosis) parkCause(f store.RunFacts) *store.Cause {
 			"Deploy the code that wrote the journal, or let the run continue with the current code.")
 	case f.MissingTool != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker with tool "+f.MissingTool+" has taken it",
-			"Check the name, or add the tool and its data rules to the workers' configuration (see leasehold tool list).")
+			"Check the name, or add the tool and its data rules to the workers' configuration. A change may also await leasehold tool dismiss (see tool list).")
 	case f.MissingModel != "":
 		if short := shortageOf(d.workers.Reports, demand{f.Workflow, f.Queue, f.MissingModel}); short.missing != "" && !d.workers.Incomplete {
 			return newCause(store.CauseNoWorker, f.Since, short.summary(), short.advice(d.hideShared))

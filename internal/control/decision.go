@@ -98,14 +98,15 @@ func (s *Service) AuthorizeResend(ctx context.Context, id protocol.OperationID, 
 	return s.store.AuthorizeResend(ctx, id, seen, acceptDuplicate, by)
 }
 
-// SettleOperation marks an unknown operation as compensated.
+// SettleOperation marks an effect as undone, or gives up its undo.
 func (s *Service) SettleOperation(ctx context.Context, q store.Settlement) error {
 	ctx, err := s.admitOperation(ctx, q.OperationID)
 	if err != nil {
 		return err
 	}
 	if err := cmp.Or(CheckReason(q.Actor),
-		require((q.CompensatedBy == "") != (q.External == ""), "compensated_by", "or an external reference must be given, but not both")); err != nil {
+		require(!q.GiveUp || q.CompensatedBy == "" && q.External == "", "give_up", "cannot be combined with what has undone the effect"),
+		require(q.GiveUp || (q.CompensatedBy == "") != (q.External == ""), "compensated_by", "or an external reference must be given, but not both")); err != nil {
 		return err
 	}
 	return s.store.SettleOperation(ctx, q)

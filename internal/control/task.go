@@ -1,7 +1,9 @@
 package control
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -61,5 +63,45 @@ func (s *Service) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Ru
 	if err := CheckReason(r.Actor); err != nil && r.RepeatEffects {
 		return protocol.RunID{}, err
 	}
+	if err := checkSteps(r); err != nil {
+		return protocol.RunID{}, err
+	}
 	return s.store.RetryTask(ctx, r)
+}
+
+// ChosenSteps returns the steps of a retry for the values of a flag or a form. An empty value chooses no step.
+func ChosenSteps(values []string) *[]protocol.StepID {
+	if values == nil {
+		return nil
+	}
+	steps := []protocol.StepID{}
+	for _, value := range values {
+		if value != "" {
+			steps = append(steps, protocol.StepID(value))
+		}
+	}
+	return &steps
+}
+
+func checkSteps(r store.RetryTask) error {
+	return require(r.Steps == nil || !slices.ContainsFunc(*r.Steps, func(id protocol.StepID) bool { return !isStorable(string(id)) }),
+		"step", "must be text")
+}
+
+// PlanRetry says what RetryTask would do.
+func (s *Service) PlanRetry(ctx context.Context, r store.RetryTask) (store.RetryPlan, error) {
+	ctx, err := s.admitTask(ctx, r.TaskID)
+	if err := cmp.Or(err, checkSteps(r)); err != nil {
+		return store.RetryPlan{}, err
+	}
+	return s.store.PlanRetry(ctx, r)
+}
+
+// TaskEffects returns the effects of a task's family with their states. It has no documents to mask.
+func (s *Service) TaskEffects(ctx context.Context, id protocol.TaskID) (store.TaskEffects, error) {
+	ctx, err := s.admitTask(ctx, id)
+	if err != nil {
+		return store.TaskEffects{}, err
+	}
+	return s.store.TaskEffects(ctx, id)
 }

@@ -68,7 +68,9 @@ func (s *Server) callTool(t *tool) action {
 		if err != nil || started.Status == control.CallConflict {
 			return s.describe(started), err
 		}
-		return s.await(ctx, v, started.ID, started.Replayed)
+		got, err := s.await(ctx, v, started.ID, started.Replayed)
+		got.Arguments = cmp.Or(got.Arguments, started.Request)
+		return got, err
 	}
 }
 

@@ -102,7 +102,6 @@ func TestDenialIsReturnedForAnHour(t *testing.T) {
 	}
 	age(55)
 	s.expect(s.call("wire", refund), "denied", r.Call, `"reason":"too much"`, `"replayed":true`)
-	s.expect(s.call("wire", `{"amount":90,"charge":"ch_1"}`), "conflict", "denied")
 	age(65)
 	r = s.call("wire", refund)
 	s.approve(r)
@@ -237,7 +236,8 @@ func TestCallOutlivesItsPurge(t *testing.T) {
 	first := s.until(s.call("pay_refund", refund), "succeeded")
 	s.untilEnded()
 	must(s.Operator.EraseTask(t.Context(), protocol.TaskID(first.Call), false, operator))(t)
-	purged := s.expect(s.call("pay_refund", refund), "succeeded", `"result":{"$purged":true}`, first.Receipt, `"times_done":1`, "other arguments")
+	purged := s.expect(s.call("pay_refund", refund), "succeeded", `"result":{"$purged":true}`, first.Receipt, `"times_done":1`, `"arguments":"same"`)
+	s.expect(s.call("pay_refund", `{"amount":1,"charge":"ch_1"}`), "conflict", `"arguments":"different"`)
 	s.until(purged, "succeeded")
 	s.expect(s.until(s.call("pay_refund", after(first.Receipt, refund)), "succeeded"), "succeeded", `"times_done":2`)
 	s.expectLedger(2, refund, refund)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // maxResultBytes is about a fifth of a common context window.
@@ -24,15 +25,17 @@ const (
 
 // reply is the JSON of the one text block of a result. Clients show their model nothing else.
 type reply struct {
-	Status           string          `json:"status"`
-	Call             string          `json:"call,omitempty"`
-	Replayed         bool            `json:"replayed"`
-	TimesDone        int             `json:"times_done"`
-	Result           json.RawMessage `json:"result,omitempty"`
-	Receipt          string          `json:"receipt,omitempty"`
-	AmendedArguments json.RawMessage `json:"amended_arguments,omitempty"`
-	Reason           string          `json:"reason,omitempty"`
-	Next             string          `json:"next"`
+	Status           string              `json:"status"`
+	Call             string              `json:"call,omitempty"`
+	Replayed         bool                `json:"replayed"`
+	TimesDone        int                 `json:"times_done"`
+	Result           json.RawMessage     `json:"result,omitempty"`
+	Receipt          string              `json:"receipt,omitempty"`
+	AmendedArguments json.RawMessage     `json:"amended_arguments,omitempty"`
+	Arguments        protocol.Comparison `json:"arguments,omitempty"`
+	ChangedBy        string              `json:"changed_by,omitempty"`
+	Reason           string              `json:"reason,omitempty"`
+	Next             string              `json:"next"`
 
 	tool control.Tool
 	// expected marks a reply that is no error.
@@ -43,6 +46,7 @@ func (s *Server) describe(c control.Call) reply {
 	r := reply{
 		Status: c.Status, Call: c.ID, Replayed: c.Replayed, TimesDone: c.TimesDone, Result: shorten(c.Result), Receipt: c.Receipt,
 		AmendedArguments: shorten(c.AmendedRequest), Reason: c.Reason, expected: c.IsOpen() || c.Status == control.CallSucceeded,
+		Arguments: c.Request, ChangedBy: c.ChangedBy,
 	}
 	if t := s.tools[c.Tool]; t != nil {
 		r.tool = t.Tool
@@ -106,6 +110,10 @@ func (r reply) adviceAfterSuccess() string {
 		return "Use the result."
 	case r.AmendedArguments != nil:
 		return advice + ", but an operator changed its arguments to amended_arguments, so do not call it again."
+	case r.Replayed && r.ChangedBy != "":
+		advice = "This request sent nothing, and a later call has changed the resource since this action was done, which the user must be told"
+	case r.Arguments == protocol.RequestUnknown:
+		advice = "This request sent nothing, because an earlier call has the same intent, but that may have had other arguments"
 	case r.Replayed:
 		advice = "An earlier call has done this action, and it was not done again"
 	}

@@ -40,7 +40,7 @@ func TestTokenSeesOnlyTheExposedToolsOfItsScope(t *testing.T) {
 	t.Parallel()
 	s := setupIdle(t, nil)
 	for token, want := range map[string]string{
-		"acme":   "again brief card down leasehold_cancel leasehold_wait lookup pay_refund wire",
+		"acme":   "again brief card down leasehold_cancel leasehold_wait lookup pay_refund switch topup wire",
 		"reader": "leasehold_cancel leasehold_wait lookup",
 		"orders": "leasehold_cancel leasehold_wait",
 	} {

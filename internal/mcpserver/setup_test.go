@@ -48,6 +48,8 @@ tools:
   - {name: lookup, kind: http, expose: true, config: {url: URL, capabilities: {class: none, read_only: true}}}
   - {name: down, kind: http, expose: true, config: {url: "http://127.0.0.1:1", capabilities: {class: none, once_within: 1h}}}
   - {name: internal, kind: http, config: {url: URL, capabilities: {class: none, once_within: 1h}}}
+  - {name: switch, kind: http, expose: true, config: {url: URL, capabilities: {class: none, once_within: 1h, resource_key: /id, sets_state: true}}}
+  - {name: topup, kind: http, expose: true, config: {url: URL, capabilities: {class: none, once_within: 1h, resource_key: /id, intent_key: [/id, /n]}}}
   - name: card
     kind: http
     expose: true

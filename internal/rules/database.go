@@ -144,3 +144,22 @@ const inputIsHiddenSQL = `SELECT leasehold.input_is_hidden(@workflow, nullif(@in
 func (d *Database) InputIsHidden(ctx context.Context, workflow string, input json.RawMessage, tools []string) (bool, error) {
 	return queryValue[bool](ctx, d, "find hidden fields", inputIsHiddenSQL, pgx.NamedArgs{"workflow": workflow, "input": string(input), "tools": tools})
 }
+
+// -- name: UnfinishedRunsOfEdition2
+const unfinishedRunsSQL = `SELECT count(*) FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id) WHERE r.journal_format >= 4`
+
+// UnfinishedRunsOfEdition2 counts the runs that workers up to protocol 3 do not take. dsn is the migrator's.
+func UnfinishedRunsOfEdition2(ctx context.Context, dsn string) (n int, err error) {
+	conn, err := dbconn.Connect(ctx, dsn)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SET LOCAL ROLE leasehold_owner"); err != nil {
+			return err
+		}
+		return tx.QueryRow(ctx, unfinishedRunsSQL).Scan(&n)
+	})
+	return n, err
+}

@@ -98,13 +98,8 @@ func (p *Process) Run(ctx context.Context, log *slog.Logger, differs func(int), 
 	next := report()
 	var loop sync.WaitGroup
 	loop.Go(func() {
-		for {
-			select {
-			case <-reporting.Done():
-				return
-			case <-time.After(backoff.Spread(next)):
-				next = report()
-			}
+		for p.pause(reporting, backoff.Spread(next)) {
+			next = report()
 		}
 	})
 	err := work(p.Context(ctx))
@@ -114,6 +109,22 @@ func (p *Process) Run(ctx context.Context, log *slog.Logger, differs func(int), 
 	defer cancel()
 	_, _ = p.Report(last, 0) // the report expires anyway
 	return err
+}
+
+// pause waits for d, and reports whether ctx is still live. It ends early after a new connection, which may be
+// to a restored database that lacks the report.
+func (p *Process) pause(ctx context.Context, d time.Duration) bool {
+	connections, over := p.db.pool.Stat().NewConnsCount(), time.After(d)
+	for p.db.pool.Stat().NewConnsCount() == connections {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-over:
+			return true
+		case <-time.After(retryInterval):
+		}
+	}
+	return true
 }
 
 type processKey struct{}

@@ -24,6 +24,7 @@ type Tool struct {
 	OnceWithinMS     int64  `json:"once_within_ms,omitempty"`
 	IntentKey        string `json:"intent_key,omitempty"`
 	ResourceKey      string `json:"resource_key,omitempty"`
+	SetsState        bool   `json:"sets_state,omitempty"`
 	// Formerly is the name under which the tool's intents are stored, if it is not its own.
 	Formerly  string  `json:"formerly,omitempty"`
 	Protected []Field `json:"protected,omitempty"`
@@ -52,6 +53,7 @@ func (t Tool) String() string {
 	add(t.OnceWithinMS > 0, fmt.Sprint("once_within ", time.Duration(t.OnceWithinMS)*time.Millisecond))
 	add(t.IntentKey != "", "intent_key "+t.IntentKey)
 	add(t.ResourceKey != "", "resource_key "+t.ResourceKey)
+	add(t.SetsState, "sets_state")
 	add(t.Formerly != "", "formerly "+t.Formerly)
 	add(t.Repeat != "", "repeat "+t.Repeat)
 	for _, f := range t.Protected {

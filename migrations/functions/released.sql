@@ -139,6 +139,27 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 
+-- retry_task_v2 is retry_task_v3 without chosen steps. Its callers read an outcome that they do not know as
+-- effects_exist, so they get the nearest one that they know.
+CREATE OR REPLACE FUNCTION leasehold.retry_task_v2(
+  p_task text, p_fresh boolean, p_repeat_effects boolean, p_keep_signals boolean, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, run_id uuid, effects text[])
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT CASE WHEN r.outcome = 'child_compensated' THEN 'compensated' WHEN r.outcome = 'parent_compensated' THEN 'parent_acted'
+              WHEN r.outcome = 'child_archived' THEN 'archived' WHEN r.outcome = 'child_live' THEN 'run_live' ELSE r.outcome END, r.run_id, r.effects
+  FROM retry_task_v3(p_task, p_fresh, p_repeat_effects, p_keep_signals, NULL, p_actor, p_reason) r
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.retry_task_v2 TO leasehold_operator;
+
+-- settle_operation is settle_operation_v2 that gives nothing up.
+CREATE OR REPLACE FUNCTION leasehold.settle_operation(
+  p_id text, p_revision bigint, p_by text, p_external text, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint, why text)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM settle_operation_v2(p_id, p_revision, p_by, p_external, false, p_actor, p_reason)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.settle_operation TO leasehold_operator;
+
 -- retry_task is retry_task_v2 that leaves unreceived signals with the old run.
 CREATE OR REPLACE FUNCTION leasehold.retry_task(
   p_task text, p_fresh boolean, p_repeat_effects boolean, p_actor text, p_reason text

@@ -35,12 +35,13 @@ func (c *Client) AuthorizeResend(
 	return c.act(ctx, map[string]any{"reason": by.Reason, "revision": seen, "accept_duplicate": acceptDuplicate}, "operations", string(id), "resend")
 }
 
-// SettleOperation marks an unknown operation as compensated. Its status stays
-// unknown.
+// SettleOperation marks an effect as undone, or gives up its undo. See [store.Store.SettleOperation].
 func (c *Client) SettleOperation(ctx context.Context, s store.Settlement) error {
-	return c.act(ctx, map[string]any{
-		"reason": s.Actor.Reason, "revision": s.Revision, "compensated_by": s.CompensatedBy, "external": s.External,
-	}, "operations", string(s.OperationID), "settle")
+	body := map[string]any{"reason": s.Actor.Reason, "revision": s.Revision, "compensated_by": s.CompensatedBy, "external": s.External}
+	if s.GiveUp { // an older server refuses the member
+		body["give_up"] = true
+	}
+	return c.act(ctx, body, "operations", string(s.OperationID), "settle")
 }
 
 // ApproveOperation allows an operation that awaits approval to be sent.

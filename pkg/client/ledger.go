@@ -86,15 +86,37 @@ func (c *Client) GetTask(ctx context.Context, id protocol.TaskID) (store.TaskVie
 	return do[store.TaskView](ctx, c, get("tasks", string(id)))
 }
 
+// TaskEffects returns the effects of a task and its descendants, and whether they stand.
+func (c *Client) TaskEffects(ctx context.Context, id protocol.TaskID) (store.TaskEffects, error) {
+	return do[store.TaskEffects](ctx, c, get("tasks", string(id), "effects"))
+}
+
+// PlanRetry says what [Client.RetryTask] would do, and changes nothing.
+func (c *Client) PlanRetry(ctx context.Context, r store.RetryTask) (store.RetryPlan, error) {
+	ask := get("tasks", string(r.TaskID), "retry")
+	ask.query = values("fresh", strconv.FormatBool(r.Fresh), "repeat_effects", strconv.FormatBool(r.RepeatEffects))
+	if r.Steps != nil {
+		ask.query.Set("no_steps", strconv.FormatBool(len(*r.Steps) == 0))
+		for _, step := range *r.Steps {
+			ask.query.Add("step", string(step))
+		}
+	}
+	return do[store.RetryPlan](ctx, c, ask)
+}
+
 // RetryTask starts a new run of a finished task and returns its ID. See
 // [store.Store.RetryTask].
 func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.RunID, error) {
 	body := struct {
-		Reason        string `json:"reason"`
-		Fresh         bool   `json:"fresh"`
-		RepeatEffects bool   `json:"repeat_effects"`
-		KeepSignals   bool   `json:"keep_signals,omitempty"` // an older server refuses the member
-	}{r.Actor.Reason, r.Fresh, r.RepeatEffects, r.KeepSignals}
+		Reason        string            `json:"reason"`
+		Fresh         bool              `json:"fresh"`
+		RepeatEffects bool              `json:"repeat_effects"`
+		KeepSignals   bool              `json:"keep_signals,omitempty"` // an older server refuses the member
+		Steps         []protocol.StepID `json:"steps,omitzero"`
+	}{r.Actor.Reason, r.Fresh, r.RepeatEffects, r.KeepSignals, nil}
+	if r.Steps != nil {
+		body.Steps = append([]protocol.StepID{}, *r.Steps...)
+	}
 	got, err := do[struct {
 		RunID protocol.RunID `json:"run_id"`
 	}](ctx, c, post(body, "tasks", string(r.TaskID), "retry"))
@@ -226,7 +248,7 @@ func (c *Client) ListOperations(ctx context.Context, f store.OperationFilter, p 
 	}
 	for name, is := range map[string]bool{
 		"needs_person": f.NeedsPerson, "needs_approval": f.NeedsApproval, "contradicted": f.Contradicted, "settled": f.Settled,
-		"unassigned": f.Unassigned, "awake": f.Awake,
+		"unassigned": f.Unassigned, "awake": f.Awake, "undo_failed": f.UndoFailed,
 	} {
 		if is {
 			ask.query.Set(name, "true")

@@ -31,6 +31,17 @@ type Effect struct {
 	Status      OperationStatus `json:"status,omitempty"`
 }
 
+// Comparison says how the request of a stopped repeat relates to that of the earlier operation.
+type Comparison string
+
+// The results of a comparison.
+const (
+	RequestSame      Comparison = "same"
+	RequestDifferent Comparison = "different"
+	// RequestUnknown means that they have encrypted values, or that the earlier request is lost.
+	RequestUnknown Comparison = "unknown"
+)
+
 // Question asks an operator to send a signal.
 type Question struct {
 	Step   StepID `json:"step_id"`

@@ -1,8 +1,10 @@
 package store_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -344,14 +346,14 @@ func TestAmendmentWaitsWhileTheEncryptionOfIntentsChanges(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	op := b.refund("")
-	for _, sealing := range []string{"key 1", "key 2"} {
+	for _, sealing := range []string{`{"key":1}`, `{"key":2}`} {
 		b.reportAs(sealing, rules.Report{Edition: 2, Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
 	}
 	amendment := store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":2}`), Actor: ann}
 	if _, err := b.operator.AmendOperation(b.ctx, amendment); !errors.Is(err, protocol.ErrInvalid) {
 		t.Fatalf("before the dismissal: %v", err)
 	}
-	b.dismiss("key 1")
+	b.dismiss(`{"key":1}`)
 	_, err := b.operator.AmendOperation(b.ctx, amendment)
 	b.noError(err)
 }
@@ -379,4 +381,39 @@ func TestWorkerWithAnotherDigestKeyWaitsUnderEdition2(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestIntentThatASubmitterEncryptedOtherwiseWaits(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	report := func(name, sealing string) {
+		b.reportAs(name, rules.Report{Edition: 2, Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
+	}
+	call := func(key string) refund {
+		return b.call("refund", oncePerInvoice, `{"invoice":{"$sealed":{"box":"AA","for":"once#","mac":"`+key+strings.Repeat("a", 32)+`","v":1}}}`)
+	}
+	report("plain", `{}`)
+	early, other := call("1."), call("2.")
+	if holds := b.shown(early.ID).Hold + b.shown(other.ID).Hold; holds != "rulerule" {
+		t.Fatalf("before the rule: holds %q", holds)
+	}
+	report("encrypting", `{"fields":["/invoice"],"key":1}`)
+	b.dismiss("plain")
+	early.send(protocol.OperationSucceeded)
+	if hold := b.shown(other.ID).Hold; hold != "rule" {
+		t.Errorf("with another key: hold %q", hold)
+	}
+}
+
+func TestLostRulesReturnBeforeTheGateOpens(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	pool := b.open("worker", nil).Pool()
+	process := rules.On(pool).NewProcess("new", rules.Report{Role: "worker", Tools: toolRules{"pay": {Approval: true}}})
+	b.noError(process.Run(b.ctx, slog.New(slog.DiscardHandler), func(int) {}, func(ctx context.Context) error {
+		b.asSuperuser(`UPDATE leasehold.database_gate SET state = 'closed'; DELETE FROM leasehold.process_reports; DELETE FROM leasehold.tool_rules`)
+		pool.Reset()
+		b.until("the rule is back", func() bool { return pool.Ping(ctx) == nil && b.fleetRules().For("pay").Approval })
+		return nil
+	}))
 }

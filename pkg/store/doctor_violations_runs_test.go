@@ -83,6 +83,8 @@ func runViolations() []violation {
 			sql: []string{`DELETE FROM leasehold.lease_journal` + ofRun + ` AND epoch = 2`},
 		},
 		{code: "person-unaudited", name: "a cancellation", make: onCancelled, subject: "run", sql: []string{`DELETE FROM leasehold.audit_log` + ofRun + ` AND action = 'cancel'`}},
+		{code: "undo-failed", make: func(b *bundle) spot { return spot{op: string(b.failedTrip().hotel)} }, subject: "op"},
+		{code: "call-unsent", make: (*bundle).withUnsentCall, subject: "op"},
 		{code: "standing-effect", make: (*bundle).withStandingEffect, subject: "run"},
 		{code: "not-compensated", make: func(b *bundle) spot { return b.undone() }, subject: "run", sql: []string{
 			`DO $$ BEGIN ALTER TABLE leasehold.agent_tasks DROP CONSTRAINT agent_tasks_check; END $$`,

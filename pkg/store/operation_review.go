@@ -26,14 +26,14 @@ func (s *Store) AuthorizeResend(
 }
 
 // -- name: SettleOperation
-const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation($1, $2, $3, $4, $5, $6)`
+const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
 
-// SettleOperation records that the possible effect of an unknown operation has been compensated, by
-// a succeeded operation or by an external action. The operation stays unknown. The errors are those
-// of [Store.AuthorizeResend].
+// SettleOperation records that an effect has been undone in another way, or that its undo is given up. The
+// operation is unknown, or has succeeded and has a compensation. It keeps its status. A compensation that
+// has failed at it goes on. The errors are those of [Store.AuthorizeResend].
 func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 	return s.operatorAction(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,
-		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.Actor.Name, q.Actor.Reason)
+		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.GiveUp, q.Actor.Name, q.Actor.Reason)
 }
 
 // MaxQueried is the most operations that one call of [Store.QueryDoubts] schedules.

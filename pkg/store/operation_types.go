@@ -44,6 +44,10 @@ type Operation struct {
 	AmendedRequest json.RawMessage
 	// ToolError is the tool's error text, if it left the outcome unknown and an operator then decided it.
 	ToolError string
+	// Comparison and ChangedBy describe a stopped repeat: how its request compares with that of Repeats,
+	// and a later call on the same resource.
+	Comparison protocol.Comparison
+	ChangedBy  protocol.OperationID
 }
 
 // ClaimRequest asks for prepared operations to send.
@@ -193,8 +197,8 @@ type Approval struct {
 	Actor    Actor // must have a reason
 }
 
-// Settlement says how the possible effect of an unknown operation was compensated. Exactly one of
-// CompensatedBy and External must be set.
+// Settlement says how an effect was compensated, or that it stays. Exactly one of
+// CompensatedBy, External and GiveUp must be set.
 type Settlement struct {
 	OperationID protocol.OperationID
 	Revision    protocol.Revision // the expected revision
@@ -203,6 +207,8 @@ type Settlement struct {
 	// External names an action outside Leasehold, such as a ticket.
 	External string
 	Actor    Actor // must have a reason
+	// GiveUp leaves the effect of a succeeded operation in place.
+	GiveUp bool
 }
 
 // Queried counts the operations that [Store.QueryDoubts] selected, by outcome.

@@ -58,7 +58,7 @@ func (b *ResponseBudget) charge(op *Operation, cancelQuery context.CancelFunc) e
 	if b == nil || !op.Status.Final() {
 		return nil
 	}
-	if op.RunID != b.run && op.Status != protocol.OperationSucceeded {
+	if op.RunID != b.run && op.Status != protocol.OperationSucceeded && op.Repeats == "" {
 		op.Result = nil
 	}
 	b.mu.Lock()

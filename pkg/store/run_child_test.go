@@ -27,7 +27,10 @@ func adopting(task protocol.TaskID) func(*store.Write) {
 func (b *bundle) child(parent *held, step protocol.StepID) (protocol.TaskID, *held) {
 	b.t.Helper()
 	task := protocol.ChildTaskID(parent.lease.RunID, step)
-	parent.must(store.WriteEvent, startingChild(task))
+	parent.must(store.WriteEvent, func(w *store.Write) {
+		w.StepID = step
+		startingChild(task)(w)
+	})
 	return task, b.acquire(b.activeRun(task), ttl)
 }
 

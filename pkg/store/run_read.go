@@ -179,6 +179,8 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 		created, updated, sent pgtype.Timestamptz
 		detail                 *struct {
 			Repeats        protocol.OperationID `json:"repeats"`
+			Request        protocol.Comparison  `json:"request"`
+			ChangedBy      protocol.OperationID `json:"changed_by"`
 			Waited         bool                 `json:"waited"`
 			Result         json.RawMessage      `json:"result"`
 			AmendedRequest json.RawMessage      `json:"amended_request"`
@@ -194,6 +196,7 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 		v.ToolError = v.detail.ToolError
 	default:
 		v.Repeats, v.Waited, v.Result, v.AmendedRequest = v.detail.Repeats, v.detail.Waited, v.detail.Result, v.detail.AmendedRequest
+		v.Comparison, v.ChangedBy = v.detail.Request, v.detail.ChangedBy
 	}
 	v.RunID, v.RemoteID, v.ResolvedBy = v.run.Bytes, v.remote.String, v.resolvedBy.String
 	v.CreatedAt, v.UpdatedAt, v.FirstSentAt = v.created.Time, v.updated.Time, v.sent.Time

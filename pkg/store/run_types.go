@@ -54,11 +54,15 @@ type RetryTask struct {
 	// succeeded effects of earlier runs. If there are any, RepeatEffects and Actor.Reason must be
 	// set.
 	Fresh bool
-	// RepeatEffects also allows the retry of a child whose parent has acted on its outcome, or still may.
+	// RepeatEffects also allows the retry of a child whose parent has acted on its outcome, or still may,
+	// and that of a call of the MCP endpoint.
 	RepeatEffects bool
 	Actor         Actor
 	// KeepSignals moves the old run's unreceived signals to the new run.
 	KeepSignals bool
+	// Steps, unless nil, chooses the failed steps to repeat, by [RetryStep.StepID]. Unclear steps that it
+	// does not name keep their failure.
+	Steps *[]protocol.StepID
 }
 
 // AcquireRequest asks for runs from the queue.

@@ -32,6 +32,12 @@ type CallView struct {
 	Reason    string `json:"reason"`
 	// Digests are those of the caller's request and of the operation's. A purged call has none.
 	Digests []string `json:"digests"`
+	// Request compares the caller's request with this call's, and Conflict reports that the caller must not take the
+	// call for its own. Request is empty unless the call was found for a request, or has stopped one.
+	Request  protocol.Comparison `json:"request"`
+	Conflict bool                `json:"conflict"`
+	// ChangedBy is a later call that has changed the resource of a succeeded call, or may.
+	ChangedBy string `json:"changed_by"`
 }
 
 // -- name: ReadCall

@@ -53,6 +53,8 @@ type RunFacts struct {
 	// query's tools.
 	NamesTool  bool             `json:"names_tool"`
 	Operations []OperationFacts `json:"operations"`
+	// FailedUndo is an operation whose failed undo the run waits for.
+	FailedUndo protocol.OperationID `json:"failed_undo"`
 }
 
 // OperationFacts describes a prepared or unknown operation in [RunFacts].

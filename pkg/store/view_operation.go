@@ -31,12 +31,14 @@ type OperationFilter struct {
 	Unassigned bool
 	// Awake excludes snoozed operations.
 	Awake bool
+	// UndoFailed keeps only operations at whose undo a compensation has stopped.
+	UndoFailed bool
 }
 
 // statuses returns the open and final statuses whose indexes hold every match. It returns none if
 // the filter names its operations in another way.
 func (f OperationFilter) statuses() (open, final []string) {
-	if !f.RunID.IsZero() || f.Contradicted || f.Settled {
+	if !f.RunID.IsZero() || f.Contradicted || f.Settled || f.UndoFailed {
 		return nil, nil
 	}
 	for _, status := range protocol.OperationStatuses() {
@@ -54,7 +56,7 @@ func (f OperationFilter) statuses() (open, final []string) {
 }
 
 // ListOperations lists operations without their bodies, newest first. It scans until the page is
-// full. It includes archived operations only if f.RunID or f.Contradicted is set.
+// full. It includes archived operations only if f.RunID, f.Contradicted or f.UndoFailed is set.
 func (s *Store) ListOperations(ctx context.Context, f OperationFilter, p Page) ([]OperationView, error) {
 	return fillPage(ctx, f, p, s.ScanOperations)
 }
@@ -72,7 +74,7 @@ func (s *Store) ScanOperations(ctx context.Context, f OperationFilter, p Page) (
 	run := nullRun(f.RunID)
 	list, err = query(ctx, s, retried("list operations", browse.FilteredOperationsSQL, browse.Listed, end.At, end.ID,
 		string(f.Status), f.Tool, run, f.NeedsPerson, f.Settled, f.NeedsApproval, f.Contradicted, f.AssignedTo, f.Unassigned, f.Awake,
-		run != nil || f.Contradicted, limit, stop.At, stop.ID, append(open, final...),
+		run != nil || f.Contradicted || f.UndoFailed, limit, stop.At, stop.ID, append(open, final...), f.UndoFailed,
 	).byKey(), scanOperationView)
 	if err != nil || len(list) == limit {
 		return list, Cursor{}, err

@@ -170,6 +170,7 @@ type Capabilities struct {
 	// most one of the tool's operations per value is in flight or unknown at a time.
 	ResourceKey string `json:"resource_key,omitempty"`
 	// IntentKey is an optional JSON Pointer into the request, such as "/invoice".
+	// Several are written as "/charge, /amount".
 	// It names the intent for OnceWithinMS. Without that, an operation needs approval
 	// while another with the same task, tool and value is open.
 	IntentKey string `json:"intent_key,omitempty"`
@@ -199,6 +200,9 @@ type Capabilities struct {
 	// TrustAnnotations gives an operation ReadOnly if the server of its pattern annotates the tool
 	// so. Such an operation has no OnceWithinMS and no IntentKey.
 	TrustAnnotations bool `json:"trust_annotations,omitempty"`
+	// SetsState declares that a call sets its resource to a state, such as on or off. A later call on
+	// that resource then frees the intent. Never set it for a call that adds something, such as a payment.
+	SetsState bool `json:"sets_state,omitempty"`
 }
 
 // Hidden lists the fields to hide from operators, as JSON Pointers into the

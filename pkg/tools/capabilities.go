@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -104,6 +105,15 @@ func (c Capabilities) Validate() error {
 	if c.OnceWithinMS != 0 && c.ReadOnly {
 		refuse("once_within: a read_only tool has no effect to repeat")
 	}
+	if len(intentkey.Fields(c.ResourceKey)) > 1 {
+		refuse("resource_key: must be one field")
+	}
+	if c.SetsState && (c.OnceWithinMS == 0 || c.ResourceKey == "") {
+		refuse("sets_state: needs once_within and resource_key")
+	}
+	if c.SetsState && c.IntentKey != "" && (c.IntentKey == c.ResourceKey || !intentkey.Overlaps(c.IntentKey, c.ResourceKey)) {
+		refuse("sets_state: intent_key must be absent, or have the resource and the state")
+	}
 	if c.AbsenceIsProof && !c.Query {
 		refuse("absence_is_proof: needs a query")
 	}
@@ -155,6 +165,8 @@ type CapabilityConfig struct {
 	OnceWithin      time.Duration `yaml:"once_within"`
 
 	SeparateApprover bool `yaml:"separate_approver"`
+	// SetsState lets a later call on the same resource free an intent.
+	SetsState bool `yaml:"sets_state"`
 }
 
 // Capabilities converts c. query reports whether the tool supports queries.
@@ -179,5 +191,6 @@ func (c CapabilityConfig) Capabilities(query bool) Capabilities {
 		OnceWithinMS:    window,
 
 		SeparateApprover: c.SeparateApprover,
+		SetsState:        c.SetsState,
 	}
 }

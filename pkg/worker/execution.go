@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -105,7 +106,7 @@ func (e *execution) HasTool(name string) bool {
 // AwaitRules precedes workflow.Run.Encrypt. It parks the run if this worker cannot apply the tool's rules.
 func (e *execution) AwaitRules(tool string) error {
 	s := e.session.Load()
-	if s.worker.missingRule(tool) == "" {
+	if s.worker.missingRule(tool) == "" || !e.HasTool(tool) && !rules.FleetHas(s.worker.alive, tool, "") {
 		return nil
 	}
 	if err := e.Flush(); err != nil {

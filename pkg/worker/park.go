@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -103,6 +104,8 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 // missingGrace is how many lease lifetimes a run waits for a tool or model that no process has.
 const missingGrace = 10
 
+const minMissingPause = 500 * time.Millisecond
+
 // parkForWorker leaves the run to a worker that has what it needs. It returns nil instead if the
 // grace period is over and no running process has that.
 //
@@ -111,13 +114,12 @@ const missingGrace = 10
 // attempt, and after its timeout any worker can acquire the run.
 func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
 	log := s.log.With("revision", s.journal.revision())
-	rule := s.worker.missingRule(need.Tool)
-	lacksRule := rule != "" || s.worker.tool(s.ctx, need.Tool) != nil // the rule may have lapsed since the caller's check
+	lacksRule := s.worker.tool(s.ctx, need.Tool) != nil
 	switch {
 	case need.Model != "":
 		log.WarnContext(ctx, "run needs a model that this worker does not have", "model", need.Model)
 	case lacksRule:
-		log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "tool", need.Tool, "rule", rule)
+		log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "tool", need.Tool, "rule", s.worker.missingRule(need.Tool))
 	default:
 		log.WarnContext(ctx, "run needs a tool that this worker does not have", "tool", need.Tool)
 	}
@@ -129,7 +131,9 @@ func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
 	if !lacksRule && !inGrace && !rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
 		return nil
 	}
-	return s.park(ctx, store.Wait{Timeout: s.worker.cfg.LeaseTTL}, rec, nil)
+	// The next worker may be the wrong one too, so the first pauses are short.
+	pause := min(max(s.clock.dbStart.Sub(rec.Since)/10, minMissingPause), s.worker.cfg.LeaseTTL)
+	return s.park(ctx, store.Wait{Timeout: backoff.Spread(pause)}, rec, nil)
 }
 
 // parkForTool is parkForWorker with ErrUnknownTool for the end of the wait.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -80,20 +81,25 @@ func (w *Worker) decideRepeats(ctx context.Context) {
 // once_within needs. The database refuses the same requests, but cannot give the reason.
 func checkKeys(in workflow.Intent, c tools.Capabilities) error {
 	once := c.OnceWithinMS > 0
-	for _, key := range []struct{ name, pointer string }{{"resource_key", c.ResourceKey}, {"intent_key", c.IntentKey}} {
-		if key.pointer == "" {
-			continue
-		}
-		value, err := protocol.Lookup(in.Body, key.pointer)
-		if errors.Is(err, protocol.ErrNotFound) || string(value) == "null" || once && key.name == "intent_key" && string(value) == `""` {
-			return fmt.Errorf("the field %s is missing or empty, and tool %q needs it as its %s", key.pointer, in.Tool, key.name)
+	const problem = "the field %s is missing or empty, and tool %q needs it as its %s"
+	isMissing := func(pointer string) bool {
+		value, err := protocol.Lookup(in.Body, pointer)
+		return errors.Is(err, protocol.ErrNotFound) || string(value) == "null"
+	}
+	if c.ResourceKey != "" && isMissing(c.ResourceKey) {
+		return fmt.Errorf(problem, c.ResourceKey, in.Tool, "resource_key")
+	}
+	if c.IntentKey != "" {
+		// Without once_within, a key of one field may be an empty string.
+		if _, field := intentkey.Value(c.IntentKey, in.Body); field != "" && (once || isMissing(c.IntentKey)) {
+			return fmt.Errorf(problem, field, in.Tool, "intent_key")
 		}
 	}
 	if !once || !protocol.HoldsSealed(in.Body) {
 		return nil
 	}
 	_, err := protocol.ReplaceEach(in.Body, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
-		if s, ok := protocol.ParseSealed(value); ok && s.For != "once#" && protocol.PointersOverlap(pointer, c.IntentKey) {
+		if s, ok := protocol.ParseSealed(value); ok && s.For != "once#" && intentkey.Overlaps(c.IntentKey, pointer) {
 			return nil, fmt.Errorf("once_within of tool %q cannot compare the field %s, which was encrypted elsewhere: set intent_key to another field", in.Tool, pointer)
 		}
 		return nil, nil

@@ -36,14 +36,14 @@ func newToolSnapshot(c tools.Capabilities) (*toolSnapshot, error) {
 	}
 	snapshot := &toolSnapshot{Capabilities: c, stored: stored}
 	keyless := c
-	keyless.OnceWithinMS, keyless.IntentKey, keyless.ResourceKey = 0, "", ""
+	keyless.OnceWithinMS, keyless.IntentKey, keyless.ResourceKey, keyless.SetsState = 0, "", "", false
 	if keyless != c {
 		if snapshot.keyless, err = newToolSnapshot(keyless); err != nil {
 			return nil, err
 		}
 	}
 	if c.TrustAnnotations && !c.ReadOnly {
-		c.ReadOnly, c.OnceWithinMS, c.IntentKey = true, 0, "" // a read has no effect to repeat
+		c.ReadOnly, c.OnceWithinMS, c.IntentKey, c.SetsState = true, 0, "", false // a read has no effect to repeat
 		snapshot.ifReadOnly, err = newToolSnapshot(c)
 	}
 	return snapshot, err

@@ -25,6 +25,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -81,7 +83,7 @@ type Worker struct {
 // New returns a worker for the given workflows. It never acquires runs of other workflows. New logs
 // a warning if st lacks optional methods; see [Store].
 func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, metrics Metrics) (*Worker, error) {
-	if err := cfg.Validate(); err != nil {
+	if err := cmp.Or(cfg.Validate(), contexts.Check()); err != nil {
 		return nil, err
 	}
 	w := &Worker{

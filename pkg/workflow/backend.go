@@ -161,4 +161,8 @@ type Operation struct {
 	AmendedRequest json.RawMessage
 	// ToolError is the tool's error text, if it left the outcome unknown and an operator then decided it.
 	ToolError string
+	// Comparison and ChangedBy describe a stopped repeat: how its request compares with that of Repeats,
+	// and a later call on the same resource.
+	Comparison protocol.Comparison
+	ChangedBy  protocol.OperationID
 }

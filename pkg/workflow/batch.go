@@ -286,7 +286,7 @@ func (b *batch) rejection(op operation, response json.RawMessage, continued bool
 		}
 	}
 	if op.Repeats != "" {
-		return &RepeatError{Step: op.Step, Tool: op.Tool, OperationID: op.ID, Earlier: op.Repeats, Result: response}
+		return b.newRepeatError(op, response)
 	}
 	if op.Waited {
 		return fmt.Errorf("%w while it waited for an operation with the same intent: %w", err, ErrMayTakeEffect)

@@ -124,6 +124,7 @@ func (b *batch) timeoutError(ctx context.Context, id protocol.StepID, mayTakeEff
 		last.journaled = true
 		for _, c := range b.calls {
 			last.steps = append(last.steps, c.op.Step)
+			b.sequels.mark(c.op.Step)
 		}
 	}
 	return err

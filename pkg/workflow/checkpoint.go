@@ -44,6 +44,10 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode checkpoint: %w", err)
 	}
+	if r.isBehindEarlierRun() {
+		r.state.Checkpoint, r.checkpoints.unsaved = payload, true
+		return nil
+	}
 	if r.shapes.name(checkpointShape, reflect.TypeOf(v)) {
 		r.pending = append(r.pending, note{}) // it carries the shape, which a checkpoint has no room for
 	}
@@ -52,6 +56,20 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	}
 	r.state.Checkpoint = payload
 	return nil
+}
+
+// isBehindEarlierRun reports whether the replay after a task retry has yet to reach something that it must. A checkpoint
+// would follow that in the journal, so an execution that resumed from it could skip a refund unnoticed.
+func (r *Run) isBehindEarlierRun() bool {
+	if r.journal.inherited == 0 {
+		return false
+	}
+	for _, m := range r.journal.unvisited {
+		if m.position <= r.journal.inherited {
+			return true
+		}
+	}
+	return false
 }
 
 // LastCheckpoint decodes the newest checkpoint into v, and reports false if
@@ -71,7 +89,7 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 	if err := r.checkFit(storedValue{"checkpoint", "the checkpoint", checkpointShape, raw}, reflect.TypeOf(v), nil); err != nil {
 		return false, err
 	}
-	if r.checkpoints.written == 0 && r.checkpoints.earlier == nil {
+	if r.checkpoints.written == 0 && !r.checkpoints.unsaved && r.checkpoints.earlier == nil {
 		r.resumeFromCheckpoint()
 	}
 	return true, nil
@@ -80,6 +98,8 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 // checkpointHistory tells new checkpoints from those that a replay repeats.
 type checkpointHistory struct {
 	written int // by this execution
+	// unsaved reports that this execution has kept one in memory only.
+	unsaved bool
 	// earlier has the journal position of each recorded value. It is nil unless this execution
 	// resumed from a checkpoint.
 	earlier map[string]int

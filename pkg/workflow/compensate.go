@@ -15,14 +15,15 @@ import (
 // For a call, it waits for the outcome. If the call succeeded, it makes the call's [Compensation]
 // as the step "ID.undo", and the compensation does not run again when the run fails.
 //
-// For a child that failed or was cancelled, it waits until the compensations of the child and its
-// descendants have succeeded.
+// For a child, it waits for its end. One that has succeeded is compensated now, with its descendants. One
+// that failed or was cancelled compensates itself. The error wraps an [*EffectsError] if an effect stays
+// that should have been undone, or if a child has succeeded with effects and no compensation.
 func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	var call *batch
 	wait := id + "/compensate"
-	f := r.start(ctx, wait, "Do", func(context.Context) (source, error) {
+	f := r.start(ctx, wait, "Compensate", func(context.Context) (source, error) {
 		if child, ok := r.journal.children[id]; ok {
-			return &compensationSource{Run: r, id: wait, child: id, name: "compensated/" + string(child.TaskID)}, nil
+			return &compensationSource{Run: r, id: wait, child: child.TaskID, name: "compensated/" + string(child.TaskID)}, nil
 		}
 		op, ok := r.journal.latest(id)
 		if succeeded, found := r.journal.find(id, operation.mayHaveEffect); found {
@@ -34,6 +35,9 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 		call = &batch{Run: r, calls: []pendingCall{{op: op}}}
 		return outcomeSource{call, wait}, nil
 	})
+	if r.journal.undos[wait] {
+		r.countUndo()
+	}
 	if _, err := (Future[struct{}]{f}).Get(ctx); err != nil || call == nil {
 		return err
 	}
@@ -57,6 +61,7 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 }
 
 // Discharge drops the [Compensation] of an earlier call, whose effect then stays if the run fails.
+// For a child, it drops the compensations that the run inherits from it and its descendants.
 func (r *Run) Discharge(ctx context.Context, id StepID) error {
 	if err := r.enter(ctx); err != nil {
 		return err
@@ -69,10 +74,11 @@ func (r *Run) Discharge(ctx context.Context, id StepID) error {
 	if r.journal.steps[step].Discharge != "" {
 		return nil
 	}
-	if op, ok := r.journal.latest(id); !ok || r.journal.undoOf(op) == nil {
+	child, isChild := r.journal.children[id]
+	if op, ok := r.journal.latest(id); !isChild && (!ok || r.journal.undoOf(op) == nil) {
 		return errNoCompensation(id)
 	}
-	return r.saveEvent(ctx, step, record{Discharge: id}, nil)
+	return r.saveEvent(ctx, step, record{Discharge: id, DischargedChild: child.TaskID}, nil)
 }
 
 func errNoCompensation(id protocol.StepID) error {
@@ -109,26 +115,52 @@ func (s outcomeSource) outcome(ctx context.Context) (json.RawMessage, error) {
 // compensationSource waits for the event that the database derives from a child's compensations.
 type compensationSource struct {
 	*Run
-	id, child protocol.StepID
-	name      string
+	id    protocol.StepID
+	child protocol.TaskID
+	name  string
 }
 
-func (s *compensationSource) poll(_ context.Context, w *waitSet) (time.Time, bool) {
-	_, ready := s.mailbox.events[s.name]
-	if ready = ready || s.journal.steps[s.id].Do != nil || s.journal.receipts[s.child] != nil; !ready {
+// countUndo notes that the code has had a child compensated. Like a call, that may be a reaction to an error.
+func (r *Run) countUndo() {
+	r.actions++
+	r.sequels.count++
+}
+
+func (s *compensationSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
+	if s.journal.steps[s.id].Do != nil {
+		return time.Time{}, true
+	}
+	e, ready := s.mailbox.events[s.name]
+	if ready && e.Status == protocol.RunSucceeded && !s.journal.undos[s.id] {
+		ready = false
+		delete(s.mailbox.events, s.name)
+		s.startUndo(ctx)
+	}
+	if !ready {
 		w.Events = append(w.Events, s.name)
-		w.timers = append(w.timers, time.Now().Add(min(max((s.state.Age+time.Since(s.began))/10, time.Second), longestPause)))
+		w.timers = append(w.timers, time.Now().Add(min(max((s.state.Age+time.Since(s.began))/10, shortestPause), longestPause)))
 	}
 	return time.Time{}, ready
 }
 
+// startUndo has the database compensate the child. An error ends the execution.
+func (s *compensationSource) startUndo(ctx context.Context) {
+	requested := milestone{undone: s.child}.describe
+	if ctx.Err() != nil || s.checkSkipped(s.skippedBefore(span{}), requested, func(milestone) string { return reasonSkipped }) != nil {
+		return
+	}
+	put(&s.journal.undos, s.id, true)
+	s.countUndo()
+	_ = s.saveEvent(ctx, s.id, record{Cancel: &cancelRecord{Child: s.child, Undo: true}}, nil)
+}
+
 func (s *compensationSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	done := json.RawMessage("null")
-	switch _, ready := s.mailbox.events[s.name]; {
+	switch e, ready := s.mailbox.events[s.name]; {
 	case s.journal.steps[s.id].Do != nil:
 		return done, nil
-	case s.journal.receipts[s.child] != nil:
-		return nil, s.fail(s.id, Fail(fmt.Errorf("%w: child %q has succeeded, and is not compensated", protocol.ErrInvalid, s.child)))
+	case len(e.Effects) > 0:
+		return nil, s.fail(s.id, Fail(fmt.Errorf("%w: task %s is not compensated: %w", protocol.ErrInvalid, s.child, &EffectsError{e.Effects})))
 	case !ready:
 		return nil, s.fail(s.id, Fail(s.interrupted(ctx, s.id, true)))
 	}

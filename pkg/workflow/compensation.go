@@ -41,7 +41,7 @@ const resultSource = "result"
 // operation that waits days for manual review then costs little, and a quick resolution is noticed
 // soon.
 const (
-	shortestPause = 10 * time.Second
+	shortestPause = time.Second
 	longestPause  = 10 * time.Minute
 )
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -16,10 +17,38 @@ import (
 // of all that enclose it. On replay that step maps the new contexts to the journaled deadlines,
 // for all later steps too. Only a task retry starts timeouts again.
 
+// WithTimeout returns a context that ends d after the run first came to the step id, by the database
+// clock. The deadline holds whichever steps follow, including local steps and a loop that resumes from
+// [Run.LastCheckpoint]. Only a task retry starts it again.
+//
+// If the deadline cannot be journaled, the execution ends and the next step returns the error.
+func WithTimeout(ctx context.Context, run *Run, id StepID, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	_ = run.abort(run.journalDeadline(ctx, id))
+	return ctx, cancel
+}
+
+func (r *Run) journalDeadline(ctx context.Context, id protocol.StepID) error {
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.leave()
+	if err := r.use(id); err != nil {
+		return err
+	}
+	r.withDeadline(ctx, id, true)
+	before := len(r.pending)
+	r.fixDeadlines()
+	if len(r.pending) == before || r.state.DryRun {
+		return nil
+	}
+	return r.flush(ctx)
+}
+
 // scope is a context with a deadline: the one that the code passed, or one that encloses it.
 type scope struct {
 	ctx context.Context
-	key scopeKey
+	key contexts.Key
 	// end is the deadline on the local clock. It is never later than that of an enclosing scope.
 	end time.Time
 	// fixed reports that end is journaled.
@@ -28,7 +57,7 @@ type scope struct {
 
 // deadlines holds the deadlines of an execution.
 type deadlines struct {
-	fixed map[scopeKey]time.Time
+	fixed map[contexts.Key]time.Time
 
 	// The rest describes the current call of the handle.
 	step   protocol.StepID
@@ -44,7 +73,11 @@ func (r *Run) local(at time.Time) time.Time { return r.began.Add(at.Sub(r.state.
 // withDeadline returns ctx with its journaled deadline, for the rest of the current call.
 func (r *Run) withDeadline(ctx context.Context, id protocol.StepID, waits bool) context.Context {
 	d := &r.deadlines
-	if d.step, d.waits, d.scopes = id, waits, scopesOf(ctx, r.ctx); len(d.scopes) == 0 {
+	d.step, d.waits, d.scopes = id, waits, nil
+	for _, s := range contexts.Scopes(ctx, r.ctx) {
+		d.scopes = append(d.scopes, scope{ctx: s.Context, key: s.Key, end: s.End})
+	}
+	if len(d.scopes) == 0 {
 		return ctx
 	}
 	r.restoreDeadlines(r.journal.timeouts[id])
@@ -52,7 +85,7 @@ func (r *Run) withDeadline(ctx context.Context, id protocol.StepID, waits bool) 
 		// The first execution found the context ended after this step, and could read its cause.
 		s := d.scopes[depth-1]
 		put(&d.fixed, s.key, earlier(cmp.Or(d.fixed[s.key], s.end), time.Now()))
-		expire(s.ctx)
+		contexts.Expire(s.ctx)
 	}
 	for i := range d.scopes {
 		s := &d.scopes[i]
@@ -118,7 +151,7 @@ func (d *deadlines) passed() int {
 	if !d.waits && !d.scopes[i].fixed {
 		return 0
 	}
-	expire(d.scopes[i].ctx)
+	contexts.Expire(d.scopes[i].ctx)
 	return i + 1
 }
 

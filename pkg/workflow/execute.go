@@ -88,10 +88,12 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 		}
 		retry, permanent := r.judgeReturned(err)
 		out = failedAttempt(err, permanent)
-		// No write depends on the pending notes, so their steps may run again.
-		if r.pending = nil; retry != nil {
-			if retry.Final = out.Kind == Failed; !retry.Final || r.wrote || !slices.Equal(retry.Retry, r.journal.final.Retry) {
-				r.pending = []note{*retry}
+		r.keepUnclear(retry)
+		if retry != nil {
+			retry.Final = out.Kind == Failed
+			journaled := r.journal.final.Final && !r.wrote && len(r.pending) == 0 && slices.Equal(retry.Retry, r.journal.final.Retry)
+			if !retry.Final || !journaled {
+				r.pending = append(r.pending, *retry)
 			}
 		}
 	}

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -26,6 +23,7 @@ type stepFailure struct {
 func (r *Run) addFailure(f stepFailure) {
 	f.actions = r.actions
 	r.failures = append(r.failures, f)
+	r.sequels.mark(f.steps...)
 }
 
 // fail returns err as the outcome of a step, and queues it for the journal.
@@ -83,93 +81,4 @@ type explicitCancel struct {
 	step protocol.StepID
 	// after is the number of failures that preceded it.
 	after int
-}
-
-// judgeReturned decides what an error that the workflow returned means for later executions. It
-// returns the note that makes them repeat the failed steps, or nil if they do so anyway.
-//
-// The error is permanent if its deadline has passed, or if the code has acted since: another
-// attempt could succeed on top of a refund.
-func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
-	returned := r.findFailures(err)
-	if len(returned) == 0 {
-		return nil, false
-	}
-	n, needed := note{SameDeadlines: true}, false
-	for _, i := range returned {
-		f := r.failures[i]
-		n.Retry = append(n.Retry, f.steps...)
-		needed = needed || f.journaled || f.expiry != nil || i < r.flushed
-		permanent = permanent || f.actions < r.actions
-		if f.expiry != nil {
-			n.Overdue, n.SameDeadlines = true, n.SameDeadlines && !f.expiry.Renewed
-			permanent = permanent || !f.expiry.Renewed
-		}
-	}
-	for _, c := range r.cancels {
-		if c.after > returned[0] {
-			n.Restart, needed = append(n.Restart, c.step), true
-		}
-	}
-	if n.step = n.Retry[0]; !needed {
-		return nil, permanent
-	}
-	n.Retry = slices.Compact(slices.Sorted(slices.Values(append(n.Retry, n.Restart...))))
-	return &n, permanent
-}
-
-// maxJoinDepth bounds the search in a returned error, which might wrap itself.
-const maxJoinDepth = 10_000
-
-// findFailures returns the indexes of the failures that err consists of, in order. Each error in
-// its tree stands for the last failure with its text: an earlier step may have failed with the same
-// sentinel and been handled.
-func (r *Run) findFailures(err error) (found []int) {
-	if len(r.failures) == 0 {
-		return nil
-	}
-	// fmt.Sprint survives an error that is a nil pointer.
-	byText := map[string][]int{}
-	for i, f := range r.failures {
-		for _, e := range f.errs {
-			text := fmt.Sprint(e)
-			byText[text] = append(byText[text], i)
-		}
-	}
-	claim := func(text string) bool {
-		candidates := byText[text]
-		if n := len(candidates) - 1; n >= 0 {
-			found, byText[text] = append(found, candidates[n]), candidates[:n]
-		}
-		return len(candidates) > 0
-	}
-	var walk func(err error, depth int)
-	walk = func(err error, depth int) {
-		causes := causesOf(err)
-		// A loop can nest errors.Join deeply, and the text of each level repeats all below it.
-		if (depth < maxErrorDepth || len(causes) < 2) && claim(fmt.Sprint(err)) || depth > maxJoinDepth {
-			return
-		}
-		for _, cause := range causes {
-			walk(cause, depth+1)
-		}
-		if len(causes) > 0 {
-			return
-		}
-		// An error that was wrapped with %v has lost its causes, but ends with their text.
-		for text, more := fmt.Sprint(err), true; more; {
-			if _, text, more = strings.Cut(text, ": "); more && r.isRecent(byText[text], text) {
-				more = !claim(text)
-			}
-		}
-	}
-	walk(err, 0)
-	slices.Sort(found)
-	return slices.Compact(found)
-}
-
-// isRecent reports whether a match of the end of a text is reliable: it is the newest failure, or
-// the text names its step.
-func (r *Run) isRecent(candidates []int, text string) bool {
-	return len(candidates) > 0 && (candidates[len(candidates)-1] == len(r.failures)-1 || strings.HasPrefix(text, `step "`))
 }

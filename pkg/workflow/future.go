@@ -84,6 +84,7 @@ func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin 
 		f.startFailure, r.failures = new(r.failures[failures]), r.failures[:failures]
 	}
 	if (kind == "Call" || kind == "Child") && r.journal.startOf(id) == 0 {
+		r.sequels.mark(id)
 		if r.unstarted = append(r.unstarted, f); kind == "Child" || r.options.Strict {
 			f.refusedAt = new(r.actions)
 		}
@@ -106,6 +107,9 @@ func (f *future) resolve(ctx context.Context) {
 		f.err = r.replayError(f.id)
 	default:
 		f.value, f.err = f.source.outcome(ctx)
+	}
+	if f.kind == "Signal" && f.err == nil {
+		r.sequels.count++
 	}
 	// The journal has the error before those calls, as if the code had reacted to it.
 	if n := len(r.failures); f.refusedAt != nil && n > before && r.failures[n-1].expiry == nil {
@@ -161,6 +165,7 @@ func (f Future[T]) Cancel(ctx context.Context) error {
 	if r.journal.cancels[f.id].explicit && !r.journal.escapedCancel(f.id) {
 		r.cancels = append(r.cancels, explicitCancel{f.id, len(r.failures)})
 		r.actions++
+		r.sequels.mark(f.id)
 	}
 	return nil
 }

@@ -43,6 +43,8 @@ type journal struct {
 	// invalid has the reason why a step ignored its last signal.
 	invalid map[protocol.StepID]string
 	cancels map[protocol.StepID]cancellation
+	// undos has the steps that have started the compensation of a child.
+	undos map[protocol.StepID]bool
 
 	// The rest comes from notes. Integers are positions.
 	errors                      map[protocol.StepID]journaledError
@@ -55,6 +57,8 @@ type journal struct {
 	// final is the last entry so far, if that is a final retry note.
 	final    note
 	finalRun protocol.RunID
+	// chosen is the position of an operator's last choice of steps, or 0.
+	chosen int
 	// overdue reports that an earlier run ended with a deadline. All timeouts then start again.
 	overdue  bool
 	timeouts map[protocol.StepID][]time.Time // outermost first, by the database clock
@@ -191,6 +195,9 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 		if put(&j.receipts, e.Step, rec.Received); rec.Received.Status == "" {
 			put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, signal: rec.Received.Name})
 		}
+	case rec.Cancel != nil && rec.Cancel.Undo:
+		put(&j.undos, e.Step, true)
+		put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, undone: rec.Cancel.Child})
 	case rec.Cancel != nil:
 		j.addCancel(e.Step, *rec.Cancel, position)
 	case rec.Calls == nil:
@@ -240,6 +247,9 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 		}
 	case n.Final:
 		j.final, j.finalRun = *n, e.RunID
+		if n.Chosen {
+			j.chosen = position
+		}
 	case n.Retry != nil:
 		j.addRetry(n, position, !j.isOwn(e.RunID))
 	}

@@ -49,6 +49,8 @@ type milestone struct {
 	operation
 	child  *childRecord
 	signal string
+	// undone is the child that the step has compensated.
+	undone protocol.TaskID
 	// waiting marks a signal that has not been received, and parked one of [State.Awaiting].
 	waiting, parked bool
 }
@@ -59,6 +61,8 @@ func (m milestone) describe() string {
 	switch {
 	case m.child != nil:
 		return m.child.describe(m.Step)
+	case m.undone != "":
+		return fmt.Sprint("the compensation of ", m.undone)
 	case m.parked:
 		return "a wait for signal " + m.signal
 	case m.signal != "":
@@ -119,12 +123,27 @@ func (r *Run) skipped() []milestone {
 }
 
 // skippedBefore is skipped without what still lies ahead of a step that a task retry repeats: what
-// a rehearsal has reached, and what was started within the step's span but before the code saw a failure.
+// an operator or a guess takes to be independent, and what was started within the step's span but before the code saw a failure.
 func (r *Run) skippedBefore(s span) []milestone {
 	return slices.DeleteFunc(r.skipped(), func(m milestone) bool {
 		_, independent := r.independent[m.Step]
-		return independent || s.contains(m.position) && m.position < r.journal.firstResumed && s.first <= r.journal.inherited
+		return independent || r.journal.precedesChoice(m) || s.contains(m.position) && m.position < r.journal.firstResumed && s.first <= r.journal.inherited
 	})
+}
+
+// precedesChoice reports whether m lies between a failure and an operator's choice to repeat it.
+func (j *journal) precedesChoice(m milestone) bool {
+	return j.firstResumed < m.position && m.position < j.chosen
+}
+
+// checkRenamedAhead blocks a new step that asks for the same as such a milestone. The choice has allowed
+// the code to reach that later, but not under another step id.
+func (r *Run) checkRenamedAhead(s span, requested func() string, same func(milestone) bool) error {
+	if r.journal.chosen == 0 || s.first > 0 {
+		return nil
+	}
+	ahead := slices.DeleteFunc(r.skipped(), func(m milestone) bool { return !r.journal.precedesChoice(m) || !same(m) })
+	return r.checkSkipped(ahead, requested, func(milestone) string { return reasonRenamed })
 }
 
 // checkSkipped blocks if a skipped milestone shows that the code has left the recorded path.
@@ -154,16 +173,21 @@ func (r *Run) checkSkipped(skipped []milestone, requested func() string, conflic
 
 const (
 	reasonSkipped     = "a recorded call was skipped"
+	reasonRenamed     = "a recorded call is requested under another step id"
 	reasonWaitSkipped = "a recorded wait was skipped"
 	reasonReacted     = "a failure that was followed by other calls is retried"
 )
 
 // checkNewCall blocks a new operation that may repeat a skipped one.
 func (r *Run) checkNewCall(c *pendingCall) error {
+	same := func(m milestone) bool { return m.Tool == c.intent.Tool && r.sameRequest(c.intent, m.Step) }
+	if err := r.checkRenamedAhead(c.span, c.sealed.describe, same); err != nil {
+		return err
+	}
 	return r.checkSkipped(r.skippedBefore(c.span), c.sealed.describe, func(op milestone) string {
 		switch {
-		case op.Tool == c.intent.Tool && r.sameRequest(c.intent, op.Step):
-			return "a recorded call is requested under another step id"
+		case same(op):
+			return reasonRenamed
 		case op.Tool == c.intent.Tool && op.position > r.journal.firstRetried:
 			return "the tool was already called to handle an error that is now retried"
 		case r.options.Strict || r.journal.followsMissedPatch(op):
@@ -176,7 +200,11 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 // checkNewChild blocks a new or resumed child while anything recorded is skipped, with or without
 // strict replay.
 func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
-	return r.checkSkipped(r.skippedBefore(r.journal.spanOf(id)), func() string { return c.describe(id) }, func(milestone) string { return reasonSkipped })
+	s, requested := r.journal.spanOf(id), func() string { return c.describe(id) }
+	if err := r.checkRenamedAhead(s, requested, func(m milestone) bool { return m.child != nil && c.requests(*m.child) }); err != nil {
+		return err
+	}
+	return r.checkSkipped(r.skippedBefore(s), requested, func(milestone) string { return reasonSkipped })
 }
 
 // checkNewSignal blocks a wait for a signal that a skipped step has already received. It also blocks

@@ -42,6 +42,10 @@ type note struct {
 	Retry []protocol.StepID `json:"retry,omitempty"`
 	// Restart names the futures that the code cancelled after that error.
 	Restart []protocol.StepID `json:"restart,omitempty"`
+	// Unclear names the steps that an operator should choose from before a task retry.
+	Unclear []protocol.StepID `json:"unclear,omitempty"`
+	// Chosen marks the note that the database adds for such a choice. It replaces the run's final note.
+	Chosen bool `json:"chosen,omitempty"`
 	// Final says that the error ends the run, so that only a task retry repeats the steps. It holds
 	// only as the run's last entry: the worker may die before it has stored the failure.
 	Final bool `json:"final,omitempty"`

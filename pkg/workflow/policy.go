@@ -114,6 +114,7 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 				lasting.steps, lasting.errs = append(lasting.steps, s.attempt), append(lasting.errs, s.err)
 				return true
 			}
+			r.sequels.forget(s.attempt) // the code does not see this attempt
 			return s.err == nil
 		})
 		if len(steps) == 0 {

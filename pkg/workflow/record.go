@@ -23,8 +23,9 @@ type record struct {
 	Received *receipt      `json:"received,omitempty"`
 	Select   *Selection    `json:"select,omitempty"`
 	Cancel   *cancelRecord `json:"cancel,omitempty"`
-	// Discharge names a call whose compensation must not run.
-	Discharge protocol.StepID `json:"discharge,omitempty"`
+	// Discharge names a call whose compensation must not run, or a child whose inherited ones must not.
+	Discharge       protocol.StepID `json:"discharge,omitempty"`
+	DischargedChild protocol.TaskID `json:"discharged_child,omitempty"`
 
 	// Any record can have these. Shape is that of the step's result, and Shapes defines new ones.
 	Shape  string              `json:"shape,omitempty"`
@@ -63,9 +64,11 @@ type receipt struct {
 
 // cancelRecord cancels the unsent operations of Steps, or the Child of its one step.
 type cancelRecord struct {
-	Steps    []protocol.StepID `json:"steps"`
+	Steps    []protocol.StepID `json:"steps,omitempty"`
 	Child    protocol.TaskID   `json:"child,omitempty"`
 	TimedOut bool              `json:"timed_out,omitempty"`
+	// Undo compensates a Child that has succeeded. There are no Steps then.
+	Undo bool `json:"undo,omitempty"`
 }
 
 type sleepRecord struct {

@@ -1,10 +1,13 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"strings"
+	"regexp"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -18,14 +21,56 @@ type RepeatError struct {
 	Tool string
 	// OperationID is the stopped operation.
 	OperationID OperationID
-	// Earlier is the operation that has the effect, and Result its response. Result is
-	// {"$purged": true} if that operation has been purged.
+	// Earlier is the operation that has the effect, and Result its response.
 	Earlier OperationID
 	Result  json.RawMessage
+	// Purged reports that the response is gone. Result is then {"$purged": true}, or nil under edition 2.
+	Purged bool
+	// Request says whether the earlier operation had the same request.
+	Request protocol.Comparison
+	// ChangedBy is a later call that has changed the tool's resource, or may. It is empty if there is none.
+	ChangedBy OperationID
+}
+
+var purgedResult = regexp.MustCompile(`^\{\s*"\$purged":\s*true\s*\}$`)
+
+func (r *Run) newRepeatError(op operation, response json.RawMessage) *RepeatError {
+	e := &RepeatError{
+		Step: op.Step, Tool: op.Tool, OperationID: op.ID, Earlier: op.Repeats, Result: response, Purged: purgedResult.Match(response),
+		Request: cmp.Or(op.Comparison, protocol.RequestUnknown), ChangedBy: op.ChangedBy,
+	}
+	if e.Purged && r.state.Edition >= 2 {
+		e.Result = nil
+	}
+	return e
 }
 
 func (e *RepeatError) Error() string {
-	return fmt.Sprintf("step %q: tool %q: operation %s was not sent: it repeats operation %s, which has succeeded", e.Step, e.Tool, e.OperationID, e.Earlier)
+	text := fmt.Sprintf("step %q: tool %q: operation %s was not sent: it repeats operation %s, which has succeeded", e.Step, e.Tool, e.OperationID, e.Earlier)
+	if e.Request == protocol.RequestDifferent {
+		text += " with another request"
+	}
+	if e.ChangedBy != "" {
+		text += fmt.Sprintf(", and was followed by %s on the same resource", e.ChangedBy)
+	}
+	return text
+}
+
+// Reuse takes the outcome of a call, and replaces a [*RepeatError] with the earlier result. The error stays
+// unless the requests are the same, no later call has changed the resource, and the result is there and fits T.
+func Reuse[T any](result T, err error) (T, error) {
+	repeat, ok := errors.AsType[*RepeatError](err)
+	if !ok || repeat.Request != protocol.RequestSame || repeat.ChangedBy != "" {
+		return result, err
+	}
+	if repeat.Purged {
+		return result, fmt.Errorf("%w; its result is purged", err)
+	}
+	var earlier T
+	if unfit := cmp.Or(protocol.CheckResultSize(repeat.Result), decode(repeat.Result, &earlier)); unfit != nil {
+		return result, fmt.Errorf("%w; its result cannot be read: %s", err, unfit.Error())
+	}
+	return earlier, nil
 }
 
 // Unwrap returns [ErrMayTakeEffect].
@@ -56,11 +101,8 @@ func (r *Run) holdIfDoubled(in *Intent) {
 	if key == "" {
 		return
 	}
-	value, err := protocol.Lookup(in.Body, key)
-	if err != nil {
-		return // the worker refuses the request
-	}
-	named := namedIntent{in.Tool, strings.Trim(string(value), `"`)}
+	value, _ := intentkey.Value(key, in.Body) // the worker refuses a request that lacks a field
+	named := namedIntent{in.Tool, value}
 	if _, doubled := r.together[named]; doubled && in.Hold == "" {
 		in.Hold = "intent"
 	} else if r.starting {

@@ -32,7 +32,7 @@ type Run struct {
 	live atomic.Bool
 	// rehearsing is set in a rehearsal, and assuming if its new steps succeed.
 	rehearsing, assuming bool
-	// independent has the milestones that follow a retried error and do not depend on it.
+	// independent has the milestones that follow a retried error, and that a guess takes to be independent of it.
 	independent map[protocol.StepID]milestone
 	// strictAfter is the position of the first replayed or resumed error. No later operation may be skipped.
 	strictAfter int
@@ -44,6 +44,7 @@ type Run struct {
 	// actions counts the calls, children and cancellations of the code, replayed or new.
 	actions int
 	cancels []explicitCancel
+	sequels sequels
 	// answered has the calls whose outcome the code has got.
 	answered map[protocol.StepID]CallInfo
 	// together has the intents of the futures that the code has started with no other step in
@@ -151,15 +152,27 @@ func (r *Run) take(id protocol.StepID, kind string) error {
 	return r.takeAt(id, kind, r.journal.positions[id])
 }
 
-func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
+func (r *Run) use(id protocol.StepID) error {
 	if _, dup := r.used[id]; dup {
 		return r.recordMisuse(fmt.Errorf("step %q: %w", id, ErrStepRepeated))
 	}
 	r.used[id] = struct{}{}
+	return nil
+}
+
+func (r *Run) takeAt(id protocol.StepID, kind string, position int) error {
+	if err := r.use(id); err != nil {
+		return err
+	}
+	if kind == "Call" || kind == "Child" {
+		r.sequels.count++
+	}
 	r.reach(position)
 	delete(r.journal.unvisited, id)
-	// Edition 1 allows a new local step before a patch.
-	if position == 0 && (kind == "Call" || kind == "Child" || r.state.Edition >= 2) {
+	// Edition 1 allows a new local step before a patch. A compensation may leave no entry under its own id.
+	if kind == "Compensate" {
+		kind = "Do"
+	} else if position+r.journal.positions[id] == 0 && (kind == "Call" || kind == "Child" || r.state.Edition >= 2) {
 		if err := r.checkPatches(func() string { return fmt.Sprintf("%s %q", kind, id) }); err != nil {
 			return err
 		}

@@ -55,6 +55,11 @@ func (r *Run) race(ctx context.Context, id protocol.StepID, futures []*future, c
 	if err != nil {
 		return Selection{}, err
 	}
+	for _, f := range futures {
+		if cancelLosers && f.kind == "Call" && !chosen.won(f) && !r.journal.escapedCancel(f.id) {
+			r.sequels.mark(f.id)
+		}
+	}
 	// The winner's signal is received now, before another future can take it.
 	winner := futures[slices.IndexFunc(futures, chosen.won)]
 	if _, err := r.waitFor(r.ctx, false, winner); err != nil {

@@ -140,9 +140,6 @@ func (r *Run) arrived(ctx context.Context, name string) (protocol.Event, bool) {
 func (r *Run) receive(ctx context.Context, id protocol.StepID, got receipt, result reflect.Type) error {
 	delete(r.mailbox.events, got.Name)
 	put(&r.mailbox.stale, got.Name, true)
-	if got.Status != "" {
-		put(&r.journal.receipts, id, &receipt{}) // for [Run.Compensate]; the future keeps the result
-	}
 	return r.saveEvent(ctx, id, record{Received: &got}, result)
 }
 

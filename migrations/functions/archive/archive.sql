@@ -22,6 +22,21 @@ BEGIN
   END IF;
 END $$;
 
+-- parent_needs reports whether the parent of p_run's task can still resume or compensate it.
+CREATE OR REPLACE FUNCTION leasehold.parent_needs(p_run leasehold.agent_runs) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_parent uuid := (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_run.task_id);
+BEGIN
+  IF v_parent IS NULL THEN
+    RETURN false;
+  END IF;
+  RETURN p_run.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_run.task_id)
+     AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = run_task(v_parent))
+                   AND r.status <> 'succeeded' AND line_of(r.run_id) = line_of(v_parent))
+     AND (p_run.status <> 'succeeded' OR EXISTS (SELECT FROM open_compensations(p_run.run_id, 'succeeded')));
+END $$;
+
 -- runs_refusal returns why runs cannot be archived, or null if they can. They must have ended before p_before.
 CREATE OR REPLACE FUNCTION leasehold.runs_refusal(p_runs uuid[], p_before timestamptz, p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -31,6 +46,7 @@ BEGIN
     WHEN bool_or(r.status NOT IN ('succeeded','failed','cancelled')) THEN 'a run of it, or one that undoes its effects, is live'
     WHEN p_before IS NULL THEN 'no rule of the retention ends'
     WHEN bool_or((r.finished_at <= p_before) IS NOT TRUE) THEN 'a run of it ended too short a time ago'
+    WHEN bool_or(parent_needs(r)) THEN 'it goes with its parent, which can still resume or compensate it'
     ELSE open_work(p_runs, p_at) END
     FROM agent_runs r WHERE r.run_id = ANY (p_runs));
 END $$;
@@ -92,6 +108,7 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off S
 DECLARE
   v_run      record;
   v_found    record;
+  v_children record;
   v_whole    boolean;
   v_tried    text[] := '{}';
   v_tasks    text[] := '{}';
@@ -131,6 +148,15 @@ BEGIN
     entries := move_rows(v_runs);
     PERFORM record_archived(v_tasks, v_segments);
     PERFORM write_audit(p_actor, 'archive', NULL, NULL, NULL, 'their retention is over', jsonb_build_object('tasks', v_tasks, 'runs', runs));
+    -- Children may have waited for these parents. The next pass gets any others.
+    v_runs := ARRAY(SELECT r.run_id FROM child_tasks c CROSS JOIN LATERAL (SELECT x.run_id FROM agent_runs x WHERE x.task_id = c.task_id LIMIT 1) r
+                    WHERE c.parent_run_id = ANY (v_runs) LIMIT 100);
+    IF v_runs <> '{}' THEN
+      v_children := archive_runs(v_runs, p_tenant, p_workflow, p_queue, p_age_ms, p_actor);
+      tasks := tasks + v_children.tasks;
+      runs := runs + v_children.runs;
+      entries := entries + v_children.entries;
+    END IF;
   END IF;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.archive_runs TO leasehold_reconciler, leasehold_operator;
@@ -166,6 +192,8 @@ BEGIN
   DELETE FROM run_events e WHERE e.event_id = ANY (v_events);
   DELETE FROM lease_journal l WHERE l.run_id = ANY (p_runs);
   DELETE FROM run_journal j WHERE j.run_id = ANY (p_runs);
+  DELETE FROM retry_choices c WHERE c.run_id = ANY (p_runs);  -- the audit log has them too
+  DELETE FROM stopped_compensations s WHERE s.run_id = ANY (p_runs);
   DELETE FROM run_chunks c WHERE c.run_id = ANY (p_runs);
   DELETE FROM agent_runs r WHERE r.run_id = ANY (p_runs);
   RETURN v_rows;

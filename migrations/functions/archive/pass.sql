@@ -153,7 +153,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN CASE
     WHEN EXISTS (SELECT FROM agent_tasks u CROSS JOIN LATERAL (SELECT x.status FROM agent_runs x WHERE x.run_id = u.active_run_id OFFSET 0) r
-                 WHERE u.compensates = ANY (p_runs) AND r.status <> 'succeeded' AND (p_at IS NOT NULL OR r.status <> 'cancelled'))
+                 WHERE u.compensates = ANY (p_runs) AND undo_is_unfinished(u.compensates) AND (p_at IS NOT NULL OR r.status <> 'cancelled'))
       THEN 'its effects were to be undone, and were not'
     WHEN EXISTS (SELECT FROM agent_runs r WHERE r.resumed_from = ANY (p_runs) AND NOT r.run_id = ANY (p_runs))
       THEN 'a run of another task reads its journal'
@@ -163,7 +163,9 @@ BEGIN
       OR EXISTS (SELECT FROM worker_leases l WHERE l.run_id = ANY (p_runs))
       THEN 'a run of it still has a lease, a wait or a place in the queue'
     WHEN EXISTS (SELECT FROM tool_operations o
-                 WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled'))
+                 WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled')
+                   -- An operator has written it off.
+                   AND (o.settled_at IS NULL OR greatest(in_flight_until(o), o.reconcile_until) > now()))
       THEN 'an operation of it is open or in doubt'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND evidence_ends_at(o) > p_at)
       THEN 'a tool may still answer, or still knows the key of an operation'

@@ -45,7 +45,7 @@ BEGIN
   RETURN NOT EXISTS (
     SELECT FROM stored_runs(ARRAY(SELECT t.active_run_id FROM agent_tasks t
                                   WHERE t.task_id = ANY (p_task || ARRAY(SELECT e.parent FROM parent_edges(p_task) e)))) r
-    WHERE (r.finished_at <= p_before) IS NOT TRUE OR EXISTS (SELECT FROM compensation_of(r.run_id) c WHERE c.status <> 'succeeded'));
+    WHERE (r.finished_at <= p_before) IS NOT TRUE OR undo_is_unfinished(r.run_id));
 END $$;
 
 -- has_inherited_compensation reports whether runs have an effect that a later failure above them would undo.

@@ -13,9 +13,10 @@ CREATE OR REPLACE FUNCTION leasehold.keep_intents(p_ops text[], p_at timestamptz
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   UPDATE operation_intents i
-  SET (succeeded_at, expires_at) = (
-    SELECT CASE WHEN o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT i.compensable OR effect_state(o) IS NOT NULL) THEN o.updated_at END,
-           o.updated_at + capability_ms(o.capabilities, 'once_within_ms')
+  SET (succeeded_at, expires_at, request_digest) = (
+    SELECT CASE WHEN o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT i.compensable OR effect_state(o) <> 'undone') THEN o.updated_at END,
+           o.updated_at + capability_ms(o.capabilities, 'once_within_ms'),
+           CASE WHEN NOT o.request_body @? '$.**."$sealed"' THEN o.request_digest END
     FROM find_operation(i.operation_id) o WHERE o.updated_at + capability_ms(o.capabilities, 'once_within_ms') > p_at)
   WHERE i.operation_id = ANY (p_ops) AND (i.turn > 0) IS TRUE;
   DELETE FROM operation_intents i WHERE i.operation_id = ANY (p_ops) AND i.expires_at IS NULL;
@@ -86,6 +87,9 @@ BEGIN
   DELETE FROM lease_journal x WHERE x.run_id = ANY (p_runs);
   DELETE FROM run_journal x WHERE x.run_id = ANY (p_runs);
   DELETE FROM run_blocks x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM stopped_compensations x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM retry_choices x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM amended_steps x WHERE x.run_id = ANY (p_runs);
   DELETE FROM run_chunks x WHERE x.run_id = ANY (p_runs);
   DELETE FROM agent_runs x WHERE x.run_id = ANY (p_runs);
 

@@ -118,7 +118,8 @@ CREATE OR REPLACE FUNCTION leasehold.awaits_resend(p leasehold.tool_operations) 
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operation_id) IN ('not_sent','not_executed') $$;
 
--- This trigger sees every registration. Outside a recovery it makes three lookups for each statement.
+-- This trigger sees every registration. Outside a recovery it makes four lookups for each statement, and
+-- one for each operation while any amendment is stored.
 CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF EXISTS (SELECT FROM leasehold.lost_history l WHERE NOT l.released)
@@ -127,6 +128,10 @@ BEGIN
        SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))) THEN
     PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
     PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
+  END IF;
+  IF EXISTS (SELECT FROM leasehold.amended_steps) THEN
+    PERFORM leasehold.hold_outdated_request(a.operation_id) FROM added a WHERE EXISTS (
+      SELECT FROM leasehold.amended_steps s WHERE s.run_id BETWEEN leasehold.lineage_of(a.run_id) AND leasehold.lineage_of(a.run_id, 'f') OFFSET 0);
   END IF;
   RETURN NULL;
 END $$;

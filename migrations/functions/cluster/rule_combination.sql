@@ -29,6 +29,7 @@ BEGIN
       'approval', bool_or((r.rules -> 'approval')::boolean),
       'separate_approver', bool_or((r.rules -> 'separate_approver')::boolean),
       'second_person', bool_or((r.rules -> 'second_person')::boolean),
+      'sets_state', nullif(bool_and(r.rules ? 'sets_state') FILTER (WHERE r.rules ? 'once_within_ms'), false),
       'once_within_ms', max((r.rules -> 'once_within_ms')::bigint),
       'repeat', (array_agg(r.rules ->> 'repeat' ORDER BY array_position('{never,approve,allow}', r.rules ->> 'repeat')))[1],
       'protected', (SELECT jsonb_agg(DISTINCT f.rule) FROM report x, jsonb_array_elements(x.rules -> 'protected') AS f(rule)),
@@ -43,7 +44,7 @@ END $$;
 -- required_capabilities is the part of the rules that the ledger applies to an operation.
 CREATE OR REPLACE FUNCTION leasehold.required_capabilities(p_rules jsonb) RETURNS jsonb
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT (p_rules - '{repeat,protected,intent_sealing}'::text[]) || jsonb_strip_nulls(jsonb_build_object('hidden', jsonb_object_agg(h.part, h.fields)))
+  SELECT (p_rules - '{repeat,protected,intent_sealing,sets_state}'::text[]) || jsonb_strip_nulls(jsonb_build_object('hidden', jsonb_object_agg(h.part, h.fields)))
   FROM (SELECT f.part, jsonb_agg(f.field ORDER BY f.field) AS fields
         FROM jsonb_to_recordset(p_rules -> 'protected') AS f(part text, field text, action text)
         WHERE f.action = 'omit-from-logs' GROUP BY f.part) h

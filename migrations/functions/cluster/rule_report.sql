@@ -4,12 +4,15 @@
 -- A rule holds from its first report, and outlasts its process. The report of a stopped process lapses
 -- only after others have reported the same subject for a minute. Time in which nothing can report does not count.
 
--- lock_reports lets one transaction at a time change reports, and enters the gate.
-CREATE OR REPLACE FUNCTION leasehold.lock_reports() RETURNS void
+-- lock_reports lets one transaction at a time change reports, and enters the gate. The first report of p_process
+-- does not: a restore may have lost its rules, and they must be back before the gate opens.
+CREATE OR REPLACE FUNCTION leasehold.lock_reports(p_process uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   PERFORM pg_advisory_xact_lock(hashtextextended('rule reports', 2)), pg_current_xact_id();
-  PERFORM enter_gate(false);
+  IF p_process IS NULL OR EXISTS (SELECT FROM process_reports p WHERE p.process_id = p_process) THEN
+    PERFORM enter_gate(false);
+  END IF;
 END $$;
 
 -- report_rules creates or extends a process's report. p_rules has a member for each subject. It returns the
@@ -25,7 +28,7 @@ DECLARE
 BEGIN
   PERFORM require_field('role', pg_has_role(session_user, 'leasehold_' || replace(p_role, 'console', 'operator'), 'MEMBER')
     AND (p_role = 'reconciler' OR NOT p_rules ? '(retention)'), 'this login cannot make such a report');
-  PERFORM lock_reports();
+  PERFORM lock_reports(p_id);
   v_at := clock_timestamp();
   SELECT * INTO v_before FROM process_reports p WHERE p.process_id = p_id;
   INSERT INTO process_reports (process_id, name, role, program, edition, started_at, expires_at)
@@ -47,7 +50,7 @@ BEGIN
   IF lapse_reports(p_rules, v_at) OR v_changed THEN
     PERFORM combine_reports(p_role || ' ' || p_name, v_at);
   END IF;
-  PERFORM lift_rule_holds(v_at);
+  PERFORM lift_rule_holds(v_at) WHERE v_before.process_id IS NOT NULL OR gate_state() = 'open';
   RETURN ARRAY(SELECT d.subject FROM differing_reports(p_id) d);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.report_rules TO leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator;
@@ -107,7 +110,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET lock_timeout = '5s' AS $$
 BEGIN
   PERFORM require_reason(p_reason);
-  PERFORM lock_reports();
+  PERFORM lock_reports(NULL);
   -- A container that restarts has the same name again, so stopped processes go first.
   UPDATE process_reports p SET dismissed = true
   WHERE p.name = p_name AND NOT p.dismissed AND (p.expires_at <= now() OR NOT EXISTS (

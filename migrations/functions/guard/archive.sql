@@ -19,7 +19,7 @@ END $$;
 
 -- refuse_unarchived allows a delete only in a purge, or if this transaction has archived an identical
 -- row. An earlier copy may be stale, and a partial copy would lose data. A run or operation must be
--- final. TG_ARGV[0] is the error message.
+-- final or settled. TG_ARGV[0] is the error message.
 CREATE OR REPLACE FUNCTION leasehold.refuse_unarchived() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
@@ -35,7 +35,7 @@ BEGIN
     v_copied := EXISTS (
       SELECT FROM archived_runs a WHERE a.run_id = OLD.run_id AND a.xmin = v_me AND record_image_eq(a, OLD));
   ELSIF TG_TABLE_NAME = 'tool_operations' THEN
-    v_final := OLD.status IN ('succeeded','failed_final','cancelled');
+    v_final := OLD.status IN ('succeeded','failed_final','cancelled') OR OLD.settled_at IS NOT NULL;
     v_copied := EXISTS (
       SELECT FROM archived_operations a
       WHERE a.operation_id = OLD.operation_id AND a.xmin = v_me AND record_image_eq(a, OLD));

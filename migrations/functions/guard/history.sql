@@ -145,3 +145,11 @@ CREATE OR REPLACE TRIGGER tool_rules_untruncated BEFORE TRUNCATE ON leasehold.to
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER operation_senders_untruncated BEFORE TRUNCATE ON leasehold.operation_senders
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER stopped_compensations_untruncated BEFORE TRUNCATE ON leasehold.stopped_compensations
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER retry_choices_untruncated BEFORE TRUNCATE ON leasehold.retry_choices
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER amended_steps_untruncated BEFORE TRUNCATE ON leasehold.amended_steps
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER intent_resources_untruncated BEFORE TRUNCATE ON leasehold.intent_resources
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

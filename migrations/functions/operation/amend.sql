@@ -57,6 +57,7 @@ BEGIN
         'request has a value that was encrypted for another purpose than once_within') USING ERRCODE = 'LH003';
     END IF;
     operation_id := replace_operation(v_op, p_body, p_new_digest, jsonb_build_object('actor', p_actor, 'reason', p_reason));
+    INSERT INTO amended_steps VALUES (v_op.run_id, v_op.step_id) ON CONFLICT DO NOTHING;
     PERFORM write_audit(p_actor, 'amend', run_task(v_op.run_id), v_op.run_id, operation_id, p_reason,
                         jsonb_build_object('amends', p_id, 'from_digest', p_digest, 'digest', p_new_digest));
   END IF;
@@ -69,12 +70,62 @@ GRANT EXECUTE ON FUNCTION leasehold.amend_operation TO leasehold_operator;
 CREATE OR REPLACE FUNCTION leasehold.was_amended(p_run uuid, p_step text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
+  RETURN EXISTS (SELECT FROM run_ancestry(p_run) a
+                 WHERE a.depth > 0 AND EXISTS (SELECT FROM amended_steps s WHERE s.run_id = a.run_id AND s.step_id = p_step OFFSET 0));
+END $$;
+
+-- restarts_amended reports whether a fresh retry, of p's task or of an ancestor, has led to a step that was amended before it.
+CREATE OR REPLACE FUNCTION leasehold.restarts_amended(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_task text := run_task(p.run_id);
+BEGIN
   RETURN EXISTS (
-    SELECT FROM run_ancestry(p_run) a
-    CROSS JOIN LATERAL (SELECT x.operation_id FROM tool_operations x
-                        WHERE x.run_id = a.run_id AND x.step_id = p_step AND x.amended_version IS NOT NULL OFFSET 0) o
-    CROSS JOIN LATERAL (SELECT x.evidence FROM operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) j
-    WHERE a.depth > 0 AND j.evidence ?& '{actor,amended_version}');
+    SELECT FROM agent_tasks t
+    WHERE t.task_id = ANY (v_task || ARRAY(SELECT e.parent FROM parent_edges(v_task) e)) AND t.keys_freed_at IS NOT NULL
+      -- A later run of a chain makes other calls.
+      AND NOT EXISTS (SELECT FROM task_runs(t.task_id) r, stored_runs(ARRAY[r.run_id]) s
+                      WHERE s.status = 'succeeded' AND s.finished_at > t.keys_freed_at AND s.run_id <> t.active_run_id)
+      AND EXISTS (SELECT FROM family_runs(t.task_id) f, stored_runs(ARRAY[f.run_id]) s
+                  WHERE s.finished_at <= t.keys_freed_at AND split_part(f.task_id, '/', 3) = split_part(v_task, '/', 3)
+                    AND EXISTS (SELECT FROM amended_steps a WHERE a.run_id = f.run_id AND a.step_id = p.step_id OFFSET 0)));
+END $$;
+
+-- undoes_amended reports whether p undoes an amended call with a value that does not come from that call's result.
+CREATE OR REPLACE FUNCTION leasehold.undoes_amended(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_undone record;
+BEGIN
+  SELECT s.body ->> 'operation_id' AS id, s.body -> 'request' AS request INTO v_undone
+  FROM compensation_of((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p.run_id))) c, jsonb_array_elements(c.steps) AS s(body)
+  WHERE s.body ->> 'id' = p.step_id;
+  -- The plan of a workflow's own undo is its newest entry.
+  IF NOT FOUND AND (SELECT j.payload @? '$.calls[*].undoes' FROM run_journal j WHERE j.run_id = p.run_id ORDER BY j.revision DESC LIMIT 1) THEN
+    SELECT o.operation_id AS id, planned_call(o) #> '{compensate,request}' AS request INTO v_undone
+    FROM registered_compensations(run_task(p.run_id), ARRAY[line_of(p.run_id)], 'none') c, find_operation(c.operation_id) o
+    WHERE p.operation_id = ANY (c.undone_by) AND o.status = 'succeeded';
+  END IF;
+  RETURN EXISTS (SELECT FROM find_operation(v_undone.id) o JOIN amended_steps a USING (run_id, step_id))
+     AND jsonb_array_length(jsonb_path_query_array(v_undone.request, 'strict $.** ? (@.type() != "object" && @.type() != "array")'))
+       > jsonb_array_length(jsonb_path_query_array(v_undone.request, 'strict $.** ? (exists(@."$ref"))'));
+END $$;
+
+-- hold_outdated_request asks for an approval if a new operation was written for a request that an operator has replaced.
+CREATE OR REPLACE FUNCTION leasehold.hold_outdated_request(p_id text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op  tool_operations := (SELECT o FROM find_operation(p_id) o WHERE o.status = 'prepared');
+  v_why text := CASE WHEN undoes_amended(v_op) THEN 'it undoes an amended call, and may have values of the original request'
+                     WHEN restarts_amended(v_op) THEN 'its request was amended before the task was retried' END;
+BEGIN
+  IF v_why IS NOT NULL THEN
+    PERFORM add_hold(p_id, 'approval');
+    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+    VALUES (p_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared', jsonb_build_object('reason', v_why), v_op.created_at);
+  END IF;
 END $$;
 
 -- replace_operation cancels a prepared operation, registers p_body as the step's next effect

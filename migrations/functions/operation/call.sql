@@ -35,7 +35,7 @@ BEGIN
     CONTINUE WHEN v_turn.succeeded_at IS NOT NULL AND turn_is_recorded(v_turn);
     v_until := CASE WHEN v_turn.succeeded_at IS NOT NULL THEN v_turn.expires_at ELSE (
       SELECT o.updated_at + capability_ms(o.capabilities, 'once_within_ms') FROM find_operation(v_turn.operation_id) o
-      WHERE o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT v_turn.compensable OR effect_state(o) IS NOT NULL)) END;
+      WHERE o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT v_turn.compensable OR effect_state(o) <> 'undone')) END;
     EXIT WHEN v_until <= now();
     v_count := v_count + (v_until IS NOT NULL)::integer;
   END LOOP;
@@ -51,7 +51,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE
     WHEN p_op.settled_at IS NOT NULL THEN 'undone'
     WHEN p_op.status = 'succeeded' AND p_compensable THEN
-      CASE effect_state(p_op) WHEN 'done' THEN 'succeeded' WHEN 'undoing' THEN 'pending' ELSE 'undone' END
+      CASE effect_state(p_op) WHEN 'undone' THEN 'undone' WHEN 'being_undone' THEN 'pending' ELSE 'succeeded' END
     WHEN p_op.status = 'succeeded' THEN 'succeeded'
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
@@ -63,7 +63,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     WHEN p_run_status IN ('pending','running') AND p_op.run_id IS DISTINCT FROM p_run THEN 'pending'
     -- It ended before it could register again what a lost history may have sent.
     WHEN p_op.operation_id IS NULL AND (lost_in_failover(p_run) OR has_lost_effects(p_run)) THEN 'unknown'
-    WHEN EXISTS (SELECT FROM operation_events(p_op.operation_id) j WHERE j.kind = 'cancel' AND j.evidence ? 'actor') THEN 'denied'
+    WHEN was_denied(p_op.operation_id) THEN 'denied'
     WHEN p_op.status = 'failed_final' AND NOT none_executed(p_op.operation_id) THEN 'failed'
     WHEN p_expired THEN 'expired'
     WHEN p_run_status = 'cancelled' OR (p_run IS NULL AND p_op.status = 'cancelled') THEN 'cancelled'
@@ -77,6 +77,19 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   FROM run_task(split_part(p_operation, '/', 2)::uuid) AS t(id)
 $$;
 
+-- is_conflict reports whether a caller must not take an earlier call for its own. After a purge that is true only
+-- if the requests are known to differ, because a retry of the same request would otherwise be refused.
+CREATE OR REPLACE FUNCTION leasehold.is_conflict(p_request text, p_purged boolean) RETURNS boolean
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT p_request = 'different' OR (p_request = 'unknown' AND NOT p_purged) $$;
+
+-- with_comparison adds to a call of read_call how a request compares with it.
+CREATE OR REPLACE FUNCTION leasehold.with_comparison(p_call jsonb, p_digest text, p_body jsonb) RETURNS jsonb
+LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT p_call || jsonb_build_object('request', c.request, 'conflict', is_conflict(c.request, p_call -> 'digests' = '[]'))
+  FROM (SELECT CASE WHEN p_call -> 'digests' ? p_digest THEN 'same' WHEN NOT p_call ? 'operation_id' THEN 'different'
+                    ELSE compare_with(p_call ->> 'operation_id', p_digest, p_body) END OFFSET 0) c(request)
+$$;
+
 -- read_call returns the state of a call as the members of store.CallView, or null if there is none.
 CREATE OR REPLACE FUNCTION leasehold.read_call(p_call text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -86,7 +99,7 @@ DECLARE
   v_turn   operation_intents;
   v_id     text := p_call;
   v_status text;
-  v_stopped_digest text;  -- of the call's own operation, if the ledger has stopped it as a repeat
+  v_request text;  -- how the call's own operation compares with the holder, if the ledger has stopped it as a repeat
 BEGIN
   SELECT r.run_id, r.tenant_id, r.status, r.input #>> '{steps,0,tool}' AS tool, r.input #>> '{steps,0,follows}' AS follows,
          r.input ->> 'digest' AS digest, r.failure ->> 'reason' = 'deadline_exceeded' AS expired
@@ -108,7 +121,7 @@ BEGIN
   -- Another task can register the intent between this call's creation and its own registration.
   SELECT * INTO v_turn FROM operation_intents i WHERE i.operation_id = v_id;
   IF v_turn.repeats IS NOT NULL THEN
-    v_stopped_digest := (SELECT o.request_digest FROM find_operation(v_id) o);
+    v_request := (SELECT compare_with(v_turn.repeats, o.request_digest, o.request_body) FROM find_operation(v_id) o);
   END IF;
   v_id := coalesce(v_turn.repeats, v_id);
   LOOP
@@ -121,15 +134,16 @@ BEGIN
     RETURN NULL;
   END IF;
 
-  v_status := CASE WHEN v_op.request_digest <> v_stopped_digest THEN 'conflict'
-                   WHEN v_op.operation_id IS NULL AND (v_stopped_digest IS NOT NULL OR v_turn.succeeded_at IS NOT NULL) THEN 'succeeded'
+  v_status := CASE WHEN is_conflict(v_request, v_op.operation_id IS NULL) THEN 'conflict'
+                   WHEN v_op.operation_id IS NULL AND (v_request IS NOT NULL OR v_turn.succeeded_at IS NOT NULL) THEN 'succeeded'
                    ELSE call_status(v_op, v_turn.compensable, v_run.run_id, v_run.status, v_run.expired) END;
   RETURN jsonb_strip_nulls(jsonb_build_object(
     'call', CASE WHEN v_status = 'conflict' THEN call_of(v_id) ELSE p_call END, 'status', v_status,
-    'run_id', v_run.run_id, 'operation_id', v_id, 'stopped', v_stopped_digest IS NOT NULL,
+    'run_id', v_run.run_id, 'operation_id', v_id, 'stopped', v_request IS NOT NULL,
     'tenant', coalesce(v_run.tenant_id, v_turn.tenant_id), 'tool', coalesce(v_run.tool, v_turn.tool_name),
     'unsent', v_run.status IN ('pending','running') AND v_status IN ('pending','awaiting_approval') AND (
       coalesce(v_op.status, 'prepared') = 'prepared' OR (v_op.status = 'unknown' AND NOT v_op.capabilities @> '{"on_cancel":"complete"}')),
+    'request', v_request, 'changed_by', CASE WHEN v_status = 'succeeded' THEN call_of(later_call(v_id, 'infinity')) END,
     'receipt', CASE WHEN v_status = 'succeeded' THEN turn_receipt(v_turn) END,
     'times_done', greatest((v_status = 'succeeded')::integer, (
       SELECT times_done(i) FROM operation_intents i WHERE i.operation_id = coalesce(v_turn.operation_id, v_run.follows))),
@@ -162,6 +176,7 @@ DECLARE
   v_own      jsonb;  -- the newest call with this prefix
   v_held     jsonb;  -- the call of the holder
   v_last     jsonb;  -- the call of the newest turn
+  v_sets     boolean := sets_state(p_tool, p_capabilities);
   -- The caller may have a laxer setting.
   v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
 BEGIN
@@ -177,7 +192,7 @@ BEGIN
     IF turn_receipt(v_followed) IS DISTINCT FROM p_receipt OR v_repeat = 'never' THEN
       RETURN;
     END IF;
-    existing := (SELECT read_call(call_of(s.operation_id)) FROM (
+    existing := (SELECT with_comparison(read_call(call_of(s.operation_id)), p_digest, p_body) FROM (
       SELECT h.operation_id FROM operation_intents h
       WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent AND h.turn > v_followed.turn
         AND turn_succeeded_at(h) IS NOT NULL
@@ -208,17 +223,27 @@ BEGIN
       AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
     -- A withdrawn call holds its intent until a reconciler has closed it. The new call waits for that.
     WHEN v_holder.state <> 'done' AND v_held ->> 'status' NOT IN ('cancelled','expired') THEN v_held
-    WHEN v_holder.state = 'done' AND NOT v_holder.repeat_allowed AND v_holder.operation_id IS DISTINCT FROM v_followed.operation_id THEN v_held
+    WHEN v_holder.state = 'done' AND NOT v_holder.repeat_allowed AND v_holder.operation_id IS DISTINCT FROM v_followed.operation_id
+      AND NOT (v_sets AND v_held ? 'changed_by') THEN v_held END;
+  existing := with_comparison(existing, p_digest, p_body);
+  IF existing IS NULL THEN
     -- An operator's refusal stands for an hour. That of a repeat does not outrank an allowance for one.
-    ELSE (SELECT c FROM unnest(ARRAY[v_own, v_last]) c
-          WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
-            AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1) END;
+    existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
+                 WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
+                   AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
+    -- Another request goes back to the operator. It still does after a call in between that was withdrawn.
+    v_key.created_at := now() - interval '1 hour';
+    IF existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key)) THEN
+      existing := NULL;
+      approval := true;
+    END IF;
+  END IF;
   IF existing IS NULL THEN
     next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
     follows := v_followed.operation_id;
     -- A purged call that succeeded, but whose turns of this intent had no effect, was amended to another intent.
     -- This request may be the one that the operator replaced, and nothing is left to compare it with.
-    approval := (v_repeat = 'approve') IS TRUE OR EXISTS (
+    approval := (approval OR v_repeat = 'approve') IS TRUE OR EXISTS (
       SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
                    WHERE x.task_id BETWEEN v_prefix || '000000001' AND v_task ORDER BY x.task_id DESC LIMIT 1000) t
       WHERE t.purged_status = 'succeeded' AND (

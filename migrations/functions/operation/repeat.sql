@@ -28,6 +28,7 @@ DECLARE
   v_max_locks CONSTANT integer := 200;
   v_new       new_intent[];
   v_waiting   text[];
+  v_sealed    text[];
 BEGIN
   v_new := ARRAY(
     SELECT ROW(n.id, n.tenant, n.tool_name, n.intent,
@@ -58,44 +59,25 @@ BEGIN
       FROM operation_intents x
       WHERE x.tenant_id = n.tenant_id AND x.tool_name = n.tool_name AND x.intent = n.intent AND x.turn IS NOT NULL
       ORDER BY x.turn DESC LIMIT 1) h ON true
-    RETURNING operation_id, turn
+    RETURNING operation_id, tenant_id, tool_name, turn
+  ), registered AS (
+    SELECT a.*, o.* FROM added a CROSS JOIN LATERAL (
+      SELECT x.resource_key, x.request_body @? '$.**."$sealed"' AND is_sealed_otherwise(x.tool_name, x.request_body) AS incomparable
+      FROM tool_operations x WHERE x.operation_id = a.operation_id OFFSET 0) o
+  ), placed AS (
+    INSERT INTO intent_resources (operation_id, resource, created_at)
+    SELECT r.operation_id, sha256(convert_to(r.tenant_id || ' ' || r.tool_name || ' ' || r.resource_key, 'UTF8')), p_at
+    FROM registered r WHERE r.resource_key IS NOT NULL
   )
-  SELECT array_agg(a.operation_id) INTO v_waiting FROM added a WHERE a.turn IS NULL;
+  SELECT array_agg(r.operation_id) FILTER (WHERE r.turn IS NULL), array_agg(r.operation_id) FILTER (WHERE r.incomparable)
+  INTO v_waiting, v_sealed FROM registered r;
+  IF v_sealed IS NOT NULL THEN
+    PERFORM add_hold(s.id, 'rule') FROM unnest(v_sealed) AS s(id);
+  END IF;
   IF v_waiting IS NOT NULL THEN
     PERFORM add_hold(w.id, 'repeat') FROM unnest(v_waiting) AS w(id);
   END IF;
   PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
-END $$;
-
--- effect_state says what has become of a succeeded operation that has a compensation: 'undoing'
--- while that is under way, null once it has succeeded, and otherwise 'done'.
-CREATE OR REPLACE FUNCTION leasehold.effect_state(p leasehold.tool_operations) RETURNS text
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-DECLARE
-  v_task text := run_task(p.run_id);
-BEGIN
-  RETURN (
-    WITH step AS (
-      SELECT t.task_id, c.status, s.body ->> 'id' AS step_id
-      FROM (SELECT r.run_id FROM task_runs(v_task) r UNION ALL SELECT a.run_id FROM parent_edges(v_task) e, task_runs(e.parent) a) r
-      CROSS JOIN LATERAL (SELECT x.task_id FROM agent_tasks x WHERE x.compensates = r.run_id OFFSET 0) t,
-      compensation_of(r.run_id) c, jsonb_array_elements(c.steps) AS s(body)
-      WHERE s.body ->> 'operation_id' = p.operation_id
-    ), undo AS (
-      SELECT s.status FROM step s WHERE s.status IN ('pending','running')
-      UNION ALL
-      SELECT o.status FROM step s, task_runs(s.task_id) r, LATERAL (
-        SELECT x.status FROM tool_operations x WHERE x.run_id = r.run_id AND x.step_id = s.step_id
-        UNION ALL SELECT x.status FROM archived_operations x WHERE x.run_id = r.run_id AND x.step_id = s.step_id) o
-      UNION ALL
-      SELECT o.status
-      FROM registered_compensations(v_task, ARRAY(SELECT r.line FROM task_runs(v_task) r WHERE r.run_id = p.run_id), 'succeeded') c,
-           unnest(c.undone_by) AS u(id), find_operation(u.id) o
-      WHERE c.operation_id = p.operation_id
-    )
-    SELECT CASE WHEN bool_or(u.status = 'succeeded') THEN NULL
-                WHEN bool_or(u.status NOT IN ('failed_final','cancelled')) THEN 'undoing' ELSE 'done' END
-    FROM undo u);
 END $$;
 
 -- intent_holder returns the operation that keeps others from p's intent, or no row if it is free. Its
@@ -122,7 +104,7 @@ BEGIN
       WHEN v_op.status IN ('failed_final','cancelled') OR v_op.settled_at IS NOT NULL THEN NULL
       WHEN v_op.status IS DISTINCT FROM 'succeeded' THEN 'open'
       WHEN v_op.updated_at + capability_ms(p_capabilities, 'once_within_ms') <= p_at THEN NULL
-      WHEN v_turn.compensable THEN effect_state(v_op)
+      WHEN v_turn.compensable THEN CASE effect_state(v_op) WHEN 'undone' THEN NULL WHEN 'being_undone' THEN 'undoing' ELSE 'done' END
       ELSE 'done' END;
     IF state IS NOT NULL THEN
       RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
@@ -139,6 +121,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 DECLARE
   v_at     timestamptz := clock_timestamp();
   v_holder record;
+  v_later  text;
 BEGIN
   SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
   -- A compensation does not wait for a compensation, which may be its own.
@@ -147,8 +130,13 @@ BEGIN
     RETURN NULL;
   END IF;
 
+  v_later := later_call(v_holder.operation_id, p.created_at);
   -- An effect that its family has lost may be its own. It then waits with the hold 'failover'.
-  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id) THEN
+  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
+     OR (v_later IS NOT NULL AND sets_state(p_op.tool_name, p_op.capabilities)) THEN
+    IF waited_for_denial(p) THEN
+      PERFORM add_hold(p.operation_id, 'approval');
+    END IF;
     UPDATE operation_intents i
     SET follows = v_holder.operation_id, turn = 1 + coalesce((
       SELECT max(h.turn) FROM operation_intents h WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent), 0)
@@ -169,7 +157,8 @@ BEGIN
   VALUES (p.operation_id, p_op.revision + 1, 'cancel', 'prepared', 'cancelled',
           coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h),
                    (SELECT h.lost_result FROM operation_intents h WHERE h.operation_id = v_holder.operation_id), '{"$purged": true}'),
-          jsonb_build_object('repeats', v_holder.operation_id), v_at);
+          jsonb_strip_nulls(jsonb_build_object('repeats', v_holder.operation_id, 'changed_by', v_later,
+            'request', compare_with(v_holder.operation_id, p_op.request_digest, p_op.request_body))), v_at);
   RETURN 'stopped';
 END $$;
 
@@ -287,7 +276,7 @@ END $$;
 CREATE OR REPLACE TRIGGER operation_intents_decided BEFORE DELETE OR UPDATE OF turn, repeats, follows ON leasehold.operation_intents
   FOR EACH ROW WHEN (old.turn IS NOT NULL OR old.repeats IS NOT NULL)
   EXECUTE FUNCTION leasehold.operation_intents_decided();
-CREATE OR REPLACE TRIGGER operation_intents_purged BEFORE UPDATE OF succeeded_at, expires_at ON leasehold.operation_intents
+CREATE OR REPLACE TRIGGER operation_intents_purged BEFORE UPDATE OF succeeded_at, expires_at, request_digest ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unpurged('only a purge writes these columns');
 CREATE OR REPLACE TRIGGER operation_intents_untruncated BEFORE TRUNCATE ON leasehold.operation_intents
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');

@@ -14,7 +14,8 @@ BEGIN
   ELSIF v_add ? 'once_within_ms' THEN
     v_add := v_add || jsonb_build_object('once_within_ms', greatest(p -> 'once_within_ms', v_add -> 'once_within_ms'));
     IF p_new OR NOT p ? 'once_within_ms' THEN
-      p := p - v_intent - 'read_only';
+      -- sets_state was declared for the caller's own intent_key.
+      p := p - v_intent - 'read_only' - CASE WHEN p -> 'intent_key' IS DISTINCT FROM v_add -> 'intent_key' THEN 'sets_state' ELSE '' END;
     ELSE
       v_add := v_add - v_intent;
     END IF;
@@ -137,18 +138,32 @@ BEGIN
   PERFORM lift_holds(f.operation_id, '{rule}', p_at) FROM (
     SELECT o.operation_id FROM tool_operations o
     WHERE o.operation_id = ANY (ARRAY(SELECT h.operation_id FROM operation_holds h WHERE h.reason = 'rule'))
-      AND CASE WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, o.tool_name, o.request_body, true)).waits ELSE true END
+      AND CASE WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, o.tool_name, o.request_body, true)).waits
+                                               AND NOT is_sealed_otherwise(o.tool_name, o.request_body) ELSE true END
     LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED) f;
+END $$;
+
+-- is_sealed_otherwise reports, under edition 2, whether a request has an encrypted value in its intent that the rules in
+-- force would not have given it. A submitter may have had another rule or digest key, and the call would miss its holder.
+CREATE OR REPLACE FUNCTION leasehold.is_sealed_otherwise(p_tool text, p_body jsonb) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = on AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM rules_of(p_tool) t,
+      unnest(coalesce(string_to_array(replace(t.rules ->> 'intent_key', ', /', E'\n/'), E'\n'), '{""}')) AS k(pointer),
+      jsonb_path_query(p_body #> pointer_path(k.pointer), 'strict $.** ? (@."$sealed"."for" == "once#")') AS v(value)
+    WHERE t.rules ? 'intent_sealing' AND NOT EXISTS (
+      SELECT FROM jsonb_to_record((t.rules ->> 'intent_sealing')::jsonb) AS s(fields text[], key text), unnest(s.fields) AS f(field)
+      WHERE p_body #> pointer_path(f.field) = v.value AND starts_with(v.value #>> '{$sealed,mac}', s.key || '.')))
+    AND fleet_edition() >= 2;
 END $$;
 
 -- sealing_is_changing reports, under edition 2, whether a request may have encrypted its intent in another way
 -- than the stored intents. A worker checks that for its own requests.
 CREATE OR REPLACE FUNCTION leasehold.sealing_is_changing(p_tool text, p_body jsonb) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT fleet_edition() >= 2 AND EXISTS (
-    SELECT FROM rules_of(p_tool) t
-    WHERE (t.rules ->> 'intent_sealing' = 'none' AND p_body @? '$.**."$sealed"."for" ? (@ == "once#")')
-       OR EXISTS (SELECT FROM rule_reports r WHERE r.subject = t.tool_name AND r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
+  SELECT is_sealed_otherwise(p_tool, p_body) OR (fleet_edition() >= 2 AND EXISTS (
+    SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
 $$;
 
 -- review_unguarded sends to manual review those of the locked, unknown operations whose next send would be their first

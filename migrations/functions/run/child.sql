@@ -77,7 +77,9 @@ BEGIN
   PERFORM FROM worker_leases l WHERE l.run_id = v_run FOR NO KEY UPDATE;
   UPDATE child_tasks c SET parent_run_id = p_parent WHERE c.task_id = p_task;
   SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_run;
-  IF p_resume AND v_old.status IN ('failed','cancelled') AND compensation_refusal(v_run, false) IS NULL AND open_operations_of(p_task) = '{}' THEN
+  IF p_resume AND v_old.status IN ('failed','cancelled') AND undo_refusal(v_run, false) IS NULL AND open_operations_of(p_task) = '{}'
+     AND NOT EXISTS (SELECT FROM retry_choices c
+                     WHERE c.run_id = (SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = p_parent) AND c.note -> 'kept_children' ? p_task) THEN
     v_new := derived_run_id(p_parent, p_task);
     PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_parent], ARRAY[p_task], ARRAY[v_old.input], ARRAY[v_run], ARRAY[v_old.queue], ARRAY[p_at]);
     PERFORM keep_signals(v_run, v_new);

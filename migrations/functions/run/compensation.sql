@@ -5,7 +5,7 @@
 -- The call is stored in the plan's journal entry, which commits with the operation and never
 -- changes: calls[].compensate = {tool, request, digest, inherited}. The workflow withdraws a step's
 -- compensation with the event {"discharge": step}, or makes it itself in a call with "undoes":
--- step.
+-- step. task/effect.sql says what has become of each effect.
 
 -- compensation_of returns the active run of the task that compensates p_run, if there is one.
 CREATE OR REPLACE FUNCTION leasehold.compensation_of(p_run uuid) RETURNS TABLE (status text, steps jsonb)
@@ -19,65 +19,6 @@ BEGIN
     WHERE t.compensates = p_run;
 END $$;
 
--- covered_operations lists the operations that the compensation tasks of p_task's family and of
--- its ancestors undo. No other task can undo an effect of that family.
-CREATE OR REPLACE FUNCTION leasehold.covered_operations(p_task text) RETURNS SETOF text
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-  RETURN QUERY
-    SELECT s.body ->> 'operation_id'
-    FROM (SELECT f.run_id FROM family_runs(p_task) f UNION ALL SELECT a.run_id FROM parent_edges(p_task) e, task_runs(e.parent) a) r,
-         compensation_of(r.run_id) c, jsonb_array_elements(c.steps) AS s(body);
-END $$;
-
--- registered_compensations lists the compensations that the selected runs of a family (see
--- family_runs) have registered and not discharged, in order of registration. operation_id is the
--- operation to undo, after amendments. undone_by are the workflow's own calls of the compensation.
-CREATE OR REPLACE FUNCTION leasehold.registered_compensations(p_task text, p_lines uuid[], p_through text)
-RETURNS TABLE (task_id text, line uuid, operation_id text, call jsonb, undone_by text[], place bigint)
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan
-SET enable_seqscan = off SET enable_hashjoin = on AS $$
-#variable_conflict use_column
-BEGIN
-  RETURN QUERY
-    WITH run AS (
-      SELECT * FROM family_runs(p_task, p_lines, p_through)
-    ), entry AS (
-      SELECT r.task_id, r.line, r.depth, j.revision, j.payload -> 'calls' AS calls, j.payload ->> 'discharge' AS discharge,
-             -- The journal's order holds within a line, even if the clock was set back.
-             max(j.created_at) OVER (PARTITION BY r.line ORDER BY r.depth, j.revision) AS at
-      FROM run r CROSS JOIN LATERAL (
-        SELECT * FROM (SELECT x.revision, x.kind, x.payload, x.created_at FROM run_journal x WHERE x.run_id = r.run_id
-                       UNION ALL SELECT x.revision, x.kind, x.payload, x.created_at FROM archived_run_journal x WHERE x.run_id = r.run_id) y
-        WHERE (y.kind = 'plan' AND y.payload -> 'calls' <> '[]') OR (y.kind = 'event' AND y.payload ? 'discharge') OFFSET 0) j
-    ), registered AS (
-      -- The first registration of an operation counts.
-      SELECT DISTINCT ON (e.line, c.body ->> 'operation_id') e.task_id, e.line, e.at, e.depth, e.revision, c.i,
-             c.body ->> 'operation_id' AS operation_id, c.body -> 'compensate' AS call, c.body ->> 'undoes' AS undoes
-      FROM entry e CROSS JOIN LATERAL jsonb_array_elements(CASE WHEN jsonb_typeof(e.calls) = 'array' THEN e.calls END)
-        WITH ORDINALITY AS c(body, i)
-      ORDER BY e.line, c.body ->> 'operation_id', e.depth, e.revision, c.i
-    ), undo AS (
-      SELECT r.line, r.undoes, array_agg(amended_to(r.operation_id)) AS operations FROM registered r WHERE r.undoes IS NOT NULL GROUP BY 1, 2
-    )
-    SELECT r.task_id, r.line, o.operation_id, r.call, u.operations, row_number() OVER (ORDER BY r.at, r.line, r.depth, r.revision, r.i)
-    FROM registered r CROSS JOIN LATERAL find_operation(amended_to(r.operation_id)) o
-    LEFT JOIN undo u ON u.line = r.line AND u.undoes = o.step_id
-    WHERE r.call ? 'tool' AND EXISTS (SELECT FROM run x WHERE x.line = r.line AND x.run_id = o.run_id)
-      -- A later version that the workflow asked for itself has its own compensation, or none.
-      AND (o.operation_id = r.operation_id OR NOT EXISTS (SELECT FROM registered x WHERE x.operation_id = o.operation_id))
-      AND NOT EXISTS (SELECT FROM entry x WHERE x.line = r.line AND x.discharge = o.step_id);
-END $$;
-
--- undo_status is 'succeeded' if one of the workflow's own compensation calls has succeeded, 'unknown'
--- if one still may, and otherwise null.
-CREATE OR REPLACE FUNCTION leasehold.undo_status(p_operations text[]) RETURNS text
-LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RETURN (SELECT CASE WHEN bool_or(o.status = 'succeeded') THEN 'succeeded' WHEN bool_or(o.status IN ('dispatching','unknown')) THEN 'unknown' END
-          FROM unnest(p_operations) AS u(id), find_operation(u.id) o);
-END $$;
-
 -- open_compensations lists the effects, existing or possible, whose compensation nothing has made or
 -- taken on: those of p_run's line (own), of the lines that led to it by continue-as-new, and of the
 -- descendants that p_through selects.
@@ -88,23 +29,12 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 #variable_conflict use_column
 DECLARE
-  v_task  text := run_task(p_run);
-  v_own   uuid;
-  v_lines uuid[];
+  v_own uuid := line_of(p_run);
 BEGIN
-  -- A retry replaces only the last line, so every line that continued as new leads to the active run.
-  SELECT (array_agg(r.line) FILTER (WHERE r.run_id = p_run))[1], array_agg(r.line) INTO v_own, v_lines
-  FROM task_runs(v_task) r
-  WHERE r.run_id = p_run
-     OR (p_run = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = v_task) AND r.status = 'succeeded' AND 'continue' = coalesce(
-           (SELECT entry_action(j.kind, j.step_id) FROM run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1),
-           (SELECT entry_action(j.kind, j.step_id) FROM archived_run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1)));
   RETURN QUERY
-    SELECT c.task_id, c.line = v_own, o.operation_id, o.step_id, o.tool_name, o.status, c.call, c.undone_by, c.place
-    FROM registered_compensations(v_task, v_lines, p_through) c CROSS JOIN LATERAL find_operation(c.operation_id) o
-    WHERE o.status IN ('succeeded','dispatching','unknown') AND o.settled_at IS NULL
-      AND undo_status(c.undone_by) IS DISTINCT FROM 'succeeded'
-      AND c.operation_id NOT IN (SELECT covered_operations(v_task));
+    SELECT e.task_id, e.line = v_own, e.operation_id, e.step_id, e.tool, e.status, e.call, e.undos, e.place
+    FROM effect_states(run_task(p_run), earlier_lines(p_run) || v_own, p_through, false) e
+    WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up');
 END $$;
 
 -- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and below it
@@ -123,15 +53,73 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.uncompensated_effects TO leasehold_operator, leasehold_auditor;
 
 -- child_compensated reports whether the event p_name, 'compensated/<child>', exists for p_run: the
--- child has ended, no cancellation below it is pending, and its family's compensations have succeeded.
+-- child has ended, no cancellation below it is pending, and its family's compensations have finished.
 CREATE OR REPLACE FUNCTION leasehold.child_compensated(p_run uuid, p_name text) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   v_task text := substr(p_name, length('compensated/') + 1);
 BEGIN
   RETURN is_child_of(v_task, p_run) AND NOT task_is_live(v_task) AND NOT cancel_pending(v_task)
-     AND NOT EXISTS (SELECT FROM family_runs(v_task) f, compensation_of(f.run_id) c WHERE c.status <> 'succeeded');
+     AND NOT EXISTS (SELECT FROM family_runs(v_task) f WHERE undo_is_unfinished(f.run_id));
 END $$;
+
+-- effects_left returns, like family_effects, what keeps such a child from counting as undone: an effect that was
+-- given up, or whose undo is due and has no compensation. A child that has succeeded also must have had something
+-- undone, and no descendant that still runs.
+CREATE OR REPLACE FUNCTION leasehold.effects_left(p_task text, p_succeeded boolean) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    WITH effect AS MATERIALIZED (SELECT * FROM effect_states(p_task, NULL, 'all', p_succeeded))
+    SELECT jsonb_agg(jsonb_strip_nulls(to_jsonb(x))) FROM (
+      SELECT e.task_id, e.operation_id, e.tool, e.status FROM effect e
+      WHERE e.state = 'given_up' OR (e.state <> 'undone' AND (
+        e.call @> '{"inherited":true}' OR (p_succeeded AND (e.call IS NOT NULL OR NOT EXISTS (SELECT FROM effect u WHERE u.state = 'undone')))))
+      UNION ALL
+      SELECT f.task_id, NULL, NULL, NULL FROM family_runs(p_task) f WHERE p_succeeded AND f.status IN ('pending','running')
+      ORDER BY 1, 2 LIMIT 100) x);
+END $$;
+
+-- compensate_child undoes a child of p_parent that has succeeded. The lock keeps a retry and archiving away.
+CREATE OR REPLACE FUNCTION leasehold.compensate_child(p_parent uuid, p_task text, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_run uuid;
+BEGIN
+  SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task AND is_child_of(p_task, p_parent) FOR NO KEY UPDATE;
+  PERFORM compensate_runs(ARRAY[r.run_id], p_at) FROM stored_runs(ARRAY[v_run]) r
+  WHERE r.status = 'succeeded' AND NOT EXISTS (SELECT FROM compensation_of(v_run));
+END $$;
+
+-- undoes_in_order reports whether a run has ended without success under edition 2. Its children are then undone
+-- before it, and it keeps its concurrency key meanwhile.
+CREATE OR REPLACE FUNCTION leasehold.undoes_in_order(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT r.status IN ('failed','cancelled') AND edition_of(r.journal_format) >= 2 FROM agent_runs r WHERE r.run_id = p_run) IS TRUE;
+END $$;
+
+-- children_are_undoing reports whether a descendant of p_run's task has yet to be cancelled or compensated.
+CREATE OR REPLACE FUNCTION leasehold.children_are_undoing(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_task text := run_task(p_run);
+BEGIN
+  RETURN cancel_pending(v_task) OR EXISTS (SELECT FROM family_runs(v_task) f WHERE f.task_id <> v_task AND undo_is_unfinished(f.run_id));
+END $$;
+
+-- awaited_failed_undo returns an effect whose failed undo holds up a live run, or null.
+CREATE OR REPLACE FUNCTION leasehold.awaited_failed_undo(p_run uuid) RETURNS text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN coalesce(
+    (SELECT failed_undo_below(run_task(t.compensates)) FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates)),
+    (SELECT max(failed_undo_below(substring(k.name FROM '^compensated/(child/.*)'))) FROM run_waits w, unnest(w.operations) AS k(name)
+     WHERE w.run_id = p_run));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.awaited_failed_undo TO leasehold_operator, leasehold_auditor;
 
 -- amended_to is the operation that took p_operation's place unsent, after all amendments, or
 -- p_operation itself: what undoes the one undoes the other. An id ends in its effect version.
@@ -150,7 +138,8 @@ CREATE OR REPLACE FUNCTION leasehold.undo_step_id(p_operation text, p_step text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT left(p_step, 111) || ':' || left(encode(sha256(convert_to(p_operation, 'UTF8')), 'hex'), 16) $$;
 
--- compensate_runs creates the compensation runs of runs that have just failed or been cancelled.
+-- compensate_runs creates the compensation runs of runs that have just failed or been cancelled, or
+-- whose parent has asked for one.
 -- The caller holds their locks, so no run is compensated twice, and has cancelled their prepared
 -- operations. No operation is locked: the new run polls the originals until they are final, so it
 -- misses no result. A compensation run is not compensated.
@@ -165,8 +154,8 @@ DECLARE
   v_task  text;
 BEGIN
   FOR v_run IN
-    SELECT r.* FROM agent_runs r JOIN agent_tasks t USING (task_id)
-    WHERE r.run_id = ANY (p_runs) AND r.status IN ('failed','cancelled') AND t.compensates IS NULL
+    SELECT r.* FROM (SELECT * FROM agent_runs x WHERE x.run_id = ANY (p_runs) UNION ALL SELECT * FROM archived_runs x WHERE x.run_id = ANY (p_runs)) r
+    WHERE (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id) IS NULL
     ORDER BY r.run_id
   LOOP
     -- Undo in reverse order of registration.
@@ -174,7 +163,7 @@ BEGIN
                                         'tool', c.call ->> 'tool', 'request', c.call -> 'request')
                      || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by)) ORDER BY c.place DESC)
     INTO v_steps
-    FROM open_compensations(v_run.run_id, 'succeeded') c WHERE c.own OR c.call @> '{"inherited":true}';
+    FROM open_compensations(v_run.run_id, 'succeeded') c WHERE c.own OR c.call @> '{"inherited":true}' OR v_run.status = 'succeeded';
     CONTINUE WHEN v_steps IS NULL;
     v_new := compensation_run_id(v_run.run_id);
     v_task := 'compensate/' || v_run.run_id::text;
@@ -193,24 +182,10 @@ BEGIN
     VALUES (v_new, 'compensation', v_run.queue, v_run.priority, p_at, true);
     INSERT INTO failover_tasks (task_id, incarnation) SELECT v_task, f.incarnation FROM failover_tasks f WHERE f.task_id = v_run.task_id;
     PERFORM write_audit('leasehold', 'compensate', v_task, v_new, NULL, 'a run that ' ||
-      CASE v_run.status WHEN 'failed' THEN 'failed' ELSE 'was cancelled' END || ' has effects to undo',
+      CASE v_run.status WHEN 'failed' THEN 'failed' WHEN 'cancelled' THEN 'was cancelled' ELSE 'its parent compensates' END || ' has effects to undo',
       jsonb_build_object('compensates', v_run.run_id, 'operations', jsonb_array_length(v_steps)));
   END LOOP;
 END $$;
-
--- compensation_refusal returns why a run's compensation prevents a retry, or null. A resumed run would
--- skip steps whose effects have been undone. A fresh run must wait until the compensation has
--- succeeded.
-CREATE OR REPLACE FUNCTION leasehold.compensation_refusal(p_run uuid, p_fresh boolean) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT CASE WHEN r.status <> 'succeeded' THEN 'compensating' WHEN NOT p_fresh AND EXISTS (
-    -- A call that a lost history turns out not to have sent would have been cancelled, with nothing to undo.
-    SELECT FROM jsonb_array_elements(r.input -> 'steps') AS s(body) WHERE NOT EXISTS (
-      SELECT FROM find_operation(s.body ->> 'operation_id') o WHERE o.status = 'failed_final' AND has_hold(o.operation_id, 'withdrawn')))
-    THEN 'compensated' END
-  FROM agent_tasks t JOIN agent_runs r ON r.run_id = t.active_run_id
-  WHERE t.compensates = p_run
-$$;
 
 -- read_compensated returns the operations that a compensation run undoes. It returns no rows unless
 -- the caller holds that run's lease.
@@ -221,22 +196,24 @@ CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
+DECLARE
+  v_waits boolean;
 BEGIN
   IF cardinality(held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch])) = 0 THEN
     RETURN;
   END IF;
+  SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates);
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            -- What an operator or the workflow has compensated is not undone again. While the
            -- workflow's own call is open, the compensation run waits.
-           CASE WHEN o.settled_at IS NOT NULL OR u.status = 'succeeded' THEN 'cancelled' ELSE coalesce(u.status, o.status) END,
+           CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled' WHEN u.state = 'being_undone' OR v_waits THEN 'unknown' ELSE o.status END,
            o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
     FROM agent_runs r
     JOIN agent_tasks t ON t.task_id = r.task_id AND t.compensates IS NOT NULL
     CROSS JOIN LATERAL jsonb_array_elements(r.input -> 'steps') s(body)
     CROSS JOIN LATERAL find_operation(s.body ->> 'operation_id') o
-    LEFT JOIN LATERAL (SELECT undo_status(ARRAY(SELECT jsonb_array_elements_text(s.body -> 'undone_by'))) AS status
-                       WHERE s.body ? 'undone_by' OFFSET 0) u ON true
+    CROSS JOIN LATERAL state_after_undos(o.operation_id, o.status, ARRAY(SELECT jsonb_array_elements_text(s.body -> 'undone_by'))) AS u(state)
     WHERE r.run_id = p_run;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_compensated TO leasehold_worker;

@@ -35,6 +35,13 @@ BEGIN
   SELECT r.run_id, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = p_run;
 END $$;
 
+-- keeps_slot reports whether a run that has ended still needs its slot for an undo. A failed undo frees it.
+CREATE OR REPLACE FUNCTION leasehold.keeps_slot(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = on AS $$
+BEGIN
+  RETURN undoes_in_order(p_run) AND (undo_is_unfinished(p_run) OR children_are_undoing(p_run)) AND failed_undo_below(run_task(p_run)) IS NULL;
+END $$;
+
 -- admit_runs applies the due updates of up to 100 keys, and queues the runs that fit. It skips a key
 -- that another call has locked. It returns true if it locked any: the caller then notifies workers
 -- after its commit, so that they take the admitted runs and apply the updates that they skipped.
@@ -73,8 +80,13 @@ BEGIN
   )
   SELECT array_agg(a.run_id) FILTER (WHERE NOT a.ended), array_agg(a.run_id) FILTER (WHERE a.ended) INTO v_due, v_ended FROM applied a;
   IF v_ended IS NOT NULL THEN
-    DELETE FROM run_slots s WHERE s.run_id = ANY (v_ended);
     DELETE FROM slot_updates u WHERE u.run_id = ANY (v_ended);  -- of runs that ended before they were due
+    DELETE FROM run_slots s WHERE s.run_id = ANY (v_ended) AND (s.state <> 'admitted' OR NOT keeps_slot(s.run_id));
+    -- The others are checked again after a tenth of the time since their end.
+    INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)
+    SELECT s.run_id, true, s.concurrency_key,
+           now() + least(greatest((SELECT now() - r.finished_at FROM agent_runs r WHERE r.run_id = s.run_id) / 10, '250 ms'), '1 minute')
+    FROM run_slots s WHERE s.run_id = ANY (v_ended);
   END IF;
   UPDATE run_slots s SET state = 'waiting' WHERE s.run_id = ANY (ARRAY(
     SELECT d.run_id FROM unnest(v_due) AS d(run_id) WHERE (SELECT x.state FROM run_slots x WHERE x.run_id = d.run_id) = 'delayed'));

@@ -231,6 +231,11 @@ BEGIN
     SELECT e.child, 'ended', g.run_id FROM parent_edges(run_task((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id))) e
     WHERE starts_with(r.task_id, 'compensate/') AND r.status = 'succeeded'
     OFFSET 0) u;
+  INSERT INTO stopped_compensations (run_id, stopped_at)
+  SELECT t.compensates, r.finished_at FROM gone g
+  CROSS JOIN LATERAL (SELECT x.task_id, x.status, x.finished_at FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (SELECT x.compensates FROM agent_tasks x WHERE x.task_id = r.task_id OFFSET 0) t
+  WHERE r.status <> 'succeeded' AND t.compensates IS NOT NULL ON CONFLICT DO NOTHING;
   INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)
   SELECT g.run_id, true, s.concurrency_key, now()
   FROM gone g CROSS JOIN LATERAL (SELECT x.concurrency_key FROM run_slots x WHERE x.run_id = g.run_id OFFSET 0) s;

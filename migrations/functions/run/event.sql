@@ -41,10 +41,14 @@ BEGIN
   END IF;
 END $$;
 
--- cancel_steps cancels the unsent operations of some steps, or the child of one.
+-- cancel_steps cancels the unsent operations of some steps, or the child of one. With 'undo', it compensates that child.
 CREATE OR REPLACE FUNCTION leasehold.cancel_steps(p_run uuid, p_cancel jsonb, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
+  IF p_cancel ? 'undo' THEN
+    PERFORM compensate_child(p_run, p_cancel ->> 'child', p_at);
+    RETURN;
+  END IF;
   PERFORM withdraw_possible_sends(ARRAY[p_run], ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')), p_at);
   -- An operation that a dispatcher claims first no longer matches once its lock is free.
   WITH cancelled AS (
@@ -61,7 +65,7 @@ END $$;
 
 -- read_events_v2 returns the oldest unreceived event of each name, under the run's live lease. For a
 -- child, data is its result or its failure, and effects are those of its family unless it succeeded.
--- The event 'compensated/<child>' is not stored: it exists while child_compensated holds.
+-- The event 'compensated/<child>' is not stored: it exists while child_compensated holds. It has the child's status and effects_left.
 CREATE OR REPLACE FUNCTION leasehold.read_events_v2(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
 RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -81,8 +85,10 @@ BEGIN
                        UNION ALL SELECT x.status, x.result, x.failure FROM archived_runs x WHERE x.run_id = e.child_run_id
                        LIMIT 1) c ON true
     UNION ALL
-    SELECT 0, n.name, 'null', '', '', clock_timestamp(), NULL FROM unnest(p_names) AS n(name)
-    WHERE starts_with(n.name, 'compensated/') AND child_compensated(v_held[1], n.name);
+    SELECT 0, n.name, 'null', '', r.status, clock_timestamp(), effects_left(r.task_id, r.status = 'succeeded')
+    FROM (SELECT x.name FROM unnest(p_names) AS x(name) WHERE starts_with(x.name, 'compensated/') AND child_compensated(v_held[1], x.name) OFFSET 0) n
+    CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = substr(n.name, length('compensated/') + 1) OFFSET 0) t
+    CROSS JOIN LATERAL (SELECT * FROM stored_runs(ARRAY[t.active_run_id]) OFFSET 0) r;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_events_v2 TO leasehold_worker;
 CREATE OR REPLACE TRIGGER run_events_identity

@@ -75,8 +75,8 @@ BEGIN
       SELECT a.run_id, a.depth + 1
       FROM agent_runs r CROSS JOIN LATERAL run_ancestry(r.resumed_from) a
       WHERE r.run_id = h.id AND r.resumed_from IS NOT NULL) a
-    CROSS JOIN LATERAL (SELECT * FROM run_journal x WHERE x.run_id = a.run_id OFFSET 0) j
-    WHERE a.depth = 0 OR j.kind IN ('step','plan','note','event')
+    CROSS JOIN LATERAL (SELECT * FROM run_journal x WHERE a.depth = 0 AND x.run_id = a.run_id
+                        UNION ALL SELECT * FROM replayed_entries(a.run_id) WHERE a.depth > 0 OFFSET 0) j
     ORDER BY h.id, a.depth DESC, j.revision;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_journals TO leasehold_worker;
@@ -100,7 +100,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
 $$;
 
 -- cancellation_detail adds what workflow code can learn about a cancelled operation: the holder that
--- stopped it (repeats, result), that it was waiting for a holder (waited), or the request that an
+-- stopped it (repeats, result, request, changed_by), that it was waiting for a holder (waited), or the request that an
 -- operator put in its place (amended_request).
 CREATE OR REPLACE FUNCTION leasehold.cancellation_detail(p_id text) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$

@@ -30,6 +30,28 @@ BEGIN
     WHERE r.task_id = p_task;
 END $$;
 
+-- earlier_lines lists the lines that have led to p_run by continue-as-new. A retry replaces only the last line, so
+-- every line that has continued leads to the active run.
+CREATE OR REPLACE FUNCTION leasehold.earlier_lines(p_run uuid) RETURNS uuid[]
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT r.line FROM task_runs((SELECT t.task_id FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND t.active_run_id = p_run)) r
+    WHERE r.status = 'succeeded' AND 'continue' = coalesce(
+      (SELECT entry_action(j.kind, j.step_id) FROM run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1),
+      (SELECT entry_action(j.kind, j.step_id) FROM archived_run_journal j WHERE j.run_id = r.run_id ORDER BY j.revision DESC LIMIT 1)));
+END $$;
+
+-- line_of returns the first run of p_run's line.
+CREATE OR REPLACE FUNCTION leasehold.line_of(p_run uuid) RETURNS uuid
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN coalesce(line_of((SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = p_run
+                           UNION ALL SELECT r.resumed_from FROM archived_runs r WHERE r.run_id = p_run)), p_run);
+END $$;
+
 -- run_task is the task of a run.
 CREATE OR REPLACE FUNCTION leasehold.run_task(p_run uuid) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -41,6 +63,7 @@ END $$;
 -- family_runs lists the runs of a task and of its descendants. p_lines, if given, selects lines of
 -- p_task. p_through selects the descendants that are entered:
 --   all        every one
+--   none
 --   succeeded  those that have succeeded
 --   detached   also those that still run, except children of p_task, which its end cancels
 CREATE OR REPLACE FUNCTION leasehold.family_runs(p_task text, p_lines uuid[] DEFAULT NULL, p_through text DEFAULT 'all')
@@ -56,7 +79,7 @@ BEGIN
       SELECT r.* FROM family f
       CROSS JOIN LATERAL (SELECT x.task_id FROM child_tasks x WHERE x.parent_run_id = f.run_id OFFSET 0) c
       CROSS JOIN LATERAL task_runs(c.task_id) r
-      WHERE p_through = 'all' OR r.task_status = 'succeeded'
+      WHERE p_through = 'all' OR (p_through <> 'none' AND r.task_status = 'succeeded')
          OR (p_through = 'detached' AND r.task_status IN ('pending','running') AND f.task_id <> p_task)
     )
     SELECT * FROM family;

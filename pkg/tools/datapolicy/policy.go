@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -71,7 +72,12 @@ func (p *Policy) Validate() error {
 // intent key and its parts may be encrypted.
 func (p *Policy) ValidateFor(c tools.Capabilities) error {
 	var errs []error
-	for _, key := range []struct{ name, pointer string }{{"resource_key", c.ResourceKey}, {"intent_key", c.IntentKey}} {
+	type keyField struct{ name, pointer string }
+	keys := []keyField{{"resource_key", c.ResourceKey}}
+	for _, pointer := range intentkey.Fields(c.IntentKey) {
+		keys = append(keys, keyField{"intent_key", pointer})
+	}
+	for _, key := range keys {
 		if key.pointer == "" {
 			continue
 		}

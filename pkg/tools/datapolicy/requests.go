@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -39,7 +40,7 @@ func (r *Requests) SetCapabilities(tool string, c tools.Capabilities) {
 
 func (r *Requests) inIntent(tool, field string) bool {
 	c, _ := protocol.LookupTool(r.capabilities, tool)
-	return c.OnceWithinMS > 0 && protocol.PointersOverlap(field, c.IntentKey)
+	return c.OnceWithinMS > 0 && intentkey.Overlaps(c.IntentKey, field)
 }
 
 // Seal applies a tool's policy to a request. If the request is already registered,

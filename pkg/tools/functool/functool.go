@@ -55,6 +55,8 @@ type Options struct {
 	OnceWithin      time.Duration
 
 	SeparateApprover bool
+	// SetsState is [tools.Capabilities.SetsState].
+	SetsState bool
 }
 
 // New returns the tool that workflows call by name. Invalid options fail at start-up. An empty
@@ -101,7 +103,7 @@ func (o Options) capabilities(query bool) (tools.Capabilities, error) {
 		Class: string(cmp.Or(o.Class, class)), Retention: o.Retention, MaxRequest: maxRequest, Settle: o.Settle,
 		ReadOnly: o.ReadOnly, AbsenceIsProof: o.AbsenceIsProof, KeyCheckedFirst: o.KeyCheckedFirst,
 		ResourceKey: o.ResourceKey, IntentKey: o.IntentKey, Approval: o.Approval, SecondPerson: o.SecondPerson, OnCancel: o.OnCancel,
-		OnceWithin: o.OnceWithin, SeparateApprover: o.SeparateApprover,
+		OnceWithin: o.OnceWithin, SeparateApprover: o.SeparateApprover, SetsState: o.SetsState,
 	}.Capabilities(query)
 	if o.Timeout < time.Millisecond || o.Timeout > maxRequest {
 		return c, fmt.Errorf("timeout: must be between 1ms and max_request (%s), not %s", maxRequest, o.Timeout)

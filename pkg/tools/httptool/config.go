@@ -185,6 +185,8 @@ type Promise struct {
 	OnceWithin      time.Duration `yaml:"once_within"`
 
 	SeparateApprover bool `yaml:"separate_approver"`
+	// SetsState lets a later call on the same resource free an intent.
+	SetsState bool `yaml:"sets_state"`
 }
 
 // defaults returns the defaults that do not depend on the preset. Config.expand fills in the rest.
@@ -204,7 +206,7 @@ func (p Promise) capabilities(query, cancel bool) tools.Capabilities {
 		Class: p.Class, ReadOnly: p.ReadOnly, Retention: p.Retention, MaxRequest: p.MaxRequest, Settle: p.Settle,
 		AbsenceIsProof: p.AbsenceIsProof, ResourceKey: p.ResourceKey, IntentKey: p.IntentKey, OnceWithin: p.OnceWithin,
 		Approval: p.Approval, SecondPerson: p.SecondPerson, OnCancel: p.OnCancel, KeyCheckedFirst: p.KeyCheckedFirst,
-		RejectsMismatch: p.RejectsMismatch != nil && *p.RejectsMismatch, SeparateApprover: p.SeparateApprover,
+		RejectsMismatch: p.RejectsMismatch != nil && *p.RejectsMismatch, SeparateApprover: p.SeparateApprover, SetsState: p.SetsState,
 	}.Capabilities(query)
 	c.Cancel = cancel
 	return c

@@ -65,6 +65,8 @@ type Promise struct {
 	OnceWithin   time.Duration `yaml:"once_within"`
 
 	SeparateApprover bool `yaml:"separate_approver"`
+	// SetsState lets a later call on the same resource free an intent.
+	SetsState bool `yaml:"sets_state"`
 }
 
 func defaults() *Config {
@@ -84,7 +86,7 @@ func (p Promise) capabilities() tools.Capabilities {
 		KeyCheckedFirst: true, // the record is inserted before the statement runs
 		Retention:       p.Retention, MaxRequest: p.MaxRequest, ResourceKey: p.ResourceKey, IntentKey: p.IntentKey,
 		OnceWithin: p.OnceWithin, Approval: p.Approval, SecondPerson: p.SecondPerson, OnCancel: p.OnCancel,
-		SeparateApprover: p.SeparateApprover,
+		SeparateApprover: p.SeparateApprover, SetsState: p.SetsState,
 	}.Capabilities(true)
 }
 

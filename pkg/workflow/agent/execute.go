@@ -84,7 +84,7 @@ func (a *agent) toolResult(ctx context.Context, f workflow.Future[json.RawMessag
 	case err == nil:
 		return a.resultText(result), nil
 	case stopped:
-		return "This action is already done, so the call was not executed again. Do not repeat it. The earlier result: " + a.resultText(repeat.Result), nil
+		return a.describeRepeat(repeat), nil
 	case errors.Is(err, workflow.ErrOversized):
 		return "The call succeeded, but its result was too large to keep. Do not repeat the call.", nil
 	case errors.Is(err, protocol.ErrInvalid): // such as a request without the tool's resource key
@@ -101,6 +101,26 @@ func (a *agent) toolResult(ctx context.Context, f workflow.Future[json.RawMessag
 		text = failed.Reason
 	}
 	return "Error: the call failed and had no effect: " + text, nil
+}
+
+// describeRepeat tells the model that an action is done only if the ledger knows that.
+func (a *agent) describeRepeat(repeat *workflow.RepeatError) string {
+	text := "This action is already done, so the call was not executed again. Do not repeat it."
+	switch {
+	case repeat.Request == protocol.RequestDifferent:
+		text = "Error: the call was not executed, because an earlier call with other arguments has the same intent. Rewording it will not help."
+	case repeat.Request != protocol.RequestSame:
+		text = "The call was not executed, because an earlier call has the same intent. Their arguments cannot be compared. Do not repeat it."
+	case repeat.ChangedBy != "":
+		text = "Error: the call was not executed, because the same call was made earlier."
+	}
+	if repeat.ChangedBy != "" {
+		text += " A later call has changed the same resource, so it may not be in the state that you asked for. Tell the user."
+	}
+	if repeat.Purged {
+		return text + " The earlier result is no longer available."
+	}
+	return text + " The earlier result: " + a.resultText(repeat.Result)
 }
 
 func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], in Input) (string, error) {

@@ -12,6 +12,14 @@ import (
 // maxConversationTokens bounds the history of a conversation, which must fit the input of a run.
 const maxConversationTokens = 1_000_000
 
+// rejectedError ends a run whose model has refused a request.
+type rejectedError string
+
+func (e rejectedError) Error() string { return string(e) }
+
+// IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
+func (rejectedError) IsOwnCause() {}
+
 // nextReply calls the model until the turn has a reply. It waits at a limit, retries, and compacts the history.
 func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 	var tried retries
@@ -60,7 +68,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			overflows++
 		case reply.isFinal() && mine:
 			// Returning the errors of sub-agents makes a task retry resume them.
-			failure := fmt.Errorf("model %q: %s", cmp.Or(reply.Fallback, a.in.Model), reply.Error)
+			failure := rejectedError(fmt.Sprintf("model %q: %s", cmp.Or(reply.Fallback, a.in.Model), reply.Error))
 			return Reply{}, workflow.Fail(errors.Join(append([]error{failure}, a.unanswered...)...))
 		case reply.isFinal():
 			// A replay is a task retry, after the operator has removed the cause.
@@ -79,6 +87,9 @@ func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 	if !ok {
 		return request{}, fmt.Errorf("input.model: %w", errNoModel(a.in.Model))
 	}
+	if err := a.awaitEncryption(); err != nil {
+		return request{}, err
+	}
 	window := infoOf(model).ContextTokens
 	if a.in.Conversation {
 		window = min(cmp.Or(window, maxConversationTokens), maxConversationTokens)
@@ -86,6 +97,21 @@ func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 	req := a.history.plan(window, overflows)
 	req.Limit = a.reachedLimit(req.InputTokens)
 	return req, nil
+}
+
+// awaitEncryption leaves the turn to another worker if this one would have to refuse a call that the fleet
+// can encrypt. Encrypt parks the run then.
+func (a *agent) awaitEncryption() error {
+	for _, o := range a.tools {
+		if !o.Encrypts || a.tool(o.Target).Encrypts {
+			continue
+		}
+		_, err := a.run.Encrypt(CallStep(a.turn, 0), o.Target, []byte("{}"))
+		if _, parked := errors.AsType[*workflow.Stopped](err); parked {
+			return err
+		}
+	}
+	return nil
 }
 
 // takeTurn is the function of a reply step.

@@ -7,7 +7,7 @@
 // if there was none.
 //
 // A rejected compensation fails the run and leaves the remaining effects in place.
-// Resume with "leasehold task retry" on the compensation's task.
+// It goes on when an operator retries its task or settles that effect.
 package compensation
 
 import (

@@ -90,7 +90,7 @@ func carryOut(t *testing.T, input []byte) string {
 					t.Fatalf("step %q is ready before %q, which it needs", st.id, need)
 				}
 			}
-			request, err := s.fill(st.request, results)
+			request, err := s.fill(st.request, result{Steps: results})
 			if errors.Is(err, protocol.ErrNotFound) || errors.Is(err, protocol.ErrInvalid) {
 				// A reference to a missing value would fail the run with an error.
 				request = json.RawMessage(`null`)

@@ -26,6 +26,24 @@ func (limited) MaxResponseBytes() int { return protocol.MaxValueBytes }
 
 type result struct {
 	Steps map[protocol.StepID]json.RawMessage `json:"steps"`
+	// Repeats has the steps that took the result of an earlier operation.
+	Repeats map[protocol.StepID]reused `json:"repeats,omitempty"`
+}
+
+type reused struct {
+	OperationID protocol.OperationID `json:"operation_id"`
+	Request     protocol.Comparison  `json:"request"`
+	ChangedBy   protocol.OperationID `json:"changed_by,omitempty"`
+	Purged      bool                 `json:"purged,omitempty"`
+}
+
+// reuse records that a step takes the earlier result, and returns it.
+func (r result) reuse(repeat *workflow.RepeatError) json.RawMessage {
+	r.Repeats[repeat.Step] = reused{repeat.Earlier, repeat.Request, repeat.ChangedBy, repeat.Purged}
+	if repeat.Purged {
+		return json.RawMessage(`{"$purged":true}`)
+	}
+	return repeat.Result
 }
 
 func run(ctx context.Context, r *workflow.Run) (any, error) {
@@ -34,6 +52,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		return nil, workflow.Fail(err)
 	}
 	results := make(map[protocol.StepID]json.RawMessage, len(s.steps))
+	out := result{results, map[protocol.StepID]reused{}}
 	done := func(id protocol.StepID) bool { _, ok := results[id]; return ok }
 	size := 0
 	for len(results) < len(s.steps) {
@@ -49,7 +68,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		}
 		calls := make([]workflow.Call, len(wave))
 		for i, st := range wave {
-			request, err := s.fill(st.request, results)
+			request, err := s.fill(st.request, out)
 			if err != nil {
 				// The stored results are final, so a retry would fail the same way.
 				return nil, workflow.Fail(fmt.Errorf("step %q: request: %w", st.id, err))
@@ -70,7 +89,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		var failed []error
 		for i, a := range answers {
 			if repeat, ok := errors.AsType[*workflow.RepeatError](a.Err); ok && wave[i].reuse {
-				a.Value, a.Err = repeat.Result, nil
+				a.Value, a.Err = out.reuse(repeat), nil
 			}
 			if a.Err != nil {
 				failed = append(failed, a.Err)
@@ -90,5 +109,5 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 			return nil, workflow.Fail(fmt.Errorf("result of the run, after %d of %d steps succeeded: %w", len(results), len(s.steps), err))
 		}
 	}
-	return result{Steps: results}, nil
+	return out, nil
 }

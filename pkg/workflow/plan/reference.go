@@ -58,7 +58,7 @@ func missingStepHint(id protocol.StepID, steps map[protocol.StepID]int) string {
 }
 
 // fill replaces the references of a request.
-func (s spec) fill(request json.RawMessage, results map[protocol.StepID]json.RawMessage) (json.RawMessage, error) {
+func (s spec) fill(request json.RawMessage, earlier result) (json.RawMessage, error) {
 	size := 0
 	return protocol.Substitute(request, func(text string) (json.RawMessage, error) {
 		ref, err := parseReference(text)
@@ -66,12 +66,15 @@ func (s spec) fill(request json.RawMessage, results map[protocol.StepID]json.Raw
 			return nil, err
 		}
 		doc := s.input
+		if earlier.Repeats[ref.step].Purged {
+			return nil, fmt.Errorf("result of step %q: it was to be reused, and is purged", ref.step)
+		}
 		if ref.step != "" {
-			if err := protocol.CheckResultSize(results[ref.step]); err != nil {
+			if err := protocol.CheckResultSize(earlier.Steps[ref.step]); err != nil {
 				return nil, fmt.Errorf("result of step %q: %w", ref.step, err)
 			}
 			if s.indexes[ref.step] == nil {
-				s.indexes[ref.step] = protocol.NewIndex(results[ref.step])
+				s.indexes[ref.step] = protocol.NewIndex(earlier.Steps[ref.step])
 			}
 			doc = s.indexes[ref.step]
 		}

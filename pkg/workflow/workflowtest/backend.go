@@ -77,8 +77,10 @@ func (b backend) apply(written workflow.Record) error {
 		Cancel struct {
 			Steps []protocol.StepID
 			Child protocol.TaskID
+			Undo  bool
 		}
-		Discharge protocol.StepID
+		Discharge       protocol.StepID
+		DischargedChild protocol.TaskID `json:"discharged_child"`
 	}
 	if err := json.Unmarshal(written.Payload, &rec); err != nil {
 		return err
@@ -98,6 +100,11 @@ func (b backend) apply(written workflow.Record) error {
 		b.child(rec.Child.TaskID).adopt(rec.Child.Resume)
 	case rec.Child.TaskID != "":
 		l.children = append(l.children, b.env.addTask(rec.Child.TaskID, rec.Child.Workflow, rec.Child.Input, l))
+	case rec.Cancel.Undo:
+		b.child(rec.Cancel.Child).line().planCompensation()
+		b.env.at(b.env.now, b.env.compensate)
+	case rec.DischargedChild != "":
+		b.child(rec.DischargedChild).discharged = true
 	case rec.Cancel.Child != "":
 		child := b.child(rec.Cancel.Child)
 		child.cancelling = true

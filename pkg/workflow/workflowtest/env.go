@@ -30,6 +30,8 @@ type Env struct {
 	// Context is the parent of the workflow's context, and the test's by default. Set it to supply values,
 	// such as the models of agent.WithConfig.
 	Context context.Context
+	// Edition is the setting of that name. Zero means 1.
+	Edition int
 
 	t          testing.TB
 	start, now time.Time
@@ -143,10 +145,21 @@ func Run[In, Out any](e *Env, wf workflow.Definition[In, Out], input In) (out Ou
 // [protocol.ErrNotAllowed]. A run that would be blocked fails the test.
 func Retry[Out any](e *Env) (out Out, err error) {
 	e.t.Helper()
+	return retry[Out](e, nil)
+}
+
+// RetrySteps is [Retry] with --step for each of the steps. Without any, it repeats no unclear step.
+func RetrySteps[Out any](e *Env, steps ...workflow.StepID) (out Out, err error) {
+	e.t.Helper()
+	return retry[Out](e, append([]workflow.StepID{}, steps...))
+}
+
+func retry[Out any](e *Env, named []workflow.StepID) (out Out, err error) {
+	e.t.Helper()
 	if len(e.tasks) == 0 || e.tasks[0].err == nil {
 		e.t.Fatal("only a task that has failed or was cancelled can be retried")
 	}
-	if err := e.tasks[0].retry(); err != nil {
+	if err := e.tasks[0].retry(named); err != nil {
 		return out, err
 	}
 	result, err := e.runTasks()

@@ -48,6 +48,8 @@ type export struct {
 		Waited         bool                 `json:"waited"`
 		AmendedRequest json.RawMessage      `json:"amended_request"`
 		ToolError      string               `json:"tool_error"`
+		Comparison     protocol.Comparison  `json:"comparison"`
+		ChangedBy      protocol.OperationID `json:"changed_by"`
 	} `json:"operations"`
 }
 

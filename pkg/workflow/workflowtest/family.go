@@ -1,10 +1,7 @@
 package workflowtest
 
 import (
-	"fmt"
 	"slices"
-
-	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -39,10 +36,46 @@ func (t *task) effects() (effects []protocol.Effect) {
 
 // compensated reports whether t has ended, and no compensation in its family is unfinished.
 func (t *task) compensated() bool {
-	return t.status.Terminal() && !slices.ContainsFunc(t.family(), func(member *task) bool {
-		c := member.line().compensation
-		return c != nil && len(c.operations) > 0
-	})
+	return t.status.Terminal() && !slices.ContainsFunc(t.family(), (*task).isUndoing)
+}
+
+// isUndoing reports whether t has yet to be cancelled or compensated.
+func (t *task) isUndoing() bool {
+	c := t.line().compensation
+	return t.cancelling && !t.status.Terminal() || c != nil && len(c.operations) > 0
+}
+
+// effectsLeft mirrors the SQL function of that name.
+func (t *task) effectsLeft() (left []protocol.Effect) {
+	succeeded, anyUndone := t.status == protocol.RunSucceeded, false
+	var others []protocol.Effect
+	var visit func(member *task, discharged bool)
+	visit = func(member *task, discharged bool) {
+		if succeeded && !member.status.Terminal() {
+			left = append(left, protocol.Effect{TaskID: member.id})
+		}
+		for _, l := range member.lines {
+			due := l.compensable(!succeeded)
+			for _, op := range l.operations {
+				switch effect := (protocol.Effect{TaskID: member.id, OperationID: op.ID, Tool: op.Tool, Status: op.Status}); {
+				case op.undone || op.ownUndo().Status == protocol.OperationSucceeded:
+					anyUndone = true
+				case !discharged && slices.Contains(due, op):
+					left = append(left, effect)
+				case op.Status == protocol.OperationSucceeded || op.inFlight():
+					others = append(others, effect)
+				}
+			}
+			for _, child := range l.children {
+				visit(child, discharged || child.discharged)
+			}
+		}
+	}
+	visit(t, false)
+	if succeeded && !anyUndone {
+		return append(left, others...)
+	}
+	return left
 }
 
 // succeededBelow returns the earlier runs of l's task, and the runs of its descendants as far as
@@ -51,46 +84,12 @@ func (l *line) succeededBelow() []*line {
 	below := slices.Clone(l.task.lines[:len(l.task.lines)-1])
 	for _, own := range l.task.lines {
 		for _, child := range own.children {
-			if child.status == protocol.RunSucceeded {
+			if child.status == protocol.RunSucceeded && !child.discharged {
 				below = append(append(below, child.line()), child.line().succeededBelow()...)
 			}
 		}
 	}
 	return below
-}
-
-// retry mirrors the SQL function retry_task: t gets a run that resumes its last one.
-func (t *task) retry() error {
-	for _, member := range t.family() {
-		for _, l := range member.lines {
-			if i := slices.IndexFunc(l.operations, (*operation).inFlight); i >= 0 && member.status.Terminal() {
-				return fmt.Errorf("retry task: %w: %s", protocol.ErrOpenOperations, l.operations[i].ID)
-			}
-		}
-	}
-	l := t.line()
-	if l.compensation != nil {
-		return fmt.Errorf("retry task: %w: the run is compensated", protocol.ErrNotAllowed)
-	}
-	l.state.RunID, l.state.Attempt, l.state.Checkpoint, l.state.Checkpoints = protocol.RunID(uuid.New()), 1, nil, nil
-	t.status, t.result, t.err, t.wait, t.cancelling = protocol.RunRunning, nil, nil, nil, false
-	if t.parent == nil {
-		t.mailbox = nil
-	}
-	t.mailbox = slices.DeleteFunc(t.mailbox, func(e protocol.Event) bool { return e.Status != "" })
-	for _, child := range l.children {
-		if child.inherited {
-			child.adopt(true)
-		}
-	}
-	return nil
-}
-
-// adopt mirrors the SQL function adopt_child.
-func (t *task) adopt(resume bool) {
-	if t.status.Terminal() && (!resume || t.status == protocol.RunSucceeded || t.retry() != nil) {
-		t.tellParent()
-	}
 }
 
 func (t *task) tellParent() {

@@ -25,6 +25,8 @@ type operation struct {
 	intent  string
 	follows protocol.OperationID
 	undone  bool
+	// takenBy is the line whose compensation has taken the effect on.
+	takenBy *line
 }
 
 func (op *operation) inFlight() bool {
@@ -176,13 +178,16 @@ type compensation struct {
 func (l *line) planCompensation() {
 	ops := l.compensable(false)
 	for _, below := range l.succeededBelow() {
-		ops = append(ops, below.compensable(true)...)
+		ops = append(ops, below.compensable(l.task.status != protocol.RunSucceeded)...)
 	}
 	if len(ops) == 0 {
 		return
 	}
 	slices.SortStableFunc(ops, func(a, b *operation) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	slices.Reverse(ops)
+	for _, op := range ops {
+		op.takenBy = l
+	}
 	l.compensation = &compensation{l, ops}
 	l.task.env.compensations = append(l.task.env.compensations, l.compensation)
 }
@@ -190,7 +195,7 @@ func (l *line) planCompensation() {
 func (l *line) compensable(inheritedOnly bool) []*operation {
 	return slices.DeleteFunc(slices.Clone(l.operations), func(op *operation) bool {
 		return op.undo == nil || inheritedOnly && !op.undo.Inherited || op.Status != protocol.OperationSucceeded && !op.inFlight() ||
-			slices.Contains(l.discharged, op.Step) || op.ownUndo().Status == protocol.OperationSucceeded
+			op.takenBy != nil || slices.Contains(l.discharged, op.Step) || op.ownUndo().Status == protocol.OperationSucceeded
 	})
 }
 
@@ -206,7 +211,14 @@ func (op *operation) ownUndo() (undo *operation) {
 
 // compensate advances each compensation up to its first operation that is in flight.
 func (e *Env) compensate() {
-	for _, c := range e.compensations {
+	inOrder := slices.Clone(e.compensations)
+	if e.Edition >= 2 { // descendants first
+		slices.SortStableFunc(inOrder, func(a, b *compensation) int { return len(a.line.task.family()) - len(b.line.task.family()) })
+	}
+	for _, c := range inOrder {
+		if e.Edition >= 2 && c.line.task.err != nil && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
+			continue
+		}
 		for ; len(c.operations) > 0; c.operations = c.operations[1:] {
 			op := c.operations[0]
 			if op.inFlight() || op.ownUndo().inFlight() {

@@ -3,9 +3,9 @@ package workflowtest
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -22,11 +22,11 @@ func (e *Env) intentOf(in workflow.Intent) (string, error) {
 	if t.onceWithin == 0 {
 		return "", nil
 	}
-	value, err := protocol.Lookup(in.Body, t.intentKey)
-	if t.intentKey != "" && (err != nil || string(value) == "null" || string(value) == `""`) {
-		return "", fmt.Errorf("%w: request of step %q: the field %s is missing or empty", protocol.ErrInvalid, in.Step, t.intentKey)
+	value, lacking := intentkey.Value(t.intentKey, in.Body)
+	if lacking != "" {
+		return "", fmt.Errorf("%w: request of step %q: the field %s is missing or empty", protocol.ErrInvalid, in.Step, lacking)
 	}
-	return in.Tool + " " + strings.Trim(string(value), `"`), nil
+	return in.Tool + " " + value, nil
 }
 
 // decideRepeat mirrors the SQL function decide_repeat. It reports whether op has stopped waiting.
@@ -39,7 +39,10 @@ func (e *Env) decideRepeat(op *operation) bool {
 		return false
 	case holder != nil && holder.ID != op.follows:
 		op.Status, op.Reason, op.UpdatedAt = protocol.OperationCancelled, "it repeats operation "+string(holder.ID), e.tick()
-		op.Repeats, op.Result = holder.ID, holder.Result
+		op.Repeats, op.Result, op.Comparison = holder.ID, holder.Result, protocol.RequestDifferent
+		if op.Digest == holder.Digest {
+			op.Comparison = protocol.RequestSame
+		}
 		op.line.task.wake()
 	default:
 		e.turns[op.intent] = append(e.turns[op.intent], op)

@@ -30,6 +30,8 @@ type task struct {
 	inherited bool
 	// cancelling is set once the parent has asked to cancel it.
 	cancelling bool
+	// discharged is set once the parent has dropped its inherited compensations.
+	discharged bool
 
 	// lines has one more element after each continue-as-new.
 	lines   []*line
@@ -67,7 +69,7 @@ func (e *Env) addTask(id protocol.TaskID, name string, input json.RawMessage, pa
 
 func (t *task) addLine(input json.RawMessage) {
 	t.lines = append(t.lines, &line{task: t, state: workflow.State{
-		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: "default", Input: input, Attempt: 1,
+		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: "default", Input: input, Attempt: 1, Edition: t.env.Edition,
 		Logger: slog.New(slog.NewTextHandler(testLog{t.env}, nil)),
 	}})
 }
@@ -192,7 +194,8 @@ func (t *task) arrivals(w workflow.Awaited) (ops []workflow.Operation, events []
 // nextEvent mirrors the SQL function read_events.
 func (t *task) nextEvent(name string) (protocol.Event, bool) {
 	if id, ok := strings.CutPrefix(name, "compensated/"); ok {
-		return protocol.Event{Name: name, At: t.env.now}, t.child(protocol.TaskID(id)).compensated()
+		child := t.child(protocol.TaskID(id))
+		return protocol.Event{Name: name, At: t.env.now, Status: child.status, Effects: child.effectsLeft()}, child.compensated()
 	}
 	i := slices.IndexFunc(t.mailbox, func(e protocol.Event) bool { return e.Name == name })
 	if i < 0 {
@@ -220,6 +223,9 @@ func (t *task) end(status protocol.RunStatus, data json.RawMessage, err error) {
 	if l := t.line(); err != nil {
 		l.cancelUnsent("", func(*operation) bool { return true })
 		l.planCompensation()
+		for _, child := range l.children {
+			child.cancelling = true
+		}
 		for _, child := range l.children {
 			child.cancel()
 		}

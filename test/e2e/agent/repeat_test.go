@@ -90,3 +90,20 @@ func TestModelAndTranscriptSeeAnAmendment(t *testing.T) {
 	expectContains(t, s.model.Requests()[1].Last(), `changed the arguments of this call to {"amount":90}`, `"state":"done"`)
 	expectContains(t, s.cli("run", "watch", "refund").Must(t), `amended to: {"amount":90}`)
 }
+
+func TestModelLearnsHowARepeatDiffersFromTheEarlierCall(t *testing.T) {
+	t.Parallel()
+	calls := []string{`{"order":1,"n":1}`, `{"order":1,"n":1,"amount":900}`, `{"order":1,"n":2}`, `{"order":1,"n":1}`}
+	s := setupWith(t, "once_within: 1h, intent_key: [/order, /n], resource_key: /order", "", func(r modeltest.Request) modeltest.Reply {
+		if r.Turn() > len(calls) {
+			return modeltest.Reply{Text: "Done"}
+		}
+		return modeltest.Calls(modeltest.Call("pay_refund", calls[r.Turn()-1]))
+	})
+	s.UntilRun(s.submit("tools: [pay.refund]"), protocol.RunSucceeded)
+	expectContains(t, s.model.Requests()[2].Last(), "not executed", "other arguments")
+	expectContains(t, s.model.Requests()[4].Last(), "not executed", "A later call has changed")
+	if effects := len(s.tool.All()); effects != 2 {
+		t.Errorf("%d effects", effects)
+	}
+}

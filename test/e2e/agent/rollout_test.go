@@ -31,9 +31,12 @@ tools: [{name: pay.refund, kind: http, config: {url: %q, timeout: 1s}}]`, model.
 	w.Until("all runs are parked", func() bool { return w.Number(parked, "%", 0) == 3 })
 
 	// After the grace period, only what some process has is still worth a wait.
+	old.Terminate()
+	old.Wait()
 	revision := w.Number(`SELECT max(revision) FROM leasehold.run_journal`)
 	w.Exec(`BEGIN; SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.run_journal SET payload = payload || '{"since": "2000-01-01T00:00:00Z"}' WHERE kind = 'park'; COMMIT`)
+	old = w.Start("worker", lab.WithFile(w.File(before)))
 	w.UntilRun(mistyped, protocol.RunFailed)
 	w.Until("the others are parked again", func() bool { return w.Number(parked, "2000%", revision) == 2 })
 
@@ -41,4 +44,25 @@ tools: [{name: pay.refund, kind: http, config: {url: %q, timeout: 1s}}]`, model.
 	old.Terminate()
 	w.UntilRun(newModel, protocol.RunSucceeded)
 	w.UntilRun(newTool, protocol.RunSucceeded)
+}
+
+func TestAgentLeavesItsTurnToAWorkerThatCanEncrypt(t *testing.T) {
+	t.Parallel()
+	s := setup(t, encryptedCard(t), func(r modeltest.Request) modeltest.Reply {
+		return []modeltest.Reply{
+			modeltest.Calls(modeltest.Call("ask_user", `{"question":"Now?"}`)), modeltest.Calls(modeltest.Call("pay_refund", `{"card":"`+card+`"}`)), {Text: "Done"},
+		}[r.Turn()-1]
+	})
+	run := s.submit("tools: [pay.refund, ask_user]")
+	s.question("turn-1.call-1")
+	s.worker.Terminate()
+	s.worker.Wait()
+	old := s.Start("worker", lab.WithFile(s.File(lab.BaseSettings+fmt.Sprintf("\nmodels: [{name: main, base_url: %q, model: scripted}]", s.model.BaseURL))))
+	s.cli("run", "signal", "refund", "turn-1.call-1", "--data", `{"answer":"yes"}`).Must(t)
+	old.AwaitLog("run needs a tool that this worker does not have")
+	s.start("worker")
+	s.UntilRun(run, protocol.RunSucceeded)
+	if effects, requests := len(s.tool.All()), len(s.model.Requests()); effects != 1 || requests != 3 {
+		t.Errorf("%d effects after %d model calls", effects, requests)
+	}
 }

@@ -69,6 +69,8 @@ const readFacts = `,
                     FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state = 'waiting'),
     'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool', 'missing_model', e.payload -> 'missing_model',
     'since', coalesce(e.payload -> 'since', to_jsonb(coalesce(w.created_at, r.updated_at))),
+    'failed_undo', CASE WHEN r.finished_at IS NULL AND EXISTS (SELECT FROM leasehold.stopped_compensations)
+                         AND (r.workflow = 'compensation' OR e.payload ? 'events') THEN leasehold.awaited_failed_undo(r.run_id) END,
     'question', (w.questions -> 0) - 'example',
     'failure', CASE WHEN r.status = 'failed' THEN r.failure END,
     'attempt_error', CASE WHEN e.kind = 'retry' THEN e.payload END,

@@ -18,12 +18,12 @@ const readOperations = `
                    UNION ALL SELECT x.revision, x.entry, x.trusted, x.basis FROM leasehold.archived_operation_journal x
                    WHERE a.archived_at IS NOT NULL AND x.operation_id = o.operation_id) j
                  WHERE j.trusted AND j.basis IS NOT NULL ORDER BY j.revision DESC, j.entry DESC LIMIT 1), ''),
-       CASE WHEN ` + listed + ` AND o.status IN ('prepared','unknown') THEN (
+       CASE WHEN (` + listed + ` AND o.status IN ('prepared','unknown')) OR (` + whole + ` AND o.status = 'succeeded') THEN (
          SELECT x.evidence FROM (
            SELECT j.evidence FROM leasehold.operation_journal j
-           WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind = 'propose'
+           WHERE j.operation_id = o.operation_id AND j.revision = o.revision AND j.entry > 0 AND j.kind IN ('propose','settle')
            ORDER BY j.entry DESC LIMIT 1) x
-         WHERE (x.evidence ->> 'until')::timestamptz > clock_timestamp()) END,
+         WHERE (x.evidence ->> 'until')::timestamptz > clock_timestamp() AND x.evidence ->> 'decision' <> 'allow_repeat') END,
        a.archived_at, CASE WHEN ` + listed + ` THEN o.capabilities -> 'hidden' END,
        CASE WHEN ` + whole + ` THEN o.request_body END, CASE WHEN ` + whole + ` THEN o.result END, p.run_at, p.waiting
   FROM page p
@@ -60,13 +60,14 @@ const OperationSQL = `WITH page AS (SELECT $2::text AS operation_id, 1 AS n, ` +
 
 // FilteredOperationsSQL reads a page of the operations that match a store.OperationFilter, from
 // ($2, $3) back to ($16, $17). The candidates are those of the statuses $18, each read through its
-// partial index. If $18 is empty, they are those of the run, the contradictions or the settlements,
+// partial index. If $18 is empty, they are those of the run, the contradictions, the failed undos or the settlements,
 // and include archived ones if $14 is true.
 //
 // -- name: ListOperations
 const FilteredOperationsSQL = `WITH named AS (
     SELECT x.operation_id FROM ` + allOperations + ` WHERE x.run_id = $6::uuid
     UNION SELECT j.operation_id FROM leasehold.operation_journal j WHERE $6 IS NULL AND $10 AND j.kind = 'contradiction'
+    UNION SELECT u.operation_id FROM leasehold.failed_undos() u WHERE $6 IS NULL AND $19
     UNION SELECT j.operation_id FROM leasehold.operation_journal j WHERE $6 IS NULL AND $8 AND j.kind = 'settle' AND j.entry > 0),
   candidate AS (
     SELECT o.* FROM named n CROSS JOIN LATERAL (
@@ -95,6 +96,7 @@ const FilteredOperationsSQL = `WITH named AS (
             SELECT c.operation_id FROM leasehold.operation_journal c
             WHERE c.kind = 'contradiction' AND NOT EXISTS (
               SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)))
+      AND (NOT $19 OR o.operation_id IN (SELECT u.operation_id FROM leasehold.failed_undos() u))
       AND ($11 = '' OR k.assigned_to = $11)
       AND (NOT $12 OR (k.assigned_to IS NULL AND ((o.status = 'unknown' AND o.attention IS NOT NULL)
                        OR (` + needsApproval + `))))
@@ -205,9 +207,10 @@ const InboxSQL = `WITH decisions AS MATERIALIZED (
     SELECT w.operation_id, row_number() OVER (ORDER BY w.since, w.operation_id) AS n, NULL::timestamptz AS run_at, w.waiting FROM (
       SELECT 'decision' AS waiting, d.* FROM decisions d UNION ALL
       SELECT 'approval', a.* FROM approvals a UNION ALL
+      SELECT 'undo_failed', u.operation_id, u.since FROM leasehold.failed_undos() u UNION ALL
       SELECT 'contradiction', c.* FROM contradictions c) w
     LEFT JOIN LATERAL (SELECT x.snoozed_until FROM leasehold.operation_desk x WHERE x.operation_id = w.operation_id OFFSET 0) k ON true
-    WHERE $2 OR w.waiting = 'contradiction' OR k.snoozed_until IS NULL OR k.snoozed_until <= clock_timestamp())` + readOperations
+    WHERE $2 OR w.waiting IN ('contradiction','undo_failed') OR k.snoozed_until IS NULL OR k.snoozed_until <= clock_timestamp())` + readOperations
 
 // RequestsSQL reads the request bodies of the given operations.
 // Large bodies are skipped, since a list shows only a summary.

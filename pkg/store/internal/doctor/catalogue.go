@@ -95,6 +95,8 @@ const Triggers = `
     ('queue_canaries','queue_canaries_untruncated'), ('worker_reports','worker_reports_untruncated'),
     ('operation_holds','operation_holds_untruncated'), ('lost_history','lost_history_untruncated'), ('lost_effects','lost_effects_untruncated'),
     ('process_reports','process_reports_untruncated'), ('rule_reports','rule_reports_untruncated'), ('tool_rules','tool_rules_untruncated'),
+    ('stopped_compensations','stopped_compensations_untruncated'), ('retry_choices','retry_choices_untruncated'),
+    ('amended_steps','amended_steps_untruncated'), ('intent_resources','intent_resources_untruncated'),
     ('operation_senders','operation_senders_untruncated'), ('tool_operations','tool_operations_rules'),
     ('tool_annotations','tool_annotations_untruncated'),
     ('tool_usage','tool_usage_untruncated'), ('tool_bottlenecks','tool_bottlenecks_untruncated'),

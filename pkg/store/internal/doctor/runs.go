@@ -100,6 +100,16 @@ const standingEffectSQL = `
                OR EXISTS (SELECT FROM leasehold.archived_runs y WHERE y.task_id = x.task_id)) OFFSET 0) r
   CROSS JOIN LATERAL leasehold.uncompensated_effects(r.run_id) e WHERE e.standing`
 
+// -- name: DoctorUndoFailed
+const undoFailedSQL = `SELECT u.operation_id, 'task compensate/' || u.run_id || ' has stopped at its undo' FROM leasehold.failed_undos() u`
+
+// -- name: DoctorCallUnsent
+const callUnsentSQL = `
+  SELECT u.operation_id, 'to ' || u.tool || ' was cancelled when its run failed'
+  FROM (SELECT x.run_id FROM checked_runs x JOIN leasehold.agent_tasks t ON t.task_id = x.task_id AND t.active_run_id = x.run_id
+        WHERE x.status = 'failed' OFFSET 0) r
+  CROSS JOIN LATERAL leasehold.unsent_calls(r.run_id) u`
+
 // Workers note the effects that a finished run skipped. Workers of protocol 1 did not, so the last
 // part looks for their traces in operations from before the upgrade: a replay that called a tool a
 // second time, as a new version, under a new step id, or after a task retry.
@@ -186,8 +196,22 @@ func runChecks() []Check {
 			Code: "standing-effect", Group: Ledger, Severity: Info, Scans: "agent_runs, run_journal",
 			Title:   "an effect below a failed or cancelled run was not compensated",
 			Meaning: "A child, or a run before a continue-as-new, made the call and did not fail itself. Only an inherited compensation is run from above.",
-			Action:  "Retry the task to finish the work, or undo the effect manually. `leasehold run show` lists the effects of a run.",
+			Action:  "Retry the task to finish the work, or undo the effect manually and settle it. `leasehold run show` lists the effects of a run.",
 			sql:     standingEffectSQL,
+		},
+		{
+			Code: "undo-failed", Group: Ledger, Severity: Info,
+			Title:   "a compensation has stopped",
+			Meaning: "An undo was refused or cancelled. Its effect stands, and so do the earlier ones.",
+			Action:  "Retry the compensation's task, or use `leasehold operation settle` with --external or --give-up.",
+			sql:     undoFailedSQL,
+		},
+		{
+			Code: "call-unsent", Group: Ledger, Severity: Info, Scans: "agent_runs",
+			Title:   "a failed run had started a call that was never sent",
+			Meaning: "The run ended before a dispatcher took the call. If the call was a clean-up, that has not happened.",
+			Action:  "Make a clean-up manually, and let the workflow wait for it.",
+			sql:     callUnsentSQL,
 		},
 		{
 			Code: "skipped-effect", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations",

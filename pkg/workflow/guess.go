@@ -4,13 +4,20 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
+// This file has the guesses of edition 1: matching an error by its text, matching steps by their ids, and
+// rehearsals. They can repeat a step whose replacement has had its effect. Released programs rely on
+// them as they are, so do not refine them. Edition 2 runs none of this; see retry.go.
+//
 // A task retry repeats the steps whose error ended the run, and restarts what was cancelled with
 // it. If the code made further calls after such an error, the journal cannot tell whether they were
 // independent, as in a loop that collects errors, or a reaction, such as a refund. Only the first
@@ -28,7 +35,7 @@ const newRehearsalSteps = 10_000
 // only fail again, it returns that outcome instead, so that nothing is restarted on the way.
 func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails bool) {
 	j := r.journal
-	if j.inherited == 0 {
+	if j.inherited == 0 || r.state.Edition >= 2 || j.chosen == j.inherited {
 		return Outcome{}, false
 	}
 	if j.inherited == j.length && len(j.errors)+len(j.rejections) > 0 && !r.state.DryRun {
@@ -50,6 +57,9 @@ func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails
 			_, skipped := run.journal.unvisited[id]
 			return skipped
 		})
+	}
+	if len(r.independent) > 0 && j.inherited == j.length && r.state.Logger != nil && !r.state.DryRun {
+		r.state.Logger.WarnContext(ctx, "retry guesses that later calls do not depend on a failed step; use --step or edition 2", "run_id", r.RunID())
 	}
 	return Outcome{}, false
 }
@@ -160,4 +170,57 @@ func (b *rehearsal) Pause(ctx context.Context, _ time.Duration) error {
 
 func (b *rehearsal) Compensated(context.Context) ([]Operation, error) {
 	return nil, &Stopped{Cause: errRehearsalEnded}
+}
+
+// guessFailures returns the indexes of the failures that err consists of, in order. Each error in
+// its tree stands for the last failure with its text: an earlier step may have failed with the same
+// sentinel and been handled.
+func (r *Run) guessFailures(err error) (found []int) {
+	if len(r.failures) == 0 {
+		return nil
+	}
+	// fmt.Sprint survives an error that is a nil pointer.
+	byText := map[string][]int{}
+	for i, f := range r.failures {
+		for _, e := range f.errs {
+			text := fmt.Sprint(e)
+			byText[text] = append(byText[text], i)
+		}
+	}
+	claim := func(text string) bool {
+		candidates := byText[text]
+		if n := len(candidates) - 1; n >= 0 {
+			found, byText[text] = append(found, candidates[n]), candidates[:n]
+		}
+		return len(candidates) > 0
+	}
+	var walk func(err error, depth int)
+	walk = func(err error, depth int) {
+		causes := causesOf(err)
+		// A loop can nest errors.Join deeply, and the text of each level repeats all below it.
+		if (depth < maxErrorDepth || len(causes) < 2) && claim(fmt.Sprint(err)) || depth > maxJoinDepth {
+			return
+		}
+		for _, cause := range causes {
+			walk(cause, depth+1)
+		}
+		if len(causes) > 0 {
+			return
+		}
+		// An error that was wrapped with %v has lost its causes, but ends with their text.
+		for text, more := fmt.Sprint(err), true; more; {
+			if _, text, more = strings.Cut(text, ": "); more && r.isRecent(byText[text], text) {
+				more = !claim(text)
+			}
+		}
+	}
+	walk(err, 0)
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+// isRecent reports whether a match of the end of a text is reliable: it is the newest failure, or
+// the text names its step.
+func (r *Run) isRecent(candidates []int, text string) bool {
+	return len(candidates) > 0 && (candidates[len(candidates)-1] == len(r.failures)-1 || strings.HasPrefix(text, `step "`))
 }

@@ -1,4 +1,4 @@
-package workflow
+package contexts
 
 import (
 	"context"
@@ -31,8 +31,8 @@ func TestScopesShowNestedDeadlines(t *testing.T) {
 		"8h 6h 6h 1h ": &ownDeadline{hidden, now.Add(time.Hour)},
 	} {
 		got := ""
-		for _, s := range scopesOf(ctx, root) {
-			got += s.end.Sub(now).String()[:2] + " "
+		for _, s := range Scopes(ctx, root) {
+			got += s.End.Sub(now).String()[:2] + " "
 		}
 		if got != want {
 			t.Errorf("deadlines are %q, want %q", got, want)
@@ -47,7 +47,20 @@ func TestExpireRevealsTheCause(t *testing.T) {
 	defer cancel()
 	derived, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if expire(ctx); !errors.Is(context.Cause(derived), cause) || !errors.Is(derived.Err(), context.DeadlineExceeded) {
+	if Expire(ctx); !errors.Is(context.Cause(derived), cause) || !errors.Is(derived.Err(), context.DeadlineExceeded) {
 		t.Errorf("the context ended with %v and cause %v", derived.Err(), context.Cause(derived))
+	}
+}
+
+func TestCheckRefusesContextsOfAnotherLayout(t *testing.T) {
+	t.Parallel()
+	if err := Check(); err != nil {
+		t.Fatal(err)
+	}
+	outer := &ownDeadline{context.Background(), time.Now().Add(2 * time.Hour)}
+	inner, cancel := context.WithTimeout(outer, time.Hour)
+	defer cancel()
+	if check(outer, inner, context.DeadlineExceeded) == nil {
+		t.Error("a context whose timer cannot be fired passes")
 	}
 }

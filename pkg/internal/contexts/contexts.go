@@ -1,29 +1,57 @@
-package workflow
+// Package contexts reads the private fields of the standard library's contexts.
+//
+// Package context shows only the earliest of nested deadlines, and keeps the cause of a timeout secret
+// until its timer fires. A replay needs both. Go does not promise that layout, so call [Check] first.
+package contexts
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
 )
 
-// Package context shows only the earliest of nested deadlines, and keeps the cause of a timeout
-// secret until its timer fires. A replay needs both, so this file reads the package's structs by
-// reflection. If their layout changes, the innermost deadline is still durable, and
-// TestScopesShowNestedDeadlines and TestExpireRevealsTheCause fail.
+// Check returns an error unless the contexts of this Go version are as the package assumes.
+func Check() error {
+	cause := errors.New("expired")
+	outer, cancel := context.WithTimeoutCause(context.Background(), 2*time.Hour, cause)
+	defer cancel()
+	inner, cancel := context.WithTimeout(context.WithValue(outer, Key{}, 0), time.Hour)
+	defer cancel()
+	return check(outer, inner, cause)
+}
 
-// scopeKey identifies a context within one execution.
-type scopeKey struct {
+func check(outer, inner context.Context, cause error) error {
+	scopes := Scopes(inner, context.Background())
+	Expire(outer)
+	if len(scopes) != 2 || scopes[0].Key.ctx != outer || !errors.Is(context.Cause(inner), cause) {
+		return fmt.Errorf("the contexts of %s cannot be replayed, so timeouts would not be durable: upgrade Leasehold or build with an earlier Go", runtime.Version())
+	}
+	return nil
+}
+
+// Scope is a context with a deadline.
+type Scope struct {
+	Context context.Context
+	Key     Key
+	End     time.Time
+}
+
+// Key identifies a context within one execution.
+type Key struct {
 	// ctx is nil for a context type from another package, which may not be comparable.
 	ctx      context.Context
 	deadline int64
 }
 
-// scopesOf lists the cancellable contexts with a deadline between root and ctx, outermost first.
+// Scopes lists the cancellable contexts with a deadline between root and ctx, outermost first.
 // context.WithTimeout returns a context without a timer if its parent ends sooner, which can differ
 // between executions. Such contexts are listed too, so that the depth of a scope is stable.
-func scopesOf(ctx, root context.Context) (scopes []scope) {
+func Scopes(ctx, root context.Context) (scopes []Scope) {
 	rootDeadline, _ := root.Deadline()
 	for c := ctx; c != nil; {
 		deadline, ok := c.Deadline()
@@ -32,11 +60,12 @@ func scopesOf(ctx, root context.Context) (scopes []scope) {
 		}
 		parent, _ := field[context.Context](c, "Context")
 		if _, cancellable := field[sync.Mutex](c, "mu"); cancellable && isStandard(c) {
-			scopes = append(scopes, scope{ctx: c, key: scopeKey{ctx: c}, end: deadline})
+			scopes = append(scopes, Scope{Context: c, Key: Key{ctx: c}, End: deadline})
 		} else if parent == nil || !endsAt(*parent, deadline) {
-			scopes = append(scopes, scope{ctx: c, key: scopeKey{deadline: deadline.UnixNano()}, end: deadline})
+			scopes = append(scopes, Scope{Context: c, Key: Key{deadline: deadline.UnixNano()}, End: deadline})
 		}
-		if c = nil; parent != nil {
+		c = nil
+		if parent != nil {
 			c = *parent
 		}
 	}
@@ -52,8 +81,8 @@ func endsAt(ctx context.Context, deadline time.Time) bool {
 	return own.Equal(deadline)
 }
 
-// expire fires the timer of ctx now, and waits until ctx has ended with its cause.
-func expire(ctx context.Context) {
+// Expire fires the timer of ctx now, and waits until ctx has ended with its cause.
+func Expire(ctx context.Context) {
 	mu, locks := field[sync.Mutex](ctx, "mu")
 	timer, timed := field[*time.Timer](ctx, "timer")
 	if !locks || !timed || !isStandard(ctx) {

@@ -1,0 +1,225 @@
+-- Does an effect stand? Compensation, retries, repeats, retention and the views all ask here.
+--
+--   possible      its call was sent, and the outcome is not known
+--   standing      it exists
+--   being_undone  its undo is open, or a live compensation has yet to make it
+--   undone        an undo has succeeded, or an operator has undone it
+--   undo_failed   its undo was refused, or its compensation has stopped at it
+--   given_up      it exists, and an operator has decided that it stays
+--
+-- A state is derived from the journals each time, so it cannot disagree with them.
+
+-- settlement_of returns the state that an operator has given an effect, or null.
+CREATE OR REPLACE FUNCTION leasehold.settlement_of(p_id text) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT CASE WHEN j.evidence ? 'give_up' THEN 'given_up' ELSE 'undone' END FROM (
+            SELECT x.kind, x.evidence FROM operation_journal x WHERE x.operation_id = p_id
+            UNION ALL SELECT x.kind, x.evidence FROM archived_operation_journal x WHERE x.operation_id = p_id OFFSET 0) j
+          WHERE j.kind = 'settle' LIMIT 1);
+END $$;
+
+-- state_after_undos returns the state of an operation's effect, given the calls that were made to undo it.
+-- It is null if there is no effect.
+CREATE OR REPLACE FUNCTION leasehold.state_after_undos(p_id text, p_status text, p_undos text[]) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF p_status <> 'succeeded' THEN
+    RETURN CASE WHEN p_status IN ('dispatching','unknown') THEN coalesce(settlement_of(p_id), 'possible') END;
+  END IF;
+  RETURN coalesce(settlement_of(p_id), (
+    SELECT CASE WHEN bool_or(o.status = 'succeeded') THEN 'undone'
+                WHEN bool_or(o.status IN ('prepared','dispatching','unknown')) THEN 'being_undone'
+                WHEN bool_or(o.status = 'failed_final') THEN 'undo_failed' ELSE 'standing' END
+    FROM unnest(p_undos) AS u(id), find_operation(u.id) o));
+END $$;
+
+-- compensated_effects lists the effects that the compensation of p_run has taken on. If that has stopped, the
+-- first one that is left has failed, and the others stand. undos are the calls so far, oldest first.
+CREATE OR REPLACE FUNCTION leasehold.compensated_effects(p_run uuid) RETURNS TABLE (operation_id text, state text, undos text[])
+LANGUAGE plpgsql STABLE STRICT ROWS 3 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_task    record;
+  v_runs    uuid[];
+  v_step    jsonb;
+  v_stopped boolean := false;
+BEGIN
+  SELECT * INTO v_task FROM compensation_of(p_run);
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  v_runs := ARRAY(SELECT r.run_id FROM task_runs('compensate/' || p_run::text) r);
+  FOR v_step IN SELECT jsonb_array_elements(v_task.steps) LOOP
+    operation_id := v_step ->> 'operation_id';
+    undos := ARRAY(SELECT jsonb_array_elements_text(v_step -> 'undone_by')) || ARRAY(
+      SELECT o.operation_id FROM unnest(v_runs) AS r(id), LATERAL (
+        SELECT x.operation_id, x.created_at FROM tool_operations x WHERE x.run_id = r.id AND x.step_id = v_step ->> 'id'
+        UNION ALL SELECT x.operation_id, x.created_at FROM archived_operations x WHERE x.run_id = r.id AND x.step_id = v_step ->> 'id'
+        OFFSET 0) o
+      ORDER BY o.created_at);
+    state := (SELECT state_after_undos(o.operation_id, o.status, undos) FROM find_operation(v_step ->> 'operation_id') o);
+    IF state IN ('standing','undo_failed') THEN
+      state := CASE WHEN v_task.status IN ('pending','running') THEN 'being_undone' WHEN v_stopped THEN 'standing' ELSE 'undo_failed' END;
+      v_stopped := true;
+    END IF;
+    RETURN NEXT;
+  END LOOP;
+END $$;
+
+-- undo_is_unfinished reports whether a run has a compensation that is live, or has stopped with an effect left.
+CREATE OR REPLACE FUNCTION leasehold.undo_is_unfinished(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_status text := (SELECT c.status FROM compensation_of(p_run) c);
+BEGIN
+  IF v_status IN ('failed','cancelled') THEN
+    RETURN EXISTS (SELECT FROM compensated_effects(p_run) e WHERE e.state NOT IN ('undone','given_up'));
+  END IF;
+  RETURN (v_status <> 'succeeded') IS TRUE;
+END $$;
+
+-- registered_compensations lists the compensations that the selected runs of a family (see
+-- family_runs) have registered, in order of registration. operation_id is the
+-- operation to undo, after amendments. call is null once it is discharged.
+-- undone_by are the workflow's own calls of the compensation.
+CREATE OR REPLACE FUNCTION leasehold.registered_compensations(p_task text, p_lines uuid[], p_through text)
+RETURNS TABLE (task_id text, line uuid, operation_id text, call jsonb, undone_by text[], place bigint)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan
+SET enable_seqscan = off SET enable_hashjoin = on AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY
+    WITH run AS (
+      SELECT * FROM family_runs(p_task, p_lines, p_through)
+    ), entry AS (
+      SELECT r.task_id, r.line, r.depth, j.revision, j.payload -> 'calls' AS calls, j.payload ->> 'discharge' AS discharge,
+             j.payload ->> 'discharged_child' AS child,
+             -- The journal's order holds within a line, even if the clock was set back.
+             max(j.created_at) OVER (PARTITION BY r.line ORDER BY r.depth, j.revision) AS at
+      FROM run r CROSS JOIN LATERAL (
+        SELECT * FROM (SELECT x.revision, x.kind, x.payload, x.created_at FROM run_journal x WHERE x.run_id = r.run_id
+                       UNION ALL SELECT x.revision, x.kind, x.payload, x.created_at FROM archived_run_journal x WHERE x.run_id = r.run_id) y
+        WHERE (y.kind = 'plan' AND y.payload -> 'calls' <> '[]') OR (y.kind = 'event' AND y.payload ? 'discharge') OFFSET 0) j
+    ), registered AS (
+      -- The first registration of an operation counts.
+      SELECT DISTINCT ON (e.line, c.body ->> 'operation_id') e.task_id, e.line, e.at, e.depth, e.revision, c.i,
+             c.body ->> 'operation_id' AS operation_id, c.body -> 'compensate' AS call, c.body ->> 'undoes' AS undoes
+      FROM entry e CROSS JOIN LATERAL jsonb_array_elements(CASE WHEN jsonb_typeof(e.calls) = 'array' THEN e.calls END)
+        WITH ORDINALITY AS c(body, i)
+      ORDER BY e.line, c.body ->> 'operation_id', e.depth, e.revision, c.i
+    ), undo AS (
+      SELECT r.line, r.undoes, array_agg(amended_to(r.operation_id)) AS operations FROM registered r WHERE r.undoes IS NOT NULL GROUP BY 1, 2
+    )
+    SELECT r.task_id, r.line, o.operation_id,
+           CASE WHEN NOT EXISTS (SELECT FROM entry x WHERE x.line = r.line AND x.discharge = o.step_id)
+                 AND r.task_id NOT IN (SELECT f.task_id FROM (SELECT x.child FROM entry x WHERE x.child IS NOT NULL) d, family_runs(d.child) f)
+                THEN r.call END,
+           u.operations, row_number() OVER (ORDER BY r.at, r.line, r.depth, r.revision, r.i)
+    FROM registered r CROSS JOIN LATERAL find_operation(amended_to(r.operation_id)) o
+    LEFT JOIN undo u ON u.line = r.line AND u.undoes = o.step_id
+    WHERE r.call ? 'tool' AND EXISTS (SELECT FROM run x WHERE x.line = r.line AND x.run_id = o.run_id)
+      -- A later version that the workflow asked for itself has its own compensation, or none.
+      AND (o.operation_id = r.operation_id OR NOT EXISTS (SELECT FROM registered x WHERE x.operation_id = o.operation_id));
+END $$;
+
+-- effect_states lists the effects of the selected runs of a family (see family_runs): all of them, or only those
+-- that were registered with a compensation. call and place are those of registered_compensations. taken_by is
+-- the run whose compensation has taken the effect on. An undo is no effect of its own.
+CREATE OR REPLACE FUNCTION leasehold.effect_states(p_task text, p_lines uuid[], p_through text, p_all boolean) RETURNS TABLE (
+  task_id text, line uuid, operation_id text, step_id text, tool text, status text, created_at timestamptz,
+  state text, call jsonb, place bigint, undos text[], taken_by uuid
+)
+LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY
+    WITH registered AS MATERIALIZED (
+      SELECT * FROM registered_compensations(p_task, p_lines, p_through)
+    ), called AS (
+      SELECT c.* FROM registered c
+      UNION ALL
+      SELECT f.task_id, f.line, o.operation_id, NULL, NULL, NULL FROM family_runs(p_task, p_lines, p_through) f
+      CROSS JOIN LATERAL (SELECT * FROM stored_operations(ARRAY[f.run_id]) OFFSET 0) o
+      WHERE p_all AND NOT o.capabilities @> '{"read_only":true}' AND o.operation_id NOT IN (SELECT unnest(c.undone_by || c.operation_id) FROM registered c)
+    ), taken AS MATERIALIZED (
+      -- Only a compensation of the family or of an ancestor can undo an effect of the family.
+      SELECT r.run_id, e.* FROM (
+        SELECT f.run_id FROM family_runs(p_task) f UNION ALL SELECT a.run_id FROM parent_edges(p_task) p, task_runs(p.parent) a) r,
+        compensated_effects((SELECT t.compensates FROM agent_tasks t WHERE t.compensates = r.run_id)) e
+      WHERE EXISTS (SELECT FROM registered)
+    )
+    SELECT c.task_id, c.line, o.operation_id, o.step_id, o.tool_name, o.status, o.created_at,
+           coalesce(t.state, state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place, coalesce(t.undos, c.undone_by), t.run_id
+    FROM called c LEFT JOIN taken t ON t.operation_id = c.operation_id CROSS JOIN LATERAL find_operation(c.operation_id) o
+    WHERE o.status IN ('succeeded','dispatching','unknown');
+END $$;
+
+-- undoable_effect returns the state of an operation's effect, or no row unless it was registered with a compensation.
+CREATE OR REPLACE FUNCTION leasehold.undoable_effect(p leasehold.tool_operations) RETURNS TABLE (state text, taken_by uuid)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    SELECT e.state, e.taken_by FROM effect_states(run_task(p.run_id), ARRAY[line_of(p.run_id)], 'none', false) e
+    WHERE e.operation_id = p.operation_id;
+END $$;
+
+-- effect_state returns the state of a succeeded operation's effect.
+CREATE OR REPLACE FUNCTION leasehold.effect_state(p leasehold.tool_operations) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT coalesce((SELECT e.state FROM undoable_effect(p) e), 'standing') $$;
+
+-- unsent_calls lists the writes that a failed run had started, and that its end has cancelled.
+CREATE OR REPLACE FUNCTION leasehold.unsent_calls(p_run uuid) RETURNS TABLE (operation_id text, step_id text, tool text, created_at timestamptz)
+LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT o.operation_id, o.step_id, o.tool_name, o.created_at FROM stored_runs(ARRAY[p_run]) r,
+      (SELECT * FROM stored_operations(ARRAY[p_run]) OFFSET 0) s, find_operation(s.operation_id) o
+    WHERE r.status = 'failed' AND s.status = 'cancelled' AND o.updated_at = r.finished_at AND NOT s.capabilities @> '{"read_only":true}';
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.unsent_calls TO leasehold_operator, leasehold_auditor;
+
+-- task_effects returns the members of store.TaskEffects, or no row if there is no such task. A compensation
+-- has those of the task that it undoes. If there are too many, those that need attention and the newest are kept.
+CREATE OR REPLACE FUNCTION leasehold.task_effects(p_task text) RETURNS SETOF jsonb
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_task text := (SELECT coalesce(run_task(t.compensates), t.task_id) FROM agent_tasks t WHERE t.task_id = p_task);
+BEGIN
+  RETURN QUERY
+    WITH effect AS (
+      SELECT e.task_id, e.operation_id, e.step_id, e.tool, e.created_at, e.state,
+             e.undos[cardinality(e.undos)] AS undo_operation_id, 'compensate/' || e.taken_by::text AS undo_task_id
+      FROM effect_states(v_task, NULL, 'all', true) e
+      UNION ALL
+      SELECT f.task_id, u.*, 'not_sent', NULL, NULL FROM family_runs(v_task) f, unsent_calls(f.run_id) u
+      WHERE f.status = 'failed' AND f.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = f.task_id)
+    )
+    SELECT jsonb_build_object('total', (SELECT count(*) FROM effect),
+                              'effects', coalesce(jsonb_agg(to_jsonb(e) ORDER BY e.created_at, e.operation_id), '[]'))
+    FROM (SELECT * FROM effect x ORDER BY x.state IN ('standing','undone'), x.created_at DESC LIMIT 1000) e HAVING v_task IS NOT NULL;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.task_effects TO leasehold_operator, leasehold_auditor;
+
+-- failed_undos lists the effects at which up to 1,000 compensations have stopped.
+CREATE OR REPLACE FUNCTION leasehold.failed_undos() RETURNS TABLE (operation_id text, run_id uuid, since timestamptz)
+LANGUAGE plpgsql STABLE ROWS 10 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT e.operation_id, s.run_id, s.stopped_at
+    FROM (SELECT * FROM stopped_compensations x ORDER BY x.stopped_at LIMIT 1000) s, compensated_effects(s.run_id) e WHERE e.state = 'undo_failed';
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.failed_undos TO leasehold_operator, leasehold_auditor;
+
+-- failed_undo_below returns an effect at which a compensation of a task's family has stopped, or null.
+CREATE OR REPLACE FUNCTION leasehold.failed_undo_below(p_task text) RETURNS text
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT e.operation_id FROM family_runs(p_task) f,
+            compensated_effects((SELECT s.run_id FROM stopped_compensations s WHERE s.run_id = f.run_id)) e
+          WHERE e.state = 'undo_failed' AND EXISTS (SELECT FROM stopped_compensations) LIMIT 1);
+END $$;

@@ -1,0 +1,160 @@
+-- When a task cannot be retried.
+
+-- outcome_handled reports whether a line of p_parent has acted on the failure or cancellation of
+-- its child p_child. The workflow withdraws a journaled error by naming its step in a retry note,
+-- which counts only if it has registered no effect since the first error.
+CREATE OR REPLACE FUNCTION leasehold.outcome_handled(p_parent text, p_line uuid, p_child text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_step text := split_part(p_child, '/', 3);
+BEGIN
+  RETURN (
+    SELECT min(e.n) FILTER (WHERE e.saw) IS NOT NULL
+       AND (coalesce(max(e.n) FILTER (WHERE e.withdrew), 0) < max(e.n) FILTER (WHERE e.saw)
+            OR coalesce(max(e.n) FILTER (WHERE e.acted), 0) > min(e.n) FILTER (WHERE e.saw))
+    FROM (
+      SELECT row_number() OVER (ORDER BY r.depth, j.revision) AS n,
+             (j.step_id = v_step AND (j.payload -> 'note' ? 'error' OR j.payload ? 'cancel'))
+               OR j.payload #>> '{cancel,child}' = p_child AS saw,
+             j.payload #> '{note,retry}' ? v_step AS withdrew,
+             j.kind = 'plan' OR j.payload -> 'cancel' ? 'undo' OR NOT j.payload -> 'child' ? 'adopt' AS acted
+      FROM task_runs(p_parent) r CROSS JOIN LATERAL (
+        SELECT x.revision, x.kind, x.step_id, x.payload FROM run_journal x WHERE x.run_id = r.run_id
+        UNION ALL SELECT x.revision, x.kind, x.step_id, x.payload FROM archived_run_journal x WHERE x.run_id = r.run_id OFFSET 0) j
+      WHERE r.line = p_line AND j.kind IN ('plan','note','event')) e);
+END $$;
+
+-- parent_refusal says why retrying a failed or cancelled task may repeat what an ancestor did in
+-- its place, and names that ancestor. It returns no row if none has acted or can.
+-- outcome: parent_live | parent_acted | parent_restarted | parent_compensated.
+CREATE OR REPLACE FUNCTION leasehold.parent_refusal(p_task text) RETURNS TABLE (outcome text, parent text)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_child text;
+  v_last  record;  -- the last run of the line that started v_child
+BEGIN
+  FOR v_child, parent IN SELECT e.child, e.parent FROM parent_edges(p_task) e LOOP
+    EXIT WHEN NOT EXISTS (SELECT FROM task_runs(v_child) r WHERE r.task_status IN ('failed','cancelled'));
+    WITH run AS (SELECT * FROM task_runs(parent))
+    SELECT r.* INTO v_last FROM run r
+    WHERE r.line = (SELECT s.line FROM run s WHERE s.run_id::text = split_part(v_child, '/', 2)) ORDER BY r.depth DESC LIMIT 1;
+    outcome := CASE
+      WHEN v_last.status IN ('pending','running') THEN 'parent_live'
+      WHEN outcome_handled(parent, v_last.line, v_child) THEN 'parent_acted'
+      -- A fresh retry has replaced the line, and starts a child of its own.
+      WHEN v_last.status <> 'succeeded' AND v_last.run_id <> (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = parent)
+        THEN 'parent_restarted' END;
+    IF outcome IS NOT NULL THEN
+      RETURN NEXT;
+      RETURN;
+    END IF;
+  END LOOP;
+  -- The work that the task is a part of has been undone.
+  RETURN QUERY
+    SELECT 'parent_compensated', e.parent FROM parent_edges(p_task) e
+    CROSS JOIN LATERAL (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = e.parent OFFSET 0) t
+    WHERE undo_refusal(t.active_run_id, false) IS NOT NULL OR (
+      EXISTS (SELECT FROM stored_runs(ARRAY[t.active_run_id]) r WHERE r.status IN ('failed','cancelled'))
+      AND EXISTS (SELECT FROM retry_steps(t.active_run_id, false, NULL) s WHERE s.child <> p_task AND s.action = 'restart' AND undo_refusal(s.adopted, false) IS NOT NULL))
+    LIMIT 1;
+END $$;
+
+-- open_operations_of lists up to 100 operations that ended runs of a task and its descendants left
+-- open. They prevent a retry.
+CREATE OR REPLACE FUNCTION leasehold.open_operations_of(p_task text) RETURNS text[]
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT ARRAY(
+    SELECT o.operation_id FROM family_runs(p_task) f
+    CROSS JOIN LATERAL (SELECT x.operation_id, x.status FROM tool_operations x WHERE x.run_id = f.run_id OFFSET 0) o
+    WHERE f.status NOT IN ('pending','running') AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
+$$;
+
+-- undo_refusal returns why the retry of p_run would build on an effect that is undone, or null. The code knows only
+-- of its own undos, and of those of its descendants. A fresh run builds on the earlier runs of its chain.
+-- outcome: compensating | compensated | chain_compensated.
+CREATE OR REPLACE FUNCTION leasehold.undo_refusal(p_run uuid, p_fresh boolean) RETURNS text
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_task  text := run_task(p_run);
+  v_above text[] := v_task || ARRAY(SELECT e.parent FROM parent_edges(v_task) e);
+BEGIN
+  IF undo_is_unfinished(p_run) OR (p_fresh AND children_are_undoing(p_run)) THEN
+    RETURN 'compensating';
+  END IF;
+  RETURN (
+    SELECT c.outcome FROM (VALUES (1, 'chain_compensated', earlier_lines(p_run)), (2, 'compensated', ARRAY[line_of(p_run)])) c(rank, outcome, lines)
+    WHERE c.lines <> '{}' AND (c.rank = 1 OR NOT p_fresh) AND EXISTS (
+      SELECT FROM effect_states(v_task, c.lines, 'succeeded', true) e
+      WHERE e.state <> 'given_up' AND CASE WHEN e.taken_by IS NOT NULL THEN run_task(e.taken_by) = ANY (v_above)
+                                           ELSE e.state = 'undone' AND settlement_of(e.operation_id) IS NOT NULL END)
+    ORDER BY c.rank LIMIT 1);
+END $$;
+
+-- steps_refusal returns why the steps of a retry prevent it, or no row. effects has the child, or up to 100 steps.
+-- outcome: child_archived | child_compensated | chain_compensated | child_live | unknown_step | unclear.
+CREATE OR REPLACE FUNCTION leasehold.steps_refusal(p_run uuid, p_fresh boolean, p_steps text[]) RETURNS TABLE (outcome text, effects text[])
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    WITH step AS MATERIALIZED (SELECT * FROM retry_steps(p_run, p_fresh, p_steps))
+    SELECT c.outcome, (array_agg(c.subject))[:100] FROM (
+      SELECT 1, CASE
+        WHEN s.action = 'restart' AND (SELECT r.archived FROM stored_runs(ARRAY[s.adopted]) r) THEN 'child_archived'
+        WHEN s.action = 'restart' AND undo_refusal(s.adopted, false) IS NOT NULL THEN 'child_compensated'
+        WHEN p_fresh AND undo_refusal(s.adopted, false) IS NOT NULL THEN 'chain_compensated'
+        -- An operator has retried it, and the fresh run would start another beside it.
+        WHEN s.action = 'restart' AND s.adopted IS NULL AND (SELECT r.status <> 'succeeded' FROM agent_runs r WHERE r.run_id = p_run)
+          AND EXISTS (SELECT FROM family_runs(s.child) f WHERE f.status IN ('pending','running') AND NOT EXISTS (
+                        SELECT FROM parent_edges(f.task_id) e, task_runs(e.parent) a WHERE a.task_status = 'succeeded')) THEN 'child_live' END, s.child
+      FROM step s WHERE s.child IS NOT NULL
+      UNION ALL SELECT 2, 'unknown_step', n.path FROM unnest(p_steps) AS n(path) WHERE n.path NOT IN (SELECT s.path FROM step s WHERE s.repeated)
+      UNION ALL SELECT 3, 'unclear', s.path FROM step s
+      WHERE p_steps IS NULL AND s.unclear AND (SELECT edition_of(r.journal_format) >= 2 FROM agent_runs r WHERE r.run_id = s.run_id)
+    ) c(rank, outcome, subject)
+    WHERE c.outcome IS NOT NULL GROUP BY c.rank, c.outcome ORDER BY c.rank, c.outcome LIMIT 1;
+END $$;
+
+-- retry_refusal returns why a task whose active run is p_run cannot be retried, or no row. The
+-- caller holds the locks of the task and the run.
+CREATE OR REPLACE FUNCTION leasehold.retry_refusal(p_task text, p_run uuid, p_fresh boolean, p_repeat_effects boolean, p_steps text[])
+RETURNS TABLE (outcome text, run_id uuid, effects text[])
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+#variable_conflict use_column
+BEGIN
+  run_id := p_run;
+  IF NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p_run) THEN
+    outcome := 'archived';  -- or purged; replay and the checks below read only the live tables
+  ELSIF (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) NOT IN ('succeeded','failed','cancelled') THEN
+    outcome := 'run_live';
+  -- Before the next check: a descendant that is cancelled after it could leave a call in flight,
+  -- and would then not be resumed. No run is named, because the task's own run has ended.
+  ELSIF cancel_pending(p_task) THEN
+    outcome := 'run_live';
+    run_id := NULL;
+  ELSE
+    effects := nullif(open_operations_of(p_task), '{}');
+    outcome := CASE WHEN effects IS NOT NULL THEN 'open_operations' ELSE undo_refusal(p_run, p_fresh) END;
+  END IF;
+  IF outcome IS NULL AND NOT p_repeat_effects AND starts_with(p_task, 'mcp-call/') THEN
+    outcome := (SELECT 'caller_acted' FROM agent_runs r WHERE r.run_id = p_run AND r.status <> 'succeeded');
+  END IF;
+  IF outcome IS NULL AND NOT p_repeat_effects THEN
+    SELECT p.outcome, ARRAY[p.parent] INTO outcome, effects FROM parent_refusal(p_task) p;
+    IF NOT FOUND AND p_fresh THEN
+      effects := ARRAY(
+        SELECT o.operation_id FROM agent_runs r JOIN tool_operations o USING (run_id)
+        WHERE r.task_id = p_task AND o.status = 'succeeded' AND NOT o.capabilities @> '{"read_only":true}'
+        UNION ALL  -- a fresh run starts its children again
+        SELECT c.task_id FROM agent_runs r JOIN child_tasks c ON c.parent_run_id = r.run_id WHERE r.task_id = p_task
+        ORDER BY 1 LIMIT 100);
+      outcome := CASE WHEN cardinality(effects) > 0 THEN 'effects_exist' END;
+    END IF;
+  END IF;
+  IF outcome IS NULL THEN
+    SELECT s.outcome, s.effects INTO outcome, effects FROM steps_refusal(p_run, p_fresh, p_steps) s;
+  END IF;
+  IF outcome IS NOT NULL THEN
+    RETURN NEXT;
+  END IF;
+END $$;

@@ -1,0 +1,42 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// TaskEffects says what a task and its descendants have done in the outside world, and what still stands.
+type TaskEffects struct {
+	// Effects has up to 1,000 of the Total, oldest first. Old ones that stand or are undone are left out first.
+	Effects []EffectView `json:"effects"`
+	Total   int          `json:"total"`
+}
+
+// EffectView is a call that has had an effect, or may have.
+type EffectView struct {
+	TaskID      protocol.TaskID      `json:"task_id"`
+	OperationID protocol.OperationID `json:"operation_id"`
+	StepID      protocol.StepID      `json:"step_id"`
+	Tool        string               `json:"tool"`
+	// State is not_sent for a call that a failed run had started, and that its end has cancelled.
+	State string `enum:"possible,standing,being_undone,undone,undo_failed,given_up,not_sent" json:"state"`
+	// UndoOperationID is the last call to undo the effect, and UndoTaskID the compensation that has taken it on.
+	UndoOperationID protocol.OperationID `json:"undo_operation_id,omitempty"`
+	UndoTaskID      protocol.TaskID      `json:"undo_task_id,omitempty"`
+	CreatedAt       time.Time            `json:"created_at"`
+}
+
+// -- name: TaskEffects
+const taskEffectsSQL = `SELECT e FROM leasehold.task_effects($1) e`
+
+// TaskEffects reads the effects of a task's family. A compensation has those of the task that it undoes.
+// The error wraps ErrNotFound.
+func (s *Store) TaskEffects(ctx context.Context, id protocol.TaskID) (TaskEffects, error) {
+	list, err := query(ctx, s, retried("read effects", taskEffectsSQL, string(id)), pgx.RowTo[TaskEffects])
+	return one(fmt.Sprintf("task %q", id), list, err)
+}

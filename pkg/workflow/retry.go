@@ -1,0 +1,197 @@
+package workflow
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// A retry repeats a failed step by itself if the returned error wraps that step's error, and nothing
+// followed that may have been a reaction to it. Any other step that may have ended the run is unclear.
+// The database then asks an operator under edition 2. Edition 1 guesses instead; see guess.go.
+
+// sequels counts the calls, children and received signals of an execution.
+type sequels struct {
+	count int
+	// before has the count at the time when a step first failed or was cancelled.
+	before map[protocol.StepID]int
+}
+
+func (s *sequels) mark(ids ...protocol.StepID) {
+	for _, id := range ids {
+		if _, marked := s.before[id]; !marked {
+			put(&s.before, id, s.count)
+		}
+	}
+}
+
+func (s *sequels) forget(id protocol.StepID) { delete(s.before, id) }
+
+// judgeReturned decides what an error that the workflow returned means for later executions. It
+// returns the note that makes them repeat the failed steps, or nil if they do so anyway.
+//
+// The error is permanent if its deadline has passed, or if the code has acted since: another
+// attempt could succeed on top of a refund.
+func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
+	wrapped, explained := r.wrappedFailures(err)
+	returned := wrapped
+	if r.state.Edition < 2 {
+		returned = r.guessFailures(err)
+	}
+	n, needed := note{SameDeadlines: true}, false
+	for _, i := range returned {
+		f := r.failures[i]
+		n.Retry = append(n.Retry, f.steps...)
+		needed = needed || f.journaled || f.expiry != nil || i < r.flushed
+		permanent = permanent || f.actions < r.actions
+		if f.expiry != nil {
+			n.Overdue, n.SameDeadlines = true, n.SameDeadlines && !f.expiry.Renewed
+			permanent = permanent || !f.expiry.Renewed
+		}
+	}
+	if len(returned) > 0 {
+		n.step, n.Restart = n.Retry[0], r.cancelledAfter(returned[0])
+	}
+	n.Retry = sortedSet(append(n.Retry, n.Restart...))
+	n.Unclear = r.unclearSteps(wrapped, explained, permanent || final(err))
+	if !needed && n.Restart == nil && (r.state.Edition < 2 || n.Unclear == nil) {
+		return nil, permanent
+	}
+	return &n, permanent
+}
+
+// cancelledAfter lists the futures that the code has cancelled since the failure with this index.
+func (r *Run) cancelledAfter(failure int) (steps []protocol.StepID) {
+	for _, c := range r.cancels {
+		if c.after > failure {
+			steps = append(steps, c.step)
+		}
+	}
+	return steps
+}
+
+func sortedSet(steps []protocol.StepID) []protocol.StepID {
+	return slices.Compact(slices.Sorted(slices.Values(steps)))
+}
+
+// unclearSteps lists the wrapped failures that something has followed. If a part of the error comes from
+// no step, it may be any other failure in other words. ends reports that the run gets no further attempt.
+func (r *Run) unclearSteps(wrapped []int, explained, ends bool) (steps []protocol.StepID) {
+	isWrapped := map[protocol.StepID]bool{}
+	for _, i := range wrapped {
+		for _, id := range r.failures[i].steps {
+			isWrapped[id] = true
+		}
+	}
+	first := len(r.failures)
+	for i, f := range r.failures {
+		// The next attempt runs a step again if its error is neither journaled nor permanent.
+		lasts := ends || f.journaled || i < r.flushed || slices.ContainsFunc(f.errs, final)
+		for _, id := range f.steps {
+			before, seen := r.sequels.before[id]
+			if seen && (isWrapped[id] && before < r.sequels.count || !isWrapped[id] && !explained && lasts) {
+				steps, first = append(steps, id), min(first, i)
+			}
+		}
+	}
+	return sortedSet(append(steps, r.cancelledAfter(first)...))
+}
+
+// maxJoinDepth bounds the search in a returned error, which might wrap itself.
+const maxJoinDepth = 10_000
+
+// ownCause marks an error of a built-in workflow that does not stand for the failure of a step.
+type ownCause interface{ IsOwnCause() }
+
+// wrappedFailures returns the indexes of the failures that err wraps, in order, and whether it consists
+// of nothing else. A sentinel stands for the last step that failed with it.
+func (r *Run) wrappedFailures(err error) (found []int, explained bool) {
+	if len(r.failures) == 0 {
+		return nil, false
+	}
+	type candidate struct {
+		index int
+		err   error
+	}
+	byKey := map[errorKey][]candidate{}
+	for i, f := range r.failures {
+		for _, e := range f.errs {
+			for _, key := range keysOf(e) {
+				byKey[key] = append(byKey[key], candidate{i, e})
+			}
+		}
+	}
+	var walk func(err error, depth int) bool
+	walk = func(err error, depth int) bool {
+		key := keyOf(err)
+		for i, c := range slices.Backward(byKey[key]) {
+			if key.uncomparable == nil || reflect.DeepEqual(c.err, err) {
+				found = append(found, c.index)
+				if len(byKey[key]) > 1 {
+					byKey[key] = slices.Delete(byKey[key], i, i+1)
+				}
+				return true
+			}
+		}
+		causes := causesOf(err)
+		if _, own := err.(ownCause); own || len(causes) == 0 || depth > maxJoinDepth {
+			return own
+		}
+		all := true
+		for _, cause := range causes {
+			all = walk(cause, depth+1) && all
+		}
+		return all
+	}
+	explained = walk(err, 0)
+	slices.Sort(found)
+	return slices.Compact(found), explained
+}
+
+// errorKey identifies an error. One field is set.
+type errorKey struct {
+	value        error
+	call         protocol.OperationID
+	child        protocol.TaskID
+	uncomparable reflect.Type
+}
+
+//nolint:errorlint // the caller walks the tree
+func keyOf(err error) errorKey {
+	if call, ok := err.(*CallError); ok && call != nil {
+		return errorKey{call: call.OperationID}
+	}
+	if child, ok := err.(*ChildError); ok && child != nil {
+		return errorKey{child: child.TaskID}
+	}
+	if err != nil && !reflect.ValueOf(err).Comparable() {
+		return errorKey{uncomparable: reflect.TypeOf(err)}
+	}
+	return errorKey{value: err}
+}
+
+// keysOf returns the keys under which code can return a step's error: itself, or what errors.As takes out of it.
+func keysOf(err error) []errorKey {
+	keys := []errorKey{keyOf(err)}
+	if call, ok := errors.AsType[*CallError](err); ok {
+		keys = append(keys, keyOf(call))
+	}
+	if child, ok := errors.AsType[*ChildError](err); ok {
+		keys = append(keys, keyOf(child))
+	}
+	return slices.Compact(keys)
+}
+
+// keepUnclear drops the pending notes, so that their steps may run again. Under edition 2 the failures of
+// unclear steps stay, until an operator names them.
+func (r *Run) keepUnclear(retry *note) {
+	r.pending = slices.DeleteFunc(r.pending, func(n note) bool {
+		if retry == nil || r.state.Edition < 2 || n.Error == nil && !n.Rejected {
+			return true
+		}
+		_, unclear := slices.BinarySearch(retry.Unclear, n.step)
+		return !unclear
+	})
+}

@@ -1,0 +1,178 @@
+package workflowtest
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// retryNote has the members of a note that concern a retry.
+type retryNote struct {
+	Error    json.RawMessage   `json:"error,omitempty"`
+	Expired  json.RawMessage   `json:"expired,omitempty"`
+	Skipped  json.RawMessage   `json:"skipped,omitempty"`
+	Rejected bool              `json:"rejected,omitempty"`
+	Retry    []protocol.StepID `json:"retry,omitempty"`
+	Restart  []protocol.StepID `json:"restart,omitempty"`
+	Unclear  []protocol.StepID `json:"unclear,omitempty"`
+	Final    bool              `json:"final,omitempty"`
+	Chosen   bool              `json:"chosen,omitempty"`
+	Overdue  bool              `json:"overdue,omitempty"`
+}
+
+// failures is what the journal of a line says about its failed steps, like the SQL function recorded_steps.
+type failures struct {
+	failed, cancelled, expired map[protocol.StepID]bool
+	// last is the note that ends the last run.
+	last retryNote
+}
+
+func (f *failures) withdraw(n retryNote) {
+	for _, id := range n.Retry {
+		f.failed[id], f.cancelled[id] = false, f.cancelled[id] && !slices.Contains(n.Restart, id)
+	}
+}
+
+func (l *line) failures() failures {
+	f := failures{failed: map[protocol.StepID]bool{}, cancelled: map[protocol.StepID]bool{}, expired: map[protocol.StepID]bool{}}
+	for i, e := range l.state.Journal {
+		rec := decode[struct {
+			Note   retryNote
+			Cancel struct {
+				Child    protocol.TaskID
+				TimedOut bool `json:"timed_out"`
+			}
+		}](l.task.env.t, "journal", e.Payload)
+		f.failed[e.Step] = f.failed[e.Step] || rec.Note.Error != nil || rec.Note.Rejected
+		f.expired[e.Step] = f.expired[e.Step] || rec.Note.Expired != nil || rec.Note.Overdue
+		f.cancelled[e.Step] = f.cancelled[e.Step] || rec.Cancel.Child != "" && !rec.Cancel.TimedOut
+		if rec.Note.Skipped == nil {
+			f.last = rec.Note
+		}
+		if !f.last.Final {
+			f.withdraw(f.last)
+		}
+		if e.RunID != l.state.RunID && (i+1 == len(l.state.Journal) || l.state.Journal[i+1].RunID != e.RunID) {
+			f.withdraw(f.last)
+			f.last = retryNote{}
+		}
+	}
+	return f
+}
+
+// retryPlan mirrors the SQL functions retry_steps and steps_refusal.
+type retryPlan struct {
+	// named is nil unless the caller chooses steps.
+	named, found []protocol.StepID
+	unclear      []string
+	choices      map[*line]retryNote
+}
+
+func (p *retryPlan) add(t *task, prefix protocol.StepID) error {
+	if err := t.refusal(); err != nil {
+		return err
+	}
+	f := t.line().failures()
+	for _, id := range f.last.Unclear {
+		p.unclear = append(p.unclear, string(prefix+id))
+	}
+	if p.named != nil {
+		f.last = p.choose(f, prefix)
+		p.choices[t.line()] = f.last
+	}
+	f.withdraw(f.last)
+	for _, child := range t.line().children {
+		id := protocol.StepID(path.Base(string(child.id)))
+		if child.err == nil || !child.inherited && (f.failed[id] || f.cancelled[id]) {
+			continue
+		}
+		if err := p.add(child, prefix+id+"/"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *retryPlan) choose(f failures, prefix protocol.StepID) retryNote {
+	steps := slices.DeleteFunc(slices.Clone(f.last.Retry), func(id protocol.StepID) bool { return slices.Contains(f.last.Unclear, id) })
+	for _, name := range p.named {
+		rest, below := strings.CutPrefix(string(name), string(prefix))
+		if id := protocol.StepID(rest); below && (f.failed[id] || f.cancelled[id] || slices.Contains(slices.Concat(f.last.Retry, f.last.Unclear), id)) {
+			steps, p.found = append(steps, id), append(p.found, name)
+		}
+	}
+	overdue := slices.ContainsFunc(steps, func(id protocol.StepID) bool { return f.expired[id] })
+	return retryNote{Retry: steps, Restart: steps, Final: true, Chosen: true, Overdue: overdue}
+}
+
+// retry mirrors the SQL function retry_task_v3.
+func (t *task) retry(named []protocol.StepID) error {
+	p := retryPlan{named: named, choices: map[*line]retryNote{}}
+	if err := p.add(t, ""); err != nil {
+		return err
+	}
+	for _, name := range named {
+		if !slices.Contains(p.found, name) {
+			t.env.t.Fatalf("step %q has no journaled failure to repeat", name)
+		}
+	}
+	if named == nil && p.unclear != nil && t.env.Edition >= 2 {
+		return fmt.Errorf("retry task: %w: choose the steps to repeat: --step %s", protocol.ErrNotAllowed, strings.Join(p.unclear, " --step "))
+	}
+	for l, choice := range p.choices {
+		l.state.Journal = append(l.state.Journal, workflow.Entry{
+			Payload: encode(t.env.t, map[string]retryNote{"note": choice}), CreatedAt: t.env.tick(), RunID: l.state.RunID,
+		})
+	}
+	t.resume()
+	return nil
+}
+
+// refusal returns why t cannot resume, or nil.
+func (t *task) refusal() (err error) {
+	for _, member := range t.family() {
+		for _, l := range member.lines {
+			for _, op := range l.operations {
+				if op.inFlight() && member.status.Terminal() {
+					return fmt.Errorf("retry task: %w: %s", protocol.ErrOpenOperations, op.ID)
+				}
+				if op.takenBy == t.line() && op.Status == protocol.OperationSucceeded {
+					err = fmt.Errorf("retry task: %w: task %s is compensated", protocol.ErrNotAllowed, t.id)
+				}
+			}
+		}
+	}
+	return err
+}
+
+// resume gives t a run that resumes its last one.
+func (t *task) resume() {
+	l := t.line()
+	l.state.RunID, l.state.Attempt, l.state.Checkpoint, l.state.Checkpoints = protocol.RunID(uuid.New()), 1, nil, nil
+	t.status, t.result, t.err, t.wait, t.cancelling = protocol.RunRunning, nil, nil, nil, false
+	if t.parent == nil {
+		t.mailbox = nil
+	}
+	t.mailbox = slices.DeleteFunc(t.mailbox, func(e protocol.Event) bool { return e.Status != "" })
+	for _, child := range l.children {
+		if child.inherited {
+			child.adopt(true)
+		}
+	}
+}
+
+// adopt mirrors the SQL function adopt_child.
+func (t *task) adopt(resume bool) {
+	if resume && t.err != nil && t.refusal() == nil {
+		t.resume()
+	} else if t.status.Terminal() {
+		t.tellParent()
+	}
+}
