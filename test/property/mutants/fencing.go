@@ -99,7 +99,7 @@ func fencing() []mutant {
 		{
 			"retry: live run", "a task has two live runs",
 			[]edit{
-				{file: retrySQL, in: function("retry_refusal"), old: "NOT IN ('succeeded','failed','cancelled') THEN", new: "IS NULL THEN"},
+				{file: refusalSQL, in: function("retry_refusal"), old: "NOT IN ('succeeded','failed','cancelled') THEN", new: "IS NULL THEN"},
 				{file: schemaSQL, old: "CREATE UNIQUE INDEX agent_runs_one_live_per_task_idx", new: "CREATE INDEX agent_runs_one_live_per_task_idx"},
 			},
 			store("TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects"),

@@ -57,12 +57,12 @@ func identity() []mutant {
 		},
 		{
 			"retry: open operations", "a task is retried while one of its operations is open",
-			[]edit{{file: retrySQL, in: function("open_operations_of"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
+			[]edit{{file: refusalSQL, in: function("open_operations_of"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"}},
 			store("TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects"),
 		},
 		{
 			"retry: effects", "a fresh retry repeats completed effects without permission",
-			[]edit{{file: retrySQL, in: function("retry_refusal"), old: "IF NOT FOUND AND p_fresh THEN", new: "IF false THEN"}},
+			[]edit{{file: refusalSQL, in: function("retry_refusal"), old: "IF NOT FOUND AND p_fresh THEN", new: "IF false THEN"}},
 			store("TestRetryResumesByDefaultAndNeedsAFlagToRepeatEffects"),
 		},
 		{

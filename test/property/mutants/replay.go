@@ -49,7 +49,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: renamed step", "a renamed step sends its request again",
-			[]edit{{file: dir + "mismatch.go", old: "r.sameRequest(c.intent, op.Step)", new: "false"}},
+			[]edit{{file: dir + "mismatch.go", old: "r.sameRequest(c.intent, m.Step)", new: "false"}},
 			unit("TestRenamedStepWithAnEncryptedRequestBlocks"),
 		},
 		{
@@ -69,7 +69,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: final error", "an attempt succeeds on top of its own refund",
-			[]edit{{file: dir + "failure.go", old: "f.actions < r.actions", new: "false"}},
+			[]edit{{file: dir + "retry.go", old: "f.actions < r.actions", new: "false"}},
 			unit("TestErrorThatTheCodeHasActedOnIsFinal"),
 		},
 		{

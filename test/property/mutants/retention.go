@@ -36,7 +36,7 @@ func retention() []mutant {
 		},
 		{
 			"purge: failed compensation", "a family is purged although its compensation has failed",
-			[]edit{{file: passSQL, in: function("open_work"), old: "r.status <> 'succeeded'", new: "false"}},
+			[]edit{{file: passSQL, in: function("open_work"), old: "undo_is_unfinished(u.compensates)", new: "false"}},
 			store("TestPurgeKeepsOpenWorkAndGivesTheReason"),
 		},
 		{

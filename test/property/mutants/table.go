@@ -19,13 +19,14 @@ const (
 	registerSQL  = "migrations/functions/operation/register.sql"
 	repeatSQL    = "migrations/functions/operation/repeat.sql"
 	resultSQL    = "migrations/functions/operation/result.sql"
+	refusalSQL   = "migrations/functions/task/retry_refusal.sql"
 	retrySQL     = "migrations/functions/task/retry.sql"
 	schemaSQL    = "migrations/schema/0001_create_ledger.sql"
 )
 
 // table lists all mutants: those of the four invariants, then those of the send fence, of replay and of purging.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), rollouts(), replay(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), rollouts(), undoing(), replay(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }

@@ -1,9 +1,11 @@
 package operator_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
 
@@ -43,12 +45,18 @@ var jobActions = map[string]jobAction{
 	"retry-repeat-effects": {12, onRun("retry-repeat-effects", run.isRoot, run.failed)},
 	"retry-by-filter":      {8, onRun("retry-by-filter", run.isRoot, run.failed)},
 	"retry-child":          {15, onRun("retry", run.isChild, run.failed)},
-	"retry-undo":           {40, onRun("retry", run.isUndo, run.failed)},
+	"retry-undo":           {40, (*activeJob).retryUndo},
+	"retry-steps":          {12, onRun("retry-steps", run.isRoot, run.failed)},
+
+	"mark-undone": {40, onOperation(operation.hasFailedUndo, (*activeJob).markUndoneForGood)},
+	"give-up":     {30, onOperation(operation.hasFailedUndo, (*activeJob).giveUp)},
 
 	"erase": {1, (*activeJob).erase},
+	// A fixed case puts this after an action that Leasehold must refuse.
+	"refused": {0, func(j *activeJob) bool { return j.lastRefusal != "" }},
 }
 
-var retryVerbs = []string{"retry", "retry-keep-signals", "retry-fresh", "retry-repeat-effects", "retry-by-filter"}
+var retryVerbs = []string{"retry", "retry-steps", "retry-keep-signals", "retry-fresh", "retry-repeat-effects", "retry-by-filter"}
 
 // siteActions concern all jobs. Some have an argument.
 var siteActions = map[string]func(*trial, string){
@@ -145,6 +153,8 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 		return j.Kind != familyJob && len(j.runs) == 1 && j.do(e, "run cancel", "--tenant", j.name)
 	case "retry-by-filter":
 		return len(filter(j.runs, run.isRoot)) == 1 && j.ended() && j.do(e, "task retry", "--tenant", j.name, "--status", j.root().Status)
+	case "retry-steps":
+		return j.do(e, "task retry", append(j.unclearSteps(task), task)...)
 	case "retry-keep-signals":
 		return j.do(e, "task retry", task, "--keep-signals")
 	case "retry-fresh":
@@ -153,6 +163,19 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 		return j.do(e, "task retry", task, "--fresh", "--repeat-effects")
 	}
 	return j.do(e, "task retry", task)
+}
+
+// unclearSteps returns the flags that repeat every step which a dry run calls unclear.
+func (j *activeJob) unclearSteps(task string) []string {
+	var plan store.RetryPlan
+	_ = json.Unmarshal([]byte(j.command("task retry", task, "--dry-run").Out), &plan) // a released program has no dry run
+	flags := []string{"--step="}
+	for _, s := range plan.Steps {
+		if s.Unclear && s.Action != "keep_failure" {
+			flags = append(flags, "--step="+string(s.StepID))
+		}
+	}
+	return flags
 }
 
 func (j *activeJob) signal() bool {

@@ -11,11 +11,11 @@ import (
 )
 
 // Each file in testdata is a scenario with one job. One that is named after an exception must still
-// need it. The others are reduced failures, and must have no violation other than a known failure.
+// need it. The others are reduced failures, and must have no violation.
 func TestFixedCases(t *testing.T) {
 	t.Parallel()
 	excepted := map[string]bool{}
-	for _, e := range slices.Concat(knownFailures, exclusions) {
+	for _, e := range exclusions {
 		excepted[e.name] = true
 		if _, err := os.Stat(filepath.Join("testdata", e.name+".json")); err != nil {
 			t.Error(err)
@@ -27,6 +27,9 @@ func TestFixedCases(t *testing.T) {
 			tr := runTrial(t, s)
 			for i, round := range s.Rounds {
 				for _, action := range round {
+					if strings.HasSuffix(action, " refused") {
+						action = strings.Fields(action)[0] + " refused"
+					}
 					if !slices.Contains(tr.taken.Rounds[i], action) {
 						t.Errorf("%q did not apply in round %d", action, i)
 					}
@@ -39,7 +42,7 @@ func TestFixedCases(t *testing.T) {
 					if excepted[name] && !slices.ContainsFunc(found, func(v violation) bool { return v.exception() == name }) {
 						t.Error("the case passes: remove its exception")
 					}
-					v, unexpected := find(found, func(v violation) bool { return v.exception() != name && !v.isKnownFailure() })
+					v, unexpected := find(found, func(v violation) bool { return v.exception() != name })
 					if unexpected {
 						t.Error(v)
 					}

@@ -20,7 +20,7 @@ func (j *activeJob) setLost(events []event) {
 // catchUp brings a restored job one step closer to where the lost history left it. It reports
 // whether there may be more to do.
 func (j *activeJob) catchUp() bool {
-	if j.reapplyEarly() || len(filter(j.operations, j.confirmLost)) > 0 {
+	if j.reapplyEarly() || slices.ContainsFunc(j.operations, j.denySettledUndo) || len(filter(j.operations, j.confirmLost)) > 0 {
 		return true
 	}
 	for len(j.lost) > 0 {
@@ -130,6 +130,8 @@ func (j *activeJob) reapply(e event) bool {
 		return j.actOnTask(e.verb, e.task) || j.actOnTask("retry-repeat-effects", e.task)
 	case isRetry(e):
 		return j.actOnTask(e.verb, e.task)
+	case e.is("give-up"):
+		return onOperation(func(o operation) bool { return o.undoFailed && o.Request == e.request }, (*activeJob).giveUpAgain)(j)
 	case !open:
 		return false
 	case e.is("amend"):

@@ -164,7 +164,7 @@ func (j *activeJob) readFailure(root run) {
 		}](j.get("/runs/"+r.ID)).Effects...)
 	}
 	for _, s := range script.Calls(j.Steps) {
-		if s.Undo != "" && !slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID }) {
+		if s.Undo != "" && !j.gaveUp(s.ID) && !slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID }) {
 			j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Undone})
 		}
 	}

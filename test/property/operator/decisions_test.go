@@ -16,6 +16,10 @@ func (j *activeJob) decide(o operation) bool {
 	switch {
 	case o.SettledAt != "":
 		return false
+	case j.denySettledUndo(o):
+		return true
+	case o.needsApproval() && j.dueAmount(o) != o.Request.Amount:
+		return j.amend(o)
 	case happened && (o.heldForLoss() || o.Status == "unknown"):
 		return j.confirm(o, effect)
 	case o.Status == "unknown", o.heldForLoss() && j.idIsTaken(o):
@@ -54,6 +58,9 @@ func (j *activeJob) deny(o operation) bool {
 func (j *activeJob) amend(o operation) bool {
 	amended := o.Request
 	amended.Amount -= 10
+	if o.Request.Undoes != "" {
+		amended.Amount = j.dueAmount(o)
+	}
 	return j.do(about("amend", o), "operation amend", o.ID, "--digest", o.Digest, "--request", j.File(toJSON(amended)))
 }
 

@@ -31,7 +31,7 @@ const (
 
 var changes = []change{
 	{command: "task create", methods: "CreateTasks"},
-	{command: "task retry", methods: "RetryTask ApplyBulk"},
+	{command: "task retry", methods: "RetryTask PlanRetry ApplyBulk"},
 	{command: "run cancel", methods: "CancelRun CancelTask"},
 	{command: "run signal", methods: "SendSignal"},
 	{command: "operation approve", methods: "ApproveOperation"},

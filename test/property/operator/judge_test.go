@@ -33,8 +33,6 @@ type violation struct {
 	job    job
 	events []event
 	state  string
-	// succeededChildren narrows a known failure. No rule reads it.
-	succeededChildren map[string]bool
 }
 
 func (v violation) String() string {

@@ -44,8 +44,6 @@ type activeJob struct {
 	// lost holds the lost actions and rejections that the recovery has yet to reapply.
 	lost        []event
 	lastRefusal string
-	// succeededChildren holds the steps whose child has been seen to succeed.
-	succeededChildren map[string]bool
 
 	// signalled and outcomeRead are the latest runs that the client has signalled and read.
 	signalled, outcomeRead string
@@ -72,7 +70,7 @@ func runTrial(t *testing.T, s scenario) *trial {
 	}
 	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s.hasRollout())
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name, succeededChildren: map[string]bool{}})
+		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name})
 	}
 	for _, round := range s.Rounds {
 		tr.taken.Rounds = append(tr.taken.Rounds, tr.play(round))
@@ -129,13 +127,13 @@ func (t *trial) finish() {
 			progressed = time.Now()
 			return false
 		}
-		waiting := slices.ContainsFunc(t.jobs, func(j *activeJob) bool { return !j.ended() && !undoIsImpossible(j.job, j.events()) })
+		waiting := slices.ContainsFunc(t.jobs, func(j *activeJob) bool { return !j.ended() })
 		return !waiting || time.Since(progressed) > patience
 	})
 	for _, j := range t.jobs {
 		j.repeatErasures()
-		// No command ends a settled operation's task, so erasure is the exit that has to work.
-		if j.has("settle") && j.ended() && len(j.runs) > 0 {
+		// A settlement writes the effect off.
+		if j.has("settle", "give-up") && j.ended() && len(j.runs) > 0 {
 			j.history.add(event{kind: acted, job: j.name, verb: "request-erasure", task: j.root().Task})
 			j.erase()
 		}
@@ -150,9 +148,8 @@ func (j *activeJob) followAdvice(inbox []operation) bool {
 	if j.signal() || onOperation(listed, (*activeJob).decide)(j) {
 		return true
 	}
-	return slices.ContainsFunc(j.runs, func(r run) bool {
-		return r.Cause.Kind == "blocked" && j.actOnTask("cancel", r.Task) ||
-			r.isUndo() && r.failed() && !undoIsImpossible(j.job, j.events()) && j.actOnTask("retry", r.Task)
+	return onOperation(j.cannotBeUndone, (*activeJob).markUndone)(j) || slices.ContainsFunc(j.runs, func(r run) bool {
+		return r.Cause.Kind == "blocked" && j.actOnTask("cancel", r.Task) || r.isUndo() && r.failed() && j.undoCanPass(r) && j.actOnTask("retry", r.Task)
 	})
 }
 
@@ -170,7 +167,6 @@ func (t *trial) violations() (all []violation) {
 		}
 		for _, v := range found {
 			v.name, v.job, v.events, v.state = j.name, j.job, j.events(), j.describe()
-			v.succeededChildren = j.succeededChildren
 			all = append(all, v)
 		}
 	}

@@ -3,7 +3,6 @@ package operator_test
 import (
 	"encoding/json"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 
@@ -37,7 +36,16 @@ type operation struct {
 	Holds                         []string
 	Revision                      int
 	Request                       script.Request
+	// undoFailed is set if the inbox lists it for that reason.
+	undoFailed bool
 }
+
+type inboxEntry struct {
+	ID      string `json:"operation_id"`
+	Waiting string
+}
+
+func (o operation) hasFailedUndo() bool { return o.undoFailed }
 
 func (o operation) open() bool {
 	return o.Status == "prepared" || o.Status == "dispatching" || o.Status == "unknown"
@@ -83,18 +91,17 @@ func (t *trial) read() {
 	seen := map[string]bool{}
 	for _, r := range list[run](t.site, "/runs") {
 		j := t.job(r.Job)
-		if r.isChild() && r.Status == "succeeded" {
-			j.succeededChildren[path.Base(r.Task)] = true
-		}
 		if !seen[r.Task] {
 			j.runs, seen[r.Task] = append(j.runs, r), true
 		}
 	}
+	inbox := fromJSON[struct{ Items []inboxEntry }](t.get("/inbox")).Items
 	for _, o := range slices.Backward(list[operation](t.site, "/operations")) {
 		if t.requests[o.Digest].Step == "" {
 			t.requests[o.Digest] = fromJSON[operation](t.get("/operations/" + url.PathEscape(o.ID))).Request
 		}
 		o.Request = t.requests[o.Digest]
+		o.undoFailed = slices.Contains(inbox, inboxEntry{o.ID, "undo_failed"})
 		j := t.job(jobOf(o.ID))
 		j.operations = append(j.operations, o)
 		if o.Status == "succeeded" {

@@ -40,14 +40,14 @@ func checkEffects(t *trial, endings []ending) (v violations) {
 			v.unless(e.Amount == 1, "a stored value is never misread", e.Intent)
 		}
 	})
+	// An interruption starts timeouts again.
+	late := fmt.Sprint("r.0.remind", lateReminder)
+	v.unless(t.mode == interrupted || t.mode == mixed || !slices.Contains(endings[0].Effects, late), "a replay does not extend a timeout", late)
 	for i, end := range endings {
 		known := []string{"succeeded", "failed", "cancelled", "refused", "blocked"}
 		v.unless(slices.Contains(known, end.Status), "a run ends", end.Status)
-		// Only a deploy, or a retry of an error that the code has acted on, is a reason to block.
-		// A mixed trial is blocked only if neither release fits.
-		// The retry after an interruption also resumes a child whose failure its parent had yet to read.
-		retried := i > 0 || (t.mode == interrupted || t.mode == mixed) && t.blockedOnChildRetry.Load()
-		v.unless(end.Status != "blocked" || retried || t.mode == deployed || t.forked, "unchanged code is not blocked", "")
+		v.unless(end.Status != "blocked" || t.mode == deployed || t.mayBlock.Load(), "unchanged code is not blocked", t.mismatch)
+		v.unless(end.Status != "failed" || i < 2, "once the cause is gone, a retry succeeds or is refused", "")
 		for _, intent := range end.Report.Done {
 			v.unless(counts[intent] > 0 && counts[intent+".undo"] == 0, "each intent of a succeeded run has its effect", intent)
 		}
@@ -58,23 +58,12 @@ func checkEffects(t *trial, endings []ending) (v violations) {
 	return v
 }
 
-// releasesForked reports whether a call or child timed out before its start in one release, and the other
-// release has then started it under its own name. That needs a task retry, which restarts the timeout. Both
-// releases can then write steps that the other does not fit, so the run is rightly blocked.
-func (w *world) releasesForked(t *trial) bool {
-	return query[bool](w, `WITH entry AS (
-			SELECT r.task_id, j.step_id, j.payload -> 'note' ? 'expired' AS expired, j.kind = 'plan' OR j.payload ? 'child' AS started
-			FROM leasehold.run_journal j JOIN leasehold.agent_runs r USING (run_id) WHERE r.tenant_id = $1)
-		SELECT to_json(EXISTS (SELECT FROM entry a JOIN entry b USING (task_id)
-			WHERE a.expired AND b.started AND (a.step_id = b.step_id || $2 OR b.step_id = a.step_id || $2)))`, t.name, renamed)
-}
-
 // storedRun is a run of a trial.
 type storedRun struct {
 	RunID        protocol.RunID
 	Path, Status string
 	// Active reports that it is the newest run of its task.
-	Active, Compensated bool
+	Active bool
 	// Received counts its signals, and Retried has the errors that ended its attempts.
 	Received            int
 	Retried, Discharged []string
@@ -83,7 +72,7 @@ type storedRun struct {
 // checkLedgerOf checks a trial that has ended against the database. accepted counts its signals.
 func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations) {
 	runs := query[[]storedRun](w, `SELECT json_agg(json_build_object('RunID', r.run_id, 'Path', r.input ->> 'Path', 'Status', r.status,
-			'Active', t.active_run_id = r.run_id, 'Compensated', EXISTS (SELECT FROM leasehold.agent_tasks c WHERE c.compensates = r.run_id),
+			'Active', t.active_run_id = r.run_id,
 			'Received', j.received, 'Retried', j.retried, 'Discharged', j.discharged))
 		FROM (TABLE leasehold.agent_runs UNION ALL TABLE leasehold.archived_runs) r JOIN leasehold.agent_tasks t USING (task_id), LATERAL (
 			SELECT count(*) FILTER (WHERE payload #>> '{received,name}' IN ('a', 'b')) AS received,
@@ -110,7 +99,7 @@ func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations
 			v.unless(t.Lenient || !strings.Contains(text, "deadline exceeded"), "a returned deadline ends the run", text)
 		}
 		forgotten := slices.Contains(last.Report.Forgotten, strings.ReplaceAll(run.Path, ".n", ""))
-		v.unless(!forgotten || !run.Active || run.Status != "cancelled" || run.Compensated, "the children of a succeeded task are not left cancelled", run.Path)
+		v.unless(!forgotten || !run.Active || run.Status != "cancelled", "the children of a succeeded task are not left cancelled", run.Path)
 	}
 	v.unless(accepted == 0, "each signal is received or reported", fmt.Sprint(accepted, " are missing"))
 
@@ -122,7 +111,10 @@ func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations
 				return run.Active && run.Status != "succeeded" && below(e.Intent, task) && e.Intent != task+".instead"
 			})
 			undone, dropped := counts[e.Intent+".undo"] > 0, slices.Contains(discharged, e.Intent)
-			v.unless(!e.Undoable || !failed || undone || dropped || slices.Contains(standing, e.Intent),
+			isBelow := func(path string) bool { return below(e.Intent, path) }
+			settled := !e.Undoable || undone || slices.ContainsFunc(discharged, isBelow)
+			v.unless(settled || !slices.ContainsFunc(last.Report.Undone, isBelow), "a compensated child is undone", e.Intent)
+			v.unless(settled || !failed || slices.Contains(standing, e.Intent),
 				"each compensation is run, discharged or reported", e.Intent)
 			v.unless(!undone || !dropped, "a discharged compensation does not run", e.Intent)
 		}

@@ -43,7 +43,7 @@ const (
 	// batchSize programs share a database. The first batch is the fixed set of seeds.
 	batchSize = 40
 	// inMemorySeeds are run in workflowtest alone, which is much cheaper.
-	inMemorySeeds = 300
+	inMemorySeeds = 1000
 	parallelism   = 30
 	// perturbations is how many random timings must agree for a program to count as free of races.
 	perturbations = 60
@@ -92,7 +92,7 @@ func (m mode) applies(p program) bool {
 func (m mode) mustAgree(p program) bool {
 	if m == interrupted {
 		return !has(p.Body, func(s statement) bool {
-			return slices.Contains([]string{"scope", "group", "signal"}, s.Kind) || s.Variant == "flaky" || s.Undo != ""
+			return slices.Contains([]string{"scope", "group", "signal", "cards", "reminders"}, s.Kind) || s.Variant == "flaky" || s.Undo != ""
 		})
 	}
 	return m != members && m != deployed && m != mixed
@@ -131,8 +131,7 @@ func (w *world) tryAll(attempts []*attempt, count *tally) {
 
 func (w *world) try(p program, m mode, unit time.Duration, count *tally) violations {
 	t, got, accepted := w.run(p, m, unit)
-	t.forked = m == mixed && got[0].Status == "blocked" && w.releasesForked(t)
-	v := checkEffects(t, got)
+	v := append(checkEffects(t, got), t.mispredictions...)
 	if last := got[len(got)-1]; last.Status == "blocked" || last.Status == "stuck" {
 		w.cancelRest(t)
 	} else if m != purged { // those checks read every journal
@@ -141,10 +140,10 @@ func (w *world) try(p program, m mode, unit time.Duration, count *tally) violati
 	if len(v) == 0 && !m.mustAgree(p) {
 		count.invariantsOnly.Add(1)
 	} else if len(v) == 0 {
-		switch _, want := runInMemory(w.t, p, 0); {
+		switch _, want := runInMemory(w.t, p, t.edition, 0); {
 		case reflect.DeepEqual(got, want):
 			count.agreed.Add(1)
-		case w.races(p, want):
+		case w.races(p, t.edition, want):
 			count.raced.Add(1)
 		default:
 			count.repeated.Add(1)
@@ -158,10 +157,10 @@ func (w *world) try(p program, m mode, unit time.Duration, count *tally) violati
 }
 
 // races reports whether small delays change how a program ends.
-func (w *world) races(p program, want []ending) bool {
-	racy, _ := w.racy.LoadOrStore(p.String(), sync.OnceValue(func() bool {
+func (w *world) races(p program, edition int, want []ending) bool {
+	racy, _ := w.racy.LoadOrStore(fmt.Sprint(edition, p), sync.OnceValue(func() bool {
 		for perturbation := range uint64(perturbations) {
-			if _, got := runInMemory(w.t, p, perturbation+1); !reflect.DeepEqual(got, want) {
+			if _, got := runInMemory(w.t, p, edition, perturbation+1); !reflect.DeepEqual(got, want) {
 				return true
 			}
 		}
@@ -241,19 +240,20 @@ func TestGeneratedProgramsInMemory(t *testing.T) {
 	used := map[string]bool{}
 	for seed := first; seed < first+inMemorySeeds && !t.Failed(); seed++ {
 		// Every other program is perturbed, which decides its races differently.
-		trial, endings := runInMemory(t, generate(seed), seed%2*seed)
+		edition := 1 + int(seed/2%2)
+		trial, endings := runInMemory(t, generate(seed), edition, seed%2*seed)
 		for function := range trial.used {
 			used[function] = true
 		}
 		if v := checkEffects(trial, endings); len(v) > 0 {
 			t.Error(shrink(&attempt{trial.program, inMemory, seed, v}, func(candidates []*attempt) {
 				for _, a := range candidates {
-					a.violations = checkEffects(runInMemory(t, a.program, seed%2*seed))
+					a.violations = checkEffects(runInMemory(t, a.program, edition, seed%2*seed))
 				}
 			}))
 		}
 	}
-	for _, function := range stepFunctions(t) {
+	for _, function := range append(stepFunctions(t), "RetrySteps") {
 		if !used[function] && !t.Failed() {
 			t.Errorf("no generated program calls workflow.%s; add it to the grammar", function)
 		}

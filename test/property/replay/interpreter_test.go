@@ -22,6 +22,8 @@ type request struct {
 	Amount int
 	// Undoable reports that the call has a compensation.
 	Undoable bool `json:",omitempty"`
+	// Card tells two ways to pay for one intent apart.
+	Card string `json:",omitempty"`
 }
 
 // report is the result of a run: what the code has seen and believes.
@@ -30,11 +32,14 @@ type report struct {
 	// Done has the intents that took effect, Clean the statements that needed no clean-up, and
 	// Forgotten the children that were left running.
 	Done, Clean, Forgotten []string
+	// Undone has the children that succeeded and were then compensated.
+	Undone []string
 }
 
 func (r *report) add(other report) {
 	r.Trace, r.Done = append(r.Trace, other.Trace...), append(r.Done, other.Done...)
 	r.Clean, r.Forgotten = append(r.Clean, other.Clean...), append(r.Forgotten, other.Forgotten...)
+	r.Undone = append(r.Undone, other.Undone...)
 }
 
 // job is the input of a run.
@@ -114,6 +119,8 @@ func (e *execution) settle(path string, s statement, err error) error {
 	case s.OnError == "collect":
 		e.collected = append(e.collected, err)
 		return nil
+	case s.OnError == "reword":
+		return workflow.Fail(fmt.Errorf("failed (%s)", err.Error()))
 	case s.OnError == "fallback" && (s.Kind == "call" || s.Kind == "child") && e.nothingSent(err):
 		return e.act(e.root, path+".instead")
 	}
@@ -178,6 +185,10 @@ func (e *execution) statement(ctx context.Context, path string, s statement) err
 		return e.patch(ctx, path, s)
 	case "typed":
 		return e.typed(ctx, path)
+	case "cards":
+		return e.cards(ctx, path)
+	case "reminders":
+		return e.reminders(ctx, path)
 	case "scope":
 		return e.scope(ctx, path, s)
 	case "defer":
@@ -186,6 +197,9 @@ func (e *execution) statement(ctx context.Context, path string, s statement) err
 		return e.group(ctx, path, s)
 	case "continue":
 		e.next = &s
+		return nil
+	}
+	if e.repaired.Load() {
 		return nil
 	}
 	return workflow.Fail(errors.New("the program gives up"))
@@ -202,9 +216,9 @@ func (e *execution) tool(path string, s statement) (workflow.Tool[request, reque
 		tool.Hold = workflow.HoldApproval
 	}
 	if s.Undo != "" {
-		tool.Compensate = &workflow.Compensation{Tool: "quick", Request: request{e.name, path + ".undo", 1, false}, Inherited: s.Undo == "inherited"}
+		tool.Compensate = &workflow.Compensation{Tool: "quick", Request: request{e.name, path + ".undo", 1, false, ""}, Inherited: s.Undo == "inherited"}
 	}
-	return tool, request{e.name, s.intent(path), 1, s.Undo != ""}
+	return tool, request{e.name, s.intent(path), 1, s.Undo != "", ""}
 }
 
 // intent returns the business intent of the call at path.
@@ -273,9 +287,12 @@ func (e *execution) call(ctx context.Context, path string, s statement) (err err
 func (e *execution) child(ctx context.Context, path string, s statement) error {
 	e.use("Child.Call")
 	got, err := workflow.Child[job, report](e.workflow()).Call(ctx, e.run, e.effectID(path), job{Trial: e.name, Path: path, Body: s.Body})
+	if err == nil && s.After != "" {
+		return e.afterChild(ctx, path, s, got)
+	}
 	e.report.add(got)
 	if _, ended := errors.AsType[*workflow.ChildError](err); ended && s.After == "compensate" {
-		if err := e.run.Compensate(ctx, e.effectID(path)); err != nil {
+		if err := unlessEffectsStay(e.run.Compensate(ctx, e.effectID(path))); err != nil {
 			return &afterError{err}
 		}
 	}
@@ -287,6 +304,7 @@ func (e *execution) do(ctx context.Context, path string, s statement) error {
 	id := workflow.StepID(path)
 	fn := func(context.Context) (json.RawMessage, error) {
 		switch {
+		case e.repaired.Load():
 		case s.Variant == "broken":
 			return nil, workflow.Fail(errFlaky)
 		case s.Variant == "poll", s.Variant == "flaky" && !e.healed(path):
@@ -303,7 +321,7 @@ func (e *execution) do(ctx context.Context, path string, s statement) error {
 		e.use("Step")
 		result, err = workflow.Step(ctx, e.run, id, workflow.Policy{Attempts: 3, Backoff: e.unit, MaxBackoff: e.unit}, fn)
 	case s.N == 1 && s.Variant != "flaky":
-		result, err = e.askModel(ctx, id, s.Variant)
+		result, err = e.askModel(ctx, id, map[bool]string{false: s.Variant}[e.repaired.Load()])
 	case s.N == 1:
 		e.use("Map")
 		var results []json.RawMessage
@@ -343,7 +361,7 @@ func (e *execution) signal(ctx context.Context, path string, s statement) (err e
 }
 
 func (e *execution) local(ctx context.Context, path string, s statement) error {
-	if s.N == 0 {
+	if s.N == 0 || e.Body[0].Kind == "reminders" { // they own the checkpoint
 		e.use("Now")
 		_, err := workflow.Now(ctx, e.run, workflow.StepID(path))
 		return err
@@ -399,7 +417,7 @@ func (e *execution) typed(ctx context.Context, path string) (err error) {
 		amount = quote.Amount
 	}
 	if err == nil {
-		_, err = workflow.Tool[request, request]{Name: "quick"}.Call(ctx, e.run, workflow.StepID(path), request{e.name, path, amount, false})
+		_, err = workflow.Tool[request, request]{Name: "quick"}.Call(ctx, e.run, workflow.StepID(path), request{e.name, path, amount, false, ""})
 	}
 	return err
 }
@@ -420,6 +438,10 @@ func (e *execution) scope(ctx context.Context, path string, s statement) error {
 	}
 	outer, cancel := context.WithTimeoutCause(ctx, e.timeout(path, limit), cause)
 	defer cancel()
+	if s.Variant == "explicit" {
+		outer, cancel = e.withTimeout(ctx, path, limit)
+		defer cancel()
+	}
 	for round := range rounds {
 		ctx, at := outer, fmt.Sprint(path, ".l", round)
 		if s.Variant == "nested" {
@@ -439,21 +461,6 @@ func (e *execution) scope(ctx context.Context, path string, s statement) error {
 		}
 	}
 	return nil
-}
-
-// withCleanup undoes its first effect in a deferred function if its block fails.
-func (e *execution) withCleanup(ctx context.Context, path string, s statement) (err error) {
-	if err := e.act(ctx, path+".setup"); err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, e.act(e.root, path+".cleanup"))
-		} else {
-			e.report.Clean = append(e.report.Clean, path)
-		}
-	}()
-	return e.block(ctx, path, s.Body)
 }
 
 func (e *execution) units(n float64) time.Duration { return time.Duration(n * float64(e.unit)) }
@@ -476,7 +483,13 @@ func (e *execution) jitter() {
 
 // jitterInEachRun precedes what can cancel other work. A retried run replays the other delays, and
 // would always win that race.
-func (e *execution) jitterInEachRun(id string) { e.delay(fmt.Sprint(id, "-", e.run.RunID()), id) }
+func (e *execution) jitterInEachRun(id string) {
+	step := fmt.Sprint(id, "-", e.run.RunID())
+	if e.edition >= 2 && has(e.Body, func(s statement) bool { return s.Kind == "patch" }) {
+		step = id + "-jitter" // edition 2 blocks a new step before a recorded patch
+	}
+	e.delay(step, id)
+}
 
 func (e *execution) delay(step, seed string) {
 	if e.perturbation != 0 {

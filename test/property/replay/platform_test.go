@@ -62,6 +62,9 @@ var helper = workflow.Define("helper", func(ctx context.Context, r *workflow.Run
 		return self.Call(ctx, r, "grandchild", "wait")
 	case "once":
 		return once.Call(ctx, r, "call", mode)
+	case "book":
+		undo := &workflow.Compensation{Tool: "echo", Request: "unbook", Inherited: true}
+		return workflow.Tool[string, string]{Name: "echo", Compensate: undo}.Call(ctx, r, "call", mode)
 	case "continue":
 		return "", workflow.ContinueAsNew("continued")
 	case "flaky":

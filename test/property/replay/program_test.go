@@ -14,7 +14,7 @@ type statement struct {
 	Variant string `json:",omitempty"`
 	// N is a duration in units, or selects one of several equivalent functions.
 	N int `json:",omitempty"`
-	// OnError is return (the default), handle, collect or fallback.
+	// OnError is return (the default), handle, collect, fallback or reword.
 	OnError string `json:",omitempty"`
 	// Undo gives a call a compensation: plain or inherited. After says what then happens to the
 	// compensation of a call or child: compensate or discharge.
@@ -47,6 +47,9 @@ func has(list []statement, match func(statement) bool) bool {
 	return slices.ContainsFunc(list, func(s statement) bool { return match(s) || has(s.Futures, match) || has(s.Body, match) })
 }
 
+// maxFutures is the size of the largest group.
+const maxFutures = 3
+
 type generator struct {
 	*rand.Rand
 	// left bounds the size of the program.
@@ -56,7 +59,9 @@ type generator struct {
 func generate(seed uint64) program {
 	g := &generator{rand.New(rand.NewPCG(seed, 0)), 10}
 	p := program{Body: g.workflow(3), Lenient: g.IntN(6) == 0}
-	if g.IntN(20) == 0 {
+	if g.IntN(8) == 0 {
+		p.Body = slices.Insert(p.Body, 0, statement{Kind: "reminders", OnError: "handle"})
+	} else if g.IntN(20) == 0 {
 		// Chance alone rarely gives waits that each end in time, but together outlast their scope.
 		wait := statement{Kind: "signal", Variant: "a"}
 		p.Body = slices.Insert(p.Body, 0, statement{Kind: "scope", N: 3, OnError: "handle", Body: []statement{wait, wait}})
@@ -100,12 +105,12 @@ func (g *generator) block(depth int) []statement {
 }
 
 func (g *generator) statement(depth int) statement {
-	kinds := []string{"call", "call", "call", "do", "do", "sleep", "signal", "local", "patch", "typed"}
+	kinds := []string{"call", "call", "call", "do", "do", "sleep", "signal", "local", "patch", "typed", "cards"}
 	if g.left--; depth > 0 && g.left > 0 {
 		kinds = append(kinds, "child", "child", "scope", "scope", "scope", "defer", "defer", "group", "group", "group", "group")
 	}
 	s := g.of(g.pick(kinds...), depth)
-	s.OnError = g.pick("", "", "", "handle", "collect", "fallback", "fallback")
+	s.OnError = g.pick("", "", "", "handle", "collect", "collect", "fallback", "fallback", "reword")
 	return s
 }
 
@@ -127,14 +132,14 @@ func (g *generator) of(kind string, depth int) statement {
 	case "signal":
 		s.Variant = g.pick("a", "b")
 	case "child":
-		s.Body, s.After = g.workflow(depth-1), g.pick("", "", "compensate")
+		s.Body, s.After = g.workflow(depth-1), g.pick("", "", "compensate", "compensate", "discharge")
 	case "scope":
-		s.Variant, s.Body = g.pick("", "cause", "loop", "nested", "long"), g.block(depth-1)
+		s.Variant, s.Body = g.pick("", "cause", "loop", "nested", "long", "explicit"), g.block(depth-1)
 	case "defer":
 		s.Body = g.block(depth - 1)
 	case "group":
 		s.Variant = g.pick("each", "all", "join", "select", "select", "first", "cancel", "siblings", "forget", "forget")
-		for range 1 + g.IntN(3) {
+		for range 1 + g.IntN(maxFutures) {
 			g.left--
 			s.Futures = append(s.Futures, g.of(g.pick("call", "call", "child", "child", "child", "sleep", "signal"), depth))
 		}

@@ -27,6 +27,12 @@ func TestRarePrograms(t *testing.T) {
 			undisturbed,
 			`{"Body":[{"Kind":"group","Variant":"each","Futures":[{"Kind":"call","Variant":"once"},{"Kind":"child","Body":[{"Kind":"call","Variant":"once"}]}]}]}`,
 		},
+		"a retry replays a checkpoint before a clean-up": {
+			inMemory, `{"Body":[{"Kind":"reminders","OnError":"handle"},{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky"},{"Kind":"sleep","N":1}]}]}`,
+		},
+		"an undo precedes a patch": {
+			replayed, `{"Body":[{"Kind":"call","Variant":"quick","Undo":"plain","After":"compensate"},{"Kind":"patch"},{"Kind":"sleep","N":1}]}`,
+		},
 		"a retry reaches a signal wait instead of a clean-up": {
 			inMemory,
 			`{"Body":[{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky","N":2}]},{"Kind":"patch","Variant":"ask"}]}`,
@@ -36,7 +42,7 @@ func TestRarePrograms(t *testing.T) {
 			t.Parallel()
 			a := &attempt{program: fromJSON[program]([]byte(c.json)), mode: c.mode}
 			if c.mode == inMemory {
-				a.violations = checkEffects(runInMemory(t, a.program, 0))
+				a.violations = checkEffects(runInMemory(t, a.program, 1, 0))
 			} else {
 				newWorld(t).tryAll([]*attempt{a}, &tally{})
 			}

@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
 
-// mode is a way to run a program. A task that has failed is retried once in every mode.
+// mode is a way to run a program. A task that has failed is retried in every mode.
 type mode string
 
 const (
@@ -43,6 +43,13 @@ const (
 	archived mode = "archived"
 	purged   mode = "purged"
 )
+
+func (m mode) edition() int {
+	if m == replayed || m == cached {
+		return 2
+	}
+	return 1
+}
 
 // These are in units. Tools take no time, except that slow stays in flight, late stays unsent and
 // lost stays unknown. flaky rejects the first request of an intent, and refused rejects all. once is as
@@ -70,12 +77,15 @@ type trial struct {
 	perturbation uint64
 	// onBegin, if not nil, is called at the start of each execution.
 	onBegin func(protocol.RunID)
-	// blockedOnChildRetry reports that every blocked run is the retry of a failed child. Such a run
-	// blocks when it skips the calls that handled its error. The reason varies with its next step.
-	// A child that was cancelled between its final note and its failure counts as failed.
-	blockedOnChildRetry atomic.Bool
-	// forked is the result of world.releasesForked for a mixed trial that is blocked.
-	forked bool
+	edition int
+	// mayBlock reports that every blocked run has one of the reasons in retry_test.go.
+	mayBlock atomic.Bool
+	// mismatch says why workflowtest has stopped at a block.
+	mismatch string
+	// repaired is set once no tool or local step fails any more.
+	repaired atomic.Bool
+	// mispredictions has the differences between a retry and its dry run.
+	mispredictions violations
 
 	mu      sync.Mutex // guards the fields below
 	release int
@@ -92,7 +102,7 @@ type trial struct {
 
 func newTrial(p program, name string, m mode, unit time.Duration) *trial {
 	t := &trial{
-		program: p, name: name, mode: m, unit: unit, release: 2,
+		program: p, name: name, mode: m, unit: unit, release: 2, edition: m.edition(),
 		used: map[string]bool{}, cured: map[string]bool{}, toCure: map[protocol.RunID][]string{}, declined: map[string]bool{},
 		turns: map[protocol.RunID]int{}, blocks: map[protocol.RunID]int{},
 	}
@@ -172,7 +182,7 @@ func (t *trial) timeInFlight(tool string) time.Duration {
 // serve is the remote service. It reports whether the request has taken effect.
 func (t *trial) serve(tool string, req request) (accepted bool) {
 	t.locked(func() {
-		if accepted = tool != "refused" && (tool != "flaky" || t.declined[req.Intent]); accepted {
+		if accepted = t.repaired.Load() || tool != "refused" && (tool != "flaky" || t.declined[req.Intent]); accepted {
 			t.effects = append(t.effects, req)
 		}
 		t.declined[req.Intent] = true
@@ -227,13 +237,13 @@ func (r *recorder) Fatalf(format string, args ...any) {
 }
 
 // runInMemory runs a program in workflowtest.
-func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endings []ending) {
+func runInMemory(tb testing.TB, p program, edition int, perturbation uint64) (t *trial, endings []ending) {
 	t = newTrial(p, "memory", inMemory, time.Hour)
-	t.perturbation = perturbation
+	t.edition, t.perturbation = edition, perturbation
 	rec := &recorder{TB: tb}
 	workflows := interpreters(func(string) *trial { return t })
 	env := workflowtest.New(rec, workflows...)
-	env.SkipReplay, env.FuncTools = perturbation != 0, true
+	env.SkipReplay, env.FuncTools, env.Edition = perturbation != 0, true, edition
 	for _, tool := range toolNames {
 		serve := func(req request) (request, error) {
 			if !t.serve(tool, req) {
@@ -265,19 +275,35 @@ func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endin
 			return
 		}
 		endings = append(endings, t.ending("failed", report{}))
-		result, err := workflowtest.Retry[report](env)
-		status := map[bool]string{true: "succeeded", false: "failed"}[err == nil]
-		if errors.Is(err, protocol.ErrNotAllowed) {
-			status = "refused"
-		}
-		endings = append(endings, t.ending(status, result))
+		t.retryFailure(t.retryInMemory(env), func(end ending) { endings = append(endings, end) })
 	})
 	running.Wait()
 	switch {
 	case strings.Contains(rec.message, "code does not fit the journal"):
-		endings = append(endings, ending{Status: "blocked"})
+		endings, t.mismatch = append(endings, ending{Status: "blocked"}), rec.message
 	case rec.message != "":
 		endings = append(endings, ending{Status: rec.message})
 	}
 	return t, endings
+}
+
+func (t *trial) retryInMemory(env *workflowtest.Env) retrier {
+	return func(steps *[]protocol.StepID) (ending, error) {
+		retry := workflowtest.Retry[report]
+		if steps != nil {
+			retry = func(env *workflowtest.Env) (report, error) { return workflowtest.RetrySteps[report](env, *steps...) }
+		}
+		// Edition 1 may block only where edition 2 asks. So ask under that, and execute under the trial's own.
+		env.Edition, t.onBegin = 2, func(protocol.RunID) { env.Edition = t.edition }
+		result, err := retry(env)
+		if t.edition < 2 && stepsIn(err) != nil {
+			t.mayBlock.Store(true)
+			env.Edition = t.edition
+			result, err = retry(env)
+		}
+		if errors.Is(err, protocol.ErrNotAllowed) {
+			return ending{}, err
+		}
+		return t.ending(map[bool]string{true: "succeeded", false: "failed"}[err == nil], result), nil
+	}
 }

@@ -42,8 +42,8 @@ type world struct {
 // fleet has the numbers of live and of blocked runs by tenant.
 type fleet struct {
 	Live, Blocked map[string]int
-	// ChildRetries counts the blocked runs that trial.blockedOnChildRetry describes.
-	ChildRetries map[string]int
+	// MayBlock counts the blocked runs that trial.mayBlock describes.
+	MayBlock map[string]int
 	// read is when the query began, and next is closed when a newer state exists.
 	read time.Time
 	next chan struct{}
@@ -59,8 +59,7 @@ func newWorld(t *testing.T) *world {
 	w.startWorker(func(*worker.Config) {}, undisturbed, interrupted, members)
 	w.startWorker(func(c *worker.Config) { c.ParkAfter = time.Millisecond }, cached)
 	w.startWorker(func(c *worker.Config) { c.CacheBytes = 0 }, deployed, mixed, archived, purged)
-	// Code that has not changed must behave alike under both editions.
-	w.startWorker(func(c *worker.Config) { c.CacheBytes, c.Edition = 0, 2 }, replayed)
+	w.startWorker(func(c *worker.Config) { c.CacheBytes = 0 }, replayed)
 	w.every(10*time.Millisecond, w.dispatch)
 	w.every(20*time.Millisecond, w.sweep)
 	w.every(50*time.Millisecond, w.observe)
@@ -79,6 +78,7 @@ func (w *world) startWorker(change func(*worker.Config), modes ...mode) {
 		cfg.Tools[name] = tools.Capabilities{Class: tools.ClassNone}
 	}
 	cfg.Tools["once"] = tools.Capabilities{Class: tools.ClassNone, IntentKey: "/Intent", OnceWithinMS: time.Hour.Milliseconds()}
+	cfg.Edition = modes[0].edition()
 	change(&cfg)
 	role, err := worker.New(cfg, w, append(interpreters(w.trial), compensation.New()), slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err != nil {
@@ -252,11 +252,9 @@ func (w *world) sweep() {
 func (w *world) observe() {
 	read := time.Now()
 	now := query[fleet](w, `SELECT json_build_object('Live', json_object_agg(tenant_id, live), 'Blocked', json_object_agg(tenant_id, blocked),
-			'ChildRetries', json_object_agg(tenant_id, child_retries))
-		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked, count(*) FILTER (WHERE EXISTS (
-			SELECT FROM leasehold.agent_runs r JOIN leasehold.agent_runs earlier USING (task_id)
-			JOIN leasehold.run_journal j ON j.run_id = earlier.run_id
-			WHERE r.run_id = b.run_id AND r.task_id LIKE 'child/%' AND (j.kind = 'fail' OR j.payload -> 'note' ? 'final'))) AS child_retries
+			'MayBlock', json_object_agg(tenant_id, may_block))
+		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked,
+			count(*) FILTER (WHERE b.run_id IS NOT NULL AND (`+guessedSQL+` OR `+forkedSQL+`)) AS may_block
 		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
@@ -308,7 +306,7 @@ func (w *world) settle(t *trial) string {
 	for limit := time.After(time.Minute + 100*t.unit); ; {
 		switch f := w.fleet.Load(); {
 		case f.read.After(began) && f.Blocked[t.name] > 0:
-			t.blockedOnChildRetry.Store(f.ChildRetries[t.name] == f.Blocked[t.name])
+			t.mayBlock.Store(f.MayBlock[t.name] == f.Blocked[t.name])
 			return "blocked"
 		case f.read.After(began) && f.Live[t.name] == 0:
 			return ""
@@ -324,11 +322,15 @@ func (w *world) settle(t *trial) string {
 
 // retry reports whether the retry of a task was allowed.
 func (w *world) retry(task string) bool {
-	_, err := w.scene.Operator.RetryTask(w.ctx, store.RetryTask{TaskID: protocol.TaskID(task), Actor: tester})
+	return w.retryTask(store.RetryTask{TaskID: protocol.TaskID(task), Actor: tester}) == nil
+}
+
+func (w *world) retryTask(r store.RetryTask) error {
+	_, err := w.scene.Operator.RetryTask(w.ctx, r)
 	if !errors.Is(err, protocol.ErrNotAllowed) && !errors.Is(err, protocol.ErrRunLive) && !errors.Is(err, protocol.ErrOpenOperations) {
 		w.check(err)
 	}
-	return err == nil
+	return err
 }
 
 // end waits for the end of a trial's task. It retries a task that was interrupted.
@@ -379,10 +381,7 @@ func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []
 		w.retryMembers(t)
 	}
 	if endings[0].Status == "failed" {
-		if !w.retry(t.name) {
-			return t, append(endings, t.ending("refused", report{})), accepted
-		}
-		endings = append(endings, w.end(t))
+		t.retryFailure(w.retrier(t), func(end ending) { endings = append(endings, end) })
 	}
 	return t, endings, accepted
 }

@@ -1,0 +1,26 @@
+package main
+
+// undoing lists the guards of undos and retries.
+func undoing() []mutant {
+	without := func(file, in, condition string) []edit {
+		return []edit{{file: "migrations/functions/" + file, in: function(in), old: condition, new: "false"}}
+	}
+	return []mutant{
+		{
+			"undo: settled", "an effect is undone by hand while its compensation is live",
+			without("operation/settlement.sql", "lock_undoable_effect", "task_is_live(v_task)"), store("TestFailedUndoHasThreeExits"),
+		},
+		{
+			"undo: amended", "the original amount of an amended call is refunded",
+			without("operation/amend.sql", "hold_outdated_request", "undoes_amended(v_op)"), store("TestRequestsThatPredateAnAmendmentAwaitApproval"),
+		},
+		{
+			"undo: order", "a parent is undone before its child",
+			without("run/compensation.sql", "undoes_in_order", "edition_of(r.journal_format) >= 2"), store("TestEdition2UndoesChildrenFirstAndKeepsTheKey"),
+		},
+		{
+			"undo: retry", "a retry builds on an effect that is undone",
+			without("task/retry_refusal.sql", "undo_refusal", "e.state <> 'given_up'"), store("TestNoRetryBuildsOnAnUndoneEffect"),
+		},
+	}
+}

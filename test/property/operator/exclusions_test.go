@@ -1,0 +1,55 @@
+package operator_test
+
+import "slices"
+
+// exception is a violation that does not fail the test. testdata has a case of each under its name,
+// which fails once the exception is no longer needed.
+type exception struct {
+	name    string
+	matches func(violation) bool
+}
+
+// exclusions are what no design can prevent after a loss. docs/design/guarantees.md states them.
+var exclusions = []exception{
+	// A rejection or a timeout leaves no effect for an audit to find, so its call can still be sent.
+	{"lost-failure-is-sent", func(v violation) bool {
+		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && v.lostFailure()
+	}},
+	// A run whose cancellation was lost succeeds without a send. No audit lists its undo, or it has no call left to hold.
+	{"cancelled-run-finishes-first", func(v violation) bool {
+		lost := filter(v.events, func(e event) bool { return e.lostAt == v.earlier.lostAt })
+		return v.rule == successHolds && v.event.kind == told && v.earlier.lostBefore(v.event) &&
+			slices.ContainsFunc(lost, func(e event) bool { return e.is("cancel", "cancel-by-filter") }) &&
+			!v.between(func(e event) bool { return e.index > v.earlier.lostAt && (e.isEffect() || e.is("cancel")) }) &&
+			(!slices.ContainsFunc(lost, func(e event) bool { return e.kind == executed && !e.isEffect() && tools[e.tool].listed }) ||
+				!slices.ContainsFunc(lost, func(e event) bool { return e.isEffect() || e.is("confirm") }))
+	}},
+	// Without list.intent, nothing can restore the intent of a lost task.
+	{"lost-unlisted-intent-is-repeated", func(v violation) bool {
+		return (v.rule == effectOnce || v.rule == noEffectHolds) && v.job.clientRepeats() &&
+			v.earlier.isEffect() && !tools[v.earlier.tool].listsIntent && v.earlier.lostBefore(v.event) &&
+			!v.between(func(e event) bool { return e.is("confirm") && e.effect == v.earlier.effect && !e.lostBefore(v.event) }) &&
+			v.between(func(e event) bool { return e.is("release") })
+	}},
+}
+
+// exception returns the name of the exception that covers v, or "".
+func (v violation) exception() string {
+	found, _ := find(exclusions, func(e exception) bool { return e.matches(v) })
+	return found.name
+}
+
+// between reports whether a matching event lies between the two of the violation.
+func (v violation) between(match func(event) bool) bool {
+	return slices.ContainsFunc(v.events, func(e event) bool { return v.earlier.index < e.index && e.index < v.event.index && match(e) })
+}
+
+// lostFailure reports whether the earlier statement followed from a timeout, or from a lost rejection
+// of a call that the service has since executed.
+func (v violation) lostFailure() bool {
+	return v.job.call(v.earlier.request.Step).Timeout || slices.ContainsFunc(v.events, func(r event) bool {
+		return r.kind == rejected && r.index < v.earlier.index && slices.ContainsFunc(v.events, func(e event) bool {
+			return e.kind == executed && e.tool == r.tool && e.request.Step == r.request.Step && v.earlier.lostBefore(e) && e.index <= v.event.index
+		})
+	})
+}

@@ -1,0 +1,95 @@
+package replay_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+func TestCompensateAndDischargeTakeAChild(t *testing.T) {
+	t.Parallel()
+	for effects, after := range map[string]func(*workflow.Run, context.Context, workflow.StepID) error{
+		"book": (*workflow.Run).Discharge, "book unbook": (*workflow.Run).Compensate,
+	} {
+		p := newPlatform(t)
+		p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+			helper.Call(ctx, r, "hotel", "book")
+			return "", workflow.Fail(fmt.Errorf("then: %w", after(r, ctx, "hotel")))
+		})
+		p.ends("failed", effects)
+		if p.holds(`EXISTS (SELECT FROM leasehold.compensation_of('` + p.run().String() + `'))`) {
+			t.Error("the parent has inherited the compensation")
+		}
+	}
+}
+
+func TestCompensateFailsForAChildWhoseEffectStays(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		helper.Start(ctx, r, "mail", "mail")
+		return fmt.Sprint(errors.Is(r.Compensate(ctx, "mail"), workflow.ErrMayTakeEffect)), nil
+	})
+	p.ends("true", "mail")
+}
+
+func TestChildThatAnOperatorCancelledRestartsOnlyIfChosen(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		return helper.Call(ctx, r, "child", "wait")
+	})
+	p.parked(2)
+	_, err := p.Operator.CancelTask(t.Context(), protocol.ChildTaskID(p.run(), "child"), tester)
+	p.must(err)
+	for _, steps := range [][]protocol.StepID{{}, {"child"}} {
+		p.ends("failed", "")
+		plan, err := p.Operator.PlanRetry(t.Context(), store.RetryTask{TaskID: "main"})
+		if err != nil || len(plan.Steps) != 1 || plan.Steps[0].CancelledBy != tester.Name || !plan.Steps[0].Unclear {
+			t.Fatalf("dry run: %+v, %v", plan, err)
+		}
+		_, err = p.Operator.RetryTask(t.Context(), store.RetryTask{TaskID: "main", Steps: &steps, Actor: tester})
+		p.must(err)
+	}
+	p.parked(2)
+}
+
+func TestReuseTakesOnlyAResultThatAnswersTheRequest(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*workflow.RepeatError){
+		"same":      func(*workflow.RepeatError) {},
+		"purged":    func(e *workflow.RepeatError) { e.Purged = true },
+		"different": func(e *workflow.RepeatError) { e.Request = protocol.RequestDifferent },
+		"changed":   func(e *workflow.RepeatError) { e.ChangedBy = "later" },
+		"unfit":     func(e *workflow.RepeatError) { e.Result = []byte(`"seven"`) },
+	} {
+		repeat := &workflow.RepeatError{Result: []byte("7"), Request: protocol.RequestSame}
+		change(repeat)
+		if got, err := workflow.Reuse(0, repeat); (got == 7) != (name == "same") || errors.Is(err, repeat) == (name == "same") {
+			t.Errorf("%s: %d, %v", name, got, err)
+		}
+	}
+}
+
+func TestReuseOfAPurgedResultIsAnError(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	_, err := p.Operator.CreateTasks(t.Context(), tester, []store.NewTask{{TaskID: "first", Workflow: "helper", Input: []byte(`"once"`)}})
+	p.must(err)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		number.Receive(ctx, r, "wait")
+		_, err := workflow.Reuse(workflow.Tool[string, struct{ ID string }]{Name: "once"}.Call(ctx, r, "call", "once"))
+		repeat, stays := errors.AsType[*workflow.RepeatError](err)
+		return fmt.Sprint(stays && repeat.Purged && repeat.Request == protocol.RequestSame), nil
+	})
+	p.until(`EXISTS (SELECT FROM leasehold.agent_runs WHERE status = 'succeeded')`)
+	_, err = p.Operator.EraseTask(t.Context(), "first", false, store.Actor{Name: "ann", Reason: "test"})
+	p.must(err)
+	p.signal(`1`)
+	p.ends("true", "once")
+}
