@@ -143,6 +143,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/internal/document
+            - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/internal/rules
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/tools

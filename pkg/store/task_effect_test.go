@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -277,5 +278,19 @@ func TestLedgerComparesARepeatWithItsHolder(t *testing.T) {
 		if err != nil || len(ops) != 1 || ops[0].Comparison != want {
 			t.Errorf("%s: %+v, %v; want %s", body, ops, err, want)
 		}
+	}
+}
+
+func TestSettledOperationIsErasedDuringAQuery(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	id := b.unknown(h, "order", `{"class": "operation_query"}`, "unknown")
+	b.cancel(h.lease.RunID)
+	b.noError(b.settleEffect(id, false))
+	b.take("order")
+	b.erase("t")
+	if tables := b.tablesWith(string(id)); slices.Contains(tables, "tool_operations") {
+		t.Errorf("the operation is still in %v", tables)
 	}
 }

@@ -165,7 +165,7 @@ BEGIN
     WHEN EXISTS (SELECT FROM tool_operations o
                  WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled')
                    -- An operator has written it off.
-                   AND (o.settled_at IS NULL OR greatest(in_flight_until(o), o.reconcile_until) > now()))
+                   AND (o.settled_at IS NULL OR in_flight_until(o) > now() OR o.reconcile_until > p_at))
       THEN 'an operation of it is open or in doubt'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND evidence_ends_at(o) > p_at)
       THEN 'a tool may still answer, or still knows the key of an operation'

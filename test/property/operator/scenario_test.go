@@ -34,17 +34,6 @@ func (j job) call(id string) script.Step {
 	return call
 }
 
-// child returns the part of a job that the child of a step does.
-func (j job) child(id string) (part job) {
-	for _, s := range j.Steps {
-		if s.ID == id {
-			return job{Steps: s.Steps}
-		}
-		part.Steps = append(part.Steps, job{Steps: s.Steps}.child(id).Steps...)
-	}
-	return part
-}
-
 // clientRepeats reports whether the client makes its request again on its own.
 func (j job) clientRepeats() bool { return j.Kind == mcpJob || j.Kind == invoiceJob }
 
