@@ -153,7 +153,7 @@ func (d *difference) explain(v store.EffectVerdict, intentUnknown bool) {
 	case d.Verdict == auditHappened && !v.SameCall:
 		d.Verdict, d.Detail = auditCompare, "if the requests are equal: operation resolve --happened"
 	case d.Verdict == auditHappened:
-		d.Detail = "if undone, cancel the run first; operation resolve --happened"
+		d.Detail = "if the run had ended, cancel it first; operation resolve --happened"
 	case d.Verdict == auditOrphan && intentUnknown:
 		d.Detail = "no list.intent: a repeat is sent after the release"
 	}

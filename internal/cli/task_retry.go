@@ -130,7 +130,7 @@ func (e *env) retryTask(ctx context.Context, l ledger, r store.RetryTask) error 
 	}
 	if effects, ok := errors.AsType[*store.EffectsExistError](err); ok {
 		for _, id := range effects.Effects {
-			e.say("succeeded already: %s", id)
+			e.say("would be repeated: %s", id)
 		}
 		advice := "to repeat them, add --repeat-effects --reason TEXT"
 		if readErr == nil && old.CompensatedBy == nil {

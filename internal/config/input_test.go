@@ -47,8 +47,8 @@ func TestAmbiguousValuesAreRefusedOnTheirLine(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"\nreconciler: {batch: 020}", "reconciler.batch (f:2): 020 could be octal or decimal"},
 		{tool + "codes: [1, 0400]", "tools.a.config.codes[1] (f:6): 0400 could be octal or decimal"},
-		{tool + "capabilities: {intent_key: [a, /b]}", "capabilities.intent_key on line 6 must list JSON Pointers"},
-		{tool + "capabilities: {intent_key: []}", "capabilities.intent_key on line 6 must list JSON Pointers"},
+		{tool + "capabilities: {intent_key: [a, /b]}", "tools[0].config (f:4): capabilities.intent_key on line 6 must list JSON Pointers, such as [/charge, /amount]"},
+		{tool + "capabilities: {intent_key: []}", "tools[0].config (f:4): capabilities.intent_key on line 6 must list JSON Pointers, such as [/charge, /amount]"},
 		{tool + "headers: {Debug: true}", "tools.a.config.headers.Debug (f:6): must be text; put it in quotes"},
 		{tool + "headers: {Key: !env KEY}", `tools[0].config.headers.Key (f:6): unknown tag "!env"`},
 		{tool + "nested: *c", "tools[0].config.nested (f:6): alias *c refers to a value that contains it"},

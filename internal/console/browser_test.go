@@ -202,7 +202,7 @@ func submitEveryAction(t *testing.T, b *rod.Browser) {
 			}).says("Resend authorized")
 		},
 		"settle": func() {
-			act(card(doubts["settle"]), form("settle"), func(p *tab) { p.typeIn("#external", "OPS-4711") }).says("Marked as compensated")
+			act(card(doubts["settle"]), form("settle"), func(p *tab) { p.typeIn("#external", "OPS-4711") }).says("Settled.")
 		},
 		"allow a repeat": func() {
 			once := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, OnceWithinMS: 3_600_000}

@@ -168,3 +168,17 @@ func TestCancelledHookRunsAfterCommit(t *testing.T) {
 		t.Errorf("told of %q", told)
 	}
 }
+
+func TestRetryFormAppliesOnlyToTheListedRun(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	run := runOf(t, s.Plan("mail", mail, `{"to":"ann"}`)[0])
+	form := url.Values{"task": {s.Text(`SELECT task_id FROM leasehold.agent_tasks`)}, "run": {run}, "reason": {"again"}}.Encode()
+	for _, want := range []int{303, 422} {
+		active := s.Text(`SELECT active_run_id::text FROM leasehold.agent_tasks`)
+		s.send("otto", "/runs/"+active+"/cancel", "reason=stop&confirm="+active[len(active)-4:], nil)
+		if got := s.send("otto", "/retry", form, nil); got.status != want {
+			t.Errorf("%d, want %d", got.status, want)
+		}
+	}
+}

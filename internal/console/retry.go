@@ -14,6 +14,7 @@ type retryOffer struct {
 	store.RetryPlan
 
 	Task  protocol.TaskID
+	Run   protocol.RunID
 	Fresh bool
 	// Chosen has the ticked steps and an empty value, or is nil before a choice.
 	Chosen []string
@@ -33,7 +34,7 @@ func (q *request) offerRetry(id protocol.TaskID, mayAct bool) (*retryOffer, erro
 	if err != nil || !mayAct || !task.Status.Terminal() || task.ArchivedAt != nil || task.PurgedAt != nil {
 		return nil, err
 	}
-	o := &retryOffer{Task: id, Fresh: q.URL.Query().Has("fresh"), Chosen: q.URL.Query()["repeat"]}
+	o := &retryOffer{Task: id, Run: task.ActiveRunID, Fresh: q.URL.Query().Has("fresh"), Chosen: q.URL.Query()["repeat"]}
 	plan := func(repeatEffects bool) (store.RetryPlan, error) {
 		return service.PlanRetry(ctx, store.RetryTask{TaskID: id, Fresh: o.Fresh, RepeatEffects: repeatEffects, Steps: control.ChosenSteps(o.Chosen)})
 	}
@@ -55,6 +56,13 @@ func (c *Console) retryTask(q *request) (string, error) {
 		RepeatEffects: q.PostFormValue("repeat_effects") != "", KeepSignals: q.PostFormValue("keep_signals") != "",
 	}
 	r.Steps = control.ChosenSteps(q.PostForm["step"])
+	task, err := c.Control.GetTask(q.Context(), r.TaskID)
+	if err != nil {
+		return "", err
+	}
+	if listed := q.PostFormValue("run"); listed != "" && listed != task.ActiveRunID.String() {
+		return "", formError{"The task was retried after this list was made. Reload its page."}
+	}
 	run, err := c.Control.RetryTask(q.Context(), r)
 	var effects *store.EffectsExistError
 	if errors.As(err, &effects) {

@@ -31,11 +31,11 @@ func TestLiveChainIsArchivedRunByRun(t *testing.T) {
 	b.receiveKeyed(first, "t", "one")
 	failed := b.continued(first, "t")
 	failed.record(store.WriteStep, "s", `1`)
-	b.plant(spot{}, `UPDATE leasehold.tool_operations SET settled_at = now()`) // keeps the failure from undoing it
+	b.plant(spot{}, `UPDATE leasehold.tool_operations SET status = 'failed_final'`) // keeps the failure from undoing it
 	resumed := b.failAndRetry(failed, "t", false)
 	lastFailed := b.continued(resumed, "t")
 	active := b.failAndRetry(lastFailed, "t", false)
-	b.plant(spot{}, `UPDATE leasehold.tool_operations SET settled_at = NULL`)
+	b.plant(spot{}, `UPDATE leasehold.tool_operations SET status = 'succeeded'`)
 	b.age("100 hours")
 	before := b.history(true, true)
 

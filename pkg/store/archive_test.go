@@ -173,11 +173,6 @@ func TestArchiveKeepsUnfinishedTasksAndGivesTheReason(t *testing.T) {
 		{"an operation of it is open or in doubt", func() spot { h, _, s := b.claimed(promiseless, ttl); b.cancel(h.lease.RunID); return s }, ""},
 		{"an operation of it is open or in doubt", func() spot { h, _, s := b.expiredClaim(promiseless); b.cancel(h.lease.RunID); return s }, ""},
 		{"an operation of it is open or in doubt", func() spot { _, _, s := b.forPerson(promiseless, false); return s }, ""},
-		{"an operation of it is open or in doubt", func() spot {
-			s := b.settled()
-			b.cancel(parse(t, s.run))
-			return s
-		}, ""},
 		{"a tool may still answer, or still knows the key of an operation", func() spot { return sent(keyed) }, ""},
 		{"a tool may still answer, or still knows the key of an operation", func() spot { return sent(`{"class":"none","max_request_ms":36000000}`) }, ""},
 		{"nobody has looked at an answer that contradicts an operation of it", func() spot {

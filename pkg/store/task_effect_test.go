@@ -294,3 +294,45 @@ func TestSettledOperationIsErasedDuringAQuery(t *testing.T) {
 		t.Errorf("the operation is still in %v", tables)
 	}
 }
+
+func TestCompensationAwaitsApprovalAfterAnAmendedUndo(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	charge := h.effect("charge", compensated)
+	refund := b.shown(h.call("refund", `"undoes": "charge"`, protocol.OperationPrepared).Claim.OperationID)
+	_, err := b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: refund.OperationID, Digest: refund.Digest, Request: []byte(`90`), Actor: ann})
+	b.noError(err)
+	h.must(store.WriteFail, nil)
+	if hold := b.shown(b.compensation(h).undo(charge, protocol.OperationPrepared)).Hold; hold != "approval" {
+		t.Errorf("the undo has the hold %q", hold)
+	}
+}
+
+func TestUndoAfterARetryOutranksGivingUp(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	charge := h.effect("charge", compensated)
+	h.must(store.WriteFail, nil)
+	b.compensation(h).must(store.WriteFail, nil)
+	b.noError(b.settleEffect(charge, true))
+	b.compensation(h).must(store.WriteComplete, nil)
+	b.wantRefusal(store.RetryTask{TaskID: "t"}, "")
+	h = b.acquire(b.activeRun("t"), ttl)
+	h.call("refund", `"undoes": "charge"`, protocol.OperationSucceeded)
+	b.wantStates("t", "charge:undone")
+	h.must(store.WriteFail, nil)
+	b.wantRefusal(store.RetryTask{TaskID: "t"}, "")
+}
+
+func TestSettledOperationIsArchived(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	s := b.settled()
+	b.cancel(parse(t, s.run))
+	b.age("100 hours")
+	if b.archive(afterAnHour); b.shown(protocol.OperationID(s.op)).ArchivedAt == nil {
+		t.Error("the operation is not archived")
+	}
+}

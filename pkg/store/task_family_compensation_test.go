@@ -123,11 +123,11 @@ func TestFailedRunUndoesInheritedCallsAndReportsTheOthers(t *testing.T) {
 	running := detached.effect("a", inherited)
 	_, deep := b.child(done, "deep")
 	done.must(store.WriteComplete, nil)
+	h = b.continued(h, "t")
 	b.age("48 hours")
 	if moved := b.archive(afterAnHour); moved.Tasks != 1 {
 		t.Fatalf("archived %+v", moved)
 	}
-	h = b.continued(h, "t")
 	own, deeper := h.effect("a", compensated), deep.effect("a", inherited)
 	deep.must(store.WriteComplete, nil)
 	_, live := b.child(h, "live")
@@ -163,12 +163,6 @@ func (b *bundle) wantInfo(code string, total int64) {
 func TestInheritedCallIsUndoneOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	failFresh := func(task protocol.TaskID) *held {
-		b.noError(b.retry(store.RetryTask{TaskID: task, Fresh: true, RepeatEffects: true}))
-		h := b.acquire(b.activeRun(task), ttl)
-		h.must(store.WriteFail, nil)
-		return h
-	}
 	h := b.runningAs("t")
 	first := h.effect("a", inherited)
 	task, child := b.child(h, "c")
@@ -178,8 +172,9 @@ func TestInheritedCallIsUndoneOnce(t *testing.T) {
 	h.must(store.WriteFail, nil)
 	b.wantUndoing(h, second, first)
 	b.compensation(h).must(store.WriteComplete, nil)
-	b.wantUndoing(failFresh("t"))
-	b.wantUndoing(failFresh(task))
+	for _, task := range []protocol.TaskID{"t", task} {
+		b.wantRefusal(store.RetryTask{TaskID: task, Fresh: true, RepeatEffects: true}, "chain_compensated")
+	}
 }
 
 func TestFreshRunDoesNotUndoTheRunThatItRepeats(t *testing.T) {

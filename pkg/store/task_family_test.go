@@ -193,6 +193,7 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 	}
 	child.must(store.WriteFail, nil)
 	b.relay()
+	parent.record(store.WriteNote, "c", `{"note": {"error": {}}}`)
 	parent = b.failAndRetry(parent, "t", false) // the child stays with the old run
 	park := withPayload(fmt.Sprintf(`{"events": [%q]}`, name))
 	parent.must(store.WritePark, park)

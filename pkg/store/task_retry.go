@@ -19,7 +19,7 @@ type EffectsExistError struct {
 }
 
 func (e *EffectsExistError) Error() string {
-	return fmt.Sprintf("task %q has %d succeeded effects that a fresh run would cause again", e.TaskID, len(e.Effects))
+	return fmt.Sprintf("task %q has %d succeeded effects or children that a fresh run would repeat", e.TaskID, len(e.Effects))
 }
 
 // Is makes the error match ErrNotAllowed.
@@ -128,7 +128,8 @@ func (o retryOutcome) err(r RetryTask) error {
 	case "open_operations":
 		return fmt.Errorf("%s: %w: %v", verb, protocol.ErrOpenOperations, o.Effects)
 	case "unknown_step":
-		return &protocol.FieldError{Field: "step", Err: fmt.Errorf("%q is not a failed step that this retry reaches; a dry run lists them", o.Effects[0])}
+		const problem = "%q is not a failed step that this retry reaches; a dry run lists them. For a step of an unclear child, name the child too"
+		return &protocol.FieldError{Field: "step", Err: fmt.Errorf(problem, o.Effects[0])}
 	case "effects_exist":
 		return &EffectsExistError{r.TaskID, mapSlice(o.Effects, func(s string) protocol.OperationID { return protocol.OperationID(s) })}
 	}

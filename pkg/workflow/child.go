@@ -161,11 +161,11 @@ func (r *Run) createChild(ctx context.Context, id protocol.StepID, result reflec
 	return nil
 }
 
-// adoptChild takes a child over after a task retry. One that the code itself cancelled stays cancelled.
+// adoptChild takes a child over after a task retry. One that the code itself cancelled or compensated is not resumed.
 func (r *Run) adoptChild(ctx context.Context, id protocol.StepID, recorded journaledChild) error {
 	cancel, cancelled := r.journal.cancels[id]
 	child := recorded.childRecord
-	if child.Adopt, child.Resume = true, !cancelled || cancel.timedOut; child.Resume {
+	if child.Adopt, child.Resume = true, (!cancelled || cancel.timedOut) && !r.journal.compensated[id]; child.Resume {
 		delete(r.journal.cancels, id)
 	}
 	if child.Resume && r.journal.firstResumed < math.MaxInt {

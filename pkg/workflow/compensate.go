@@ -10,6 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
+// compensateSuffix turns the id of a step into that of the wait for its compensation. Other ids have no slash.
+const compensateSuffix = "/compensate"
+
 // Compensate returns once the effect of an earlier step has been undone.
 //
 // For a call, it waits for the outcome. If the call succeeded, it makes the call's [Compensation]
@@ -20,7 +23,7 @@ import (
 // that should have been undone, or if a child has succeeded with effects and no compensation.
 func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	var call *batch
-	wait := id + "/compensate"
+	wait := id + compensateSuffix
 	f := r.start(ctx, wait, "Compensate", func(context.Context) (source, error) {
 		if child, ok := r.journal.children[id]; ok {
 			return &compensationSource{Run: r, id: wait, child: child.TaskID, name: "compensated/" + string(child.TaskID)}, nil
@@ -35,6 +38,10 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 		call = &batch{Run: r, calls: []pendingCall{{op: op}}}
 		return outcomeSource{call, wait}, nil
 	})
+	if _, isChild := r.journal.children[id]; isChild {
+		put(&r.journal.compensated, id, true)
+		r.sequels.mark(id)
+	}
 	if r.journal.undos[wait] {
 		r.countUndo()
 	}
@@ -71,6 +78,7 @@ func (r *Run) Discharge(ctx context.Context, id StepID) error {
 	if err := r.take(step, "Do"); err != nil {
 		return err
 	}
+	r.sequels.count++
 	if r.journal.steps[step].Discharge != "" {
 		return nil
 	}

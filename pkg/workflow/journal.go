@@ -45,6 +45,8 @@ type journal struct {
 	cancels map[protocol.StepID]cancellation
 	// undos has the steps that have started the compensation of a child.
 	undos map[protocol.StepID]bool
+	// compensated has the steps whose compensation the code has awaited.
+	compensated map[protocol.StepID]bool
 
 	// The rest comes from notes. Integers are positions.
 	errors                      map[protocol.StepID]journaledError
@@ -203,6 +205,9 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 	case rec.Calls == nil:
 		put(&j.steps, e.Step, step{record: rec, at: e.CreatedAt, position: position})
 	}
+	if id, ok := strings.CutSuffix(string(e.Step), compensateSuffix); ok {
+		put(&j.compensated, protocol.StepID(id), true)
+	}
 	j.addCalls(rec.Calls)
 	j.end = position
 	put(&j.positions, e.Step, position)
@@ -280,6 +285,9 @@ func (j *journal) addRetry(n *note, position int, resumed bool) {
 		if resumed {
 			first := cmp.Or(j.resumed[id], resumedStep{math.MaxInt, math.MaxInt})
 			put(&j.resumed, id, resumedStep{min(first.failed, seen), min(first.cancelled, recent(j.cancels[id].position))})
+			// A child that restarts can have new effects.
+			delete(j.compensated, id)
+			delete(j.steps, id+compensateSuffix)
 		}
 		j.firstRetried = min(j.firstRetried, cmp.Or(j.errors[id].position, math.MaxInt))
 		// A wait in the handling of the error has had no consequence.

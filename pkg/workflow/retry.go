@@ -12,7 +12,7 @@ import (
 // followed that may have been a reaction to it. Any other step that may have ended the run is unclear.
 // The database then asks an operator under edition 2. Edition 1 guesses instead; see guess.go.
 
-// sequels counts the calls, children and received signals of an execution.
+// sequels counts the calls, children, discharges and received signals of an execution.
 type sequels struct {
 	count int
 	// before has the count at the time when a step first failed or was cancelled.
@@ -51,6 +51,7 @@ func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 			permanent = permanent || !f.expiry.Renewed
 		}
 	}
+	needed = needed || slices.ContainsFunc(n.Retry, func(id protocol.StepID) bool { return r.journal.compensated[id] })
 	if len(returned) > 0 {
 		n.step, n.Restart = n.Retry[0], r.cancelledAfter(returned[0])
 	}

@@ -92,21 +92,26 @@ BEGIN
                     AND EXISTS (SELECT FROM amended_steps a WHERE a.run_id = f.run_id AND a.step_id = p.step_id OFFSET 0)));
 END $$;
 
--- undoes_amended reports whether p undoes an amended call with a value that does not come from that call's result.
+-- undoes_amended reports whether p undoes an amended call with a value that does not come from that call's result,
+-- or takes the place of an undo that was amended under another step.
 CREATE OR REPLACE FUNCTION leasehold.undoes_amended(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_undone record;
 BEGIN
-  SELECT s.body ->> 'operation_id' AS id, s.body -> 'request' AS request INTO v_undone
+  SELECT s.body ->> 'operation_id' AS id, s.body -> 'request' AS request, s.body -> 'undone_by' AS undos INTO v_undone
   FROM compensation_of((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p.run_id))) c, jsonb_array_elements(c.steps) AS s(body)
   WHERE s.body ->> 'id' = p.step_id;
   -- The plan of a workflow's own undo is its newest entry.
   IF NOT FOUND AND (SELECT j.payload @? '$.calls[*].undoes' FROM run_journal j WHERE j.run_id = p.run_id ORDER BY j.revision DESC LIMIT 1) THEN
-    SELECT o.operation_id AS id, planned_call(o) #> '{compensate,request}' AS request INTO v_undone
-    FROM registered_compensations(run_task(p.run_id), ARRAY[line_of(p.run_id)], 'none') c, find_operation(c.operation_id) o
-    WHERE p.operation_id = ANY (c.undone_by) AND o.status = 'succeeded';
+    SELECT o.operation_id AS id, planned_call(o) #> '{compensate,request}' AS request, to_jsonb(c.undos) AS undos INTO v_undone
+    FROM effect_states(run_task(p.run_id), ARRAY[line_of(p.run_id)], 'none', false) c, find_operation(c.operation_id) o
+    WHERE p.operation_id = ANY (c.undos) AND o.status = 'succeeded';
+  END IF;
+  IF EXISTS (SELECT FROM jsonb_array_elements_text(v_undone.undos) AS u(id), find_operation(u.id) o JOIN amended_steps a USING (run_id, step_id)
+             WHERE o.step_id <> p.step_id) THEN
+    RETURN true;
   END IF;
   RETURN EXISTS (SELECT FROM find_operation(v_undone.id) o JOIN amended_steps a USING (run_id, step_id))
      AND jsonb_array_length(jsonb_path_query_array(v_undone.request, 'strict $.** ? (@.type() != "object" && @.type() != "array")'))
@@ -118,7 +123,7 @@ CREATE OR REPLACE FUNCTION leasehold.hold_outdated_request(p_id text) RETURNS vo
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_op  tool_operations := (SELECT o FROM find_operation(p_id) o WHERE o.status = 'prepared');
-  v_why text := CASE WHEN undoes_amended(v_op) THEN 'it undoes an amended call, and may have values of the original request'
+  v_why text := CASE WHEN undoes_amended(v_op) THEN 'the call that it undoes, or an earlier undo, was amended: it may have the original values'
                      WHEN restarts_amended(v_op) THEN 'its request was amended before the task was retried' END;
 BEGIN
   IF v_why IS NOT NULL THEN

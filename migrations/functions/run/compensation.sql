@@ -147,14 +147,16 @@ CREATE OR REPLACE FUNCTION leasehold.compensate_runs(p_runs uuid[], p_at timesta
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
-  v_run   agent_runs;
+  v_run   record;
   v_steps jsonb;
   v_input jsonb;
   v_new   uuid;
   v_task  text;
 BEGIN
   FOR v_run IN
-    SELECT r.* FROM (SELECT * FROM agent_runs x WHERE x.run_id = ANY (p_runs) UNION ALL SELECT * FROM archived_runs x WHERE x.run_id = ANY (p_runs)) r
+    SELECT r.* FROM (
+      SELECT x.run_id, x.task_id, x.status, x.tenant_id, x.queue, x.priority, x.max_attempts FROM agent_runs x WHERE x.run_id = ANY (p_runs)
+      UNION ALL SELECT x.run_id, x.task_id, x.status, x.tenant_id, x.queue, x.priority, x.max_attempts FROM archived_runs x WHERE x.run_id = ANY (p_runs)) r
     WHERE (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id) IS NULL
     ORDER BY r.run_id
   LOOP

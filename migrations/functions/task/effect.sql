@@ -24,15 +24,18 @@ END $$;
 -- It is null if there is no effect.
 CREATE OR REPLACE FUNCTION leasehold.state_after_undos(p_id text, p_status text, p_undos text[]) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_settled text := settlement_of(p_id);
 BEGIN
   IF p_status <> 'succeeded' THEN
-    RETURN CASE WHEN p_status IN ('dispatching','unknown') THEN coalesce(settlement_of(p_id), 'possible') END;
+    RETURN CASE WHEN p_status IN ('dispatching','unknown') THEN coalesce(v_settled, 'possible') END;
   END IF;
-  RETURN coalesce(settlement_of(p_id), (
-    SELECT CASE WHEN bool_or(o.status = 'succeeded') THEN 'undone'
+  RETURN (
+    SELECT CASE WHEN v_settled = 'undone' OR bool_or(o.status = 'succeeded') THEN 'undone'
                 WHEN bool_or(o.status IN ('prepared','dispatching','unknown')) THEN 'being_undone'
+                WHEN v_settled = 'given_up' THEN 'given_up'
                 WHEN bool_or(o.status = 'failed_final') THEN 'undo_failed' ELSE 'standing' END
-    FROM unnest(p_undos) AS u(id), find_operation(u.id) o));
+    FROM unnest(p_undos) AS u(id), find_operation(u.id) o);
 END $$;
 
 -- compensated_effects lists the effects that the compensation of p_run has taken on. If that has stopped, the
@@ -152,7 +155,9 @@ BEGIN
       WHERE EXISTS (SELECT FROM registered)
     )
     SELECT c.task_id, c.line, o.operation_id, o.step_id, o.tool_name, o.status, o.created_at,
-           coalesce(t.state, state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place, coalesce(t.undos, c.undone_by), t.run_id
+           -- After a retry, the workflow can still undo what was given up.
+           coalesce(nullif(t.state, 'given_up'), state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place,
+           nullif(t.undos || ARRAY(SELECT u.id FROM unnest(c.undone_by) AS u(id) WHERE (u.id = ANY (t.undos)) IS NOT TRUE), '{}'), t.run_id
     FROM called c LEFT JOIN taken t ON t.operation_id = c.operation_id CROSS JOIN LATERAL find_operation(c.operation_id) o
     WHERE o.status IN ('succeeded','dispatching','unknown');
 END $$;

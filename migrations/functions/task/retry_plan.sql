@@ -57,6 +57,7 @@ BEGIN
       SELECT e.n, m.* FROM entry e, LATERAL (
         SELECT e.step_id, k.key, e.child ->> 'task_id' FROM unnest('{error,rejected,expired,task_id,resume}'::text[]) AS k(key)
         WHERE coalesce(e.note, e.child) ? k.key
+        UNION ALL SELECT split_part(e.step_id, '/', 1), 'compensate', NULL WHERE split_part(e.step_id, '/', 2) = 'compensate' AND e.goes_on
         UNION ALL SELECT e.step_id, 'cancel', NULL WHERE e.cancel -> 'steps' ? e.step_id AND NOT e.cancel ? 'timed_out'
         UNION ALL
         SELECT s.id, CASE WHEN k.key <> 'unclear' AND e.run_id = p_run AND e.note ? 'final' THEN 'returned' ELSE k.key END, NULL
@@ -67,13 +68,14 @@ BEGIN
       SELECT m.step_id, min(m.n) AS n, max(m.child) AS child,
              bool_or(m.fact = 'returned') AS returned, bool_or(m.fact = 'unclear') AS unclear, bool_or(m.fact = 'expired') AS expired,
              max(m.n) FILTER (WHERE m.fact = 'error') AS failed, max(m.n) FILTER (WHERE m.fact = 'rejected') AS rejected,
-             coalesce(max(m.n) FILTER (WHERE m.fact = 'retry'), 0) AS retried,
+             coalesce(max(m.n) FILTER (WHERE m.fact = 'retry'), 0) AS retried, max(m.n) FILTER (WHERE m.fact = 'compensate') AS compensated,
              max(m.n) FILTER (WHERE m.fact = 'cancel') > coalesce(max(m.n) FILTER (WHERE m.fact IN ('restart','resume')), 0) AS cancelled
       FROM mention m WHERE m.step_id <> '' GROUP BY 1
     )
     SELECT * FROM (
       SELECT step_id, least(c.n, s.n), c.operation_id, c.tool_name, c.status = 'succeeded', s.child,
-             (s.failed > s.retried OR (s.child IS NOT NULL AND s.cancelled) OR (
+             (s.failed > s.retried OR (s.child IS NOT NULL AND s.cancelled)
+              OR (s.compensated > s.retried AND EXISTS (SELECT FROM task_runs(s.child) r WHERE r.task_status IN ('failed','cancelled'))) OR (
                c.status <> 'succeeded' AND (s.rejected > c.n OR c.went_on) AND coalesce(s.retried, 0) < greatest(c.n, s.rejected)
                AND replayed_status(c.operation_id) = c.status AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '')
              )) IS TRUE AS has_failure, s.returned IS TRUE AS returned,
@@ -82,6 +84,15 @@ BEGIN
                AND (SELECT max(e.n) FROM entry e WHERE e.kind = 'plan' OR NOT e.child ? 'adopt'))) IS TRUE AS unclear, s.expired IS TRUE
       FROM called c FULL JOIN step s USING (step_id)) x
     WHERE coalesce(x.operation_id, x.child) IS NOT NULL OR x.has_failure OR x.returned OR x.unclear;
+END $$;
+
+-- repeats_undone reports whether an operation of p_run's line was stopped as a repeat of another family's effect,
+-- which has been undone since, or is being undone.
+CREATE OR REPLACE FUNCTION leasehold.repeats_undone(p_id text, p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM find_operation((SELECT i.repeats FROM operation_intents i WHERE i.operation_id = p_id)) o
+                 WHERE family_root(run_task(o.run_id)) <> family_root(run_task(p_run)) AND effect_state(o) IN ('undone','being_undone'));
 END $$;
 
 -- retry_steps returns the steps of p_run, and of the descendants that its retry resumes. path is a step's id after
@@ -112,7 +123,8 @@ BEGIN
     cancelled_by := (SELECT nullif(j.payload ->> 'actor', 'parent run') FROM run_journal j
                      WHERE v_child.status = 'cancelled' AND j.run_id = v_child.run_id ORDER BY j.revision DESC LIMIT 1);
     v_anew := p_fresh AND v_step.place > 0;
-    unclear := NOT p_fresh AND (v_step.unclear OR (cancelled_by IS NOT NULL AND (v_step.returned OR NOT v_step.has_failure)));
+    unclear := NOT p_fresh AND (v_step.unclear OR (cancelled_by IS NOT NULL AND (v_step.returned OR NOT v_step.has_failure))
+                                OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run)));
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
       WHEN NOT v_anew AND NOT repeated AND (v_step.has_failure OR (unclear AND cancelled_by IS NOT NULL AND p_named IS NOT NULL)) THEN 'keep_failure'

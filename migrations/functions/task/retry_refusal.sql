@@ -16,13 +16,13 @@ BEGIN
     FROM (
       SELECT row_number() OVER (ORDER BY r.depth, j.revision) AS n,
              (j.step_id = v_step AND (j.payload -> 'note' ? 'error' OR j.payload ? 'cancel'))
-               OR j.payload #>> '{cancel,child}' = p_child AS saw,
+               OR j.payload #>> '{cancel,child}' = p_child OR j.step_id = v_step || '/compensate' AS saw,
              j.payload #> '{note,retry}' ? v_step AS withdrew,
              j.kind = 'plan' OR j.payload -> 'cancel' ? 'undo' OR NOT j.payload -> 'child' ? 'adopt' AS acted
       FROM task_runs(p_parent) r CROSS JOIN LATERAL (
         SELECT x.revision, x.kind, x.step_id, x.payload FROM run_journal x WHERE x.run_id = r.run_id
         UNION ALL SELECT x.revision, x.kind, x.step_id, x.payload FROM archived_run_journal x WHERE x.run_id = r.run_id OFFSET 0) j
-      WHERE r.line = p_line AND j.kind IN ('plan','note','event')) e);
+      WHERE r.line = p_line AND (j.kind IN ('plan','note','event') OR j.step_id = v_step || '/compensate')) e);
 END $$;
 
 -- parent_refusal says why retrying a failed or cancelled task may repeat what an ancestor did in
@@ -86,8 +86,8 @@ BEGIN
     SELECT c.outcome FROM (VALUES (1, 'chain_compensated', earlier_lines(p_run)), (2, 'compensated', ARRAY[line_of(p_run)])) c(rank, outcome, lines)
     WHERE c.lines <> '{}' AND (c.rank = 1 OR NOT p_fresh) AND EXISTS (
       SELECT FROM effect_states(v_task, c.lines, 'succeeded', true) e
-      WHERE e.state <> 'given_up' AND CASE WHEN e.taken_by IS NOT NULL THEN run_task(e.taken_by) = ANY (v_above)
-                                           ELSE e.state = 'undone' AND settlement_of(e.operation_id) IS NOT NULL END)
+      WHERE CASE WHEN e.taken_by IS NOT NULL THEN run_task(e.taken_by) = ANY (v_above) AND settlement_of(e.operation_id) IS DISTINCT FROM 'given_up'
+                 ELSE e.state = 'undone' AND settlement_of(e.operation_id) = 'undone' END)
     ORDER BY c.rank LIMIT 1);
 END $$;
 

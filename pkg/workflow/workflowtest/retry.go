@@ -44,6 +44,7 @@ func (l *line) failures() failures {
 	f := failures{failed: map[protocol.StepID]bool{}, cancelled: map[protocol.StepID]bool{}, expired: map[protocol.StepID]bool{}}
 	for i, e := range l.state.Journal {
 		rec := decode[struct {
+			Do     json.RawMessage
 			Note   retryNote
 			Cancel struct {
 				Child    protocol.TaskID
@@ -51,6 +52,9 @@ func (l *line) failures() failures {
 			}
 		}](l.task.env.t, "journal", e.Payload)
 		f.failed[e.Step] = f.failed[e.Step] || rec.Note.Error != nil || rec.Note.Rejected
+		if child, ok := strings.CutSuffix(string(e.Step), "/compensate"); ok && (rec.Do != nil || rec.Note.Error != nil) {
+			f.failed[protocol.StepID(child)] = true
+		}
 		f.expired[e.Step] = f.expired[e.Step] || rec.Note.Expired != nil || rec.Note.Overdue
 		f.cancelled[e.Step] = f.cancelled[e.Step] || rec.Cancel.Child != "" && !rec.Cancel.TimedOut
 		if rec.Note.Skipped == nil {

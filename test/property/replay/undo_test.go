@@ -93,3 +93,85 @@ func TestReuseOfAPurgedResultIsAnError(t *testing.T) {
 	p.signal(`1`)
 	p.ends("true", "once")
 }
+
+func TestRetryLeavesAChildThatTheCodeCompensated(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		helper.Start(ctx, r, "child", "flaky")
+		r.Compensate(ctx, "child")
+		echo.Call(ctx, r, "instead", "instead")
+		return flaky.Call(ctx, r, "last", "last")
+	})
+	p.ends("failed", "before instead")
+	p.wantFirstStep("keep_failure", false)
+	p.retry()
+	p.ends("last", "before instead last")
+	_, err := p.Operator.RetryTask(t.Context(), store.RetryTask{TaskID: protocol.TaskID(p.Text(`SELECT task_id FROM leasehold.child_tasks`)), Actor: tester})
+	if !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("retry of the child: %v", err)
+	}
+}
+
+func TestRestartedChildIsCompensatedAgain(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		child := helper.Start(ctx, r, "child", "flaky")
+		stays := errors.Is(r.Compensate(ctx, "child"), workflow.ErrMayTakeEffect)
+		_, err := child.Get(ctx)
+		return fmt.Sprint(stays), err
+	})
+	p.ends("failed", "before")
+	p.wantFirstStep("restart", false)
+	p.retry()
+	p.ends("true", "before flaky")
+}
+
+func TestDischargeMakesAnEarlierFailureUnclear(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		pay := flaky.Start(ctx, r, "pay", "pay")
+		helper.Call(ctx, r, "hotel", "book")
+		_, err := pay.Get(ctx)
+		return "", errors.Join(err, r.Discharge(ctx, "hotel"))
+	})
+	p.ends("failed", "book")
+	p.wantFirstStep("send_again", true)
+}
+
+func TestRepeatOfAnEffectThatWasUndoneSinceIsUnclear(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	_, err := p.Operator.CreateTasks(t.Context(), tester, []store.NewTask{{TaskID: "first", Workflow: "main", Input: []byte(`1`)}})
+	p.must(err)
+	p.deploy(func(ctx context.Context, r *workflow.Run, first int) (string, error) {
+		if first == 1 {
+			workflow.Tool[string, string]{Name: "once", Compensate: &workflow.Compensation{Tool: "echo", Request: "refund"}}.Call(ctx, r, "pay", "pay")
+		}
+		number.Receive(ctx, r, "wait")
+		workflow.Reuse(once.Call(ctx, r, "again", "pay"))
+		return flaky.Call(ctx, r, "ship", "ship")
+	})
+	p.until(`EXISTS (SELECT FROM leasehold.tool_operations WHERE status = 'succeeded')`)
+	p.signal(`1`)
+	p.until(`EXISTS (SELECT FROM leasehold.agent_runs WHERE status = 'failed')`)
+	p.wantFirstStep("keep_failure", false)
+	_, err = p.Operator.CancelTask(t.Context(), "first", tester)
+	p.must(err)
+	p.ends("failed", "pay refund")
+	p.wantFirstStep("keep_failure", true)
+	_, err = p.Operator.RetryTask(t.Context(), store.RetryTask{TaskID: "main", Steps: &[]protocol.StepID{"again"}, Actor: tester})
+	p.must(err)
+	p.ends("ship", "pay pay refund ship")
+}
+
+// wantFirstStep checks the first row of a dry run.
+func (p *platform) wantFirstStep(action string, unclear bool) {
+	p.t.Helper()
+	plan, err := p.Operator.PlanRetry(p.t.Context(), store.RetryTask{TaskID: "main"})
+	if err != nil || len(plan.Steps) == 0 || plan.Steps[0].Action != action || plan.Steps[0].Unclear != unclear {
+		p.t.Errorf("dry run: %+v, %v", plan, err)
+	}
+}
