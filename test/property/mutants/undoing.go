@@ -20,7 +20,7 @@ func undoing() []mutant {
 		},
 		{
 			"undo: retry", "a retry builds on an effect that is undone",
-			without("task/retry_refusal.sql", "undo_refusal", "e.state <> 'given_up'"), store("TestNoRetryBuildsOnAnUndoneEffect"),
+			without("task/retry_refusal.sql", "undo_refusal", "run_task(e.taken_by) = ANY (v_above)"), store("TestNoRetryBuildsOnAnUndoneEffect"),
 		},
 	}
 }
