@@ -86,6 +86,7 @@ func testStoredIntentsStopRepeats(t *testing.T, release *tree) {
 	now.cli("operation", "deny", string(denied), "--reason", "test")
 	now.checkOutcome("approved", wasSent)
 	now.checkOutcome("approved-repeat", stoppedBy(approved))
+	now.approve("denied-repeat", "call") // a call that waited for a denied one goes back to the operator
 	now.checkOutcome("denied-repeat", wasSent)
 	effects["approved"], effects["denied"] = 1, 1
 	s.checkEffects(t, effects)
