@@ -86,7 +86,10 @@ func testStoredIntentsStopRepeats(t *testing.T, release *tree) {
 	now.cli("operation", "deny", string(denied), "--reason", "test")
 	now.checkOutcome("approved", wasSent)
 	now.checkOutcome("approved-repeat", stoppedBy(approved))
-	now.approve("denied-repeat", "call") // a call that waited for a denied one goes back to the operator
+	now.poll("the repeat of the denied call awaits approval", func() bool {
+		return now.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'prepared' AND hold = 'approval'`) == 1
+	})
+	now.approve("denied-repeat", "call")
 	now.checkOutcome("denied-repeat", wasSent)
 	effects["approved"], effects["denied"] = 1, 1
 	s.checkEffects(t, effects)
