@@ -58,7 +58,7 @@ func TestFailedRunIsCompensatedOnceInReverseOrder(t *testing.T) {
 		t.Errorf("undone is %q, want B, then A, each once", done)
 	}
 	_, err := b.operator.RetryTask(t.Context(), store.RetryTask{TaskID: "order", Actor: store.Actor{Name: "test"}})
-	if !errors.Is(err, protocol.ErrNotAllowed) || !strings.Contains(err.Error(), "compensated") {
+	if !errors.Is(err, protocol.ErrNotAllowed) || !strings.Contains(err.Error(), "effects were undone") {
 		t.Errorf("a retry of the compensated run was answered with %v", err)
 	}
 }

@@ -146,7 +146,7 @@ func (s *compensationSource) poll(ctx context.Context, w *waitSet) (time.Time, b
 	}
 	if !ready {
 		w.Events = append(w.Events, s.name)
-		w.timers = append(w.timers, time.Now().Add(min(max((s.state.Age+time.Since(s.began))/10, shortestPause), longestPause)))
+		w.timers = append(w.timers, time.Now().Add(s.undoPause()))
 	}
 	return time.Time{}, ready
 }

@@ -37,13 +37,14 @@ type Undo struct {
 // resultSource is the prefix of a compensation's references.
 const resultSource = "result"
 
-// A compensation polls an unresolved call at a tenth of its own age, within these bounds. An
-// operation that waits days for manual review then costs little, and a quick resolution is noticed
-// soon.
-const (
-	shortestPause = time.Second
-	longestPause  = 10 * time.Minute
-)
+// undoPause returns how long to wait before polling an unresolved call or undo again. The first pauses
+// double, so that the run soon parks. Later ones are a tenth of its age: an operation that waits days for
+// manual review then costs little.
+func (r *Run) undoPause() time.Duration {
+	const shortest, doublesUntil, longest = time.Second, 10 * time.Second, 10 * time.Minute
+	age := r.state.Age + time.Since(r.began)
+	return min(max(shortest, min(age, doublesUntil), age/10), longest)
+}
 
 // Validate returns an error wrapping [protocol.ErrInvalid] if the compensation is
 // invalid.
@@ -151,7 +152,7 @@ func (r *Run) Original(ctx context.Context, id protocol.OperationID) (Operation,
 		if err != nil || op.Status.Final() {
 			return op, err
 		}
-		if err := r.recordStop(r.backend.Pause(ctx, min(max(r.state.Age/10, shortestPause), longestPause))); err != nil {
+		if err := r.recordStop(r.backend.Pause(ctx, r.undoPause())); err != nil {
 			return Operation{}, err
 		}
 	}
