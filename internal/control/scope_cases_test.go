@@ -45,6 +45,8 @@ var accessCases = []accessCase{
 	{viewer, listing, "GET /api/v1/tasks"},
 	{viewer, byID, "GET /api/v1/tasks/$TASK"},
 	{viewer, byID, "GET /api/v1/tasks/$TASK/runs"},
+	{viewer, byID, "GET /api/v1/tasks/$TASK/effects"},
+	{viewer, byID, "GET /api/v1/tasks/$TASK/retry"},
 	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/result"},
 	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/stream"},
 	{viewer, listing, "GET /api/v1/runs"},
