@@ -89,6 +89,10 @@ BEGIN
   SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task AND is_child_of(p_task, p_parent) FOR NO KEY UPDATE;
   PERFORM compensate_runs(ARRAY[r.run_id], p_at) FROM stored_runs(ARRAY[v_run]) r
   WHERE r.status = 'succeeded' AND NOT EXISTS (SELECT FROM compensation_of(v_run));
+  -- A lost history may have had this request, even if the child had ended before it.
+  INSERT INTO failover_tasks (task_id, incarnation)
+  SELECT t.task_id, f.incarnation FROM agent_tasks t, failover_tasks f WHERE t.compensates = v_run AND f.task_id = run_task(p_parent)
+  ON CONFLICT DO NOTHING;
 END $$;
 
 -- undoes_in_order reports whether a run has ended without success under edition 2. Its children are then undone
