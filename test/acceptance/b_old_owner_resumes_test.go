@@ -228,9 +228,7 @@ func TestB_DispatcherStoppedBeforeSendDoesNotSendLate(t *testing.T) {
 	a := w.Start("dispatcher", lab.Named("stopped"), lab.Through(net.Through(w.DB.DSN("dispatcher")))).Ready()
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "none", Tool: "none"}, lab.Step{ID: "keyed", Tool: "keyed"})})
 	w.Start("worker")
-	w.Until("the claim is being made", func() bool {
-		return w.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
-	})
+	w.Until("the claim is being made", func() bool { return atBarrier(w) })
 	net.Mute()
 	open()
 	none, keyed := lab.OpID(run, "none"), lab.OpID(run, "keyed")

@@ -26,6 +26,12 @@ func barrier(w *lab.World, table, when string) (open func()) {
 	return w.Hold(`SELECT pg_advisory_xact_lock(4711)`)
 }
 
+// atBarrier reports whether a session waits at the barrier. Starting processes wait for other advisory locks too.
+func atBarrier(w *lab.World) bool {
+	return w.Number(`SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid)
+		WHERE datname = current_database() AND locktype = 'advisory' AND objid = 4711 AND NOT granted`) > 0
+}
+
 // Experiment D: a check made under the lease's row lock holds until its transaction ends. A
 // takeover waits for that transaction, however long it takes. A write that waits for a takeover is
 // checked against the new lease.

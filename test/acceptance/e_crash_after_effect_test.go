@@ -190,10 +190,7 @@ func TestE_DispatcherKilledBeforeCommitReplyKeepsResult(t *testing.T) {
 	s.w.Start("worker")
 	s.untilEffects()
 	close(responded)
-	s.w.Until("the answer is being recorded", func() bool {
-		return s.w.Number(`SELECT count(*) FROM pg_stat_activity
-			WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
-	})
+	s.w.Until("the answer is being recorded", func() bool { return atBarrier(s.w) })
 	s.net.Mute()
 	open()
 	s.w.UntilOp(s.op(tools.ClassNone), protocol.OperationSucceeded)

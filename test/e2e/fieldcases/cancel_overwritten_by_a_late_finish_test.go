@@ -120,14 +120,15 @@ func TestCancelAfterCompletionFailsAndChangesNothing(t *testing.T) {
 	w.Start("worker", lab.Set("worker.lease_ttl", "30s"), lab.Set("worker.heartbeat_interval", "5s"))
 	w.Start("dispatcher")
 	run := w.Submit(store.NewTask{Input: lab.Plan(lab.Step{ID: "s", Tool: "pay"})})
-	waiting := func(role string) bool {
-		return w.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
-			AND usename LIKE '%'||$1 AND wait_event_type = 'Lock'`, role) > 0
-	}
-	w.Until("the worker completes the run", func() bool { return waiting("worker") })
+	// A starting worker can also wait for other locks.
+	const paused = `SELECT pid FROM pg_locks JOIN pg_stat_activity USING (pid)
+		WHERE datname = current_database() AND locktype = 'advisory' AND objid = 25 AND NOT granted`
+	w.Until("the worker completes the run", func() bool { return w.Number(`SELECT count(*) FROM (`+paused+`) p`) > 0 })
 	told := make(chan lab.CommandResult, 1)
 	go func() { told <- w.Cancel(run) }()
-	w.Until("the cancel waits for the run", func() bool { return waiting("operator") })
+	w.Until("the cancel waits for the run", func() bool {
+		return w.Number(`SELECT count(*) FROM pg_stat_activity WHERE usename LIKE '%operator' AND pg_blocking_pids(pid) && ARRAY(`+paused+`)`) > 0
+	})
 	release()
 
 	a := <-told
