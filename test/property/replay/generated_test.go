@@ -140,10 +140,10 @@ func (w *world) try(p program, m mode, unit time.Duration, count *tally) violati
 	if len(v) == 0 && !m.mustAgree(p) {
 		count.invariantsOnly.Add(1)
 	} else if len(v) == 0 {
-		switch _, want := runInMemory(w.t, p, t.edition, 0); {
+		switch model, want := runInMemory(w.t, p, t.edition, 0); {
 		case reflect.DeepEqual(got, want):
 			count.agreed.Add(1)
-		case w.races(p, t.edition, want):
+		case model.mayBlock.Load() && agreeUntilBlocked(got, want), w.races(p, t.edition, want):
 			count.raced.Add(1)
 		default:
 			count.repeated.Add(1)

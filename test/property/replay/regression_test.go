@@ -30,6 +30,12 @@ func TestRarePrograms(t *testing.T) {
 		"a retry replays a checkpoint before a clean-up": {
 			inMemory, `{"Body":[{"Kind":"reminders","OnError":"handle"},{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky"},{"Kind":"sleep","N":1}]}]}`,
 		},
+		"a guess of edition 1 changes as a timeout nears": {
+			undisturbed,
+			`{"Body":[{"Kind":"scope","Variant":"nested","OnError":"collect","Body":[{"Kind":"sleep","N":2,"OnError":"collect"},
+				{"Kind":"scope","Variant":"long","N":1,"Body":[{"Kind":"defer","N":2,"OnError":"handle","Body":[{"Kind":"call","Variant":"late"}]}]},
+				{"Kind":"do","Variant":"flaky","N":2,"OnError":"collect"}]},{"Kind":"signal","Variant":"b","N":1,"OnError":"collect"}],"Signals":[{"Name":"b","At":3.25}]}`,
+		},
 		"an undo precedes a patch": {
 			replayed, `{"Body":[{"Kind":"call","Variant":"quick","Undo":"plain","After":"compensate"},{"Kind":"patch"},{"Kind":"sleep","N":1}]}`,
 		},

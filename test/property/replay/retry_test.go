@@ -3,6 +3,7 @@ package replay_test
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -118,6 +119,13 @@ const (
 			AND (timeout.step_id = start.step_id || '` + renamed + `' OR start.step_id = timeout.step_id || '` + renamed + `')
 		WHERE timeout.payload -> 'note' ? 'expired' AND timeout.step_id NOT IN (SELECT step_id FROM start))`
 )
+
+// agreeUntilBlocked compares two trials in which edition 1 has guessed. Each replay guesses anew, with the time that its
+// timeouts have left. So one trial can block where the other, which is not replayed at that point, goes on.
+func agreeUntilBlocked(a, b []ending) bool {
+	last := min(len(a), len(b)) - 1
+	return reflect.DeepEqual(a[:last], b[:last]) && (a[last].Status == "blocked" || b[last].Status == "blocked")
+}
 
 func TestReleasesThatForkAtATimeoutBothBlock(t *testing.T) {
 	t.Parallel()
