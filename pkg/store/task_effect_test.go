@@ -170,6 +170,24 @@ func TestNoRetryBuildsOnAnUndoneEffect(t *testing.T) {
 	b.wantRefusal(store.RetryTask{TaskID: "by-hand"}, "compensated")
 }
 
+func TestEffectWithoutACompensationIsSettledAfterAFailure(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("parcel")
+	shipped := h.call("ship", `"once": false`, protocol.OperationSucceeded).Claim.OperationID
+	if b.settleEffect(shipped, false) == nil {
+		t.Error("the effect of a live run was settled")
+	}
+	h.must(store.WriteFail, nil)
+	if b.settleEffect(shipped, true) == nil {
+		t.Error("an undo that does not exist was given up")
+	}
+	b.noError(b.settleEffect(shipped, false))
+	b.wantStates("parcel", "ship:undone")
+	b.wantRefusal(store.RetryTask{TaskID: "parcel"}, "compensated")
+	b.requireHealthy()
+}
+
 func TestRequestsThatPredateAnAmendmentAwaitApproval(t *testing.T) {
 	t.Parallel()
 	for request, hold := range map[string]string{`{"id": {"$ref": "result#/id"}, "amount": 900}`: "approval", `{"ids": [{"$ref": "result#/id"}]}`: ""} {

@@ -14,7 +14,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   UPDATE operation_intents i
   SET (succeeded_at, expires_at, request_digest) = (
-    SELECT CASE WHEN o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT i.compensable OR effect_state(o) <> 'undone') THEN o.updated_at END,
+    SELECT CASE WHEN o.status = 'succeeded' AND o.settled_at IS NULL AND effect_state(o, i.compensable) <> 'undone' THEN o.updated_at END,
            o.updated_at + capability_ms(o.capabilities, 'once_within_ms'),
            CASE WHEN NOT o.request_body @? '$.**."$sealed"' THEN o.request_digest END
     FROM find_operation(i.operation_id) o WHERE o.updated_at + capability_ms(o.capabilities, 'once_within_ms') > p_at)

@@ -35,7 +35,7 @@ BEGIN
     CONTINUE WHEN v_turn.succeeded_at IS NOT NULL AND turn_is_recorded(v_turn);
     v_until := CASE WHEN v_turn.succeeded_at IS NOT NULL THEN v_turn.expires_at ELSE (
       SELECT o.updated_at + capability_ms(o.capabilities, 'once_within_ms') FROM find_operation(v_turn.operation_id) o
-      WHERE o.status = 'succeeded' AND o.settled_at IS NULL AND (NOT v_turn.compensable OR effect_state(o) <> 'undone')) END;
+      WHERE o.status = 'succeeded' AND effect_state(o, v_turn.compensable) <> 'undone') END;
     EXIT WHEN v_until <= now();
     v_count := v_count + (v_until IS NOT NULL)::integer;
   END LOOP;
@@ -50,9 +50,8 @@ CREATE OR REPLACE FUNCTION leasehold.call_status(
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE
     WHEN p_op.settled_at IS NOT NULL THEN 'undone'
-    WHEN p_op.status = 'succeeded' AND p_compensable THEN
-      CASE effect_state(p_op) WHEN 'undone' THEN 'undone' WHEN 'being_undone' THEN 'pending' ELSE 'succeeded' END
-    WHEN p_op.status = 'succeeded' THEN 'succeeded'
+    WHEN p_op.status = 'succeeded' THEN
+      CASE effect_state(p_op, p_compensable) WHEN 'undone' THEN 'undone' WHEN 'being_undone' THEN 'pending' ELSE 'succeeded' END
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
     WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'

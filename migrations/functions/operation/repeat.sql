@@ -104,8 +104,7 @@ BEGIN
       WHEN v_op.status IN ('failed_final','cancelled') OR v_op.settled_at IS NOT NULL THEN NULL
       WHEN v_op.status IS DISTINCT FROM 'succeeded' THEN 'open'
       WHEN v_op.updated_at + capability_ms(p_capabilities, 'once_within_ms') <= p_at THEN NULL
-      WHEN v_turn.compensable THEN CASE effect_state(v_op) WHEN 'undone' THEN NULL WHEN 'being_undone' THEN 'undoing' ELSE 'done' END
-      ELSE 'done' END;
+      ELSE CASE effect_state(v_op, v_turn.compensable) WHEN 'undone' THEN NULL WHEN 'being_undone' THEN 'undoing' ELSE 'done' END END;
     IF state IS NOT NULL THEN
       RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
       RETURN;

@@ -171,9 +171,13 @@ BEGIN
     WHERE e.operation_id = p.operation_id;
 END $$;
 
--- effect_state returns the state of a succeeded operation's effect.
-CREATE OR REPLACE FUNCTION leasehold.effect_state(p leasehold.tool_operations) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT coalesce((SELECT e.state FROM undoable_effect(p) e), 'standing') $$;
+-- effect_state returns the state of a succeeded operation's effect. A caller that knows it to have no compensation
+-- saves a read of the run's journal.
+CREATE OR REPLACE FUNCTION leasehold.effect_state(p leasehold.tool_operations, p_compensable boolean) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN coalesce((SELECT e.state FROM undoable_effect(p) e WHERE p_compensable), settlement_of(p.operation_id), 'standing');
+END $$;
 
 -- unsent_calls lists the writes that a failed run had started, and that its end has cancelled.
 CREATE OR REPLACE FUNCTION leasehold.unsent_calls(p_run uuid) RETURNS TABLE (operation_id text, step_id text, tool text, created_at timestamptz)

@@ -92,7 +92,7 @@ CREATE OR REPLACE FUNCTION leasehold.repeats_undone(p_id text, p_run uuid) RETUR
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN EXISTS (SELECT FROM find_operation((SELECT i.repeats FROM operation_intents i WHERE i.operation_id = p_id)) o
-                 WHERE family_root(run_task(o.run_id)) <> family_root(run_task(p_run)) AND effect_state(o) IN ('undone','being_undone'));
+                 WHERE family_root(run_task(o.run_id)) <> family_root(run_task(p_run)) AND effect_state(o, true) IN ('undone','being_undone'));
 END $$;
 
 -- retry_steps returns the steps of p_run, and of the descendants that its retry resumes. path is a step's id after

@@ -20,13 +20,14 @@ func (j *activeJob) setLost(events []event) {
 // catchUp brings a restored job one step closer to where the lost history left it. It reports
 // whether there may be more to do.
 func (j *activeJob) catchUp() bool {
-	if j.reapplyEarly() || slices.ContainsFunc(j.operations, j.denySettledUndo) || len(filter(j.operations, j.confirmLost)) > 0 {
+	if j.reapplyEarly() || slices.ContainsFunc(j.operations, j.denySettledUndo) || slices.ContainsFunc(j.operations, j.settleAgain) ||
+		len(filter(j.operations, j.confirmLost)) > 0 {
 		return true
 	}
 	for len(j.lost) > 0 {
 		next := j.lost[0]
 		next.task = j.counterpart(next.task)
-		if isRetry(next) && j.prepareRetry(next.task) {
+		if j.prepare(next) {
 			return true
 		}
 		j.setLost(j.lost[1:])
@@ -112,7 +113,7 @@ func (j *activeJob) confirmLost(o operation) bool {
 
 // reapply repeats a lost action, and reports whether it changed anything.
 func (j *activeJob) reapply(e event) bool {
-	o, open := find(j.operations, func(o operation) bool { return o.open() && o.Tool == e.tool && o.Request == e.request })
+	o, open := j.openCall(e)
 	switch {
 	case e.kind == acted && e.operation == "" && e.task == "":
 		return false
@@ -167,8 +168,27 @@ func (j *activeJob) closeEndedCalls() bool {
 	})) > 0
 }
 
-// prepareRetry ends a task that had ended in the lost history. It reports whether it changed anything.
-func (j *activeJob) prepareRetry(task string) bool {
-	live := slices.ContainsFunc(j.runs, func(r run) bool { return r.Task == task && r.live() })
-	return j.closeEndedCalls() || live && j.actOnTask("cancel", task)
+// openCall returns the open operation that stands for the one of a lost event.
+func (j *activeJob) openCall(e event) (operation, bool) {
+	return find(j.operations, func(o operation) bool { return o.open() && o.Tool == e.tool && o.Request == e.request })
+}
+
+// prepare moves the job towards the state in which a lost action was taken. It reports whether it changed anything.
+func (j *activeJob) prepare(e event) bool {
+	o, open := j.openCall(e)
+	switch {
+	case isRetry(e):
+		return j.closeEndedCalls() || j.taskIsLive(e.task) && j.actOnTask("cancel", e.task)
+	case e.is("settle") && open:
+		return j.cancelCaller(o) // only a call of an ended run is settled
+	case e.kind == acted && (e.operation == "" && e.task == "" || e.operation != "" && !open):
+		return j.closeEndedCalls() || slices.ContainsFunc(j.operations, j.closeWithdrawnCall)
+	}
+	return false
+}
+
+// closeWithdrawnCall fails a held call that its run has given up, and that did not happen. The run waits for that.
+func (j *activeJob) closeWithdrawnCall(o operation) bool {
+	_, happened := j.effectOf(o)
+	return o.unknown() && o.heldForLoss() && j.call(o.Request.Step).Timeout && o.Request.Undoes == "" && !happened && j.stop(o)
 }

@@ -55,7 +55,7 @@ func (t *trial) restore(late bool) {
 		j.signalled, j.outcomeRead = "", ""
 		j.setLost(filter(j.events(), func(e event) bool {
 			return e.index > point.index && (e.kind == rejected || e.is(retryVerbs...) ||
-				e.is("signal", "deny", "amend", "settle", "cancel", "cancel-by-filter", "withdraw"))
+				e.is("signal", "deny", "amend", "settle", "give-up", "cancel", "cancel-by-filter", "withdraw"))
 		}))
 	}
 	t.followRunbook()

@@ -48,6 +48,21 @@ func (j *activeJob) denySettledUndo(o operation) bool {
 	return o.needsApproval() && j.wasSettled(o.Request.Undoes) && j.deny(o)
 }
 
+// settleAgain repeats the lost settlement of a call that has since been recorded. It stops the compensation meanwhile.
+func (j *activeJob) settleAgain(o operation) bool {
+	kept := slices.ContainsFunc(j.events(), func(e event) bool { return e.is("settle") && e.effect == o.RemoteID && e.lostAt == 0 })
+	if o.Status != "succeeded" || !j.wasSettled(o.RemoteID) || kept {
+		return false
+	}
+	undo := "compensate/" + o.Run
+	stopped := j.taskIsLive(undo) && j.do(event{verb: "stop-undo", task: undo}, "run cancel", undo)
+	settled := j.markUndone(o)
+	if stopped && settled {
+		j.do(event{verb: "resume-undo", task: undo}, "task retry", undo)
+	}
+	return stopped || settled
+}
+
 // dueAmount returns the amount that an undo must have. For any other call it is its own.
 func (j *activeJob) dueAmount(o operation) int {
 	effect, undoes := find(j.events(), func(e event) bool { return e.isEffect() && e.effect == o.Request.Undoes })

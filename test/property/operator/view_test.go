@@ -120,6 +120,10 @@ func (j *activeJob) isLive(runID string) bool {
 	return slices.ContainsFunc(j.runs, func(r run) bool { return r.ID == runID && r.live() })
 }
 
+func (j *activeJob) taskIsLive(task string) bool {
+	return slices.ContainsFunc(j.runs, func(r run) bool { return r.Task == task && r.live() })
+}
+
 // ended reports whether nothing of the job is left to do.
 func (j *activeJob) ended() bool {
 	return !slices.ContainsFunc(j.runs, func(r run) bool { return r.live() || r.isUndo() && r.failed() }) &&
