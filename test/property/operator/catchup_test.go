@@ -108,7 +108,7 @@ func (j *activeJob) confirmLost(o operation) bool {
 		return false
 	}
 	inTheWay := j.appliesAudit && (len(j.lost) > 0 || len(j.unrecorded()) > 1)
-	return (o.heldForLoss() || o.needsReview() || inTheWay) && j.confirm(o, effect)
+	return (o.heldForLoss() || o.needsReview() || inTheWay) && (j.cancelBeforeLastCall(effect) || j.confirm(o, effect))
 }
 
 // reapply repeats a lost action, and reports whether it changed anything.
@@ -144,6 +144,19 @@ func (j *activeJob) reapply(e event) bool {
 		return j.stop(o)
 	}
 	return false
+}
+
+// cancelBeforeLastCall ends a task that a lost rejection had failed, before its last effect is recorded. The rejected call
+// is now held, so one with a timeout would let the run go on before it can be denied.
+func (j *activeJob) cancelBeforeLastCall(effect event) bool {
+	if len(j.lost) == 0 || j.lost[0].kind != rejected {
+		return false
+	}
+	rejection := j.lost[0]
+	step := j.call(rejection.request.Step)
+	earlier := filter(j.unrecorded(), func(e event) bool { return e.index < rejection.index })
+	return step.Timeout && !step.Optional && len(earlier) == 1 && earlier[0].effect == effect.effect &&
+		j.wasCompensated() && j.root().live() && j.actOnTask("cancel", j.root().Task)
 }
 
 // stop denies a call. One that is not held can only be cancelled with its run.

@@ -378,7 +378,9 @@ func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []
 		}
 	}
 	if endings = []ending{w.end(t)}; m == members {
-		w.retryMembers(t)
+		if trouble := w.retryMembers(t); trouble != "" {
+			return t, append(endings, t.ending(trouble, report{})), accepted
+		}
 	}
 	if endings[0].Status == "failed" {
 		t.retryFailure(w.retrier(t), func(end ending) { endings = append(endings, end) })
@@ -393,14 +395,16 @@ func signalTimes(p program) (times []float64) {
 	return times
 }
 
-func (w *world) retryMembers(t *trial) {
+// retryMembers retries each failed child by itself. It returns the first trouble that settle reports.
+func (w *world) retryMembers(t *trial) (trouble string) {
 	for _, task := range query[[]string](w, `SELECT json_agg(t.task_id ORDER BY t.created_at DESC) FROM leasehold.agent_tasks t
 		JOIN leasehold.agent_runs r ON r.run_id = t.active_run_id
 		WHERE t.tenant_id = $1 AND t.task_id LIKE 'child/%' AND r.status IN ('failed', 'cancelled')`, t.name) {
-		if w.retry(task) {
-			w.settle(t)
+		if trouble == "" && w.retry(task) {
+			trouble = w.settle(t)
 		}
 	}
+	return trouble
 }
 
 // journal lists a trial's writes, with their times in units.
