@@ -40,7 +40,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
 
 -- release_tool ends a pause, including one that a dispatcher set; a tool that is still unreachable
--- is paused again. It returns false if there was none.
+-- is paused again. The calls that it had refused become due. It returns false if there was none.
 CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -52,10 +52,31 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  BEGIN
+    PERFORM hasten_refused(p_tool);
+  EXCEPTION WHEN SQLSTATE 'LH001' THEN
+    NULL;  -- A tool can be resumed behind a closed gate, where no operation may change.
+  END;
   PERFORM write_audit(p_actor, 'resume_tool', NULL, NULL, NULL, p_reason, jsonb_build_object('tool', p_tool));
   RETURN true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
+
+-- hasten_refused ends the delay of the unexecuted calls of a tool or pattern. The send fence still decides on each.
+CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
+DECLARE
+  v_locked text[] := ARRAY(
+    SELECT o.operation_id FROM tool_operations o
+    WHERE o.status = 'unknown' AND o.next_attempt_at > now() AND (o.reconcile_until IS NULL OR o.reconcile_until <= now())
+      AND p_tool IN (o.tool_name, tool_pattern(o.tool_name)) AND last_basis(o.operation_id) IN ('not_sent','not_executed')
+    LIMIT 10000 FOR NO KEY UPDATE SKIP LOCKED);
+BEGIN
+  IF cardinality(v_locked) > 0 THEN
+    PERFORM enter_gate(false);
+    UPDATE tool_operations o SET next_attempt_at = clock_timestamp() WHERE o.operation_id = ANY (v_locked);
+  END IF;
+END $$;
 
 -- pause_tool stops all dispatchers from claiming a tool for a while, so that its operations stay
 -- prepared. It never shortens a pause.

@@ -81,6 +81,7 @@ func invoke(
 	}
 	verdict := kind.verdict(protect(outcome))
 	verdict.RequestScoped = requestScoped(outcome, req.Attempt)
+	verdict.NeedsReview = needsReview(verdict.Kind, tool.Capabilities) && !req.AnnotatedReadOnly
 	verdict.Took = time.Since(began)
 	// An inconclusive outcome after our own cancellation says nothing about the tool's health.
 	verdict.Local = ctx.Err() != nil && !verdict.Status.Final()

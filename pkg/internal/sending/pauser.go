@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Pauser stops new calls to tools that are unreachable or have requested a delay. An operation that
-// was claimed then would only become unknown. One that stays prepared can still be cancelled, and a
-// dispatcher sends it when the tool recovers.
+// Pauser stops new calls to tools that are unreachable, have requested a delay, or keep leaving calls
+// for manual review. An operation that was claimed then would only become unknown. One that stays
+// prepared can still be cancelled, and a dispatcher sends it when the tool recovers.
 type Pauser struct {
 	cfg PauserConfig
 
@@ -41,25 +41,36 @@ func NewPauser(cfg PauserConfig) *Pauser {
 	return &Pauser{cfg: cfg, tools: make(map[string]*pauseState)}
 }
 
+const (
+	// reviewsBeforePause is how many calls in a row must need manual review before their tool is paused.
+	reviewsBeforePause = 5
+	// skippedBackoffs are left out of such a pause, because each failed probe costs an operator a decision.
+	skippedBackoffs = 3
+)
+
 // pauseState holds the recent failures of one tool, as seen by this process.
 type pauseState struct {
 	// failures counts consecutive pauses. The first response from the tool resets it.
 	failures int
 	// since is when the last failure was counted, and until is the end of the pause.
 	since, until time.Time
+	// stored reports that the database enforces the pause, so that an operator can end it.
+	stored bool
+	// reviews counts the calls since the last response that need manual review.
+	reviews int
 }
 
-// Limit returns how many calls of a tool may be in flight. That is none during a pause, and then a
-// single probe until the tool responds, so that the rest of the queue stays prepared. Otherwise it
-// is slots.
+// Limit returns how many calls of a tool may be in flight. That is none during a pause that the
+// database does not know, and then a single probe until the tool responds, so that the rest of the
+// queue stays prepared. Otherwise it is slots.
 func (p *Pauser) Limit(tool string, slots int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.tools[tool]
 	switch {
-	case t == nil:
+	case t == nil || t.failures == 0:
 		return slots
-	case time.Now().Before(t.until):
+	case !t.stored && time.Now().Before(t.until):
 		return 0
 	}
 	return 1
@@ -70,6 +81,9 @@ func (p *Pauser) Limit(tool string, slots int) int {
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
 	refused := v.Kind == tools.NotSent || v.Kind == tools.NotExecuted
 	switch {
+	case v.NeedsReview && !v.Local:
+		p.pause(ctx, tool, v, began)
+		return v.RetryAfter
 	case v.Local || v.Kind == tools.Unknown:
 		// This shows neither that the tool is up nor that it is down.
 		return v.RetryAfter
@@ -79,11 +93,26 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 		p.reset(tool)
 		return v.RetryAfter
 	}
-	pause, left := p.recordRefusal(tool, v, began, time.Now())
-	if pause > 0 {
-		p.share(ctx, tool, pause, v.Detail)
+	return max(p.pause(ctx, tool, v, began), v.RetryAfter)
+}
+
+// pause records a failure, and returns the time until the tool's pause ends.
+func (p *Pauser) pause(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
+	now := time.Now()
+	pause, left := p.recordFailure(tool, v, began, now)
+	if pause > 0 && p.share(ctx, tool, pause, v.Detail) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if t := p.tools[tool]; t != nil && t.until.Equal(now.Add(pause)) {
+			t.stored = true
+		}
 	}
-	return max(left, v.RetryAfter)
+	return left
+}
+
+// needsReview reports whether only an operator can resolve an outcome.
+func needsReview(kind tools.Kind, c tools.Capabilities) bool {
+	return kind == tools.Unknown && c.Class == tools.ClassNone && !c.ReadOnly && !c.Query
 }
 
 // requestScoped reports whether an unexecuted request should back off alone
@@ -113,9 +142,9 @@ func (p *Pauser) reset(tool string) {
 	delete(p.tools, tool)
 }
 
-// recordRefusal returns the tool's new pause, which is 0 if it is unchanged, and the time until the
+// recordFailure returns the tool's new pause, which is 0 if it is unchanged, and the time until the
 // pause ends.
-func (p *Pauser) recordRefusal(tool string, v Verdict, began, now time.Time) (pause, left time.Duration) {
+func (p *Pauser) recordFailure(tool string, v Verdict, began, now time.Time) (pause, left time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.tools[tool]
@@ -123,16 +152,26 @@ func (p *Pauser) recordRefusal(tool string, v Verdict, began, now time.Time) (pa
 		t = &pauseState{}
 		p.tools[tool] = t
 	}
+	skipped := 0
+	if v.NeedsReview {
+		t.reviews, skipped = t.reviews+1, skippedBackoffs
+		if t.reviews < reviewsBeforePause {
+			return 0, 0
+		}
+	}
 	delay := min(v.RetryAfter, p.cfg.Longest)
 	// Calls that were in flight together when the tool went down count as one failure. Only a call
 	// that started after the last counted failure adds another.
 	if t.failures == 0 || !began.Before(t.since) {
 		t.failures++
 		t.since = now
-		delay = max(delay, p.cfg.Backoff(t.failures))
+		delay = max(delay, p.cfg.Backoff(t.failures+skipped))
+		if t.stored {
+			t.until = now // an operator may have ended the pause
+		}
 	}
 	if until := now.Add(delay); until.After(t.until) {
-		t.until = until
+		t.until, t.stored = until, false
 		pause = delay
 	}
 	return pause, max(0, t.until.Sub(now))
@@ -140,7 +179,7 @@ func (p *Pauser) recordRefusal(tool string, v Verdict, began, now time.Time) (pa
 
 // share reports and stores a pause. If storing fails, the pause still applies in this process, and
 // other processes detect the failure themselves.
-func (p *Pauser) share(ctx context.Context, tool string, d time.Duration, reason string) {
+func (p *Pauser) share(ctx context.Context, tool string, d time.Duration, reason string) (stored bool) {
 	p.cfg.Paused(tool, d)
 	p.cfg.Logger.WarnContext(ctx, "claiming of a tool is paused",
 		"tool", tool, "pause", d.String(), "reason", reason)
@@ -148,5 +187,7 @@ func (p *Pauser) share(ctx context.Context, tool string, d time.Duration, reason
 	defer stop()
 	if err := p.cfg.Share(ctx, tool, d, reason); err != nil {
 		p.cfg.Logger.WarnContext(ctx, "failed to store a tool's pause", "tool", tool, "error", err)
+		return false
 	}
+	return true
 }

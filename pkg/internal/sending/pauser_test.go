@@ -3,6 +3,7 @@ package sending
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,8 +64,8 @@ func TestPauserAllowsOneProbeAfterPause(t *testing.T) {
 			t.Fatalf("limit %d before any failure", n)
 		}
 		p.observe(t, tools.NotSent, 0, time.Now())
-		if n := p.pauser.Limit("pay", 8); n != 0 {
-			t.Errorf("limit %d in the pause", n)
+		if n := p.pauser.Limit("pay", 8); n != 1 {
+			t.Errorf("limit %d in a pause that the database enforces", n)
 		}
 		time.Sleep(time.Second)
 		if n := p.pauser.Limit("pay", 8); n != 1 {
@@ -115,5 +116,35 @@ func TestPauseAppliesLocallyIfSharingFails(t *testing.T) {
 	p.observe(t, tools.NotSent, 0, time.Now())
 	if p.pauser.Limit("pay", 8) != 0 {
 		t.Error("the pause does not hold")
+	}
+}
+
+func TestCallsThatNeedReviewPauseToolOnlyInARow(t *testing.T) {
+	t.Parallel()
+	p := newPauses()
+	lose := func(n int) {
+		for range n {
+			p.pauser.Observe(t.Context(), "pay", Verdict{Kind: tools.Unknown, NeedsReview: true}, time.Now())
+		}
+	}
+	lose(reviewsBeforePause - 1)
+	p.observe(t, tools.Succeeded, 0, time.Now())
+	lose(reviewsBeforePause - 1)
+	if len(p.shared) != 0 || p.pauser.Limit("pay", 8) != 8 {
+		t.Fatalf("pauses %v", p.shared)
+	}
+	lose(2)
+	if !slices.Equal(p.shared, []time.Duration{8 * time.Second, 16 * time.Second}) || p.pauser.Limit("pay", 8) != 1 {
+		t.Errorf("pauses %v", p.shared)
+	}
+}
+
+func TestToolThatIsResumedTooEarlyIsPausedAgain(t *testing.T) {
+	t.Parallel()
+	p := newPauses()
+	p.observe(t, tools.NotExecuted, 15*time.Minute, time.Now())
+	left := p.observe(t, tools.NotSent, 0, time.Now())
+	if !slices.Equal(p.shared, []time.Duration{15 * time.Minute, 2 * time.Second}) || left != 2*time.Second {
+		t.Errorf("pauses %v, and the operation waits for %s", p.shared, left)
 	}
 }

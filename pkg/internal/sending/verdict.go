@@ -45,6 +45,8 @@ type Verdict struct {
 	// RequestScoped is set if the request was not executed for a reason that need not apply to the
 	// tool's other requests.
 	RequestScoped bool
+	// NeedsReview is set if the outcome is unknown, and the tool offers no way to resolve it.
+	NeedsReview bool
 	// Took is the duration of the adapter call, or 0 if there was none.
 	Took time.Duration
 }

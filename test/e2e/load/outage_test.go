@@ -1,0 +1,117 @@
+package load_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
+)
+
+// mailer is an installation with default settings, and with the tool "mail" of class none.
+type mailer struct {
+	*lab.World
+
+	config lab.Option
+}
+
+// newMailer starts all roles but the dispatcher. status chooses the response to a request's body.
+func newMailer(t *testing.T, status func(body string) int) mailer {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		code := status(string(body))
+		if code == http.StatusTooManyRequests {
+			w.Header().Set("Retry-After", "900")
+		}
+		w.WriteHeader(code)
+		fmt.Fprint(w, "{}")
+	}))
+	t.Cleanup(service.Close)
+	w := labtest.New(t, &programs)
+	m := mailer{w, lab.WithFile(w.File(`{http: {listen: "127.0.0.1:0"}, tools: [{name: mail, kind: http, config: {url: "` + service.URL + `"}}]}`))}
+	w.Start("worker", m.config)
+	w.Start("reconciler", m.config)
+	return m
+}
+
+func (m mailer) submit(tenant string, n int) []protocol.RunID {
+	input := fmt.Appendf(nil, `{"steps": [{"id": "send", "tool": "mail", "request": {"from": %q}}]}`, tenant)
+	return m.SubmitAll(slices.Repeat([]store.NewTask{{Tenant: tenant, Input: input}}, n)...)
+}
+
+func (m mailer) calls(status string) int64 {
+	return m.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = $1`, status)
+}
+
+func (m mailer) untilPaused() {
+	m.Until("the tool is paused", func() bool { return m.Number(`SELECT count(*) FROM leasehold.tool_state WHERE paused_until > now()`) > 0 })
+}
+
+func TestOutageLeavesFewCallsForReview(t *testing.T) {
+	t.Parallel()
+	const queued, outage = 1000, 2 * time.Minute
+	var status atomic.Int64
+	status.Store(http.StatusServiceUnavailable)
+	m := newMailer(t, func(string) int { return int(status.Load()) })
+	m.submit("shop", queued)
+	m.Within(2*lab.Limit, time.Second, "all calls are queued", func() bool { return m.calls("prepared") == queued })
+	m.Start("dispatcher", m.config)
+	defer time.AfterFunc(outage, func() { status.Store(http.StatusOK) }).Stop()
+
+	m.Within(outage+2*lab.Limit, time.Second, "each run has succeeded or needs review", func() bool {
+		return m.calls("unknown")+m.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE status = 'succeeded'`) == queued
+	})
+	t.Logf("%d of %d calls need review", m.calls("unknown"), queued)
+	if n := m.calls("unknown"); n == 0 || n > 40 {
+		t.Error("want 1 to 40")
+	}
+}
+
+func TestTenantWithBadRequestsDoesNotKeepToolPaused(t *testing.T) {
+	t.Parallel()
+	m := newMailer(t, func(body string) int {
+		if strings.Contains(body, "faulty") {
+			return http.StatusInternalServerError
+		}
+		return http.StatusOK
+	})
+	m.submit("faulty", 150)
+	m.Start("dispatcher", m.config)
+	m.untilPaused()
+	m.UntilRun(m.submit("careful", 1)[0], protocol.RunSucceeded)
+	if n := m.calls("unknown"); n > 100 {
+		t.Errorf("the other tenant waited for %d bad requests", n)
+	}
+}
+
+func TestResumeEndsTheDelayThatAToolRequested(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	m := newMailer(t, func(string) int {
+		if requests.Add(1) == 1 {
+			return http.StatusTooManyRequests
+		}
+		return http.StatusOK
+	})
+	m.Start("dispatcher", m.config)
+	runs := m.submit("shop", 1)
+	m.untilPaused()
+	runs = append(runs, m.submit("shop", 5)...)
+	m.Until("the calls wait", func() bool { return m.calls("prepared") == 5 && m.calls("unknown") == 1 })
+	m.Leasehold(m.AsOperator(), "tool", "resume", "mail", "--reason", "the limit was raised").Must(t)
+	for _, run := range runs {
+		m.UntilRun(run, protocol.RunSucceeded)
+	}
+	if n := requests.Load(); n != 7 {
+		t.Errorf("%d requests, want 7", n)
+	}
+}
