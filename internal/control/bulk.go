@@ -50,7 +50,15 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 	if err != nil {
 		return store.BulkBatch{}, err
 	}
-	batch, began := store.BulkBatch{Next: page.Next}, time.Now()
+	// This follows the page's read, so that a task which continues meanwhile is in one of the two.
+	continued, err := s.cancelContinued(ctx, r)
+	if slices.ContainsFunc(continued, func(item store.BulkItem) bool { return item.Error == "" }) {
+		return store.BulkBatch{Items: continued, Next: r.Filter.After}, nil // an error that persists ends the next batch
+	}
+	if err != nil {
+		return store.BulkBatch{}, err
+	}
+	batch, began := store.BulkBatch{Items: continued, Next: page.Next}, time.Now()
 	for i, run := range page.Runs {
 		item, err := s.applyTo(ctx, r, run)
 		if err != nil && i == 0 {
@@ -68,6 +76,52 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 		}
 	}
 	return batch, nil
+}
+
+// cancelContinued cancels a batch of the tasks that have got past the request's cursor by continuing as new.
+func (s *Service) cancelContinued(ctx context.Context, r store.BulkRequest) (items []store.BulkItem, err error) {
+	if r.Action != store.BulkCancel || r.DryRun || r.Filter.After.IsZero() {
+		return nil, nil
+	}
+	runs, err := s.continuedPast(ctx, r)
+	began := time.Now()
+	for _, run := range runs {
+		item, err := s.applyTo(ctx, r, run)
+		if err != nil {
+			return items, err
+		}
+		items = append(items, item)
+		if item.Error == "" && time.Since(began) > bulkBatchTime {
+			break
+		}
+	}
+	return items, err
+}
+
+// continuedPast returns up to a page of matching runs that are newer than the cursor, while their tasks are not.
+func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]store.RunView, error) {
+	cursor := r.Filter.After.At
+	r.Filter.After = store.Cursor{}
+	for {
+		page, err := s.bulkTargets(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		var tasks []protocol.TaskID
+		for _, run := range page.Runs {
+			if run.CreatedAt.After(cursor) {
+				tasks = append(tasks, run.TaskID)
+			}
+		}
+		created, err := s.store.ReadScopes(unlimited(ctx), tasks, nil) // BrowseRuns has applied the scope
+		runs := slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
+			return !slices.ContainsFunc(created, func(t store.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
+		})
+		if err != nil || len(runs) > 0 || page.Next.IsZero() || !page.Next.At.After(cursor) {
+			return runs, err
+		}
+		r.Filter.After = page.Next
+	}
 }
 
 func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.RunPage, error) {
@@ -103,7 +157,10 @@ func (s *Service) applyTo(ctx context.Context, r store.BulkRequest, run store.Ru
 	case r.DryRun:
 		item.Outcome = "matched"
 	case r.Action == store.BulkCancel:
-		item.Outcome, err = "cancelled", s.CancelRun(ctx, run.RunID, r.Actor)
+		var id protocol.RunID
+		if id, err = s.CancelTask(ctx, run.TaskID, r.Actor); err == nil {
+			item.Outcome, item.RunID = "cancelled", id
+		}
 	default:
 		var id protocol.RunID
 		if id, err = s.RetryTask(ctx, store.RetryTask{TaskID: run.TaskID, Actor: r.Actor}); err == nil {
