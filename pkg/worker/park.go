@@ -107,7 +107,7 @@ const missingGrace = 10
 const minMissingPause = 500 * time.Millisecond
 
 // parkForWorker leaves the run to a worker that has what it needs. It returns nil instead if the
-// grace period is over and no running process has that.
+// grace period is over and no running process has that. Under edition 2, the wait for a model has no end.
 //
 // During a rollout, workers with old and new configurations run side by side. If the old ones used
 // up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
@@ -128,7 +128,8 @@ func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
 		rec.Since = s.journal.lastPark.Since
 	}
 	inGrace := need != (missing.Need{}) && s.clock.dbStart.Sub(rec.Since) < missingGrace*s.worker.cfg.LeaseTTL
-	if !lacksRule && !inGrace && !rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
+	awaitsModel := need.Model != "" && s.acquired.Edition >= 2
+	if !lacksRule && !inGrace && !awaitsModel && !rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
 		return nil
 	}
 	// The next worker may be the wrong one too, so the first pauses are short.

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/edition"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -68,7 +69,7 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 		return nil, err
 	}
 	began := time.Now()
-	value, err := fn(ctx)
+	value, err := fn(edition.With(ctx, r.state.Edition))
 	if err != nil {
 		return nil, r.fail(id, r.awaitWorker(ctx, err))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/edition"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
@@ -128,7 +129,7 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 			failure = &ModelError{Kind: Lost, Message: failed.Error()}
 		}
 		span.ChatFailed(string(failure.Kind))
-		reply, err = a.failedReply(req, a.reclassify(*failure, question), tried), context.Cause(ctx)
+		reply, err = a.failedReply(req, a.reclassify(ctx, *failure, question), tried), context.Cause(ctx)
 	} else {
 		span.ChatReplied(tracing.ChatResponse{
 			ID: resp.ID, Model: resp.Model, FinishReason: resp.FinishReason,
@@ -144,9 +145,11 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 	return reply, err
 }
 
-// reclassify decides whether a request without its images or reasoning can follow the failed one.
-func (a *agent) reclassify(failure ModelError, question Request) ModelError {
+// reclassify decides whether the run can wait, or repeat the request without its images or reasoning.
+func (a *agent) reclassify(ctx context.Context, failure ModelError, question Request) ModelError {
 	switch {
+	case failure.Kind == Rejected && failure.Account && (a.in.Conversation || edition.Of(ctx) >= 2):
+		failure.Kind = Unavailable
 	case failure.Kind == ReasoningRejected && !slices.ContainsFunc(question.Messages, Message.hasExtra):
 		failure.Kind = Rejected
 	case failure.Kind != Rejected && failure.Kind != Unavailable, !aboutImages.MatchString(failure.Message):

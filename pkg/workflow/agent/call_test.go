@@ -75,6 +75,23 @@ func TestRunFailsOnlyIfEveryModelRejects(t *testing.T) {
 	}
 }
 
+func TestRefusedAccountHoldsConversationsAndEdition2(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		edition                      int
+		conversation, account, waits bool
+	}{{1, false, true, false}, {1, true, true, true}, {2, false, true, true}, {2, false, false, false}} {
+		s := setup(t, outcome{err: &agent.ModelError{Kind: agent.Rejected, Account: c.account}}, says("done"))
+		s.Edition = c.edition
+		if c.conversation {
+			s.say(agent.UserMessage{})
+		}
+		if _, err := s.try(agent.Input{Prompt: "Hi", Conversation: c.conversation}); (err == nil) != c.waits {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestRefusedSignaturesAreDropped(t *testing.T) {
 	t.Parallel()
 	s := setup(t, signed(calls(call("pay_refund", "")), "old"), fails(agent.ReasoningRejected), signed(calls(call("pay_refund", "")), "new"), says("done"))

@@ -159,6 +159,9 @@ type ModelError struct {
 	RetryAfter time.Duration
 	// Message is stored in the journal, and must not contain credentials.
 	Message string
+	// Account marks a rejection of the key or for lack of credit. A conversation, and any run of
+	// edition 2, treats it as [Unavailable].
+	Account bool
 }
 
 func (e *ModelError) Error() string { return e.Message }

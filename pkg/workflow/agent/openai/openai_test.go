@@ -131,6 +131,8 @@ func TestErrorsAreClassifiedAndNeverRetried(t *testing.T) {
 	}{
 		{401, `{"error":{"message":"Wrong key sk-secret"}}`, "rejected the API key in", agent.Rejected},
 		{404, `{"error":"no such model"}`, "no such model; check base_url and model", agent.Rejected},
+		{402, `pay first`, "402", agent.Rejected},
+		{400, `{"error":{"message":"The credit balance is too low"}}`, "400", agent.Rejected},
 		{307, `moved`, "check base_url", agent.Rejected},
 		{400, `{"error":{"message":"unknown parameter"}}`, "unknown parameter", agent.Rejected},
 		{429, `{"error":{"code":"insufficient_quota"}}`, "429", agent.Rejected},
@@ -149,6 +151,10 @@ func TestErrorsAreClassifiedAndNeverRetried(t *testing.T) {
 		_, err := model.Complete(t.Context(), hello())
 		if err == nil {
 			t.Fatalf("%d %s is a reply", tt.status, tt.body)
+		}
+		account := tt.status == 401 || tt.status == 402 || strings.Contains(tt.body, "quota") || strings.Contains(tt.body, "credit")
+		if failure, ok := errors.AsType[*agent.ModelError](err); ok && failure.Account != account {
+			t.Errorf("%d %s: Account is %t", tt.status, tt.body, failure.Account)
 		}
 		kind, after := kindOf(err)
 		if kind != tt.want || kind == agent.Unavailable && after != 7*time.Second || len(server.Requests()) != 1 ||

@@ -35,7 +35,9 @@ var (
 	badGeneration = regexp.MustCompile(`(?i)tool_use_failed|output_parse_failed|json_validate_failed|error parsing tool call|` +
 		`failed to parse (tool call|input at pos)`)
 	// permanent errors have a status that invites a retry, but need an operator.
-	permanent = regexp.MustCompile(`insufficient_quota|requires --jinja|image input is not supported|both json_schema and grammar`)
+	permanent = regexp.MustCompile(`requires --jinja|image input is not supported|both json_schema and grammar`)
+	// noCredit comes with 429 from OpenAI, and with 400 from Anthropic.
+	noCredit = regexp.MustCompile(`insufficient_quota|credit balance is too low`)
 	// throttled messages may speak of too many tokens, also under a gateway's own status.
 	throttled = regexp.MustCompile(`(?i)rate.?limit|please wait|per (min|hour|day)`)
 )
@@ -78,10 +80,13 @@ func (c *call) reportedError(r *Reported) *agent.ModelError {
 func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: retryafter.Read(c.resp.Header, time.Now())}
 	switch text := p.Code + " " + p.Type + " " + p.Message; {
-	case status == http.StatusUnauthorized:
+	case status == http.StatusUnauthorized, status == http.StatusPaymentRequired:
+		e.Account = true
 	case badGeneration.MatchString(text):
 		// The server's message may quote arguments that a data policy protects.
 		e.Kind, p.Message = agent.Lost, "the server could not parse the model's output"
+	case noCredit.MatchString(text):
+		e.Account = true
 	case permanent.MatchString(text):
 	case status == http.StatusTooManyRequests:
 		e.Kind = agent.Unavailable
