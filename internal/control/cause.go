@@ -52,7 +52,7 @@ func (d diagnosis) causeOf(f store.RunFacts) *store.Cause {
 	if f.Status.Terminal() {
 		return nil
 	}
-	causes := []*store.Cause{d.parkCause(f), d.queueCause(f), d.retryCause(f), d.childCause(f)}
+	causes := []*store.Cause{d.parkCause(f), crashCause(f), d.queueCause(f), d.retryCause(f), d.childCause(f)}
 	for _, o := range f.Operations {
 		if c := operationCause(f, o); c != nil {
 			c.OperationID = o.OperationID
@@ -96,6 +96,25 @@ func (d diagnosis) parkCause(f store.RunFacts) *store.Cause {
 			return newCause(store.CauseNoWorker, f.Since, short.summary(), short.advice(d.hideShared))
 		}
 		return newCause(store.CauseNoWorker, f.Since, "no worker with model "+f.MissingModel+" has taken it", "Add the model to all workers of its queue.")
+	}
+	return nil
+}
+
+// suspectAttempts is how many leases a run loses before it is tried apart, as in run/suspect.sql.
+const suspectAttempts = 2
+
+// crashCause covers a run that keeps losing its worker.
+func crashCause(f store.RunFacts) *store.Cause {
+	lost := f.Attempts
+	if f.Executing {
+		lost--
+	}
+	switch {
+	case f.TakenOver && lost > suspectAttempts:
+		return newCause(store.CauseRetrying, f.Since, fmt.Sprintf("may be killing its worker: attempt %d of %d ended with a lost lease", lost, f.MaxAttempts),
+			"Check the worker's exit and memory, or cancel the run. It fails when its attempts are used up.")
+	case f.TakenOver && !f.Executing:
+		return newCause(store.CauseLimit, f.Since, "has lost its worker twice, and waits to be tried apart from other such runs", "Wait, or add workers.")
 	}
 	return nil
 }

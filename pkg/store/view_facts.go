@@ -55,6 +55,8 @@ type RunFacts struct {
 	Operations []OperationFacts `json:"operations"`
 	// FailedUndo is an operation whose failed undo the run waits for.
 	FailedUndo protocol.OperationID `json:"failed_undo"`
+	// TakenOver reports that the run's last lease followed one that expired without progress.
+	TakenOver bool `json:"taken_over"`
 }
 
 // OperationFacts describes a prepared or unknown operation in [RunFacts].

@@ -99,7 +99,7 @@ BEGIN
 END $$;
 
 -- lock_queue_heads locks the queue rows of up to p_limit ready runs, across all given workflows and
--- queues: by priority, then started runs before new ones, then oldest first.
+-- queues: by priority, then started runs before new ones, then oldest first. At most one is a suspect (suspect.sql).
 --
 -- The heads of the queues are merged without a lock, and then locked in that order. Locking each
 -- head would hide rows that this call does not take from other workers. If too many are taken or
@@ -129,7 +129,11 @@ BEGIN
       CROSS JOIN LATERAL (
         SELECT q.run_id FROM run_queue q
         WHERE q.run_id = c.id
-          AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND r.journal_format > p_format OFFSET 0)
+          AND NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = q.run_id AND CASE
+            WHEN r.journal_format > p_format THEN true
+            WHEN r.attempts >= 2 AND is_suspect(r.run_id) THEN r.run_id IS DISTINCT FROM (
+              SELECT next_suspect(v_runs, p_worker, p_format) WHERE NOT EXISTS (SELECT FROM unnest(v_found) AS f(id) WHERE is_suspect(f.id)))
+            END OFFSET 0)
           -- CASE keeps the planner from the partial index, which is not keyed by run.
           AND CASE WHEN NOT q.ready THEN false
                    WHEN q.run_created_at IS NULL OR q.available_at < now() - interval '1 second' THEN true

@@ -64,7 +64,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     WHEN p_run.attempts >= p_run.max_attempts THEN jsonb_build_object(
       'reason', 'attempts_exhausted', 'attempts', p_run.attempts, 'max_attempts', p_run.max_attempts,
       'message', format('attempts exhausted: %s of %s acquisitions ended without an accepted step',
-                        p_run.attempts, p_run.max_attempts))
+                        p_run.attempts, p_run.max_attempts)
+        || coalesce((SELECT '; its worker died or stalled, perhaps because of this run' FROM worker_leases l, takeover_of(l)
+                     WHERE l.run_id = p_run.run_id), ''))
     ELSE jsonb_build_object(
       'reason', 'deadline_exceeded', 'deadline', p_run.deadline,
       'message', format('deadline exceeded: %s', p_run.deadline)) END

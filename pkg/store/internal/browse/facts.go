@@ -62,6 +62,8 @@ const readFacts = `,
     'task_id', r.task_id, 'workflow', r.workflow, 'queue', r.queue, 'status', r.status, 'attempts', r.attempts,
     'max_attempts', r.max_attempts, 'now', clock_timestamp(), 'gate', (SELECT g.state FROM leasehold.database_gate g),
     'executing', l.executing,
+    'taken_over', r.attempts >= 2 AND (
+      SELECT x.previous_owner IS NOT NULL FROM leasehold.lease_journal x WHERE x.run_id = r.run_id AND x.epoch = l.epoch),
     'due_at', CASE WHEN l.executing THEN NULL WHEN l.expires_at IS NOT NULL THEN l.expires_at ELSE q.available_at END,
     'queue_pause', (SELECT jsonb_build_object('since', p.paused_at, 'actor', p.actor, 'reason', p.reason)
                     FROM leasehold.queue_pauses p WHERE p.queue = r.queue),
@@ -84,7 +86,7 @@ const readFacts = `,
   CROSS JOIN LATERAL (SELECT * FROM ` + allRuns + ` WHERE x.run_id = f.run_id LIMIT 1) r
   LEFT JOIN LATERAL leasehold.last_entry(CASE WHEN r.status = 'running' THEN r.run_id END) e ON true
   LEFT JOIN LATERAL (
-    SELECT x.expires_at, x.expires_at > clock_timestamp() AS executing FROM leasehold.worker_leases x
+    SELECT x.epoch, x.expires_at, x.expires_at > clock_timestamp() AS executing FROM leasehold.worker_leases x
     WHERE x.run_id = f.run_id AND x.owner <> '' OFFSET 0) l ON true
   LEFT JOIN LATERAL (SELECT * FROM leasehold.run_queue x WHERE x.run_id = f.run_id OFFSET 0) q ON true
   LEFT JOIN LATERAL (SELECT * FROM leasehold.run_waits x WHERE x.run_id = f.run_id OFFSET 0) w ON true

@@ -1,0 +1,41 @@
+-- A run that kills its worker takes the worker's other runs with it. Taken over together, they would all use up
+-- their attempts. So a worker tries such suspects one at a time. Its other slots stay in use.
+
+-- takeover_of returns the worker and the start of an owned lease, if it followed one that had expired.
+CREATE OR REPLACE FUNCTION leasehold.takeover_of(p leasehold.worker_leases) RETURNS TABLE (worker text, at timestamptz)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    SELECT j.worker, j.created_at FROM lease_journal j
+    WHERE j.run_id = p.run_id AND j.epoch = p.epoch AND j.previous_owner IS NOT NULL AND p.owner IS NOT NULL;
+END $$;
+
+-- is_suspect reports whether a run has lost its last two leases without progress, and has an attempt left.
+CREATE OR REPLACE FUNCTION leasehold.is_suspect(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM agent_runs r, worker_leases l, takeover_of(l)
+    WHERE r.run_id = p_run AND l.run_id = p_run AND r.attempts >= 2 AND r.attempts < r.max_attempts AND l.expires_at <= now());
+END $$;
+
+-- next_suspect returns the suspect among p_runs that a worker may take, or null while it tries another. The one
+-- with the fewest attempts goes first, so that the culprit does not hold up the others.
+--
+-- A trial ends with the run's progress, park or error. So that long steps need not take turns, it also ends after
+-- 15 seconds, and after four times as long with each further attempt.
+CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, p_format integer) RETURNS uuid
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF EXISTS (
+    SELECT FROM worker_leases l, LATERAL (SELECT x.attempts FROM agent_runs x WHERE x.run_id = l.run_id AND x.attempts >= 3 OFFSET 0) r, takeover_of(l) t
+    WHERE l.owner IS NOT NULL AND l.expires_at > now() AND t.worker = p_worker
+      AND t.at + interval '15 seconds' * 4 ^ least(r.attempts - 3, 6) > now())
+  THEN
+    RETURN NULL;
+  END IF;
+  RETURN (
+    SELECT c.id FROM unnest(p_runs) WITH ORDINALITY AS c(id, place),
+      LATERAL (SELECT x.attempts FROM agent_runs x WHERE x.run_id = c.id AND x.journal_format <= p_format OFFSET 0) r
+    WHERE is_suspect(c.id) ORDER BY r.attempts, c.place LIMIT 1);
+END $$;

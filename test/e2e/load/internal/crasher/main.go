@@ -1,0 +1,32 @@
+// Crasher is a worker that dies when it executes an order with the input true.
+package main
+
+import (
+	"context"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// An order's work takes longer than a fatal one needs to kill it.
+const (
+	workTime  = 2 * time.Second
+	crashTime = 100 * time.Millisecond
+)
+
+func order(ctx context.Context, run *workflow.Run, fatal bool) (bool, error) {
+	return workflow.Do(ctx, run, "work", func(context.Context) (bool, error) {
+		if fatal {
+			time.AfterFunc(crashTime, func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) })
+		}
+		<-time.After(workTime)
+		return true, nil
+	})
+}
+
+func main() {
+	os.Exit(runner.Worker(runner.Program{Workflows: []workflow.Workflow{workflow.Define("order", order)}}))
+}
