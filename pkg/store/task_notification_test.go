@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -241,5 +242,32 @@ func TestEventsWaitForTheOldestUndeliveredNotificationOfTheirQueue(t *testing.T)
 	route.Queue = "default"
 	if got := failAndPoll(); got <= sent {
 		t.Error("no notification after the queue was corrected")
+	}
+}
+
+func TestNotificationsDoNotCountAsPlans(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("a").plan("pay", "pay", approved)
+	before, err := b.operator.BrowseWorkflows(b.ctx, time.Hour, nil)
+	b.noError(err)
+	sent := b.notify(chatRoute())
+	after, err := b.operator.BrowseWorkflows(b.ctx, time.Hour, nil)
+	if err != nil || len(sent) != 1 || !slices.Equal(before.Workflows, after.Workflows) {
+		t.Errorf("%+v became %+v after %d notifications: %v", before, after, len(sent), err)
+	}
+}
+
+func TestSummaryHasTheMembersOfItsFirstEvent(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	for i := range 11 {
+		h.plan(fmt.Sprint("pay", i), "pay", approved)
+	}
+	b.notify(chatRoute())
+	members := b.text(`SELECT string_agg(k, ' ' ORDER BY k) FROM leasehold.agent_runs, jsonb_object_keys(input #> '{steps,0,request}') k`)
+	if members != "count counts event operation_id run_id task_id tenant_id text url workflow" {
+		t.Errorf("members: %s", members)
 	}
 }

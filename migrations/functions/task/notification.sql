@@ -75,14 +75,15 @@ BEGIN
     ': ' || chat_literal(v_detail), ' ', v_url));
 END $$;
 
--- summarize_events returns the request that announces many events. It describes the first five.
+-- summarize_events returns the request that announces many events. It describes the first five, and has the
+-- first one's ids, so that a body template fits it too.
 CREATE OR REPLACE FUNCTION leasehold.summarize_events(p_events jsonb[], p_console text, p_brief boolean) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_url text := p_console || CASE WHEN p_events[1] ->> 'event' IN ('failed','blocked') THEN '/runs' ELSE '/inbox' END;
 BEGIN
   RETURN (
-    SELECT jsonb_build_object('event', 'summary', 'task_id', p_events[1] -> 'task_id', 'url', v_url, 'count', cardinality(p_events),
+    SELECT describe_event(p_events[1], p_console, true) || jsonb_build_object('event', 'summary', 'url', v_url, 'count', cardinality(p_events),
       'counts', jsonb_object_agg(c.event, c.n), 'text', format(E'Events that need attention: %s. %s\n%s',
         string_agg(c.n || ' ' || c.event, ', ' ORDER BY c.event), v_url,
         (SELECT string_agg(describe_event(e.body, p_console, p_brief) ->> 'text', E'\n' ORDER BY e.i)

@@ -68,7 +68,9 @@ const WorkflowsSQL = `WITH live AS MATERIALIZED (
     EXISTS (SELECT FROM live l GROUP BY l.status HAVING count(*) = $2),
     (SELECT min(f.created_at) FROM finished f HAVING count(*) = $3)
   FROM (VALUES (true)) always(row)
-  LEFT JOIN (SELECT * FROM live UNION ALL SELECT * FROM finished) r ON $1::text[] IS NULL OR r.tenant_id = ANY ($1)
+  LEFT JOIN (SELECT * FROM live UNION ALL SELECT * FROM finished) r
+    -- Notifications are plans too, and would dilute the failure rate of the others.
+    ON coalesce(r.tenant_id = ANY ($1::text[]), r.tenant_id <> 'leasehold.notify')
   GROUP BY r.workflow ORDER BY r.workflow`
 
 const (
