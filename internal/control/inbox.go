@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -14,7 +14,7 @@ func (s *Service) BrowseInbox(ctx context.Context, snoozed bool) ([]store.InboxI
 	if err != nil {
 		return nil, err
 	}
-	items, err := s.store.BrowseInbox(ctx, snoozed)
+	items, err := s.store.BrowseInbox(dbconn.WithTenants(ctx, tenants.List()), snoozed)
 	return slices.DeleteFunc(items, func(i store.InboxItem) bool { return !tenants.Allows(tenantOf(i.OperationID)) }), err
 }
 
@@ -24,26 +24,14 @@ func (s *Service) ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, erro
 	if err != nil {
 		return nil, err
 	}
-	runs, err := s.store.ListBlockedRuns(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return keepRuns(ctx, s, tenants, runs, func(r store.BlockedRun) protocol.RunID { return r.RunID })
+	return s.store.ListBlockedRuns(dbconn.WithTenants(ctx, tenants.List()))
 }
 
 // CountQuestions counts the open questions, up to about store.MaxCounted.
 func (s *Service) CountQuestions(ctx context.Context) (int, error) {
-	if !IsLimited(ctx) {
-		return s.store.CountQuestions(ctx)
-	}
 	ctx, tenants, err := admitFiltered(ctx)
 	if err != nil {
 		return 0, err
 	}
-	questions, err := s.store.ListQuestions(ctx, store.Page{Limit: store.MaxCounted})
-	if err != nil {
-		return 0, err
-	}
-	questions, err = keepRuns(ctx, s, tenants, questions, func(q store.OpenQuestion) protocol.RunID { return q.RunID })
-	return len(questions), err
+	return s.store.CountQuestions(dbconn.WithTenants(ctx, tenants.List()))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -23,12 +24,12 @@ type BlockedRun struct {
 
 // -- name: ListBlockedRuns
 const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, b.since FROM leasehold.blocked_runs() b
-  CROSS JOIN LATERAL (SELECT x.task_id, x.workflow FROM leasehold.agent_runs x WHERE x.run_id = b.run_id OFFSET 0) r
-  ORDER BY b.since, b.run_id LIMIT 1000`
+  CROSS JOIN LATERAL (SELECT x.task_id, x.workflow, x.tenant_id FROM leasehold.agent_runs x WHERE x.run_id = b.run_id OFFSET 0) r
+  WHERE $1::text[] IS NULL OR r.tenant_id = ANY ($1) ORDER BY b.since, b.run_id LIMIT 1000`
 
 // ListBlockedRuns lists up to 1,000 blocked runs, the longest blocked first.
 func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
-	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL), pgx.RowToStructByPos[BlockedRun])
+	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL, dbconn.Tenants(ctx)), pgx.RowToStructByPos[BlockedRun])
 }
 
 // -- name: ContinueRun

@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
@@ -116,7 +117,7 @@ func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor,
 // BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 of each
 // kind. If asleep is true, it includes snoozed ones.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
-	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, browse.Summary, asleep), func(row pgx.CollectableRow) (InboxItem, error) {
+	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, browse.Summary, asleep, dbconn.Tenants(ctx)), func(row pgx.CollectableRow) (InboxItem, error) {
 		l, err := scanListedOperation(row)
 		return l.InboxItem, err
 	})

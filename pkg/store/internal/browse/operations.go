@@ -191,16 +191,16 @@ const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
 // -- name: BrowseInbox
 const InboxSQL = `WITH decisions AS MATERIALIZED (
     SELECT o.operation_id, o.unknown_since AS since FROM leasehold.tool_operations o
-     WHERE ` + needsDecision + `
+     WHERE ` + needsDecision + ofInboxTenants + `
      ORDER BY o.unknown_since LIMIT 1000),
   approvals AS MATERIALIZED (
     SELECT o.operation_id, o.created_at AS since FROM leasehold.tool_operations o
-     WHERE (o.hold IS NOT NULL OR o.approved_until IS NOT NULL) AND ` + needsApproval + `
+     WHERE (o.hold IS NOT NULL OR o.approved_until IS NOT NULL) AND ` + needsApproval + ofInboxTenants + `
      ORDER BY o.created_at LIMIT 1000),
   contradictions AS MATERIALIZED (
     SELECT c.operation_id, min(c.created_at) AS since FROM (
-      SELECT y.operation_id, y.created_at FROM leasehold.operation_journal y
-      WHERE y.kind = 'contradiction' ORDER BY y.created_at DESC LIMIT 1000) c
+      SELECT o.operation_id, o.created_at FROM leasehold.operation_journal o
+      WHERE o.kind = 'contradiction'` + ofInboxTenants + ` ORDER BY o.created_at DESC LIMIT 1000) c
     WHERE NOT EXISTS (SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)
     GROUP BY c.operation_id),
   page AS MATERIALIZED (
@@ -211,6 +211,8 @@ const InboxSQL = `WITH decisions AS MATERIALIZED (
       SELECT 'contradiction', c.* FROM contradictions c) w
     LEFT JOIN LATERAL (SELECT x.snoozed_until FROM leasehold.operation_desk x WHERE x.operation_id = w.operation_id OFFSET 0) k ON true
     WHERE $2 OR w.waiting IN ('contradiction','undo_failed') OR k.snoozed_until IS NULL OR k.snoozed_until <= clock_timestamp())` + readOperations
+
+const ofInboxTenants = ` AND ($3::text[] IS NULL OR split_part(o.operation_id, '/', 1) = ANY ($3))`
 
 // RequestsSQL reads the request bodies of the given operations.
 // Large bodies are skipped, since a list shows only a summary.
