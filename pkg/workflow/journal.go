@@ -330,13 +330,17 @@ func (s span) contains(position int) bool {
 	return s.first > 0 && s.first < position && position <= s.last
 }
 
-// spanOf ends a call's span with the last run that registered it. A later run that went on without
-// registering it again may have replaced it.
+// spanOf ends a call's span with the last run that registered it, or returned its rejection. Any other
+// run that went on without registering it again may have replaced it.
 func (j *journal) spanOf(id protocol.StepID) span {
-	if op, ok := j.latest(id); ok {
-		return span{j.startOf(id), j.ends[op.RunID]}
+	op, ok := j.latest(id)
+	switch {
+	case !ok:
+		return span{j.startOf(id), math.MaxInt}
+	case op.Status == protocol.OperationFailedFinal:
+		return span{j.startOf(id), max(j.ends[op.RunID], j.retried[id])}
 	}
-	return span{j.startOf(id), math.MaxInt}
+	return span{j.startOf(id), j.ends[op.RunID]}
 }
 
 // followsMissedPatch reports whether op was registered after a patch that this code lacks.

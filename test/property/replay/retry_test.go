@@ -161,3 +161,22 @@ func TestReleasesThatForkAtATimeoutBothBlock(t *testing.T) {
 	}
 	checkEnd(t, "", "", p.effects, "pay")
 }
+
+func TestRejectionThatALaterRunReadsIsRetried(t *testing.T) {
+	t.Parallel()
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		pay := flaky.Start(ctx, r, "pay", "pay")
+		number.Receive(ctx, r, "wait")
+		echo.Call(ctx, r, "pack", "pack")
+		return pay.Get(ctx)
+	})
+	p.until(`EXISTS (SELECT FROM leasehold.tool_operations WHERE status = 'failed_final')`)
+	p.must(p.Operator.CancelRun(t.Context(), p.run(), tester))
+	p.retry()
+	p.signal(`1`)
+	p.ends("failed", "pack")
+	p.retry()
+	p.until(`EXISTS (SELECT FROM leasehold.blocked_runs()) OR NOT EXISTS (SELECT FROM leasehold.worker_leases)`)
+	checkEnd(t, "", "", p.effects, "pack pay")
+}
