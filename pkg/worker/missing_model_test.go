@@ -23,5 +23,5 @@ func TestEdition2WaitsForAModelPastTheGracePeriod(t *testing.T) {
 	s.exec(`UPDATE leasehold.run_journal SET payload = payload || jsonb_build_object('since', now() - interval '1 day') WHERE kind = 'park'`)
 	s.deploy(wf)
 	first := s.shows(waiting).Revision
-	eventually(t, "the run to park again", func() bool { return s.shows(waiting).Revision > first })
+	eventually(t, "the run to park again", func() bool { return s.shows(waiting).Revision > first }, func() any { return first })
 }

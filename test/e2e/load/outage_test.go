@@ -53,7 +53,9 @@ func (m mailer) calls(status string) int64 {
 }
 
 func (m mailer) untilPaused() {
-	m.Until("the tool is paused", func() bool { return m.Number(`SELECT count(*) FROM leasehold.tool_state WHERE paused_until > now()`) > 0 })
+	m.Until("the tool is paused", func() bool {
+		return m.Number(`SELECT count(*) FROM leasehold.tool_state WHERE paused_until > now()`) > 0
+	})
 }
 
 func TestOutageLeavesFewCallsForReview(t *testing.T) {
