@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
 
 // Each file in testdata is a scenario with one job. One that is named after an exception must still
@@ -85,4 +87,19 @@ func loadCases(t *testing.T) map[string]scenario {
 		merged[toJSON(shared)] = scenario{c.Jobs, s.Rounds}
 	}
 	return merged
+}
+
+func TestOverrideExcusesOnlyWhatWasToldOfAnotherCall(t *testing.T) {
+	t.Parallel()
+	request := script.Request{Step: "s1"}
+	for call, want := range map[string]int{"revived": 1, "other": 0} {
+		found := judge(job{Kind: mcpJob, Steps: []script.Step{{ID: "s1", Tool: "ship"}}}, []event{
+			{kind: acted, verb: "retry-repeat-effects", task: "revived"},
+			{kind: told, task: call, request: request, outcome: script.NoEffect},
+			{kind: executed, tool: "ship", request: request},
+		})
+		if len(found) != want {
+			t.Errorf("told of the %s call: %d violations", call, len(found))
+		}
+	}
 }

@@ -127,7 +127,10 @@ func (j *activeJob) mcp(tool, arguments string) {
 	default:
 		return
 	}
-	j.history.tell(j.name, mcpClient, report)
+	j.history.add(event{
+		kind: told, job: j.name, caller: mcpClient, task: j.reply.Call,
+		request: script.Request{Step: report.Step}, outcome: report.Outcome, effect: report.Effect,
+	})
 }
 
 // readOutcome lets the client read the outcome of its task, once for each run.

@@ -60,6 +60,8 @@ type verdict struct {
 	duplicates map[string]int
 	// statements are what callers were told, and still rely on.
 	statements []event
+	// revived is a call of /mcp that the operator has retried with --repeat-effects, until the next effect.
+	revived    string
 	violations []violation
 	// guardedSince is the index since which a process has had the new rules, or 0. firstRequests has
 	// the index of each operation's first request.
@@ -141,6 +143,9 @@ func (v *verdict) action(e event) {
 			v.overrides[effect.effect] = append(v.overrides[effect.effect], e.verb)
 		}
 		v.statements = nil
+		if v.job.Kind == mcpJob {
+			v.revived = e.task
+		}
 	case e.is("submit"), e.is("retry-fresh") && v.job.Kind != mcpJob:
 		// The caller starts again, and no longer relies on a failure.
 		v.statements = filter(v.statements, func(s event) bool { return s.outcome == script.Succeeded })
@@ -168,6 +173,8 @@ func (v *verdict) request(e event) {
 	}
 	for _, s := range v.statements {
 		switch {
+		case v.revived != "" && s.task != v.revived:
+			// The client was told about another call.
 		case s.outcome == script.NoEffect && s.request.Step == e.request.Step:
 			v.fail(noEffectHolds, e, s)
 		case s.outcome == script.Undone && s.request.Step == "": // the whole task
@@ -177,7 +184,7 @@ func (v *verdict) request(e event) {
 			v.fail(undoneHolds, e, s)
 		}
 	}
-	v.effects = append(v.effects, e)
+	v.effects, v.revived = append(v.effects, e), ""
 }
 
 func (v *verdict) undo(e event) {
