@@ -64,7 +64,9 @@ func interpreters(find func(trial string) *trial) []workflow.Workflow {
 	interpret := func(ctx context.Context, run *workflow.Run, j job) (report, error) {
 		t := find(j.Trial)
 		e := &execution{trial: t, root: ctx, run: run, report: j.Earlier, release: t.begin(run.RunID())}
+		e.patchAhead = has(j.Body, func(s statement) bool { return s.Kind == "patch" })
 		err := e.block(ctx, j.Path, j.Body)
+		e.patchAhead = false
 		if len(e.collected) > 0 {
 			err = errors.Join(append(e.collected, err)...)
 		} else if e.next != nil && err == nil {
@@ -95,6 +97,8 @@ type execution struct {
 	// flaked has the local steps that have failed in this execution.
 	flaked  []string
 	jitters int
+	// patchAhead reports that this run may yet come to a patch.
+	patchAhead bool
 }
 
 func (e *execution) block(ctx context.Context, path string, list []statement) error {
@@ -485,7 +489,7 @@ func (e *execution) jitter() {
 // would always win that race.
 func (e *execution) jitterInEachRun(id string) {
 	step := fmt.Sprint(id, "-", e.run.RunID())
-	if e.edition >= 2 && has(e.Body, func(s statement) bool { return s.Kind == "patch" }) {
+	if e.edition >= 2 && e.patchAhead {
 		step = id + "-jitter" // edition 2 blocks a new step before a recorded patch
 	}
 	e.delay(step, id)

@@ -1,6 +1,7 @@
 package replay_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -57,4 +58,18 @@ func TestRarePrograms(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After the retry, the child's call races with the cancellation by its failing parent.
+func TestPatchDoesNotHideARaceFromThePerturbations(t *testing.T) {
+	t.Parallel()
+	p := fromJSON[program]([]byte(`{"Body":[{"Kind":"patch"},
+		{"Kind":"group","Variant":"siblings","N":1,"OnError":"collect","Futures":[{"Kind":"signal","Variant":"b","N":1}]},
+		{"Kind":"group","Variant":"forget","Futures":[{"Kind":"child","Body":[{"Kind":"sleep","N":1},{"Kind":"call","Variant":"quick"}]}]}]}`))
+	for perturbation := range uint64(20 * perturbations) {
+		if _, endings := runInMemory(t, p, 2, perturbation+1); slices.Contains(endings[1].Effects, "r.2.f0.1") {
+			return
+		}
+	}
+	t.Error("the call never wins")
 }
