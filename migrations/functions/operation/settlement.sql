@@ -21,9 +21,9 @@ BEGIN
   is_live := is_live OR taken_by IS DISTINCT FROM v_taken;
 END $$;
 
--- settle_operation_v2 settles an unknown operation, or a succeeded one that has a compensation or whose run has
--- ended without success. Evidence can still resolve an unknown one, but
--- it needs no decision, raises no alert, and can be archived and purged.
+-- settle_operation_v2 settles an unknown operation, or a succeeded one that has a compensation or lies in or below
+-- a failed or cancelled task. Evidence can still resolve an unknown one, but it needs no decision,
+-- raises no alert, and can be archived and purged.
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.settle_operation_v2(
   p_id text, p_revision bigint, p_by text, p_external text, p_give_up boolean, p_actor text, p_reason text
@@ -47,9 +47,10 @@ BEGIN
   IF v_op.status = 'succeeded' THEN
     SELECT * INTO v_state, v_run, v_live FROM lock_undoable_effect(v_op);
     IF v_state IS NULL AND NOT p_give_up THEN
-      SELECT e.state INTO v_state FROM stored_runs(ARRAY[v_op.run_id]) r, agent_tasks t,
-        effect_states(t.task_id, ARRAY[line_of(v_op.run_id)], 'none', true) e
-      WHERE r.status IN ('failed','cancelled') AND t.task_id = run_task(v_op.run_id) AND t.compensates IS NULL AND e.operation_id = p_id;
+      SELECT e.state INTO v_state FROM agent_tasks t, effect_states(t.task_id, ARRAY[line_of(v_op.run_id)], 'none', true) e
+      WHERE t.task_id = run_task(v_op.run_id) AND t.compensates IS NULL AND e.operation_id = p_id AND EXISTS (
+        SELECT FROM unnest(t.task_id || ARRAY(SELECT a.parent FROM parent_edges(t.task_id) a)) AS u(id), task_runs(u.id) r
+        WHERE r.task_status IN ('failed','cancelled'));
     END IF;
     outcome := CASE WHEN v_state IS NULL THEN 'terminal' WHEN v_op.revision <> p_revision THEN 'conflict' ELSE 'ok' END;
     why := CASE WHEN v_state = 'being_undone' AND v_live AND v_run IS NOT NULL

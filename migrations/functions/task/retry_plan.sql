@@ -87,12 +87,19 @@ BEGIN
 END $$;
 
 -- repeats_undone reports whether an operation of p_run's line was stopped as a repeat of another family's effect,
--- which has been undone since, or is being undone.
+-- which has been undone since, or is being undone. It is null if a purge has left no trace of that effect.
 CREATE OR REPLACE FUNCTION leasehold.repeats_undone(p_id text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_holder text := (SELECT i.repeats FROM operation_intents i WHERE i.operation_id = p_id);
 BEGIN
-  RETURN EXISTS (SELECT FROM find_operation((SELECT i.repeats FROM operation_intents i WHERE i.operation_id = p_id)) o
-                 WHERE family_root(run_task(o.run_id)) <> family_root(run_task(p_run)) AND effect_state(o, true) IN ('undone','being_undone'));
+  IF v_holder IS NULL THEN
+    RETURN false;
+  END IF;
+  RETURN coalesce(
+    (SELECT family_root(run_task(o.run_id)) <> family_root(run_task(p_run)) AND effect_state(o, true) IN ('undone','being_undone')
+     FROM find_operation(v_holder) o),
+    (SELECT h.succeeded_at IS NULL FROM operation_intents h WHERE h.operation_id = v_holder));
 END $$;
 
 -- retry_steps returns the steps of p_run, and of the descendants that its retry resumes. path is a step's id after
@@ -124,7 +131,7 @@ BEGIN
                      WHERE v_child.status = 'cancelled' AND j.run_id = v_child.run_id ORDER BY j.revision DESC LIMIT 1);
     v_anew := p_fresh AND v_step.place > 0;
     unclear := NOT p_fresh AND (v_step.unclear OR (cancelled_by IS NOT NULL AND (v_step.returned OR NOT v_step.has_failure))
-                                OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run)));
+                                OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
       WHEN NOT v_anew AND NOT repeated AND (v_step.has_failure OR (unclear AND cancelled_by IS NOT NULL AND p_named IS NOT NULL)) THEN 'keep_failure'

@@ -91,8 +91,26 @@ BEGIN
     ORDER BY c.rank LIMIT 1);
 END $$;
 
+-- child_is_outdated reports whether the outcome of an ended child rests on an effect that was undone behind its back:
+-- by an operator although it had no compensation, or in the task whose result the child has reused.
+CREATE OR REPLACE FUNCTION leasehold.child_is_outdated(p_task text) RETURNS boolean
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_run uuid := (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task);
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM (
+      SELECT DISTINCT ON (f.line, o.step_id) o.operation_id, o.status, f.task_status
+      FROM family_runs(p_task, earlier_lines(v_run) || line_of(v_run)) f, LATERAL (SELECT * FROM stored_operations(ARRAY[f.run_id]) OFFSET 0) s,
+        find_operation(s.operation_id) o
+      ORDER BY f.line, o.step_id, o.created_at DESC) c
+    WHERE CASE WHEN c.status <> 'succeeded' THEN c.task_status = 'succeeded' AND repeats_undone(c.operation_id, v_run)
+               WHEN settlement_of(c.operation_id) = 'undone' THEN NOT EXISTS (SELECT FROM find_operation(c.operation_id) o, undoable_effect(o)) END);
+END $$;
+
 -- steps_refusal returns why the steps of a retry prevent it, or no row. effects has the child, or up to 100 steps.
--- outcome: child_archived | child_compensated | chain_compensated | child_live | unknown_step | unclear.
+-- outcome: child_archived | child_compensated | compensated | chain_compensated | child_live | unknown_step | unclear.
 CREATE OR REPLACE FUNCTION leasehold.steps_refusal(p_run uuid, p_fresh boolean, p_steps text[]) RETURNS TABLE (outcome text, effects text[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -102,6 +120,7 @@ BEGIN
       SELECT 1, CASE
         WHEN s.action = 'restart' AND (SELECT r.archived FROM stored_runs(ARRAY[s.adopted]) r) THEN 'child_archived'
         WHEN s.action = 'restart' AND undo_refusal(s.adopted, false) IS NOT NULL THEN 'child_compensated'
+        WHEN NOT p_fresh AND s.action IN ('reuse','keep_failure') AND child_is_outdated(s.child) THEN 'compensated'
         WHEN p_fresh AND undo_refusal(s.adopted, false) IS NOT NULL THEN 'chain_compensated'
         -- An operator has retried it, and the fresh run would start another beside it.
         WHEN s.action = 'restart' AND s.adopted IS NULL AND (SELECT r.status <> 'succeeded' FROM agent_runs r WHERE r.run_id = p_run)

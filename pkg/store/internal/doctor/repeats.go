@@ -8,7 +8,7 @@ const intentUnguardedSQL = `
   WHERE o.capabilities ? 'once_within_ms' AND o.status <> 'cancelled'
     AND (i.operation_id IS NULL OR (i.turn IS NULL) <> (o.hold IS NOT DISTINCT FROM 'repeat'))`
 
-// Skip an earlier operation that has a compensation, because only a search of its task family shows
+// Skip an earlier operation that was settled. Skip one that has a compensation, because only a search of its family shows
 // whether that ran. An operation gets its turn no later than its first send. A deliberate repeat of a
 // purged operation cannot be checked.
 //
@@ -30,6 +30,9 @@ const repeatSentSQL = `
       AND e.turn <= i.turn AND (e.turn, e.operation_id) < (i.turn, i.operation_id)
     ORDER BY e.turn DESC LIMIT 1) earlier
   WHERE earlier.status <> 'succeeded' OR (i.follows IS DISTINCT FROM earlier.operation_id AND NOT earlier.compensable
+    AND NOT EXISTS (SELECT FROM (
+      SELECT x.kind FROM leasehold.operation_journal x WHERE x.operation_id = earlier.operation_id
+      UNION ALL SELECT x.kind FROM leasehold.archived_operation_journal x WHERE x.operation_id = earlier.operation_id OFFSET 0) j WHERE j.kind = 'settle')
     AND (i.follows IS NULL OR EXISTS (SELECT FROM sent x WHERE x.operation_id = i.follows OFFSET 0))
     AND s.first_send_at < earlier.updated_at + (s.capabilities ->> 'once_within_ms')::bigint * interval '1 millisecond')`
 
