@@ -281,7 +281,6 @@ var withoutGate = map[string]string{
 	"receive_callback":        "the remote will not repeat its callback",
 	"pause_tool":              "records a Retry-After or a refused connection",
 	"hold_tool":               "lets an operator pause a tool before opening the gate",
-	"release_tool":            "undoes hold_tool, and starts no work",
 	"pause_queue":             "lets an operator pause a queue before opening the gate",
 	"resume_queue":            "undoes pause_queue, and starts no work",
 }

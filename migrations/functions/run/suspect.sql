@@ -6,8 +6,8 @@ CREATE OR REPLACE FUNCTION leasehold.takeover_of(p leasehold.worker_leases) RETU
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN QUERY
-    SELECT j.worker, j.created_at FROM lease_journal j
-    WHERE j.run_id = p.run_id AND j.epoch = p.epoch AND j.previous_owner IS NOT NULL AND p.owner IS NOT NULL;
+    SELECT j.worker, j.created_at FROM (SELECT * FROM lease_journal x WHERE x.run_id = p.run_id ORDER BY x.epoch DESC LIMIT 1) j
+    WHERE j.previous_owner IS NOT NULL AND p.owner IS NOT NULL;
 END $$;
 
 -- is_suspect reports whether a run has lost its last two leases without progress, and has an attempt left.
