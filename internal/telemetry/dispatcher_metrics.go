@@ -35,7 +35,7 @@ func NewDispatcher(r prometheus.Registerer, toolNames ...string) *Dispatcher {
 			"Responses that arrived after their claim expired and were stored as evidence. They indicate a slow tool "+
 				"or an overloaded dispatcher.", "tool"),
 		paused: counters(r, prefix+"tool_pauses_total",
-			"Automatic pauses of a tool after a refused connection or a request to back off.", "tool"),
+			"Automatic pauses of a tool after a refused connection, a request to back off, or repeated calls that need review.", "tool"),
 		pause: counters(r, prefix+"tool_pause_seconds_total",
 			"Total duration of a tool's automatic pauses. The rate is the fraction of time spent paused.", "tool"),
 		held: counters(r, prefix+"tool_rate_wait_seconds_total",
