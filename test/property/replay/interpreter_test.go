@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -465,38 +464,4 @@ func (e *execution) scope(ctx context.Context, path string, s statement) error {
 		}
 	}
 	return nil
-}
-
-func (e *execution) units(n float64) time.Duration { return time.Duration(n * float64(e.unit)) }
-
-// timeout is a little longer in a perturbed trial. That decides the tie between a timer and a
-// timeout that a task retry has started again.
-func (e *execution) timeout(path string, n float64) time.Duration {
-	if e.perturbation == 0 {
-		return e.units(n)
-	}
-	return e.units(n) + e.noise(e.run.RawInput(), path)
-}
-
-// jitter stands for the time that real steps take. Only a perturbed trial has it.
-func (e *execution) jitter() {
-	e.jitters++
-	id := fmt.Sprint("jitter-", e.jitters)
-	e.delay(id, id)
-}
-
-// jitterInEachRun precedes what can cancel other work. A retried run replays the other delays, and
-// would always win that race.
-func (e *execution) jitterInEachRun(id string) {
-	step := fmt.Sprint(id, "-", e.run.RunID())
-	if e.edition >= 2 && e.patchAhead {
-		step = id + "-jitter" // edition 2 blocks a new step before a recorded patch
-	}
-	e.delay(step, id)
-}
-
-func (e *execution) delay(step, seed string) {
-	if e.perturbation != 0 {
-		_ = e.run.Sleep(e.root, workflow.StepID(step), e.noise(e.run.RawInput(), seed))
-	}
 }
