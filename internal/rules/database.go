@@ -26,6 +26,8 @@ const (
 // Database reads and changes the rules. It is safe for concurrent use.
 type Database struct {
 	pool *pgxpool.Pool
+	// first makes callers wait for one read. Each run of a starting worker would otherwise make its own.
+	first sync.Once
 
 	mu     sync.Mutex // guards the fields below
 	recent InForce
@@ -55,6 +57,11 @@ const rulesInForceSQL = `SELECT leasehold.rules_in_force()`
 
 // Recent returns the rules that were in force at most a second ago. With an error, it returns the last known ones.
 func (d *Database) Recent(ctx context.Context) (InForce, error) {
+	d.first.Do(func() { _, _ = d.refresh(ctx) }) // after a failure, each caller gets its own error
+	return d.refresh(ctx)
+}
+
+func (d *Database) refresh(ctx context.Context) (InForce, error) {
 	d.mu.Lock()
 	known, due := d.recent, time.Since(d.readAt) >= maxAge
 	if due && !d.readAt.IsZero() {

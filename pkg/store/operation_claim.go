@@ -123,10 +123,11 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 		err := row.Scan(nil, nil, nil, nil, nil, &op.Tool, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, &r.limit, &r.retryMS)
 		return r, err
 	}
+	// pgx would parse the JSON for a json.RawMessage. It only copies bytes.
 	err := row.Scan((*string)(&op.Claim.OperationID), (*int64)(&op.Claim.Revision), &run,
 		(*string)(&op.StepID), (*int32)(&op.EffectVersion), &op.Tool, &op.Digest, &op.Attempt, &first, &remote,
 		&waitedMS, (*int64)(&op.Fence.Incarnation), (*int64)(&op.Fence.Epoch),
-		&op.Body, &op.Capabilities, &r.lane, &r.head, &r.limit, &r.retryMS)
+		(*[]byte)(&op.Body), (*[]byte)(&op.Capabilities), &r.lane, &r.head, &r.limit, &r.retryMS)
 	op.RunID, op.FirstSentAt, op.RemoteID, op.Waited = run.Bytes, first.Time, remote.String, millis(waitedMS)
 	return r, err
 }
