@@ -223,7 +223,7 @@ linters:
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/pkg/internal/contexts
-            - github.com/leasehold/leasehold/pkg/internal/edition
+            - github.com/leasehold/leasehold/pkg/internal/stepctx
             - github.com/leasehold/leasehold/pkg/internal/missing
             - github.com/leasehold/leasehold/pkg/internal/rejection
             - github.com/leasehold/leasehold/pkg/internal/retryafter

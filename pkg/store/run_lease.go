@@ -24,34 +24,39 @@ const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, que
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
 // -- name: AcquireRuns
-const acquireRunsSQL = `SELECT outcome, keyed, edition, ` + acquiredColumns + `
-  FROM leasehold.acquire_runs_v3($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7)`
+const acquireRunsSQL = `SELECT outcome, keyed, edition, priority, ` + acquiredColumns + `
+  FROM leasehold.acquire_runs_v3($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7, $8)`
+
+// offeredRun is a row of acquireRunsSQL.
+type offeredRun struct {
+	Acquired
+	outcome  string
+	priority int
+}
 
 // AcquireRuns takes up to len(r.Owners) runs (at most 100) from the queue. An empty queue yields an
 // empty list. After a lost reply it looks the runs up by owner, so no acquired run is forgotten.
 func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, error) {
 	s.warmRenewalPools()
 	owners := mapSlice(r.Owners, protocol.Owner.String)
-	type offered struct {
-		Acquired
-		outcome string
-	}
+	turns := s.turns.of(r)
 	args := func(repeat bool) []any {
-		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition}
+		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition, turns}
 	}
 	acquire := retried("acquire runs", acquireRunsSQL, args(false)...)
 	acquire.retryArgs = args(true)
-	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offered, error) {
+	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offeredRun, error) {
 		var (
-			o       offered
+			o       offeredRun
 			keyed   bool
 			edition int
 			err     error
 		)
-		o.Acquired, err = scanAcquired(row, &o.outcome, &keyed, &edition)
+		o.Acquired, err = scanAcquired(row, &o.outcome, &keyed, &edition, &o.priority)
 		o.TTL, o.Keyed, o.Edition = r.TTL, keyed, edition
 		return o, err
 	})
+	s.turns.record(r, list)
 	out := make([]Acquired, 0, len(list))
 	for _, o := range list {
 		switch {

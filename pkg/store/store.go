@@ -55,6 +55,7 @@ type Store struct {
 	channels      *channelStatus
 	pingInterval  time.Duration // how often an idle listener is pinged
 	lanes         *laneMarks
+	turns         runTurns
 	swept         sweepCursor
 	incarnations  *incarnationGuard
 	monitor       *dbconn.Monitor // of all connections

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/edition"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -69,7 +69,7 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 		return nil, err
 	}
 	began := time.Now()
-	value, err := fn(edition.With(ctx, r.state.Edition))
+	value, err := fn(stepctx.WithEdition(ctx, r.state.Edition))
 	if err != nil {
 		return nil, r.fail(id, r.awaitWorker(ctx, err))
 	}
@@ -77,7 +77,7 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 	if err != nil {
 		return nil, r.fail(id, fmt.Errorf("encode result of step %q: %w", id, err))
 	}
-	rec := record{Do: result, Millis: time.Since(began).Milliseconds(), Model: textstream.IsReply(resultType)}
+	rec := record{Do: result, Millis: time.Since(began).Milliseconds(), Model: textstream.IsReply(resultType), NoProgress: !stepctx.IsProgress(ctx)}
 	if err := r.save(ctx, RecordStep, id, rec, resultType); err != nil {
 		return nil, r.fail(id, err)
 	}

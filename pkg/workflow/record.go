@@ -12,6 +12,8 @@ type record struct {
 	Do json.RawMessage `json:"do,omitempty"`
 	// Millis is how long Do took.
 	Millis int64 `json:"ms,omitempty"`
+	// NoProgress marks a Do that only records a takeover. It does not reset the attempts.
+	NoProgress bool `json:"no_progress,omitempty"`
 	// Model marks a Do whose result is a model's reply, for the task's stream. Replay ignores it.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`

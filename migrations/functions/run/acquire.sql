@@ -1,20 +1,22 @@
 -- Acquiring leases. Each acquisition has a new owner and raises the run's epoch by one.
 
--- acquire_runs_v2 takes one run from the queue for each owner, and waits for no lock. It skips
+-- acquire_runs_v3 takes one run from the queue for each owner, and waits for no lock. It skips
 -- paused queues, and runs whose journal format is newer than p_format. With p_repeat, after a lost
 -- response, it first returns the leases that these owners already hold.
 --
 -- outcome: ok | busy (the run is locked or has an owner) | missing (it has ended) | admitted.
 -- 'admitted' asks the caller to notify workers; if the row has a run, that run has got a signal.
--- keyed says that the run has a concurrency slot.
-CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v2(
-  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer
+-- keyed says that the run has a concurrency slot. A run gets p_edition at its first acquisition, unless it resumes
+-- another. With p_turns, tenants take turns (turn.sql).
+CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v3(
+  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer,
+  p_edition integer, p_turns jsonb
 ) RETURNS TABLE (
   outcome text,
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
   status text, revision bigint, attempts integer, deadline timestamptz,
   takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean
+  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean, edition integer, priority integer
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -30,21 +32,23 @@ DECLARE
   v_at      timestamptz;
 BEGIN
   IF p_repeat THEN
-    RETURN QUERY SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0)
-    FROM describe_leases(ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL)) a;
+    RETURN QUERY SELECT 'ok', a.*, t.*
+    FROM describe_leases(ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL)) a,
+         run_terms(a.run_id, 1) t;
     IF FOUND THEN
       RETURN;
     END IF;
   END IF;
   v_runs := refresh_queue();
   IF cardinality(v_runs) > 0 THEN
-    RETURN QUERY SELECT 'admitted', a.*, false FROM unnest(v_runs) AS n(id), not_acquired(n.id, NULL, NULL) a;
+    RETURN QUERY SELECT 'admitted', a.*, false, 1, 0 FROM unnest(v_runs) AS n(id), not_acquired(n.id, NULL, NULL) a;
   END IF;
-  v_runs := lock_queue_heads(p_workflows, p_queues, least(cardinality(p_owner), 100), p_worker, p_format);
+  v_runs := lock_queue_heads(p_workflows, p_queues, least(cardinality(p_owner), 100), p_worker, p_format, p_turns);
   IF cardinality(v_runs) = 0 THEN
     RETURN;
   ELSIF cardinality(v_runs) = 1 THEN
-    RETURN QUERY SELECT 'ok', a.*, false FROM start_new_run(v_runs[1], p_owner[1], v_ttl, p_worker, p_format) a;
+    RETURN QUERY SELECT 'ok', a.*, false, t.edition, t.priority
+    FROM start_new_run(v_runs[1], p_owner[1], v_ttl, p_worker, p_format, p_edition) a, run_terms(a.run_id, p_edition) t;
     IF FOUND THEN
       RETURN;
     END IF;
@@ -62,13 +66,22 @@ BEGIN
   v_free := ARRAY(SELECT l FROM unnest(v_locked) AS l WHERE lease_is_free(l, v_at) AND (l.owner = ANY (p_owner)) IS NOT TRUE);
 
   IF cardinality(v_free) < cardinality(v_runs) THEN
-    RETURN QUERY SELECT s.outcome, a.*, false FROM skip_queued_runs(v_runs, v_locked, v_free) s, not_acquired(s.run_id, NULL, NULL) a;
+    RETURN QUERY SELECT s.outcome, a.*, false, 1, 0 FROM skip_queued_runs(v_runs, v_locked, v_free) s, not_acquired(s.run_id, NULL, NULL) a;
   END IF;
   RETURN QUERY
-    SELECT 'ok', a.*, EXISTS (SELECT FROM run_slots s WHERE s.run_id = a.run_id OFFSET 0)
-    FROM start_leases(v_free, p_owner[1:cardinality(v_free)], v_pending, v_limited, v_ttl, p_worker, v_at) a;
+    SELECT 'ok', a.*, t.*
+    FROM start_leases(v_free, p_owner[1:cardinality(v_free)], v_pending, v_limited, v_ttl, p_worker, p_edition, v_at) a,
+         run_terms(a.run_id, p_edition) t;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v2 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v3 TO leasehold_worker;
+
+-- run_terms returns the last columns of acquire_runs_v3. It sees the run as it was before the calling statement. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.run_terms(p_run uuid, p_edition integer) RETURNS TABLE (keyed boolean, edition integer, priority integer)
+LANGUAGE sql STABLE ROWS 1 AS $$
+  SELECT EXISTS (SELECT FROM leasehold.run_slots s WHERE s.run_id = p_run OFFSET 0),
+         leasehold.edition_of(leasehold.acquired_format(r, p_edition)), r.priority
+  FROM leasehold.agent_runs r WHERE r.run_id = p_run OFFSET 0
+$$;
 
 -- refresh_queue makes due timers ready, admits runs to their concurrency slots and delivers pending
 -- signals. It returns a null element if it admitted runs, and each run that got a signal.
@@ -104,8 +117,9 @@ END $$;
 -- The heads of the queues are merged without a lock, and then locked in that order. Locking each
 -- head would hide rows that this call does not take from other workers. If too many are taken or
 -- reserved, the merge is repeated with longer heads.
-CREATE OR REPLACE FUNCTION leasehold.lock_queue_heads(p_workflows text[], p_queues text[], p_limit integer, p_worker text, p_format integer)
-RETURNS uuid[]
+CREATE OR REPLACE FUNCTION leasehold.lock_queue_heads(
+  p_workflows text[], p_queues text[], p_limit integer, p_worker text, p_format integer, p_turns jsonb
+) RETURNS uuid[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_found uuid[] := '{}';
@@ -124,6 +138,9 @@ BEGIN
                ORDER BY q.priority, q.run_created_at, q.available_at LIMIT v_depth) h
       ORDER BY h.priority, h.run_created_at, h.available_at, h.place LIMIT v_depth);
     EXIT WHEN cardinality(v_runs) = 0;
+    IF p_turns IS NOT NULL AND cardinality(v_runs) >= p_limit THEN
+      v_runs := order_by_turns(v_runs, p_workflows, p_queues, p_turns);
+    END IF;
     v_found := v_found || ARRAY(
       SELECT k.run_id FROM unnest(v_runs) AS c(id)
       CROSS JOIN LATERAL (
@@ -215,7 +232,7 @@ BEGIN
   PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- before its wait row, as in wake_runs
   RETURN QUERY
     SELECT CASE WHEN a.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, a.*
-    FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, v_at) a;
+    FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, 1, v_at) a;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 
@@ -226,7 +243,7 @@ GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 -- A fresh run comes with its input if that is small, which saves the worker a read.
 CREATE OR REPLACE FUNCTION leasehold.start_leases(
   p_lease leasehold.worker_leases[], p_owner text[], p_pending boolean, p_limited boolean,
-  p_ttl interval, p_worker text, p_at timestamptz
+  p_ttl interval, p_worker text, p_edition integer, p_at timestamptz
 ) RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -271,6 +288,7 @@ BEGIN
     UPDATE agent_runs r
     SET attempts = CASE WHEN r.run_id = ANY (v_exhausted) THEN r.attempts ELSE r.attempts + 1 END,
         revision = CASE WHEN r.status = 'pending' THEN r.revision + 1 ELSE r.revision END,
+        journal_format = CASE WHEN r.run_id = ANY (v_exhausted) THEN r.journal_format ELSE acquired_format(r, p_edition) END,
         status = 'running',
         updated_at = p_at
     FROM taken t WHERE r.run_id = ANY (ARRAY[t.run_id])
@@ -294,7 +312,7 @@ END $$;
 
 -- start_new_run is the fast path of start_leases for one pending run without a deadline, a slot or an
 -- earlier run. It returns no row for any other. The caller has locked the run's queue row.
-CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer)
+CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer, p_edition integer)
 RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -312,7 +330,8 @@ BEGIN
   PERFORM enter_gate(false);
   v.read_at := clock_timestamp();
   UPDATE worker_leases l SET owner = p_owner, epoch = v.epoch, expires_at = v.read_at + p_ttl, updated_at = v.read_at WHERE l.run_id = p_run;
-  UPDATE agent_runs r SET attempts = 1, revision = 1, status = 'running', updated_at = v.read_at WHERE r.run_id = p_run;
+  UPDATE agent_runs r SET attempts = 1, revision = 1, status = 'running', journal_format = acquired_format(r, p_edition), updated_at = v.read_at
+  WHERE r.run_id = p_run;
   INSERT INTO lease_journal (run_id, epoch, owner, worker, created_at) VALUES (p_run, v.epoch, p_owner, p_worker, v.read_at);
   INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)
   VALUES (p_run, 1, 'start', p_owner, v.epoch, gen_random_uuid(), v.read_at);

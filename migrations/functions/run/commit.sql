@@ -180,6 +180,11 @@ BEGIN
   IF 'fail' = ANY (p_kinds) THEN PERFORM write_failures(p_writes, p_at); END IF;
 END $$;
 
+-- is_progress reports whether a write resets its run's attempts. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.is_progress(p_action text, p_payload jsonb) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS
+$$ SELECT p_action IN ('plan','checkpoint','event') OR (p_action = 'step' AND (p_payload ? 'no_progress') IS NOT TRUE) $$;
+
 -- append_entries journals each write, advances its run by one revision and renews its lease.
 CREATE OR REPLACE FUNCTION leasehold.append_entries(p_writes leasehold.run_write[], p_payloads jsonb[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -199,7 +204,7 @@ BEGIN
         failure     = CASE w.kind WHEN 'fail' THEN coalesce(p_payloads[w.item], 'null') END,
         finished_at = CASE WHEN w.kind IN ('complete','fail') THEN p_at END,
         -- Progress resets the attempts, and a park returns the current one.
-        attempts    = CASE WHEN w.action IN ('step','plan','checkpoint','event') THEN 0
+        attempts    = CASE WHEN is_progress(w.action, p_payloads[w.item]) THEN 0
                            WHEN w.kind = 'park' THEN greatest(r.attempts - 1, 0) ELSE r.attempts END,
         journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND p_payloads[w.item] ? 'events')
                               THEN greatest(r.journal_format, 2) ELSE r.journal_format END,

@@ -31,7 +31,7 @@ BEGIN
   UPDATE agent_runs r
   SET revision   = p_expected + 1,
       checkpoint = CASE p_kind WHEN 'checkpoint' THEN coalesce(p_payload, 'null') ELSE r.checkpoint END,
-      attempts   = 0,
+      attempts   = CASE WHEN is_progress(p_kind, p_payload) THEN 0 ELSE r.attempts END,
       updated_at = v_at
   WHERE r.run_id = p_run;
   IF p_ttl_ms IS NOT NULL THEN
@@ -109,7 +109,7 @@ BEGIN
       status      = CASE q.kind WHEN 'complete' THEN 'succeeded' ELSE r.status END,
       checkpoint  = CASE q.kind WHEN 'checkpoint' THEN coalesce(q.payload, 'null') ELSE r.checkpoint END,
       result      = CASE q.kind WHEN 'complete' THEN coalesce(q.payload, 'null') END,
-      attempts    = CASE q.kind WHEN 'complete' THEN r.attempts ELSE 0 END,
+      attempts    = CASE WHEN is_progress(q.kind, q.payload) THEN 0 ELSE r.attempts END,
       journal_format = CASE WHEN q.i = ANY (v_once) THEN greatest(r.journal_format, 3) ELSE r.journal_format END,
       updated_at  = v_at,
       finished_at = CASE q.kind WHEN 'complete' THEN v_at END

@@ -184,8 +184,8 @@ BEGIN
     VALUES (v_new, v_task, 'pending', v_run.tenant_id, 'compensation', v_run.queue, v_run.priority, v_input,
             v_run.max_attempts, p_at, p_at);
     INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, p_at);
-    INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-    VALUES (v_new, 'compensation', v_run.queue, v_run.priority, p_at, true);
+    INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+    VALUES (v_new, v_run.tenant_id, 'compensation', v_run.queue, v_run.priority, p_at, true);
     INSERT INTO failover_tasks (task_id, incarnation) SELECT v_task, f.incarnation FROM failover_tasks f WHERE f.task_id = v_run.task_id;
     PERFORM write_audit('leasehold', 'compensate', v_task, v_new, NULL, 'a run that ' ||
       CASE v_run.status WHEN 'failed' THEN 'failed' WHEN 'cancelled' THEN 'was cancelled' ELSE 'its parent compensates' END || ' has effects to undo',

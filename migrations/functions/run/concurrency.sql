@@ -31,8 +31,8 @@ BEGIN
     PERFORM request_slots(ARRAY[p_run], NULL, p_at);
     RETURN;
   END IF;
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  SELECT r.run_id, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = p_run;
+  INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+  SELECT r.run_id, r.tenant_id, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = p_run;
 END $$;
 
 -- keeps_slot reports whether a run that has ended still needs its slot for an undo. A failed undo frees it.
@@ -106,9 +106,9 @@ BEGIN
   WITH admitted AS (
     UPDATE run_slots s SET state = 'admitted' WHERE s.run_id = ANY (v_admitted) RETURNING s.run_id, s.available_at
   )
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  SELECT a.run_id, r.workflow, r.queue, r.priority, a.available_at, true
-  FROM admitted a CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority FROM agent_runs x WHERE x.run_id = a.run_id OFFSET 0) r
+  INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+  SELECT a.run_id, r.tenant_id, r.workflow, r.queue, r.priority, a.available_at, true
+  FROM admitted a CROSS JOIN LATERAL (SELECT x.tenant_id, x.workflow, x.queue, x.priority FROM agent_runs x WHERE x.run_id = a.run_id OFFSET 0) r
   ON CONFLICT DO NOTHING;  -- a row that was inserted by hand must not fail every poll
   RETURN true;
 END $$;

@@ -40,8 +40,8 @@ BEGIN
            d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes), 2), d.at, d.at
     FROM derived d
   ), queued AS (
-    INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-    SELECT d.run_id, d.workflow, d.queue, d.priority, d.at, true FROM derived d WHERE d.concurrency_key IS NULL
+    INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+    SELECT d.run_id, d.tenant_id, d.workflow, d.queue, d.priority, d.at, true FROM derived d WHERE d.concurrency_key IS NULL
   )
   SELECT array_agg(d.run_id ORDER BY d.at) INTO v_keyed FROM derived d WHERE d.concurrency_key IS NOT NULL;
   INSERT INTO worker_leases (run_id, updated_at) SELECT * FROM unnest(p_new, p_times);

@@ -4,37 +4,11 @@
 CREATE OR REPLACE FUNCTION leasehold.edition_of(p_format integer) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_format >= 4 THEN 2 ELSE 1 END $$;
 
--- acquire_runs_v3 is acquire_runs_v2 with each run's edition. A run gets p_edition at its first acquisition,
--- unless it resumes another.
-CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v3(
-  p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer, p_edition integer
-) RETURNS TABLE (
-  outcome text,
-  run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
-  status text, revision bigint, attempts integer, deadline timestamptz,
-  takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean, edition integer
-)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
-BEGIN
-  RETURN QUERY
-    SELECT a.*, CASE WHEN a.outcome <> 'ok' OR a.exhausted IS NOT NULL THEN 1
-                     ELSE fix_edition(a.run_id, a.fresh AND a.attempts = 1 AND p_edition >= 2) END
-    FROM acquire_runs_v2(p_owner, p_workflows, p_queues, p_ttl_ms, p_worker, p_repeat, p_format) a;
-END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v3 TO leasehold_worker;
-
--- fix_edition returns the edition of a run that the caller has just acquired. p_raise makes it 2.
-CREATE OR REPLACE FUNCTION leasehold.fix_edition(p_run uuid, p_raise boolean) RETURNS integer
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-BEGIN
-  IF p_raise THEN
-    UPDATE agent_runs r SET journal_format = 4 WHERE r.run_id = p_run AND r.journal_format < 4;
-    RETURN 2;
-  END IF;
-  RETURN (SELECT edition_of(r.journal_format) FROM agent_runs r WHERE r.run_id = p_run);
-END $$;
+-- acquired_format is the journal format of p after a worker of p_edition has acquired it. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.acquired_format(p leasehold.agent_runs, p_edition integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN p_edition >= 2 AND p.revision <= 1 AND p.attempts = 0 AND p.resumed_from IS NULL THEN 4 ELSE p.journal_format END
+$$;
 
 -- journaled_shape returns the fields of the newest shape with one of the names, in a run or those that it resumes.
 CREATE OR REPLACE FUNCTION leasehold.journaled_shape(p_run uuid, p_names text[]) RETURNS jsonb

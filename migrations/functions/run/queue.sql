@@ -7,9 +7,9 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 BEGIN
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT i.id, r.workflow, r.queue, r.priority, p_at, true, r.created_at FROM unnest(p_runs) AS i(id)
-  CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.priority, x.created_at FROM agent_runs x WHERE x.run_id = i.id OFFSET 0) r
+  INSERT INTO run_queue AS q (run_id, tenant_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT i.id, r.tenant_id, r.workflow, r.queue, r.priority, p_at, true, r.created_at FROM unnest(p_runs) AS i(id)
+  CROSS JOIN LATERAL (SELECT x.tenant_id, x.workflow, x.queue, x.priority, x.created_at FROM agent_runs x WHERE x.run_id = i.id OFFSET 0) r
   ORDER BY i.id
   ON CONFLICT (run_id) DO UPDATE SET available_at = least(q.available_at, p_at), ready = true;
 END $$;

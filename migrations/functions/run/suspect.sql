@@ -10,13 +10,21 @@ BEGIN
     WHERE j.previous_owner IS NOT NULL AND p.owner IS NOT NULL;
 END $$;
 
--- is_suspect reports whether a run has lost its last two leases without progress, and has an attempt left.
+-- lost_leases counts the leases that a run has lost since its last progress. Attempts that ended in errors do not count.
+CREATE OR REPLACE FUNCTION leasehold.lost_leases(p_run uuid, p_attempts integer) RETURNS integer
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT count(j.previous_owner) FROM (
+           SELECT x.previous_owner FROM lease_journal x WHERE x.run_id = p_run ORDER BY x.epoch DESC LIMIT greatest(p_attempts - 1, 0)) j)
+       + (SELECT count(l.owner) FROM worker_leases l WHERE l.run_id = p_run AND l.expires_at <= now());
+END $$;
+
+-- is_suspect reports whether a run has lost its last lease and an earlier one, and has an attempt left.
 CREATE OR REPLACE FUNCTION leasehold.is_suspect(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN EXISTS (
-    SELECT FROM agent_runs r, worker_leases l, takeover_of(l)
-    WHERE r.run_id = p_run AND l.run_id = p_run AND r.attempts >= 2 AND r.attempts < r.max_attempts AND l.expires_at <= now());
+  RETURN (SELECT r.attempts < r.max_attempts AND l.owner IS NOT NULL AND l.expires_at <= now() AND lost_leases(p_run, r.attempts) >= 2
+          FROM agent_runs r, worker_leases l WHERE r.run_id = p_run AND l.run_id = p_run) IS TRUE;
 END $$;
 
 -- next_suspect returns the suspect among p_runs that a worker may take, or null while it tries another. The one

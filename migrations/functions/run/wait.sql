@@ -112,8 +112,8 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   UPDATE worker_leases l SET owner = NULL, expires_at = p_at, updated_at = p_at
   FROM unnest(p_writes) w WHERE l.run_id = ANY (ARRAY[w.run_id]) AND w.kind IN ('park','retry');
-  INSERT INTO run_queue AS q (run_id, workflow, queue, priority, available_at, ready, run_created_at)
-  SELECT w.run_id, r.workflow, r.queue, (w.run).priority, t.due, t.due <= p_at, r.created_at
+  INSERT INTO run_queue AS q (run_id, tenant_id, workflow, queue, priority, available_at, ready, run_created_at)
+  SELECT w.run_id, (w.run).tenant_id, r.workflow, r.queue, (w.run).priority, t.due, t.due <= p_at, r.created_at
   FROM unnest(p_writes) w
   CROSS JOIN LATERAL (SELECT least(p_at + w.delay_ms * interval '1 millisecond', (w.run).deadline)) AS t(due)
   CROSS JOIN LATERAL (SELECT x.workflow, x.queue, x.created_at FROM agent_runs x WHERE x.run_id = w.run_id OFFSET 0) r

@@ -57,10 +57,10 @@ BEGIN
   WHERE q.created;
   INSERT INTO worker_leases (run_id, updated_at)
   SELECT q.run_id, v_at FROM unnest(v_new, v_run) AS q(created, run_id) WHERE q.created;
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  SELECT q.run_id, q.workflow, q.queue, q.priority, coalesce(q.available_at, v_at), coalesce(q.available_at, v_at) <= v_at
-  FROM unnest(v_new, v_run, p_workflow, p_queue, p_priority, p_available_at, p_key)
-         AS q(created, run_id, workflow, queue, priority, available_at, key)
+  INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+  SELECT q.run_id, q.tenant, q.workflow, q.queue, q.priority, coalesce(q.available_at, v_at), coalesce(q.available_at, v_at) <= v_at
+  FROM unnest(v_new, v_run, p_tenant, p_workflow, p_queue, p_priority, p_available_at, p_key)
+         AS q(created, run_id, tenant, workflow, queue, priority, available_at, key)
   WHERE q.created AND q.key IS NULL;
   IF array_remove(p_key, NULL) <> '{}' THEN
     PERFORM request_slots(array_agg(q.run_id), array_agg(q.available_at), v_at)
@@ -113,8 +113,8 @@ BEGIN
   VALUES (v_run, p_task, 'pending', p_tenant, p_workflow, p_queue, p_priority, coalesce(p_input, 'null'), p_max_attempts,
           p_deadline, v_at, v_at, first_journal_format(p_workflow, p_input));
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_run, v_at);
-  INSERT INTO run_queue (run_id, workflow, queue, priority, available_at, ready)
-  VALUES (v_run, p_workflow, p_queue, p_priority, coalesce(p_available_at, v_at), coalesce(p_available_at, v_at) <= v_at);
+  INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
+  VALUES (v_run, p_tenant, p_workflow, p_queue, p_priority, coalesce(p_available_at, v_at), coalesce(p_available_at, v_at) <= v_at);
   INSERT INTO audit_log (actor, database_role, action, task_id, run_id, created_at) VALUES (p_actor, session_user, 'create', p_task, v_run, v_at);
   RETURN v_run;
 END $$;

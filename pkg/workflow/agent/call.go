@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/edition"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
@@ -148,7 +148,7 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 // reclassify decides whether the run can wait, or repeat the request without its images or reasoning.
 func (a *agent) reclassify(ctx context.Context, failure ModelError, question Request) ModelError {
 	switch {
-	case failure.Kind == Rejected && failure.Account && (a.in.Conversation || edition.Of(ctx) >= 2):
+	case failure.Kind == Rejected && failure.Account && (a.in.Conversation || stepctx.Edition(ctx) >= 2):
 		failure.Kind = Unavailable
 	case failure.Kind == ReasoningRejected && !slices.ContainsFunc(question.Messages, Message.hasExtra):
 		failure.Kind = Rejected

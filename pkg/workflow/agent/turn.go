@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -25,11 +26,14 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 	var tried retries
 	// overflows counts ContextFull errors since the last compaction.
 	overflows := 0
+	// A call that was lost with its worker is no progress, and neither is the next request. A run that kills
+	// its worker would otherwise never use up its attempts.
+	interrupted := false
 	for at := (attempt{turn, 1}); ; at.number++ {
 		// Only the execution that commits a request may send it. To any other execution, a request
 		// without a reply may have been sent already.
 		mine := false
-		req, err := workflow.Do(ctx, a.run, at.step("request"), func(context.Context) (request, error) {
+		req, err := workflow.Do(stepctx.WithProgress(ctx, !interrupted), a.run, at.step("request"), func(context.Context) (request, error) {
 			mine = true
 			return a.newRequest(tried, overflows)
 		})
@@ -42,7 +46,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			}
 			continue
 		}
-		reply, err := workflow.Do(ctx, a.run, at.step("reply"), func(ctx context.Context) (Reply, error) {
+		reply, err := workflow.Do(stepctx.WithProgress(ctx, mine), a.run, at.step("reply"), func(ctx context.Context) (Reply, error) {
 			if !mine {
 				return a.lostReply(req, "the worker stopped before the reply was stored"), nil
 			}
@@ -52,6 +56,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			return Reply{}, err
 		}
 		a.charge(reply)
+		interrupted = reply.Failure == Lost && reply.NextModel == "" && reply.RetryMS == 0
 
 		switch {
 		case reply.Failure == "" && reply.Compacts == 0:

@@ -1,0 +1,107 @@
+package store_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func (b *bundle) queueFor(tenant, workflow string, priority, n int) {
+	b.t.Helper()
+	b.asSuperuser(fmt.Sprintf(`SELECT count(*) FROM generate_series(1, %d) i, leasehold.insert_tasks(ARRAY[i || '-' || gen_random_uuid()],
+	  ARRAY[replace('%s', '#', i::text)], '{%s}', '{default}', '{1}', '{d}', '{%d}', '{10}', '{NULL}', '{NULL}', '{NULL}', 'test', NULL, NULL, NULL)`,
+		n, tenant, workflow, priority))
+}
+
+// takeTurns makes one acquisition of each size under edition 2, and returns the sorted tenants of each.
+func (b *bundle) takeTurns(sizes ...int) string {
+	b.t.Helper()
+	var batches []string
+	for _, n := range sizes {
+		got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
+			Owners: newOwners(n), Workflows: []string{"wf", "zz", "wf"}, Queues: []string{"default"}, TTL: time.Hour, Edition: 2,
+		})
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		var tenants []string
+		for _, a := range got {
+			tenants = append(tenants, a.Tenant)
+		}
+		slices.Sort(tenants)
+		batches = append(batches, strings.Join(tenants, ""))
+	}
+	return strings.Join(batches, " ")
+}
+
+func TestTenantsTakeTurnsOnceTheFleetHasEdition2(t *testing.T) {
+	t.Parallel()
+	for edition, want := range map[int]string{1: "bu b b b bb bbbbbb bbbbbb", 2: "au b c a bc abbbcc bbbbbb"} {
+		b := setup(t)
+		b.reportAs("other", rules.Report{Edition: edition})
+		b.queueFor("b", "wf", 0, 50)
+		b.queueFor("c", "zz", 0, 4)
+		b.queueFor("a", "wf", 0, 3)
+		b.queueFor("u", "wf", -1, 1)
+		b.queueFor("l", "wf", 1, 1)
+		if got := b.takeTurns(2, 1, 1, 1, 2, 6, 6); got != want {
+			t.Errorf("edition %d: took %q, want %q", edition, got, want)
+		}
+	}
+}
+
+func TestUrgentRunsDoNotResetTheTurnsOfOthers(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.reportAs("other", rules.Report{Edition: 2})
+	b.queueFor("a", "wf", 0, 5)
+	b.queueFor("b", "wf", 0, 5)
+	for _, want := range []string{"z a", "z b", "z a"} {
+		b.queueFor("z", "wf", -1, 1)
+		if got := b.takeTurns(1, 1); got != want {
+			t.Fatalf("took %q, want %q", got, want)
+		}
+	}
+}
+
+func TestTurnsReadNeitherAllRunsNorAllTenants(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.reportAs("other", rules.Report{Edition: 2})
+	conn, err := b.db.Pool(t, "worker").Acquire(b.ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Release()
+	const entries = `SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid))::bigint FROM pg_index WHERE indrelid = 'leasehold.run_queue'::regclass`
+	take := func(turns string) (read int) {
+		var before int
+		batch := &pgx.Batch{}
+		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&before) })
+		batch.Queue(`SELECT FROM leasehold.acquire_runs_v3(ARRAY[gen_random_uuid(), gen_random_uuid()]::text[], '{wf}', '{default}', 60000, 'w', false, 4, 2,
+		  nullif($1, '')::jsonb)`, turns)
+		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&read) })
+		if err := conn.SendBatch(b.ctx, batch).Close(); err != nil {
+			t.Fatal(err)
+		}
+		return read - before
+	}
+	// The session keeps the plans that it makes for these two rows.
+	b.queueFor("t#", "wf", 0, 2)
+	take("{}")
+	for _, tenant := range []string{"a", "t#"} {
+		b.queueFor(tenant, "wf", 0, 600)
+		for _, turns := range []string{"", "{}", `{"0":"t5"}`} {
+			if read := take(turns); read > 50 {
+				t.Errorf("after queuing for %s, turns %q read %d index entries", tenant, turns, read)
+			}
+		}
+	}
+}
