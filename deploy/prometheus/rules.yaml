@@ -34,6 +34,22 @@ groups:
         annotations:
           summary: '{{ $value }} runs are blocked because their code does not match their journal.'
           runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsblocked
+      - alert: LeaseholdRunsStuck
+        expr: >-
+          max by (cause) (leasehold_runs_stuck_overdue) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $value }} runs have long been stuck with the cause {{ $labels.cause }}.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsstuck
+      - alert: LeaseholdNotificationsRefused
+        expr: >-
+          max(leasehold_events_undelivered) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The notifications of {{ $value }} events were refused.'
+          runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdnotificationsrefused
       - alert: LeaseholdRetentionFailing
         expr: >-
           max(leasehold_retention_failures) > 0

@@ -33,6 +33,20 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing"}', eval_time: 4m}
       - {expr: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdRunsBlocked", alertstate="firing", severity="page"}', value: 1}]}
+  - name: LeaseholdRunsStuck
+    interval: 10s
+    input_series:
+      - {series: 'leasehold_runs_stuck_overdue{cause="model_down"}', values: '1x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="LeaseholdRunsStuck", alertstate="firing"}', eval_time: 30s}
+      - {expr: 'ALERTS{alertname="LeaseholdRunsStuck", alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdRunsStuck", alertstate="firing", cause="model_down", severity="ticket"}', value: 1}]}
+  - name: LeaseholdNotificationsRefused
+    interval: 10s
+    input_series:
+      - {series: 'leasehold_events_undelivered', values: '1x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="LeaseholdNotificationsRefused", alertstate="firing"}', eval_time: 4m}
+      - {expr: 'ALERTS{alertname="LeaseholdNotificationsRefused", alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdNotificationsRefused", alertstate="firing", severity="ticket"}', value: 1}]}
   - name: LeaseholdRetentionFailing
     interval: 1m
     input_series:
@@ -276,6 +290,8 @@ tests:
       - {series: 'tool_operation_unknown_oldest_age_seconds', values: '30x200'}
       - {series: 'leasehold_operations_needing_a_person', values: '0x200'}
       - {series: 'leasehold_runs_blocked', values: '0x200'}
+      - {series: 'leasehold_runs_stuck_overdue{cause="limit"}', values: '0x200'}
+      - {series: 'leasehold_events_undelivered', values: '0x200'}
       - {series: 'leasehold_retention_failures', values: '0x200'}
       - {series: 'leasehold_contradictions_open', values: '0x200'}
       - {series: 'leasehold_operations_needing_approval_oldest_age_seconds', values: '600x200'}

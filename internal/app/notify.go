@@ -36,8 +36,11 @@ func notificationRoutes(cfg *config.Config, reg *tools.Registry) ([]store.Notifi
 }
 
 // notify polls for events until ctx ends. Its failures affect nothing else.
-func notify(ctx context.Context, env Env, route store.NotificationRoute, every time.Duration) {
+func notify(ctx context.Context, env Env, route store.NotificationRoute, stuck *stuckWatch, every time.Duration) {
 	for failures := 0; ; {
+		if slices.Contains(route.Events, "stuck") {
+			route.Stuck = stuck.overdue()
+		}
 		n, err := env.Store.SendNotifications(ctx, route)
 		switch {
 		case ctx.Err() != nil:

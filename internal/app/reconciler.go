@@ -53,6 +53,7 @@ func startReconciler(
 	env Env, cfg *config.Config, rc reconciler.Config, reg *tools.Registry, routes []store.NotificationRoute,
 ) (func(context.Context) error, error) {
 	m := telemetry.NewReconciler(env.Registry, reg.Groups()...)
+	stuck := &stuckWatch{metrics: telemetry.NewStuck(env.Registry)}
 	rc.Tracer = env.Tracer
 	r, err := reconciler.New(rc, env.Store, reg, env.Log, reconciler.Hooks{
 		Beat: env.Health.Beat,
@@ -104,8 +105,9 @@ func startReconciler(
 			}
 			work.Go(func() error { return rec.Run(ctx) })
 		}
+		work.Go(func() error { stuck.run(ctx, env, rc.StatsEvery); return nil })
 		for _, route := range routes {
-			work.Go(func() error { notify(ctx, env, route, rc.SweepEvery); return nil })
+			work.Go(func() error { notify(ctx, env, route, stuck, rc.SweepEvery); return nil })
 		}
 		work.Go(func() error { return r.Run(ctx) })
 		return work.Wait()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -25,7 +26,7 @@ type stuckFlags struct {
 func (f *stuckFlags) add(set *pflag.FlagSet) {
 	f.set = set
 	set.BoolVar(&f.all, "stuck", false, "only runs that are not moving, by cause; --limit applies to each cause")
-	addChoice(set, &f.cause, "cause", "only stuck runs with this cause", control.CauseKinds()...)
+	addChoice(set, &f.cause, "cause", "only stuck runs with this cause", causes.Kinds()...)
 }
 
 func (f *stuckFlags) given() bool { return f.all || f.set.Changed("cause") }
@@ -55,7 +56,7 @@ func (e *env) listStuck(ctx context.Context, l ledger, flags stuckFlags, filter 
 	runs := []store.RunView{}
 	for _, g := range stuck.Groups {
 		if runs = append(runs, g.Runs...); g.Count > len(g.Runs) {
-			e.say("%s: %d of %d runs are listed; --all lists up to 1,000", control.CauseTitle(g.Cause), len(g.Runs), g.Count)
+			e.say("%s: %d of %d runs are listed; --all lists up to 1,000", causes.Title(g.Cause), len(g.Runs), g.Count)
 		}
 	}
 	if stuck.Partial {

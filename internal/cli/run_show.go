@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -134,7 +135,10 @@ func concurrencyKey(key string, limit int) string {
 }
 
 func (d *runDetail) summary(history, explain bool) []pair {
-	var revision, owner, cause, advice string
+	var revision, owner, cause, advice, step string
+	if d.RunningStep != nil && explain {
+		step = fmt.Sprintf("%s, for %s", d.RunningStep.StepID, time.Since(d.RunningStep.Since).Round(time.Second))
+	}
 	if d.Cause != nil && explain {
 		cause, advice = d.Cause.Summary, adviceOf(d.Cause)
 	}
@@ -155,6 +159,7 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		{"workflow", d.Workflow},
 		{"status", string(d.Status)},
 		{"now", d.Why},
+		{"step", step},
 		{"cause", cause},
 		{"advice", advice},
 		{"revision", revision},

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/visible"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -252,7 +252,7 @@ func (v topView) stuck(c tint) (lines []string) {
 	for _, g := range v.Stuck.Groups {
 		// An error message can contain NUL, which the screen takes for colorMark.
 		example := visible.Escape(string(g.Runs[0].TaskID)+": "+activityOf(g.Runs[0]), "")
-		lines = append(lines, fmt.Sprintf("  %-13s %5d  %s", control.CauseTitle(g.Cause), g.Count, example))
+		lines = append(lines, fmt.Sprintf("  %-13s %5d  %s", causes.Title(g.Cause), g.Count, example))
 	}
 	return lines
 }

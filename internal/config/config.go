@@ -132,7 +132,7 @@ type Dispatcher struct {
 	PollInterval time.Duration `yaml:"poll_interval"`
 	// Final part of a claim, reserved for storing the response.
 	SendMargin time.Duration `yaml:"send_margin"`
-	// Maximum pause of an unreachable tool. A remote service can request up to 1h.
+	// Maximum pause of a failing tool. A remote service can request up to 1h.
 	PauseCap time.Duration `yaml:"pause_cap"`
 	// Time for requests to finish at shutdown. The rest become unknown.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`

@@ -59,13 +59,14 @@ func (c *Config) EffectiveTools() (string, error) {
 			Slots       int
 			Rate        tools.Rate  `yaml:",omitempty"`
 			Fleet       tools.Fleet `yaml:",omitempty"`
+			ByTenant    bool        `yaml:"pause_by_tenant,omitempty"`
 			Config      *yaml.Node  `yaml:",omitempty"`
 			// Callback holds the sources of secrets, never their values.
 			Callback  *Callback          `yaml:",omitempty"`
 			Data      *datapolicy.Policy `yaml:",omitempty"`
 			Card      card.Card          `yaml:",omitempty"`
 			Overrides *yaml.Node         `yaml:",omitempty"`
-		}{t.Name, t.Formerly, t.Kind, t.Description, t.InputSchema, t.Expose, t.Repeat, t.Slots, t.Rate, t.Fleet, maskNode(t.Config), t.Callback, t.Data, t.Card, maskOverrides(t.Overrides)}); err != nil {
+		}{t.Name, t.Formerly, t.Kind, t.Description, t.InputSchema, t.Expose, t.Repeat, t.Slots, t.Rate, t.Fleet, t.PauseByTenant, maskNode(t.Config), t.Callback, t.Data, t.Card, maskOverrides(t.Overrides)}); err != nil {
 			return "", fmt.Errorf("print tool %s: %w", t.Name, err)
 		}
 		list.Content = append(list.Content, &n)

@@ -73,7 +73,7 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	cfg.Tools = withLinkedTools(f.tools, o.Factories, &p)
-	cfg.Models, cfg.Notify = f.models, f.notify
+	cfg.Models, cfg.Notify = f.models, withDefaultEvents(f.notify, cfg.Edition)
 	cfg.trace(known, f, env, flags, setPlace)
 	validate(cfg, o.Role, &p)
 	if err := p.err(); err != nil {

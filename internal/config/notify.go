@@ -15,7 +15,7 @@ import (
 type Notify struct {
 	// The configured tool to call. Each tool can have one entry.
 	Tool string `yaml:"tool"`
-	// Any of `approval`, `question`, `review`, `blocked` and `failed` (default: all).
+	// Any of `approval`, `question`, `review`, `blocked`, `failed` and `stuck` (default: all, but `stuck` only under edition 2).
 	Events []string `yaml:"events,omitempty,flow"`
 	// The queue of the notifications' runs (default `default`). A worker must serve `plan` there.
 	Queue string `yaml:"queue,omitempty"`
@@ -23,17 +23,26 @@ type Notify struct {
 	place string
 }
 
-func notifyEvents() []string { return []string{"approval", "question", "review", "blocked", "failed"} }
+func notifyEvents() []string {
+	return []string{"approval", "question", "review", "blocked", "failed", "stuck"}
+}
+
+// withDefaultEvents completes the entries that list no events.
+func withDefaultEvents(list []Notify, edition int) []Notify {
+	for i := range list {
+		if list[i].Events == nil {
+			list[i].Events = slices.DeleteFunc(notifyEvents(), func(event string) bool { return event == "stuck" && edition < 2 })
+		}
+	}
+	return list
+}
 
 func readNotify(n *yaml.Node, file string, p *problems) []Notify {
 	return readList(n, notifyKey, "tool and events", file, p, func(r *Notify, place string, earlier []Notify, require requirer) {
 		r.place, r.Queue = place, cmp.Or(r.Queue, "default")
-		if r.Events == nil {
-			r.Events = notifyEvents()
-		}
 		require(!slices.ContainsFunc(earlier, func(other Notify) bool { return other.Tool == r.Tool }), "tool",
 			fmt.Sprintf("%q has two entries; list its events in one", r.Tool))
-		require(len(r.Events) > 0, "events", "must not be empty")
+		require(r.Events == nil || len(r.Events) > 0, "events", "must not be empty")
 		for _, event := range r.Events {
 			require(slices.Contains(notifyEvents(), event), "events", fmt.Sprintf("%q is not one of %s", event, strings.Join(notifyEvents(), ", ")))
 		}

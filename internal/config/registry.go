@@ -109,7 +109,7 @@ func build(c *Config, t Tool, byKind map[string]tools.Factory, deps tools.Deps) 
 	}
 	made := tools.Tool{
 		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Rate: t.Rate, Fleet: t.Fleet, Adapter: adapter, Capabilities: promise,
-		Shared: t.sharesSlots,
+		Shared: t.sharesSlots, PauseByTenant: t.PauseByTenant,
 	}
 	if err := c.checkTimeout(adapter); err != nil {
 		closeAdapters([]tools.Tool{made})

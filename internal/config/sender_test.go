@@ -30,7 +30,7 @@ var harmless = map[string]string{
 	"they select an entry, which has its own report": "name config overrides exclude",
 	"they are displayed":                             "description input_schema card evidence_headers",
 	"they limit load or time": `slots rate fleet timeout connect_timeout keep_alive max_answer http2 connections grace server.max_answer
-		synchronous_commit`,
+		synchronous_commit pause_by_tenant`,
 	"they are credentials, which must rotate under open operations": `callback auth tls proxy secret_path_env secret_path_file env dir
 		server.auth server.tls server.proxy server.env server.dir server.args server.headers`,
 	"they shape a request that has the same key at the same service": `method headers params body content_type run_id incarnation epoch

@@ -40,6 +40,8 @@ type Tool struct {
 	// Optional limits across all dispatchers and reconcilers: `slots` (concurrent calls) and
 	// `rate` (`per_second` and `burst`).
 	Fleet tools.Fleet
+	// A refused call, such as one with status 429 or 401, pauses the tool only for its tenant.
+	PauseByTenant bool `yaml:"pause_by_tenant"`
 	// The adapter's settings.
 	Config *yaml.Node
 	// Signing `secrets`, each an `env` or `file` (several during rotation), and the timestamp
@@ -146,6 +148,9 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Rate, err = readRate(value)
 		case "fleet":
 			t.Fleet, err = readFleet(value)
+		case "pause_by_tenant":
+			v, err = leaf{value: false}.parseNode(value)
+			t.PauseByTenant, _ = v.(bool)
 		case "config":
 			t.Config = value
 			err = joinIntentKeys(value, "")
@@ -160,7 +165,8 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			err = joinIntentKeys(value, "")
 		default:
 			err = fmt.Errorf("unknown key%s", didYouMean(name, []string{
-				"name", "formerly", "kind", "description", "input_schema", "expose", "repeat", "slots", "rate", "fleet", "config", "callback", "data", "card", "overrides",
+				"name", "formerly", "kind", "description", "input_schema", "expose", "repeat", "slots", "rate", "fleet", "pause_by_tenant",
+				"config", "callback", "data", "card", "overrides",
 			}))
 		}
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -20,7 +20,7 @@ func TestOnePageNamesTwelveCausesInBrowser(t *testing.T) {
 	for _, want := range planted {
 		kinds[want.Kind] = true
 		group := p.eval(`document.getElementById('` + string(want.Kind) + `')?.innerText ?? ''`)
-		for _, text := range []string{control.CauseTitle(want.Kind), string(want.Task), want.Summary} {
+		for _, text := range []string{causes.Title(want.Kind), string(want.Task), want.Summary} {
 			if !strings.Contains(group, text) {
 				t.Errorf("the group %s does not say %q:\n%s", want.Kind, text, group)
 			}
@@ -40,6 +40,20 @@ func TestOnePageNamesTwelveCausesInBrowser(t *testing.T) {
 	p.says("Stuck: ")
 	p.says("is unavailable: 503")
 	p.checkViews(src, "run-stuck")
+	p.visit("/runs/refund")
+	p.says("awaiting approval")
+	p.says("asked by ann")
+	if title := p.eval(`document.querySelector('h1').innerText`); title != "refund" {
+		t.Errorf("the run's page is titled %q", title)
+	}
+	p.checkViews(src, "run-approval")
+	s.Exec(`SET session_replication_role = replica;
+	  UPDATE leasehold.worker_leases l SET owner = 'w', expires_at = now() + '1 min' FROM leasehold.agent_runs r WHERE r.run_id = l.run_id AND task_id = 'sleeper';
+	  INSERT INTO leasehold.running_steps SELECT run_id, 'w', revision, 'render', now(), 'infinity' FROM leasehold.agent_runs WHERE task_id = 'sleeper';
+	  RESET session_replication_role`)
+	p.visit("/runs/sleeper")
+	p.says("Step render has been running for")
+	p.checkViews(src, "run-step")
 	p.visit("/runs")
 	p.says("order 4711 does not exist")
 	p.checkViews(src, "runs-stuck")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -83,7 +84,7 @@ func words() template.FuncMap {
 		"precise":  preciseSpan,
 		"recovery": control.DescribeRecovery,
 
-		"causeTitle":  control.CauseTitle,
+		"causeTitle":  causes.Title,
 		"causeTone":   causeTone,
 		"causeLink":   causeLink,
 		"taskName":    taskName,

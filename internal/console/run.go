@@ -57,7 +57,7 @@ func (c *Console) run(q *request) error {
 	if err != nil {
 		return err
 	}
-	p := runPage{frame: q.frame("Run "+short(run.RunID), "runs"), Run: run, Failure: string(run.Failure)}
+	p := runPage{frame: q.frame(taskName(run.TaskID), "runs"), Run: run, Failure: string(run.Failure)}
 	converses, err := c.Control.TakesMessages(q.Context(), run)
 	if err != nil {
 		return err

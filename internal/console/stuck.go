@@ -49,7 +49,7 @@ func causeLink(r store.RunView, allTenants bool) *tab {
 // causeTone returns the colour of a cause: bad if something is broken, and warn if the run only waits.
 func causeTone(kind store.CauseKind) string {
 	switch kind { //nolint:exhaustive // the other kinds are faults
-	case store.CauseApproval, store.CauseQuestion, store.CausePaused, store.CauseLimit, store.CauseChild:
+	case store.CauseApproval, store.CauseQuestion, store.CausePaused, store.CauseLimit, store.CauseChild, store.CauseOverlap:
 		return "warn"
 	}
 	return "bad"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -279,7 +280,7 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 		}
 	case c.Status == CallFailed: // a worker has refused to register it
 		run, err := s.GetRun(ctx, c.RunID)
-		c.Reason = errorText(run.Failure)
+		c.Reason = causes.ErrorText(run.Failure)
 		return err
 	}
 	return nil

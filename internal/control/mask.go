@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -96,7 +97,7 @@ func maskDocument(doc json.RawMessage, private bool) json.RawMessage {
 }
 
 // HiddenText replaces a text that may contain a hidden field.
-const HiddenText = "(hidden)"
+const HiddenText = causes.HiddenText
 
 func maskText(text string, private bool) string {
 	if private && text != "" {

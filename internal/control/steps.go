@@ -3,11 +3,10 @@ package control
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -98,32 +97,6 @@ func addOutput(st *store.StepView, out store.StepOutput, private bool, family fa
 	st.Output = maskOperation(op, family).Result
 	if st.Status == store.StepFailed || st.Status == store.StepUnknown || st.Status == store.StepCancelled {
 		evidence := maskEvents(op, []store.OperationEvent{{Evidence: out.Evidence}}, family)[0].Evidence
-		st.Error = cmp.Or(describeEvidence(out.Basis, evidence), st.Error)
+		st.Error = cmp.Or(causes.DescribeEvidence(out.Basis, evidence), st.Error)
 	}
-}
-
-// describeEvidence says in one line why an operation has not succeeded.
-func describeEvidence(basis string, evidence json.RawMessage) string {
-	var e struct {
-		Actor, Reason, Error, Detail string
-		Status                       int
-	}
-	_ = json.Unmarshal(evidence, &e) // members that are masked, or of another type, stay empty
-	if e.Actor != "" {
-		return "decided by " + e.Actor + ": " + e.Reason
-	}
-	if e.Detail != "" && basis != "rejected" { // a rejection's cause is the step's output
-		return e.Detail
-	}
-	var parts []string
-	if basis != "" && basis != "unknown" {
-		parts = append(parts, strings.ReplaceAll(basis, "_", " "))
-	}
-	if e.Status != 0 {
-		parts = append(parts, fmt.Sprint("status ", e.Status))
-	}
-	if e.Error != "" {
-		parts = append(parts, e.Error)
-	}
-	return strings.Join(parts, ": ")
 }

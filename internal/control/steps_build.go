@@ -221,7 +221,9 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 	st.Target, st.Attempts, st.OperationID, st.source.OperationID = op.Tool, op.Attempts, op.OperationID, op.OperationID
 	switch op.Status {
 	case protocol.OperationPrepared:
-		if st.Status, st.Detail = store.StepWaiting, "not sent yet"; op.Hold != "" {
+		st.Status, st.Detail = store.StepWaiting, "not sent yet"
+		st.NeedsApproval = op.Hold == "approval" || op.ApprovedUntil != nil && op.ApprovedUntil.Before(time.Now())
+		if op.Hold != "" {
 			st.Detail = "held: " + op.Hold
 		}
 	case protocol.OperationDispatching:

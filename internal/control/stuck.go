@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -14,8 +15,8 @@ import (
 // StuckRuns groups the live runs that are not moving by their cause.
 func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.StuckRuns, error) {
 	out := store.StuckRuns{Groups: []store.StuckGroup{}}
-	if q.Cause != "" && !slices.Contains(CauseKinds(), q.Cause) {
-		return out, invalidField("cause", fmt.Sprintf("must be one of %v", CauseKinds()))
+	if q.Cause != "" && !slices.Contains(causes.Kinds(), q.Cause) {
+		return out, invalidField("cause", fmt.Sprintf("must be one of %v", causes.Kinds()))
 	}
 	if q.Limit < 0 || q.Limit > 1000 {
 		return out, invalidField("limit", "must be between 1 and 1000")
@@ -36,15 +37,15 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	if err != nil {
 		return out, err
 	}
-	causes, byKind := map[protocol.RunID]*store.Cause{}, map[store.CauseKind][]protocol.RunID{}
+	byRun, byKind := map[protocol.RunID]*store.Cause{}, map[store.CauseKind][]protocol.RunID{}
 	for _, f := range facts {
 		out.Partial = f.Partial
-		if c := d.causeOf(f); f.Requested && c != nil && (q.Cause == "" || c.Kind == q.Cause) {
-			causes[f.RunID], byKind[c.Kind] = c, append(byKind[c.Kind], f.RunID)
+		if c := d.CauseOf(f); f.Requested && c != nil && (q.Cause == "" || c.Kind == q.Cause) {
+			byRun[f.RunID], byKind[c.Kind] = c, append(byKind[c.Kind], f.RunID)
 		}
 	}
 	longestFirst := func(a, b protocol.RunID) int {
-		return cmp.Or(causes[a].Since.Compare(causes[b].Since), slices.Compare(a[:], b[:]))
+		return cmp.Or(byRun[a].Since.Compare(byRun[b].Since), slices.Compare(a[:], b[:]))
 	}
 	var shown []protocol.RunID
 	for _, ids := range byKind {
@@ -56,10 +57,10 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	}
 	runs, err := s.store.GetRuns(ctx, shown)
 	slices.SortFunc(runs, func(a, b store.RunView) int { return longestFirst(a.RunID, b.RunID) })
-	for _, kind := range CauseKinds() {
+	for _, kind := range causes.Kinds() {
 		group := store.StuckGroup{Cause: kind, Count: len(byKind[kind])}
 		for _, r := range runs {
-			if r.Cause = causes[r.RunID]; r.Cause.Kind == kind {
+			if r.Cause = byRun[r.RunID]; r.Cause.Kind == kind {
 				group.Runs = append(group.Runs, r)
 			}
 		}
@@ -106,7 +107,8 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 		for _, f := range facts {
 			// The run may have changed its status since it was read.
 			if r := byID[f.RunID]; f.Requested && r.Status == f.Status {
-				r.Cause, r.Error = d.causeOf(f), oneLine(errorText(f.Failure))
+				r.Cause, r.Error = d.CauseOf(f), causes.OneLine(causes.ErrorText(f.Failure))
+				r.RunningStep = f.RunningStep
 			}
 		}
 	}
@@ -114,21 +116,15 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 }
 
 // diagnose masks facts in place, and reads the live workers if a run waits for one.
-func (s *Service) diagnose(ctx context.Context, facts []store.RunFacts) (d diagnosis, err error) {
+func (s *Service) diagnose(ctx context.Context, facts []store.RunFacts) (d causes.Diagnosis, err error) {
 	if err := s.maskFacts(ctx, facts); err != nil {
 		return d, err
 	}
-	d.hideShared = callerOf(ctx).hideShared
-	d.children = map[protocol.RunID][]store.RunFacts{}
-	for _, f := range facts {
-		if f.AwaitedBy != nil {
-			d.children[*f.AwaitedBy] = append(d.children[*f.AwaitedBy], f)
-		}
-	}
+	var workers store.LiveWorkers
 	if slices.ContainsFunc(facts, func(f store.RunFacts) bool { return !f.DueAt.IsZero() }) {
-		d.workers, err = s.store.LiveWorkers(ctx)
+		workers, err = s.store.LiveWorkers(ctx)
 	}
-	return d, err
+	return causes.NewDiagnosis(facts, workers, callerOf(ctx).hideShared), err
 }
 
 // maskFacts applies the rules of maskRuns to errors and questions, and those of maskEvents to evidence.

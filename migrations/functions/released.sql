@@ -249,3 +249,19 @@ BEGIN
   RETURN QUERY SELECT * FROM take_doubts_v2(p_owner, p_tools, p_slots, p_ttl_ms, NULL);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
+
+-- A released reconciler writes no messages, so each has only its event and its link.
+CREATE OR REPLACE FUNCTION leasehold.send_notifications(p_tool text, p_events text[], p_queue text, p_console text, p_brief boolean)
+RETURNS integer
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_due jsonb := due_events(p_tool, p_events, p_queue, p_console, true, NULL);
+BEGIN
+  IF v_due IS NULL THEN
+    RETURN 0;
+  END IF;
+  RETURN (announce_events(p_tool, p_queue, v_due, ARRAY(
+    SELECT coalesce('summary ' || (v_due ->> 'summary_url'), concat(e.body ->> 'event', ' ', e.body ->> 'url'))
+    FROM jsonb_array_elements(v_due -> 'events') AS e(body) LIMIT 10))).created;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.send_notifications TO leasehold_reconciler;

@@ -51,6 +51,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	d.slots = sending.NewSlots(reg, cfg.Slots).WithRates(reg, d.hooks.Held)
 	d.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:   st.PauseTool,
+		Tenants: d.store.tenants,
 		Paused:  d.hooks.Paused,
 		Backoff: func(n int) time.Duration { return backoff.Delay(cfg.PauseBase, cfg.PauseCap, n) },
 		Longest: cfg.PauseLongest,

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -54,6 +55,7 @@ type adaptedStore struct {
 	// unwrapped can store results and claim in one transaction. It is nil for a wrapper, even one that
 	// embeds *store.Store: a wrapper expects calls of its own CompleteOperations and ClaimOperations.
 	unwrapped *store.Store
+	tenants   sending.TenantPauser
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -69,6 +71,10 @@ func adaptStore(st Store) adaptedStore {
 	}
 	if s.annotations, _ = st.(annotationStore); s.annotations == nil {
 		s.missing["RecordReadOnlyTools"] = "trust_annotations"
+	}
+	s.tenants, _ = st.(sending.TenantPauser)
+	if s.tenants == nil {
+		s.missing["PauseTenant"] = "pauses of one tenant"
 	}
 	return s
 }

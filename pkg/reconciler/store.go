@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -82,6 +83,7 @@ type adaptedStore struct {
 	finder    ToolFinder
 	limiter   FleetLimiter
 	purger    PurgeStore
+	tenants   sending.TenantPauser
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -99,6 +101,10 @@ func adaptStore(st Store) adaptedStore {
 	}
 	if s.purger, _ = st.(PurgeStore); s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
+	}
+	s.tenants, _ = st.(sending.TenantPauser)
+	if s.tenants == nil {
+		s.missing["PauseTenant"] = "pauses of one tenant"
 	}
 	return s
 }

@@ -211,7 +211,14 @@ var withoutLease = map[string]string{
 	"expired_but_locked":        "reads a count",
 	"clamp_leases":              "shortens leases that are dated in the future, to the length that they were given; audited",
 	"archive_tasks":             "moves only final work past its retention; deletes only copied rows, audited",
-	"send_notifications":        "creates only plans that call one tool with a request that the database writes, at a limited rate, audited",
+	"announce_events":           "creates only plans that call one tool with the members of a notification, audited",
+	"send_notifications":        "as announce_events",
+	"due_events":                "reads events, with masked text",
+	"run_facts":                 "reads what its callers may select",
+	"sample_live_runs":          "as run_facts",
+	"live_workers":              "as run_facts",
+	"survey_runs":               "reads why runs wait, without their documents",
+	"pause_tenant":              "as pause_tool",
 	"retention_candidates":      "reads run ids",
 	"archive_runs":              "as archive_tasks",
 	"purge_runs":                "deletes only final work past its retention, and keeps what stops a repeat, audited",
@@ -279,6 +286,7 @@ var withoutGate = map[string]string{
 	"beat_contract":           "goes on while an operator has closed it, so that a switchover ends with a beat; compares the server itself",
 	"record_evidence":         "the remote will not repeat its response",
 	"receive_callback":        "the remote will not repeat its callback",
+	"pause_tenant":            "as pause_tool",
 	"pause_tool":              "records a Retry-After or a refused connection",
 	"hold_tool":               "lets an operator pause a tool before opening the gate",
 	"pause_queue":             "lets an operator pause a queue before opening the gate",
@@ -289,6 +297,7 @@ var withoutGate = map[string]string{
 // synchronous_commit off, and why that is safe.
 var mayBeLost = map[string]string{
 	"mark_drained": "without it, a switchover is only treated as possibly lossy",
+	"pause_tenant": "as pause_tool",
 	"pause_tool":   "a tool that still cannot be reached is paused again by the next call",
 }
 

@@ -51,27 +51,10 @@ type LiveWorkers struct {
 	Incomplete bool `json:"incomplete"`
 }
 
-// A worker without a report shows in two ways. Its connections have a program name that no report
-// has, or it holds a lease under a name that no report has. A pooler keeps connections after their
-// client has gone, so only recently active ones count. last_active is null if the server hides it.
-// A login with several roles appears as a worker whatever its program is, and so does a probe.
-//
 // -- name: LiveWorkers
-const liveWorkersSQL = `WITH live AS MATERIALIZED (
-    SELECT r.name, r.workflows, r.queues, r.models, r.slots, r.program, r.started_at
-    FROM leasehold.worker_reports r WHERE r.expires_at > now() ORDER BY r.name, r.started_at LIMIT 1000)
-  SELECT (SELECT coalesce(jsonb_agg(r ORDER BY r.name, r.started_at), '[]') FROM live r),
-    (SELECT count(*) = 1000 FROM live)
-    OR EXISTS (
-      SELECT FROM leasehold.fleet_sessions() s
-      WHERE s.role = 'worker' AND s.program !~ '^leasehold (dispatcher|reconciler|callback|console|operator|probe)( |$)'
-        AND coalesce(s.last_active > now() - interval '1 min', true) AND s.program NOT IN (SELECT r.program FROM live r))
-    OR EXISTS (
-      SELECT FROM (SELECT x.run_id, x.epoch FROM leasehold.worker_leases x WHERE x.owner IS NOT NULL AND x.expires_at > now() LIMIT 200) h
-      CROSS JOIN LATERAL (SELECT y.worker FROM leasehold.lease_journal y WHERE y.run_id = h.run_id AND y.epoch = h.epoch OFFSET 0) j
-      WHERE j.worker NOT IN (SELECT r.name FROM live r))`
+const liveWorkersSQL = `SELECT reports, incomplete FROM leasehold.live_workers()`
 
 // LiveWorkers reads the current reports of workers.
 func (s *Store) LiveWorkers(ctx context.Context) (LiveWorkers, error) {
-	return queryRow(ctx, s, retried("list live workers", liveWorkersSQL).byKey(), pgx.RowToStructByPos[LiveWorkers])
+	return queryRow(ctx, s, retried("list live workers", liveWorkersSQL), pgx.RowToStructByPos[LiveWorkers])
 }

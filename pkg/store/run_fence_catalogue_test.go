@@ -16,6 +16,7 @@ var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
+	"report_steps",
 }
 
 func TestStaleLeaseChangesNoRow(t *testing.T) {
@@ -29,7 +30,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 	  SELECT r::text FROM leasehold.agent_runs r UNION ALL SELECT l::text FROM leasehold.worker_leases l UNION ALL
 	  SELECT o::text FROM leasehold.tool_operations o UNION ALL SELECT j::text FROM leasehold.run_journal j UNION ALL
 	  SELECT q::text FROM leasehold.run_queue q UNION ALL SELECT w::text FROM leasehold.run_waits w UNION ALL
-	  SELECT c::text FROM leasehold.run_chunks c) s(x)`
+	  SELECT c::text FROM leasehold.run_chunks c UNION ALL SELECT p::text FROM leasehold.running_steps p) s(x)`
 	before := b.text(state)
 
 	stale := map[string]protocol.Lease{
@@ -50,6 +51,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			     '{plan,plan}', '{s,t}', '{1,2}', 1000, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', 0)`, []any{run, owner, l.Epoch, h.revision}},
 			"write_chunks": {`SELECT cardinality(leasehold.write_chunks(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4::bigint],
 			     '{s}', '{0}', '{x}', '{}'))`, []any{run, owner, l.Epoch, h.revision}},
+			"report_steps":         {`SELECT 0 FROM leasehold.report_steps(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], '{1}', '{s}', '{0}')`, []any{run, owner, l.Epoch}},
 			"chunk_is_current":     {`SELECT leasehold.chunk_is_current($1, $2, $3, $4)::integer`, []any{run, owner, l.Epoch, h.revision}},
 			"read_runs":            {`SELECT count(*) FROM leasehold.read_runs(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},

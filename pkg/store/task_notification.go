@@ -2,14 +2,19 @@ package store
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store/internal/chat"
 )
 
 // NotificationRoute says which events a tool is told about.
 type NotificationRoute struct {
 	Tool string
-	// Events are any of approval, question, review, blocked and failed.
+	// Events are any of approval, question, review, blocked, stuck and failed.
 	Events []string
 	// Queue is where the notifications run. A worker must serve the plan workflow there.
 	Queue string
@@ -17,17 +22,34 @@ type NotificationRoute struct {
 	ConsoleURL string
 	// Brief leaves out questions and error messages, also for tasks without hidden fields.
 	Brief bool
+	// Stuck has the runs for the event stuck. Only the kind and the start of a cause are used.
+	Stuck map[protocol.RunID]Cause
 }
 
-// -- name: SendNotifications
-const sendNotificationsSQL = `SELECT leasehold.send_notifications($1, $2, $3, $4, $5)`
+// -- name: DueEvents
+const dueEventsSQL = `SELECT leasehold.due_events($1, $2, $3, $4, $5, $6)`
+
+// -- name: AnnounceEvents
+const announceEventsSQL = `SELECT created, refused FROM leasehold.announce_events($1, $2, $3, $4)`
 
 // SendNotifications creates a task that calls the route's tool for each new event, or one for a burst
 // of events. It returns the number of tasks. Any number of reconcilers may call it.
 func (s *Store) SendNotifications(ctx context.Context, r NotificationRoute) (int, error) {
-	n, err := queryRow(ctx, s, retried("send notifications", sendNotificationsSQL, r.Tool, r.Events, r.Queue, r.ConsoleURL, r.Brief), pgx.RowTo[int])
-	if n > 0 {
+	due, err := queryRow(ctx, s, retried("read events", dueEventsSQL, r.Tool, r.Events, r.Queue, r.ConsoleURL, r.Brief, r.Stuck), pgx.RowTo[[]byte])
+	if err != nil || due == nil {
+		return 0, err
+	}
+	var events chat.Events
+	if err := json.Unmarshal(due, &events); err != nil {
+		return 0, fmt.Errorf("read events: %w", err)
+	}
+	n, err := queryRow(ctx, s, retried("send notifications", announceEventsSQL, r.Tool, r.Queue, due, events.Messages()),
+		pgx.RowToStructByPos[struct{ Created, Refused int }])
+	if n.Created > 0 {
 		s.notifier.send(ChannelRuns)
 	}
-	return n, err
+	if n.Refused > 0 {
+		s.logger.WarnContext(ctx, "notifications were not delivered; their events are announced again", "tool", r.Tool, "events", n.Refused)
+	}
+	return n.Created, err
 }

@@ -26,8 +26,13 @@ func chatRoute() store.NotificationRoute {
 }
 
 // notify polls with four reconcilers at once, and then alone. It returns the new notifications, and
-// makes their runs fail.
-func (b *bundle) notify(route store.NotificationRoute) (list []notification) {
+// completes their runs.
+func (b *bundle) notify(route store.NotificationRoute) []notification {
+	b.t.Helper()
+	return b.notifyAnd(route, func(h *held) { h.must(store.WriteComplete, nil) })
+}
+
+func (b *bundle) notifyAnd(route store.NotificationRoute, end func(*held)) (list []notification) {
 	b.t.Helper()
 	poll := func() {
 		if _, err := b.reconciler.SendNotifications(b.ctx, route); err != nil {
@@ -44,7 +49,7 @@ func (b *bundle) notify(route store.NotificationRoute) (list []notification) {
 		var n notification
 		b.noError(json.Unmarshal([]byte(b.text(`SELECT input #>> '{steps,0,request}' FROM leasehold.agent_runs WHERE run_id = $1`, run)), &n))
 		list = append(list, n)
-		b.acquire(parse(b.t, run), ttl).must(store.WriteFail, nil)
+		end(b.acquire(parse(b.t, run), ttl))
 	}
 	slices.SortFunc(list, func(x, y notification) int { return strings.Compare(x.Event, y.Event) })
 	return list
@@ -98,7 +103,7 @@ func TestEachEventIsAnnouncedOnce(t *testing.T) {
 		t.Errorf("announced %+v", got)
 	}
 
-	// Neither a new park for the same question, nor the failed notifications, nor the clean-up add one.
+	// Neither a new park for the same question nor the clean-up adds one.
 	b.signal(asking.lease.RunID, "go")
 	asking = b.acquire(asking.lease.RunID, ttl)
 	asking.record(store.WriteEvent, "other", fmt.Sprintf(`{"received": {"event_id": %d}}`, b.events(asking, "go")[0].ID))

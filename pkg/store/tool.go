@@ -53,3 +53,13 @@ func (s *Store) PauseTool(ctx context.Context, tool string, d time.Duration, rea
 	ms := min(max(d, time.Millisecond), time.Hour).Milliseconds()
 	return s.exec(ctx, retried("pause tool "+tool, pauseToolSQL, tool, ms, reason))
 }
+
+// -- name: PauseTenant
+const pauseTenantSQL = `SELECT leasehold.pause_tenant($1, $2, $3, $4)`
+
+// PauseTenant is [Store.PauseTool] for the calls of one tenant. After d, they are claimed one at a time until
+// the tool has responded.
+func (s *Store) PauseTenant(ctx context.Context, tool, tenant string, d time.Duration, reason string) error {
+	ms := min(max(d, time.Millisecond), time.Hour).Milliseconds()
+	return s.exec(ctx, retried("pause tool "+tool+" for tenant "+tenant, pauseTenantSQL, tool, tenant, ms, reason))
+}

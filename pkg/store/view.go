@@ -70,6 +70,8 @@ type RunView struct {
 	// The API and the CLI set both. The store does not.
 	Cause *Cause `json:"cause,omitempty"`
 	Error string `json:"error,omitempty"`
+	// RunningStep is the local step that a worker reports to be executing. It is set like Cause.
+	RunningStep *RunningStep `json:"running_step,omitempty"`
 	// Blocked is set while the workflow's code does not fit the journal.
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
 	// LastError is the error of the last attempt while the run is retried. Lists leave it out.

@@ -24,10 +24,12 @@ const (
 	CausePaused       CauseKind = "paused"        // an operator has paused the queue, the tool or the gate
 	CauseLimit        CauseKind = "limit"         // the run waits for its turn
 	CauseChild        CauseKind = "child"         // a descendant that it waits for has another cause
+	CauseNoReconciler CauseKind = "no_reconciler" // no reconciler checks an operation that is due
+	CauseNoProgress   CauseKind = "no_progress"   // a step, a remote job or a wait may never end
+	CauseOverlap      CauseKind = "overlap"       // the run keeps its schedule from firing
 )
 
-// Cause says why a live run is not moving, and what to do. A run that executes, sleeps or waits for
-// an application's signal has none.
+// Cause says why a live run is not moving, and what to do.
 type Cause struct {
 	Kind CauseKind `json:"kind"`
 	// Summary and Advice are single lines for people. Their wording may change.

@@ -55,11 +55,27 @@ type RunFacts struct {
 	Operations []OperationFacts `json:"operations"`
 	// FailedUndo is an operation whose failed undo the run waits for.
 	FailedUndo protocol.OperationID `json:"failed_undo"`
-	// TakenOver reports that the run's last lease followed one that expired without progress.
-	TakenOver bool `json:"taken_over"`
+	// LostLeases counts the leases that have expired since the run's last progress.
+	LostLeases int `json:"lost_leases"`
+	// UpdatedAt is the run's last write or acquisition, and FailingSince the first of the errors that it retries.
+	UpdatedAt    time.Time    `json:"updated_at"`
+	FailingSince time.Time    `json:"failing_since"`
+	RunningStep  *RunningStep `json:"running_step"`
+	// OtherSignal is the newest signal that was sent while the run waited for one with another name.
+	OtherSignal *struct {
+		Name    string    `json:"name"`
+		Awaited string    `json:"awaited"`
+		Since   time.Time `json:"since"`
+	} `json:"other_signal"`
+	// AncestorsHoldKey reports that runs which wait for this one have all slots of Concurrency.
+	AncestorsHoldKey bool `json:"ancestors_hold_key"`
+	// HoldsScheduleSince is when a tick first waited for the run or was skipped for it, or zero.
+	HoldsScheduleSince time.Time `json:"holds_schedule_since"`
+	// Creators have submitted the task. They are set only with Operations.
+	Creators []string `json:"creators"`
 }
 
-// OperationFacts describes a prepared or unknown operation in [RunFacts].
+// OperationFacts describes an open operation in [RunFacts].
 type OperationFacts struct {
 	OperationID   protocol.OperationID     `json:"operation_id"`
 	Tool          string                   `json:"tool"`
@@ -79,6 +95,10 @@ type OperationFacts struct {
 		Reason     string    `json:"reason"`
 		ByOperator bool      `json:"by_operator"`
 	} `json:"pause"`
+	// DueAt is when a reconciler should take the operation, or zero.
+	DueAt time.Time `json:"due_at"`
+	// Describes is the tool or pattern that a call of [protocol.DescribeTool] asks about.
+	Describes string `json:"describes"`
 }
 
 // RunFacts returns the facts of runs, and of the live descendants that they wait for, in no order.

@@ -57,6 +57,8 @@ type StepView struct {
 	Error         string `json:"error,omitempty"`
 	// OperationID is the latest operation of a call.
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
+	// NeedsApproval is set while that operation awaits approval.
+	NeedsApproval bool `json:"needs_approval,omitempty"`
 	// TaskID is the task of a child.
 	TaskID protocol.TaskID `json:"task_id,omitempty"`
 	// RunID is the latest run of a child, or the run that continues this one.

@@ -63,6 +63,8 @@ type Tool struct {
 	Fleet Fleet
 	// Shared makes a tool use the slots and the rate of its pattern in place of its own.
 	Shared bool
+	// PauseByTenant makes a refused call pause the tool only for the call's tenant.
+	PauseByTenant bool
 }
 
 // Registry is the set of tools a process has. It is immutable once built and

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -26,6 +27,7 @@ type session struct {
 	acquired store.Acquired
 	log      *slog.Logger
 	span     *tracing.Span // nil if the run is not traced
+	step     atomic.Pointer[runningStep]
 
 	// traced is Worker.alive with the span.
 	traced context.Context

@@ -49,6 +49,9 @@ type (
 		ReportWorker(ctx context.Context, r store.WorkerReport, ttl time.Duration) error
 		WithdrawWorker(ctx context.Context, id uuid.UUID) error
 	}
+	stepStore interface {
+		ReportSteps(ctx context.Context, steps []store.StepReport) error
+	}
 	chunkStore interface {
 		WriteChunks(ctx context.Context, chunks []store.Chunk, ended []protocol.RunID) ([]protocol.RunID, error)
 	}
@@ -73,6 +76,7 @@ type adaptedStore struct {
 	policies    policyStore
 	shapes      shapeStore
 	reports     reportStore
+	steps       stepStore
 	chunks      chunkStore
 	annotations annotationStore
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -102,6 +106,10 @@ func adaptStore(st Store) adaptedStore {
 	}
 	if s.reports, _ = st.(reportStore); s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
+	}
+	s.steps, _ = st.(stepStore)
+	if s.steps == nil {
+		s.missing["ReportSteps"] = "reports of running steps"
 	}
 	if s.chunks, _ = st.(chunkStore); s.chunks == nil {
 		s.missing["WriteChunks"] = "streamed text"

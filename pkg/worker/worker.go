@@ -157,6 +157,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	services.Go(func() { w.decideRepeats(alive) })
 	services.Go(func() { w.sweep(ctx) })
 	services.Go(func() { w.report(ctx) })
+	services.Go(func() { w.reportSteps(alive) })
 
 	w.acquireLoop(ctx)
 	drain(errDrained)

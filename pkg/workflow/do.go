@@ -69,7 +69,9 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 		return nil, err
 	}
 	began := time.Now()
+	r.setRunningStep(id)
 	value, err := fn(stepctx.WithEdition(ctx, r.state.Edition))
+	r.setRunningStep("")
 	if err != nil {
 		return nil, r.fail(id, r.awaitWorker(ctx, err))
 	}
@@ -82,6 +84,12 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 		return nil, r.fail(id, err)
 	}
 	return asReplayed(result)
+}
+
+func (r *Run) setRunningStep(id protocol.StepID) {
+	if backend, ok := r.backend.(interface{ SetRunningStep(id protocol.StepID) }); ok {
+		backend.SetRunningStep(id)
+	}
 }
 
 func (r *Run) save(ctx context.Context, kind RecordKind, id protocol.StepID, rec record, result reflect.Type) error {

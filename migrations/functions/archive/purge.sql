@@ -205,8 +205,8 @@ BEGIN
   RETURN family_refusal(p_tasks, p_runs, p_at);
 END $$;
 
--- erase_task purges the family of a finished task at once. For a purged task, it deletes the responses
--- that have arrived since. detail is the family's root, or why the task is kept.
+-- erase_task purges the family of a finished task at once, and the notifications about it. For a purged task, it deletes
+-- the responses that have arrived since. detail is the family's root, or why the task is kept.
 -- copied_to are up to 100 other tasks that keep a result of the family, because it stopped their repeats.
 -- outcome: ok | missing | not_root | refused.
 CREATE OR REPLACE FUNCTION leasehold.erase_task(
@@ -231,16 +231,19 @@ BEGIN
   outcome := CASE WHEN v_task.task_id IS NULL THEN 'missing' WHEN detail IS NOT NULL THEN 'not_root' ELSE 'ok' END;
   IF outcome <> 'ok' THEN
     RETURN;
-  ELSIF v_task.purged_at IS NULL THEN
-    v_found := purge_members(p_task, NULL);
+  END IF;
+  v_found := purge_members(p_task, NULL);
+  IF v_task.purged_at IS NULL THEN
     detail := family_refusal(v_found.tasks, v_found.runs, NULL);
     IF detail IS NULL AND NOT p_dry_run THEN
       detail := lock_for_purge(p_task, NULL, v_found.tasks, v_found.runs, NULL);
     END IF;
-    IF detail IS NOT NULL THEN
-      outcome := 'refused';
-      RETURN;
-    END IF;
+  END IF;
+  detail := coalesce(detail, erase_notifications(v_found.tasks, p_dry_run));
+  IF detail IS NOT NULL THEN
+    outcome := 'refused';
+    RETURN;
+  ELSIF v_task.purged_at IS NULL THEN
     tasks := cardinality(v_found.tasks);
     runs := cardinality(v_found.runs);
     copied_to := ARRAY(

@@ -90,6 +90,7 @@ BEGIN
   DELETE FROM stopped_compensations x WHERE x.run_id = ANY (p_runs);
   DELETE FROM retry_choices x WHERE x.run_id = ANY (p_runs);
   DELETE FROM amended_steps x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM running_steps x WHERE x.run_id = ANY (p_runs);
   DELETE FROM run_chunks x WHERE x.run_id = ANY (p_runs);
   DELETE FROM agent_runs x WHERE x.run_id = ANY (p_runs);
 
@@ -107,6 +108,7 @@ BEGIN
       purged_through = greatest(s.purged_through, (SELECT max(x.archived_at) FROM task x), (SELECT max(x.archived_at) FROM run x));
 
   DELETE FROM retention_failures x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM notification_subjects x WHERE x.notification = ANY (p_tasks);
   DELETE FROM pending_signals x WHERE x.task_id = ANY (p_tasks);
   DELETE FROM purged_signal_keys x WHERE x.task_id = ANY (p_tasks);
   DELETE FROM failover_tasks x WHERE x.task_id = ANY (p_tasks);

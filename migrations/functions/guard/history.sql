@@ -153,3 +153,9 @@ CREATE OR REPLACE TRIGGER amended_steps_untruncated BEFORE TRUNCATE ON leasehold
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER intent_resources_untruncated BEFORE TRUNCATE ON leasehold.intent_resources
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER tenant_pauses_untruncated BEFORE TRUNCATE ON leasehold.tenant_pauses
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER running_steps_untruncated BEFORE TRUNCATE ON leasehold.running_steps
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER notification_subjects_untruncated BEFORE TRUNCATE ON leasehold.notification_subjects
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

@@ -24,7 +24,7 @@ LANGUAGE sql STABLE AS $$
 
     WHEN leasehold.in_flight_until(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
     WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'the tool has called back that it is done'
-    WHEN leasehold.tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
+    WHEN leasehold.is_paused(p, p_at) THEN 'the tool is paused'
     WHEN p.settled_at IS NOT NULL THEN 'a person has settled it'
     WHEN leasehold.none_executed(p.operation_id) THEN NULL
     WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'

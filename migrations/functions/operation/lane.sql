@@ -13,6 +13,9 @@ CREATE OR REPLACE FUNCTION leasehold.lane_of(p_priority integer, p_tenant text) 
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
 $$ SELECT pg_catalog.lpad(pg_catalog.to_hex(p_priority + 2147483648), 8, '0') || p_tenant $$;
 
+CREATE OR REPLACE FUNCTION leasehold.tenant_of_lane(p_lane text) RETURNS text
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT pg_catalog.substr(p_lane, 9) $$;
+
 -- resource_of returns the value of the tool's resource_key, a JSON Pointer, in a request. It is
 -- null if the tool has none or the request lacks the field. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body jsonb) RETURNS text
@@ -124,8 +127,19 @@ BEGIN
   END LOOP;
 END $$;
 
--- take_turn adds up to p_limit operations of one lane to a batch.
+-- take_turn is lock_lane, unless the lane's tenant has been paused.
 CREATE OR REPLACE FUNCTION leasehold.take_turn(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
+RETURNS leasehold.claim_batch
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = tenant_of_lane(p_lane.name) AND s.tool_name IN (p_tool, tool_pattern(p_tool))) THEN
+    RETURN probe_turn(p_batch, p_tool, p_lane, p_limit);
+  END IF;
+  RETURN lock_lane(p_batch, p_tool, p_lane, p_limit);
+END $$;
+
+-- lock_lane adds up to p_limit operations of one lane to a batch.
+CREATE OR REPLACE FUNCTION leasehold.lock_lane(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -244,7 +258,7 @@ BEGIN
     WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane = p_lanes[1]
       AND o.updated_at >= p_since[1] AND (o.approved_until IS NULL OR o.approved_until > now())
     ORDER BY o.updated_at LIMIT 1) h ON true
-  WHERE cardinality(p_lanes) = 1
+  WHERE cardinality(p_lanes) = 1 AND NOT EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = tenant_of_lane(p_lanes[1]))
     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane < p_lanes[1])
     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane > p_lanes[1]);
   IF NOT FOUND THEN
@@ -252,5 +266,5 @@ BEGIN
   ELSIF v_only.head IS NULL THEN
     RETURN v_empty;
   END IF;
-  RETURN take_turn(v_empty, p_tool, v_only, p_limit);
+  RETURN lock_lane(v_empty, p_tool, v_only, p_limit);
 END $$;

@@ -13,7 +13,7 @@ BEGIN
     WHEN in_flight_until(p) > p_at THEN 'an earlier sender may still be alive'
     WHEN sender_differs(p.operation_id) THEN 'it was sent with other settings'
     WHEN seen_succeeded(p.operation_id) THEN 'the effect is known to exist'
-    WHEN tool_is_paused(p.tool_name, p_at) THEN 'the tool is paused'
+    WHEN is_paused(p, p_at) THEN 'the tool is paused'
   END;
 END $$;
 

@@ -144,8 +144,7 @@ BEGIN
          none_executed(o.operation_id), seen_succeeded(o.operation_id), milliseconds(in_flight_until(o) - c.at),
          coalesce(milliseconds(resend_until(o) - c.at), 0), o.settled_at IS NOT NULL,
          coalesce(milliseconds(o.reconcile_until - c.at), 0),
-         coalesce((SELECT milliseconds(max(s.paused_until) - c.at) FROM tool_state s
-                   WHERE s.tool_name IN (o.tool_name, tool_pattern(o.tool_name))), 0),
+         coalesce(milliseconds(paused_until(o.tool_name, r.tenant_id) - c.at), 0),
          resend_authorized(o.operation_id, o.revision) IS NOT NULL, needs_approval(o, c.at),
          unseen_contradictions(o.operation_id)
   FROM tool_operations o JOIN agent_runs r USING (run_id) CROSS JOIN (SELECT clock_timestamp() AS at) c

@@ -5,9 +5,18 @@
 CREATE OR REPLACE FUNCTION leasehold.tool_pattern(p_tool text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT nullif(pg_catalog.left(p_tool, pg_catalog.strpos(p_tool, '.')), '') || '*' $$;
 
-CREATE OR REPLACE FUNCTION leasehold.tool_is_paused(p_tool text, p_at timestamptz) RETURNS boolean
+-- paused_until returns the end of the last pause that applies to a tenant's calls of a tool, or null.
+CREATE OR REPLACE FUNCTION leasehold.paused_until(p_tool text, p_tenant text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN greatest(
+    (SELECT max(s.paused_until) FROM tool_state s WHERE s.tool_name IN (p_tool, tool_pattern(p_tool))),
+    (SELECT max(s.paused_until) FROM tenant_pauses s WHERE s.tenant_id = p_tenant AND s.tool_name IN (p_tool, tool_pattern(p_tool))));
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.is_paused(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
-$$ SELECT EXISTS (SELECT FROM tool_state s WHERE s.tool_name IN (p_tool, tool_pattern(p_tool)) AND s.paused_until > p_at) $$;
+$$ SELECT (paused_until(p.tool_name, split_part(p.operation_id, '/', 1)) > p_at) IS TRUE $$;
 
 -- hold_tool pauses a tool for all dispatchers and reconcilers. It replaces any earlier pause, even
 -- a longer one.
@@ -39,17 +48,21 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
 
--- release_tool ends a pause, including one that a dispatcher set; a tool that is still unreachable
+-- release_tool ends a tool's pauses, including those that a dispatcher set; a tool that is still unreachable
 -- is paused again. The calls that it had refused become due. It returns false if there was none.
 CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
+DECLARE
+  v_tenants boolean;
 BEGIN
   PERFORM require_reason(p_reason);
+  UPDATE tenant_pauses s SET paused_until = now() WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();
+  v_tenants := FOUND;
   UPDATE tool_state s SET paused_until = clock_timestamp(), held_at = NULL, reason = left(p_actor || ': ' || p_reason, 500),
     updated_at = clock_timestamp()
   WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();
-  IF NOT FOUND THEN
+  IF NOT FOUND AND NOT v_tenants THEN
     RETURN false;
   END IF;
   BEGIN

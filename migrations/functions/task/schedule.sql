@@ -190,6 +190,8 @@ BEGIN
   IF NOT p_fire OR (v_until IS NOT NULL AND v.catch_up = 'none' AND p_to < v_at - interval '1 minute') THEN
     v_outcome := 'advanced';
   ELSIF overlapping_task(v) IS NOT NULL THEN
+    UPDATE schedules s SET overlap_since = v_at WHERE s.name = v.name
+      AND (s.overlap_since >= (SELECT t.created_at FROM agent_tasks t WHERE t.task_id = (SELECT overlapping_task(v)))) IS NOT TRUE;
     IF v.overlap = 'wait' THEN
       UPDATE schedules s SET error = NULL, due_at = v_at + interval '1 s' WHERE s.name = v.name;
       RETURN 'waiting';

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -81,6 +82,8 @@ func invoke(
 	}
 	verdict := kind.verdict(protect(outcome))
 	verdict.RequestScoped = requestScoped(outcome, req.Attempt)
+	verdict.Tenant, _, _ = strings.Cut(string(req.OperationID), "/")
+	verdict.PauseByTenant = tool.PauseByTenant
 	verdict.NeedsReview = needsReview(verdict.Kind, tool.Capabilities) && !req.AnnotatedReadOnly
 	verdict.Took = time.Since(began)
 	// An inconclusive outcome after our own cancellation says nothing about the tool's health.

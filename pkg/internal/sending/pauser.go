@@ -18,13 +18,23 @@ type Pauser struct {
 	cfg PauserConfig
 
 	mu    sync.Mutex
-	tools map[string]*pauseState // guarded by mu
+	tools map[scope]*pauseState // guarded by mu
+}
+
+// scope is what a pause applies to: one tenant's calls of a tool, or all of them if tenant is "".
+type scope struct{ tool, tenant string }
+
+// TenantPauser is the optional part of a store that pauses a tool for one tenant.
+type TenantPauser interface {
+	PauseTenant(ctx context.Context, tool, tenant string, d time.Duration, reason string) error
 }
 
 // PauserConfig configures a [Pauser].
 type PauserConfig struct {
 	// Share stops all processes from claiming the tool for d.
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
+	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
+	Tenants TenantPauser
 	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)
 	// Backoff returns the pause after n consecutive failures, starting at n = 1.
@@ -38,7 +48,7 @@ type PauserConfig struct {
 
 // NewPauser returns a Pauser with no paused tools.
 func NewPauser(cfg PauserConfig) *Pauser {
-	return &Pauser{cfg: cfg, tools: make(map[string]*pauseState)}
+	return &Pauser{cfg: cfg, tools: make(map[scope]*pauseState)}
 }
 
 const (
@@ -46,6 +56,9 @@ const (
 	reviewsBeforePause = 5
 	// skippedBackoffs are left out of such a pause, because each failed probe costs an operator a decision.
 	skippedBackoffs = 3
+	// headStart is how long a tenant with such calls stays paused after its tool. Another tenant's call then
+	// probes the tool, even if it is less urgent.
+	headStart = 3 * time.Second
 )
 
 // pauseState holds the recent failures of one tool, as seen by this process.
@@ -66,7 +79,7 @@ type pauseState struct {
 func (p *Pauser) Limit(tool string, slots int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t := p.tools[tool]
+	t := p.tools[scope{tool: tool}]
 	switch {
 	case t == nil || t.failures == 0:
 		return slots
@@ -79,31 +92,58 @@ func (p *Pauser) Limit(tool string, slots int) int {
 // Observe records the verdict of a call that started at began, and may pause the tool. It returns
 // the delay before the operation's next attempt.
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
-	refused := v.Kind == tools.NotSent || v.Kind == tools.NotExecuted
+	whole, own := scope{tool: tool}, scope{tool, v.Tenant}
+	if p.cfg.Tenants == nil {
+		own = whole
+	}
 	switch {
 	case v.NeedsReview && !v.Local:
-		p.pause(ctx, tool, v, began)
+		p.observeReview(ctx, whole, own, v, began)
 		return v.RetryAfter
 	case v.Local || v.Kind == tools.Unknown:
 		// This shows neither that the tool is up nor that it is down.
 		return v.RetryAfter
 	case v.RequestScoped:
 		return p.cfg.Backoff(1)
-	case !refused:
-		p.reset(tool)
+	case v.Kind != tools.NotSent && v.Kind != tools.NotExecuted:
+		p.reset(whole, own)
 		return v.RetryAfter
+	case v.PauseByTenant:
+		return max(p.pause(ctx, own, v, began), v.RetryAfter)
 	}
-	return max(p.pause(ctx, tool, v, began), v.RetryAfter)
+	return max(p.pause(ctx, whole, v, began), v.RetryAfter)
+}
+
+// observeReview counts a call that needs manual review against its tenant and against its tool. The tool is paused
+// even with PauseByTenant, because an outage would otherwise cost several decisions for each tenant.
+func (p *Pauser) observeReview(ctx context.Context, whole, own scope, v Verdict, began time.Time) {
+	var left time.Duration
+	switch {
+	case own == whole || !v.PauseByTenant:
+		left = p.pause(ctx, whole, v, began)
+	case !p.isFailing(own):
+		left = p.pause(ctx, whole, Verdict{NeedsReview: true, Detail: v.Detail}, began) // without the tenant's Retry-After
+	}
+	if own != whole {
+		v.RetryAfter = max(v.RetryAfter, left+headStart)
+		p.pause(ctx, own, v, began)
+	}
+}
+
+func (p *Pauser) isFailing(s scope) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tools[s] != nil && p.tools[s].failures > 0
 }
 
 // pause records a failure, and returns the time until the tool's pause ends.
-func (p *Pauser) pause(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
+func (p *Pauser) pause(ctx context.Context, s scope, v Verdict, began time.Time) time.Duration {
 	now := time.Now()
-	pause, left := p.recordFailure(tool, v, began, now)
-	if pause > 0 && p.share(ctx, tool, pause, v.Detail) {
+	pause, left := p.recordFailure(s, v, began, now)
+	if pause > 0 && p.share(ctx, s, pause, v.Detail) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if t := p.tools[tool]; t != nil && t.until.Equal(now.Add(pause)) {
+		if t := p.tools[s]; t != nil && t.until.Equal(now.Add(pause)) {
 			t.stored = true
 		}
 	}
@@ -136,21 +176,22 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	return attempt > 1
 }
 
-func (p *Pauser) reset(tool string) {
+func (p *Pauser) reset(whole, own scope) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.tools, tool)
+	delete(p.tools, whole)
+	delete(p.tools, own)
 }
 
 // recordFailure returns the tool's new pause, which is 0 if it is unchanged, and the time until the
 // pause ends.
-func (p *Pauser) recordFailure(tool string, v Verdict, began, now time.Time) (pause, left time.Duration) {
+func (p *Pauser) recordFailure(s scope, v Verdict, began, now time.Time) (pause, left time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t := p.tools[tool]
+	t := p.tools[s]
 	if t == nil {
 		t = &pauseState{}
-		p.tools[tool] = t
+		p.tools[s] = t
 	}
 	skipped := 0
 	if v.NeedsReview {
@@ -177,16 +218,22 @@ func (p *Pauser) recordFailure(tool string, v Verdict, began, now time.Time) (pa
 	return pause, max(0, t.until.Sub(now))
 }
 
-// share reports and stores a pause. If storing fails, the pause still applies in this process, and
+// share reports and stores a pause. If storing fails, a tool's pause still applies in this process, and
 // other processes detect the failure themselves.
-func (p *Pauser) share(ctx context.Context, tool string, d time.Duration, reason string) (stored bool) {
-	p.cfg.Paused(tool, d)
+func (p *Pauser) share(ctx context.Context, s scope, d time.Duration, reason string) (stored bool) {
+	p.cfg.Paused(s.tool, d)
 	p.cfg.Logger.WarnContext(ctx, "claiming of a tool is paused",
-		"tool", tool, "pause", d.String(), "reason", reason)
+		"tool", s.tool, "tenant", s.tenant, "pause", d.String(), "reason", reason)
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), p.cfg.Timeout)
 	defer stop()
-	if err := p.cfg.Share(ctx, tool, d, reason); err != nil {
-		p.cfg.Logger.WarnContext(ctx, "failed to store a tool's pause", "tool", tool, "error", err)
+	var err error
+	if s.tenant == "" {
+		err = p.cfg.Share(ctx, s.tool, d, reason)
+	} else {
+		err = p.cfg.Tenants.PauseTenant(ctx, s.tool, s.tenant, d, reason)
+	}
+	if err != nil {
+		p.cfg.Logger.WarnContext(ctx, "failed to store a tool's pause", "tool", s.tool, "tenant", s.tenant, "error", err)
 		return false
 	}
 	return true

@@ -47,6 +47,9 @@ type Verdict struct {
 	RequestScoped bool
 	// NeedsReview is set if the outcome is unknown, and the tool offers no way to resolve it.
 	NeedsReview bool
+	// Tenant is that of the call, and PauseByTenant that of its tool.
+	Tenant        string
+	PauseByTenant bool
 	// Took is the duration of the adapter call, or 0 if there was none.
 	Took time.Duration
 }

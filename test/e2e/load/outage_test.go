@@ -25,7 +25,8 @@ type mailer struct {
 }
 
 // newMailer starts all roles but the dispatcher. status chooses the response to a request's body.
-func newMailer(t *testing.T, status func(body string) int) mailer {
+// settings are added to the tool's.
+func newMailer(t *testing.T, status func(body string) int, settings ...string) mailer {
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		code := status(string(body))
@@ -37,7 +38,7 @@ func newMailer(t *testing.T, status func(body string) int) mailer {
 	}))
 	t.Cleanup(service.Close)
 	w := labtest.New(t, &programs)
-	m := mailer{w, lab.WithFile(w.File(`{http: {listen: "127.0.0.1:0"}, tools: [{name: mail, kind: http, config: {url: "` + service.URL + `"}}]}`))}
+	m := mailer{w, lab.WithFile(w.File(`{http: {listen: "127.0.0.1:0"}, tools: [{name: mail, kind: http, config: {url: "` + service.URL + `"}, ` + strings.Join(settings, ", ") + `}]}`))}
 	w.Start("worker", m.config)
 	w.Start("reconciler", m.config)
 	return m
@@ -89,8 +90,11 @@ func TestTenantWithBadRequestsDoesNotKeepToolPaused(t *testing.T) {
 	m.submit("faulty", 150)
 	m.Start("dispatcher", m.config)
 	m.untilPaused()
-	m.UntilRun(m.submit("careful", 1)[0], protocol.RunSucceeded)
-	if n := m.calls("unknown"); n > 100 {
+	lessUrgent := store.NewTask{Tenant: "careful", Priority: 5, Input: []byte(`{"steps": [{"id": "send", "tool": "mail", "request": {}}]}`)}
+	for _, run := range m.SubmitAll(slices.Repeat([]store.NewTask{lessUrgent}, 50)...) {
+		m.UntilRun(run, protocol.RunSucceeded)
+	}
+	if n := m.calls("unknown"); n > 40 {
 		t.Errorf("the other tenant waited for %d bad requests", n)
 	}
 }
@@ -115,5 +119,51 @@ func TestResumeEndsTheDelayThatAToolRequested(t *testing.T) {
 	}
 	if n := requests.Load(); n != 7 {
 		t.Errorf("%d requests, want 7", n)
+	}
+}
+
+func TestRateLimitOfOneTenantDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	var limited atomic.Int64
+	m := newMailer(t, func(body string) int {
+		if strings.Contains(body, "busy") && limited.Add(1) == 1 {
+			return http.StatusTooManyRequests
+		}
+		return http.StatusOK
+	}, "pause_by_tenant: true")
+	m.Start("dispatcher", m.config)
+	runs := m.submit("busy", 1)
+	m.Until("the call is refused", func() bool { return m.calls("unknown") == 1 })
+	runs = append(runs, m.submit("busy", 30)...)
+	for _, run := range m.submit("quiet", 30) {
+		m.UntilRun(run, protocol.RunSucceeded)
+	}
+	listed := m.Leasehold(m.AsOperator(), "run", "list", "--cause", "tool_down", "-o", "json").Must(t)
+	if n := limited.Load(); n != 1 || !strings.Contains(listed, runs[1].String()) {
+		t.Errorf("%d requests of the paused tenant; stuck: %s", n, listed)
+	}
+	m.Leasehold(m.AsOperator(), "tool", "resume", "mail", "--reason", "the limit was raised").Must(t)
+	for _, run := range runs {
+		m.UntilRun(run, protocol.RunSucceeded)
+	}
+}
+
+func TestRunStartsWithinOneRoundBehindAnotherTenantsBacklog(t *testing.T) {
+	t.Parallel()
+	const slots = 100
+	w := labtest.New(t, &programs)
+	order := store.NewTask{Tenant: "a", Workflow: "order", Input: []byte("false")}
+	for range 3 {
+		w.SubmitAll(slices.Repeat([]store.NewTask{order}, 500)...)
+	}
+	w.Start("crasher", lab.WithFile(w.File(`{edition: 2, http: {listen: "127.0.0.1:0"}}`)))
+	w.Until("the slots are full", func() bool { return w.Number(`SELECT count(*) FROM leasehold.lease_journal`) >= slots })
+	order.Tenant = "b"
+	run := w.Submit(order)
+	submitted := w.Text(`SELECT now()::text`)
+	w.UntilRun(run, protocol.RunSucceeded)
+	if n := w.Number(`SELECT count(*) FROM leasehold.lease_journal j, leasehold.lease_journal own
+	  WHERE own.run_id = $1 AND j.created_at > $2::timestamptz AND j.created_at < own.created_at`, run.String(), submitted); n > slots {
+		t.Errorf("%d runs started before it", n)
 	}
 }

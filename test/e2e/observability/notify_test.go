@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -81,4 +82,39 @@ tools:
 	if n := w.Number(`SELECT count(*) FROM leasehold.operation_journal j WHERE j::text LIKE '%s3cr3t%'`); n > 0 {
 		t.Errorf("%d pieces of evidence have the webhook's secret", n)
 	}
+}
+
+func TestStuckRunIsMeasuredAndAnnouncedAfterARefusal(t *testing.T) {
+	t.Parallel()
+	var (
+		requests atomic.Int64
+		told     atomic.Bool
+	)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 {
+			http.Error(w, "no_service", http.StatusNotFound)
+			return
+		}
+		var n struct{ Event, Cause string }
+		told.Store(json.NewDecoder(r.Body).Decode(&n) == nil && n.Event == "stuck" && n.Cause == "no_worker")
+	}))
+	t.Cleanup(server.Close)
+	w := labtest.New(t, &programs)
+	file := lab.WithFile(w.File(lab.BaseSettings + fmt.Sprintf(`
+edition: 2
+notify: [{tool: chat}]
+tools: [{name: chat, kind: http, config: {url: %s, timeout: 2s}}]
+`, server.URL)))
+	w.Submit(store.NewTask{Workflow: "refnud"})
+	w.Exec(`UPDATE leasehold.run_queue SET available_at = now() - interval '10 minutes'`)
+	w.Start("worker", file)
+	w.Start("dispatcher", file)
+	reconciler := w.Start("reconciler", file).Ready()
+	w.Until("the notification is refused", func() bool { return w.Number(`SELECT count(failure) FROM leasehold.agent_runs`) == 1 })
+	w.Exec(`UPDATE leasehold.notification_routes SET failed_through = failed_through - interval '1 minute'`)
+	w.Until("both are measured", func() bool {
+		return reconciler.Metric(`leasehold_runs_stuck_overdue{cause="no_worker"}`) == 1 && reconciler.Metric("leasehold_events_undelivered") == 1
+	})
+	w.Exec(`UPDATE leasehold.notified_events SET retry_at = retry_at - interval '1 minute'`)
+	w.Until("the event is announced again", told.Load)
 }

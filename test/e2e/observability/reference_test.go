@@ -99,6 +99,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 		}},
 		{"Reconcilers", func(r prometheus.Registerer) {
 			telemetry.NewReconciler(r)
+			telemetry.NewStuck(r)
 			telemetry.NewCallbacks(r, callbacks.Outcomes())
 		}},
 		{"Connection pool (every process)", func(r prometheus.Registerer) {

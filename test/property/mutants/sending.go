@@ -28,7 +28,7 @@ func sending() []mutant {
 		{"send fence: expiry", "an expired approval is used", without("p.approved_until <= p_at"), first},
 		{"send fence: in flight", "two attempts overlap", without("leasehold.in_flight_until(p) > p_at"), byClass},
 		{"send fence: callback", "a confirmed effect is resent", without("leasehold.called_back(p.operation_id, 'succeeded')"), resend},
-		{"send fence: pause", "a paused tool gets a resend", without("leasehold.tool_is_paused(p.tool_name, p_at)"), resend},
+		{"send fence: pause", "a paused tool gets a resend", without("leasehold.is_paused(p, p_at)"), resend},
 		{"send fence: settled", "a compensated operation is resent", without("p.settled_at IS NOT NULL"), resend},
 		{"send fence: conflict", "another request's key is used", without("leasehold.last_basis(p.operation_id) = 'key_conflict'"), byClass},
 		{

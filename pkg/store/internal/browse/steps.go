@@ -46,7 +46,7 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
 const childRun = `x.run_id, x.status, x.revision, x.finished_at, coalesce(x.failure ->> 'error', x.failure ->> 'message') AS error`
 
 const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status, x.attempts, x.hold, x.attention,
-    x.next_attempt_at, x.created_at, x.updated_at,
+    x.approved_until, x.next_attempt_at, x.created_at, x.updated_at,
     CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats`
 
 // StepOutputsSQL reads the output of each given journal entry or operation, in the given order.

@@ -96,6 +96,8 @@ const Triggers = `
     ('operation_holds','operation_holds_untruncated'), ('lost_history','lost_history_untruncated'), ('lost_effects','lost_effects_untruncated'),
     ('process_reports','process_reports_untruncated'), ('rule_reports','rule_reports_untruncated'), ('tool_rules','tool_rules_untruncated'),
     ('stopped_compensations','stopped_compensations_untruncated'), ('retry_choices','retry_choices_untruncated'),
+    ('tenant_pauses','tenant_pauses_untruncated'), ('running_steps','running_steps_untruncated'),
+    ('notification_subjects','notification_subjects_untruncated'),
     ('amended_steps','amended_steps_untruncated'), ('intent_resources','intent_resources_untruncated'),
     ('operation_senders','operation_senders_untruncated'), ('tool_operations','tool_operations_rules'),
     ('tool_annotations','tool_annotations_untruncated'),

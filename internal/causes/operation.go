@@ -1,0 +1,79 @@
+package causes
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
+	cause := func(kind store.CauseKind, summary, advice string) *store.Cause {
+		return newCause(kind, o.Since, summary, advice)
+	}
+	const retried = "Check the tool's service and configuration. The call is sent once the error is gone."
+	unknown, evidence := o.Status == protocol.OperationUnknown, DescribeEvidence(o.Basis, o.Evidence)
+	switch {
+	case o.Hold == "failover":
+		return cause(store.CauseApproval, "call to "+o.Tool+" is held, because a failover may have lost the record of a send",
+			"Check the remote service. If the call took effect, mark it succeeded. Otherwise release, approve or deny it.")
+	case o.Hold == "rule":
+		return cause(store.CauseLimit, "call to "+o.Tool+" has no usable value for the intent or resource under the rules in force",
+			"Finish or reverse the rollout (see leasehold tool list), amend the request with the missing or encrypted value, or cancel the run.")
+	case o.NeedsApproval:
+		return cause(store.CauseApproval, "call to "+o.Tool+" needs approval"+askedBy(f.Creators), "Approve or deny the operation.")
+	case unknown && o.Attention != "":
+		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention,
+			"Find out at the remote service whether the call took effect, and resolve the operation.")
+	case o.Pause.ByOperator && o.Pause.Until.After(f.Now):
+		return cause(store.CausePaused, "tool "+o.Tool+" is paused by "+o.Pause.Reason, "Resume the tool, or wait for the end of its pause.")
+	case f.Gate == "open" && !o.DueAt.IsZero() && f.Now.Sub(later(o.DueAt, o.Pause.Until)) >= patience:
+		return newCause(store.CauseNoReconciler, later(o.DueAt, o.Pause.Until), "no reconciler has checked the call to "+o.Tool,
+			"Check that a reconciler runs, has this tool and keeps up.")
+	case o.Status == protocol.OperationDispatching, unknown && o.Basis == "in_progress" && f.Now.Sub(o.Since) < longJob:
+		return nil
+	case unknown && o.Basis == "in_progress":
+		return cause(store.CauseNoProgress, "call to "+o.Tool+" has been in progress for "+age(f.Now, o.Since),
+			"Check the job at the remote service, or cancel the run.")
+	case f.Gate != "open":
+		return cause(store.CausePaused, "the gate stops calls to "+o.Tool, "Open the gate.")
+	case unknown && (o.Basis == "not_sent" || o.Basis == "not_executed"):
+		basis := strings.ReplaceAll(o.Basis, "_", " ")
+		if !strings.HasPrefix(evidence, basis) {
+			evidence = basis + ": " + evidence
+		}
+		return cause(store.CauseToolDown, "tool "+o.Tool+" is unavailable: "+evidence, retried)
+	case unknown && o.Describes != "":
+		return cause(store.CauseToolDown, "the server of "+o.Describes+" does not list its tools: "+cmp.Or(evidence, "no response"), retried)
+	case unknown:
+		return cause(store.CauseLostResponse, "outcome of the call to "+o.Tool+" is unknown: "+cmp.Or(evidence, "no response"),
+			"The reconciler queries the tool or resends the call. If this lasts, check that the tool and a reconciler are running.")
+	case !o.Pause.ByOperator && o.Pause.Until.Add(probeTime).After(f.Now):
+		return cause(store.CauseToolDown, strings.TrimSuffix("tool "+o.Tool+" is unavailable: "+o.Pause.Reason, ": "), retried)
+	case o.LimitedBy != "" && o.Hold == "":
+		return cause(store.CauseLimit, fmt.Sprintf("tool %s is at its limit (%s)", o.Tool, o.LimitedBy), "Wait, or raise the limit if the service allows it.")
+	case f.Now.Sub(later(o.Since, o.Pause.Until)) < patience:
+		return nil
+	case o.Hold != "" || o.ResourceBusy:
+		return cause(store.CauseLimit, "call to "+o.Tool+" waits for an earlier call with the same intent or resource",
+			"Resolve the tool's open operations.")
+	}
+	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
+}
+
+func askedBy(creators []string) string {
+	if len(creators) == 0 {
+		return ""
+	}
+	return ", asked by " + strings.Join(creators, " and ")
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

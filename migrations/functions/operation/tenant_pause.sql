@@ -1,0 +1,37 @@
+-- Pausing a tool for one tenant. After the pause, the whole fleet sends one of the tenant's calls at a time,
+-- until the tool has responded to one.
+
+-- pause_tenant is pause_tool for the calls of one tenant.
+CREATE OR REPLACE FUNCTION leasehold.pause_tenant(p_tool text, p_tenant text, p_ms bigint, p_reason text) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  INSERT INTO tenant_pauses AS s (tool_name, tenant_id, paused_until, reason)
+  VALUES (p_tool, p_tenant, clock_timestamp() + checked_ttl(p_ms, 'pause'), left(p_reason, 500))
+  ON CONFLICT (tenant_id, tool_name) DO UPDATE SET paused_until = excluded.paused_until, reason = excluded.reason, probe_id = NULL
+  WHERE excluded.paused_until > s.paused_until;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leasehold_reconciler;
+
+-- probe_turn is take_turn for a tenant that has a row in tenant_pauses.
+CREATE OR REPLACE FUNCTION leasehold.probe_turn(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
+RETURNS leasehold.claim_batch
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v        tenant_pauses;
+  v_status text;
+  v_had    integer := cardinality(p_batch.ids);
+BEGIN
+  SELECT * INTO v FROM tenant_pauses s
+  WHERE s.tenant_id = tenant_of_lane(p_lane.name) AND s.tool_name IN (p_tool, tool_pattern(p_tool))
+    AND paused_until(p_tool, s.tenant_id) <= now() LIMIT 1 FOR UPDATE SKIP LOCKED;
+  v_status := (SELECT o.status FROM tool_operations o WHERE o.operation_id = v.probe_id);
+  IF v.tool_name IS NULL OR v_status = 'dispatching' OR v.probe_id = ANY (p_batch.ids) THEN
+    RETURN p_batch;
+  ELSIF v_status IN ('succeeded','failed_final') OR (v_status = 'unknown' AND last_basis(v.probe_id) = 'in_progress') THEN
+    DELETE FROM tenant_pauses s WHERE s.tenant_id = v.tenant_id AND s.tool_name = v.tool_name;
+    RETURN lock_lane(p_batch, p_tool, p_lane, p_limit);
+  END IF;
+  p_batch := lock_lane(p_batch, p_tool, p_lane, 1);
+  UPDATE tenant_pauses s SET probe_id = p_batch.ids[v_had + 1] WHERE s.tenant_id = v.tenant_id AND s.tool_name = v.tool_name;
+  RETURN p_batch;
+END $$;

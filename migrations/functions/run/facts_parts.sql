@@ -1,0 +1,114 @@
+-- The parts of run_facts.
+
+-- retry_entries returns a run's last journal entries, newest first, with the errors that it retries. It is inlined.
+--
+-- A step with a retry policy journals its error and then the sleep "id/N/backoff". An agent journals a failed model
+-- call as the result of the step "turn-N.reply". agent.Complete marks such a result with "model", and sleeps like a retry policy.
+CREATE OR REPLACE FUNCTION leasehold.retry_entries(p_run uuid, p_workflow text, p_limit integer)
+RETURNS TABLE (revision bigint, kind text, step_id text, created_at timestamptz, error jsonb, reply jsonb, is_backoff boolean)
+LANGUAGE sql STABLE AS $$
+  SELECT j.revision, j.kind, j.step_id, j.created_at, CASE WHEN j.kind = 'note' THEN j.payload #> '{note,error}' END,
+         CASE WHEN j.kind = 'step' AND (j.payload ? 'model' OR p_workflow = 'agent' AND j.step_id LIKE 'turn-%.reply') THEN j.payload -> 'do' END,
+         j.step_id ~ '/[0-9]+/backoff$'
+  FROM leasehold.run_journal j WHERE j.run_id = p_run ORDER BY j.revision DESC LIMIT p_limit
+$$;
+
+-- recent_errors finds two kinds of retry, both of which look like a sleep. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.recent_errors(p_run uuid, p_workflow text) RETURNS TABLE (step_error jsonb, model_error jsonb)
+LANGUAGE sql STABLE AS $$
+  SELECT CASE WHEN l.is_backoff THEN l.error END, CASE WHEN (l.is_backoff OR p_workflow = 'agent') AND l.reply ? 'retry_ms' THEN l.reply END
+  FROM (SELECT (pg_catalog.array_agg(x.is_backoff ORDER BY x.revision DESC) FILTER (WHERE x.step_id <> ''))[1],
+               (pg_catalog.array_agg(x.error ORDER BY x.revision DESC) FILTER (WHERE x.error IS NOT NULL))[1],
+               (pg_catalog.array_agg(x.reply ORDER BY x.revision DESC) FILTER (WHERE x.reply IS NOT NULL))[1]
+        FROM leasehold.retry_entries(p_run, p_workflow, 8) x) l(is_backoff, error, reply)
+$$;
+
+-- failing_since returns the time of the first error after a run's last result. 500 entries hold about six hours of a model's outage.
+CREATE OR REPLACE FUNCTION leasehold.failing_since(p_run uuid, p_workflow text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v       record;
+  v_since timestamptz;
+BEGIN
+  FOR v IN
+    SELECT x.created_at, x.kind = 'retry' OR x.error IS NOT NULL OR x.reply ? 'failure' AS failed,
+           x.kind IN ('step','plan','event') AND NOT x.is_backoff AND NOT (p_workflow = 'agent' AND x.step_id ~ '[.](request|backoff)$') AS is_result
+    FROM retry_entries(p_run, p_workflow, 500) x
+  LOOP
+    IF v.failed THEN
+      v_since := v.created_at;
+    ELSIF v.is_result THEN
+      EXIT;
+    END IF;
+  END LOOP;
+  RETURN v_since;
+END $$;
+
+-- other_signal describes the newest unreceived signal of a run that waits for another. Only the names of signals have no slash.
+CREATE OR REPLACE FUNCTION leasehold.other_signal(p_run uuid, p_awaited text[], p_parked timestamptz) RETURNS jsonb
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT jsonb_build_object('name', e.name, 'awaited', a.name, 'since', greatest(e.created_at, p_parked))
+    FROM (SELECT k.name FROM unnest(p_awaited) AS k(name) WHERE strpos(k.name, '/') = 0 LIMIT 1) a,
+         (SELECT x.name, x.created_at FROM run_events x WHERE x.run_id = p_run AND NOT x.received LIMIT 100) e
+    WHERE strpos(e.name, '/') = 0 AND e.name <> ALL (p_awaited) ORDER BY e.created_at DESC LIMIT 1);
+END $$;
+
+-- slots_of_ancestors counts the slots of a concurrency key that are held by ancestors which wait for a task.
+CREATE OR REPLACE FUNCTION leasehold.slots_of_ancestors(p_task text, p_key text) RETURNS integer
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_parent uuid := (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_task);
+BEGIN
+  IF NOT EXISTS (SELECT FROM run_waits w WHERE w.run_id = v_parent AND p_task = ANY (w.operations)) THEN
+    RETURN 0;
+  END IF;
+  RETURN slots_of_ancestors(run_task(v_parent), p_key)
+    + ((SELECT s.concurrency_key FROM run_slots s WHERE s.run_id = v_parent) IS NOT DISTINCT FROM p_key)::integer;
+END $$;
+
+-- holds_schedule_since returns when a tick was first skipped or delayed for a live task, or null.
+CREATE OR REPLACE FUNCTION leasehold.holds_schedule_since(p_task text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT s.overlap_since FROM schedules s
+          WHERE s.name = split_part(p_task, '/', 2) AND s.due_at IS NOT NULL AND overlapping_task(s) = p_task
+            AND s.overlap_since >= (SELECT t.created_at FROM agent_tasks t WHERE t.task_id = p_task));
+END $$;
+
+-- operation_facts lists the open operations that a run waits for, the oldest of each tool and state. It leaves out
+-- those with a live claim. A run that executes waits in memory, so all its operations count.
+CREATE OR REPLACE FUNCTION leasehold.operation_facts(p_run uuid, p_tenant text, p_awaited text[], p_executing boolean) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    WITH operation AS NOT MATERIALIZED (
+      SELECT x.run_id, x.operation_id, x.tool_name, x.status, x.hold, x.attention, x.resource_key, coalesce(x.unknown_since, x.updated_at) AS since,
+             CASE WHEN x.status = 'prepared' THEN needs_approval(x, now()) END AS needs_approval,
+             CASE x.tool_name WHEN 'leasehold.describe' THEN left(x.request_body ->> 'tool', 100) END AS describes,
+             CASE WHEN x.status = 'dispatching' THEN x.dispatch_until
+                  WHEN x.status = 'unknown' AND x.next_attempt_at IS NOT NULL THEN greatest(x.next_attempt_at, x.reconcile_until) END AS due_at
+      FROM tool_operations x)
+    SELECT jsonb_agg(jsonb_build_object(
+      'operation_id', o.operation_id, 'tool', o.tool_name, 'status', o.status, 'hold', o.hold, 'attention', o.attention, 'since', o.since,
+      'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis, 'evidence', v.evidence - 'answer',
+      'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
+        SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
+      'limited_by', (SELECT b.limited_by FROM tool_bottlenecks b
+                     WHERE b.tool_name IN (o.tool_name, tool_pattern(o.tool_name)) AND b.expires_at > now() ORDER BY b.expires_at DESC LIMIT 1),
+      'pause', (SELECT to_jsonb(p) - 'tool' FROM (
+                  SELECT s.tool_name, s.paused_until, s.reason, s.held_at IS NOT NULL FROM tool_state s WHERE s.paused_until > s.updated_at
+                  UNION ALL SELECT s.tool_name, s.paused_until, s.reason, false FROM tenant_pauses s WHERE s.tenant_id = p_tenant
+                ) p(tool, until, reason, by_operator) WHERE p.tool IN (o.tool_name, tool_pattern(o.tool_name)) ORDER BY p.until DESC LIMIT 1)))
+    FROM (
+      SELECT DISTINCT ON (y.attention IS NULL, y.hold, y.status, y.tool_name) y.* FROM (
+        SELECT z.* FROM unnest(p_awaited[1:1000]) k(id), LATERAL (SELECT * FROM operation x WHERE x.operation_id = k.id OFFSET 0) z
+        UNION ALL (SELECT * FROM operation x WHERE p_executing AND x.run_id = p_run LIMIT 1000)) y
+      WHERE array_position(ARRAY['prepared','unknown'], y.status) > 0 OR y.due_at <= now()
+      ORDER BY y.attention IS NULL, y.hold, y.status, y.tool_name, y.since LIMIT 10) o
+    LEFT JOIN LATERAL (
+      SELECT x.basis, CASE WHEN jsonb_typeof(x.evidence) = 'object' THEN x.evidence END AS evidence FROM operation_journal x
+      WHERE o.status = 'unknown' AND x.operation_id = o.operation_id AND x.trusted AND x.basis IS NOT NULL
+      ORDER BY x.revision DESC, x.entry DESC LIMIT 1) v ON true);
+END $$;
