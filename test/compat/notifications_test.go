@@ -4,6 +4,7 @@ package compat_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -102,4 +103,27 @@ func testEventsAreAnnouncedOnce(t *testing.T, release *tree) {
 	if diff != "" {
 		t.Errorf("notifications (-want +got):\n%s", diff)
 	}
+}
+
+func TestErasureReachesAReleasedSummary(t *testing.T) {
+	t.Parallel()
+	forEachReleaseSince(t, 3, func(t *testing.T, release *tree) {
+		s := newSite(t, release, notifyConfig+fastTiming)
+		s.old.start("worker", "dispatcher")
+		var runs []protocol.RunID
+		for i := range 11 {
+			runs = append(runs, s.old.create(protocol.TaskID(fmt.Sprint("t", i)), "plan", "{steps: ["+eventSteps["question"]+"]}"))
+		}
+		s.old.awaitParked(runs...)
+		s.old.start("reconciler")
+		const quoting = `SELECT count(*) FROM leasehold.agent_runs WHERE status = 'succeeded' AND input::text LIKE '%Task _t2_ has a question%'`
+		s.old.poll("the summary is delivered", func() bool { return s.old.Number(quoting) == 1 })
+
+		s.new.migrate()
+		s.new.cli("run", "cancel", runs[2].String(), "--reason", "test")
+		s.new.cli("archive", "purge", "--task", "t2", "--reason", "test")
+		if s.new.Number(quoting) != 0 {
+			t.Error("the summary stays")
+		}
+	})
 }

@@ -197,5 +197,5 @@ func (g *generator) fault(percent int) string {
 	if !g.chance(percent) {
 		return ""
 	}
-	return g.pick(refuse, refuseOnce, loseResponse, dropRequest, unauthorized)
+	return g.pick(refuse, refuseOnce, loseResponse, dropRequest, unauthorized, throttle)
 }

@@ -20,6 +20,7 @@ const (
 	refuseOnce   = "refuse-once"
 	loseResponse = "lose-response" // of the first request, which is executed
 	dropRequest  = "drop-request"  // the first one
+	throttle     = "throttle"      // the first request, which pauses the tool or the job's tenant
 	// unauthorized lasts until the action "repair". Like 429 it proves that nothing was executed,
 	// but it does not pause the tool for the other jobs.
 	unauthorized = "unauthorized"
@@ -87,6 +88,8 @@ func (s *service) call(w http.ResponseWriter, r *http.Request) {
 		e.kind, status = ignored, http.StatusUnprocessableEntity
 	case fault == refuse || fault == refuseOnce:
 		e.kind, status = rejected, http.StatusBadRequest
+	case fault == throttle:
+		e.kind, status = ignored, http.StatusTooManyRequests
 	case fault == unauthorized || fault == dropRequest:
 		e.kind, status = ignored, http.StatusForbidden
 	default:

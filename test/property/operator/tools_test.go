@@ -50,7 +50,7 @@ func (t tool) entry(name, serviceURL string, r release) string {
 	address := serviceURL + "/tools/" + name
 	config := fmt.Sprintf("url: %q, timeout: 1s, connect_timeout: 900ms, remote_id: /id", address)
 	capabilities := fmt.Sprintf("max_request: 1s, approval: %t", t.approval)
-	exposure := ""
+	settings := ""
 	switch {
 	case t.retention > 0:
 		capabilities += ", class: idempotency_key, retention: " + t.retention.String()
@@ -63,7 +63,7 @@ func (t tool) entry(name, serviceURL string, r release) string {
 	intent := ", intent: /request"
 	if t.once {
 		capabilities += ", once_within: 1h, intent_key: /step"
-		exposure = "expose: true, repeat: approve, "
+		settings = "expose: true, repeat: approve, "
 		intent += "/step"
 	}
 	if !t.listsIntent || !r.appliesAudit {
@@ -72,7 +72,10 @@ func (t tool) entry(name, serviceURL string, r release) string {
 	if t.listed {
 		config += fmt.Sprintf(", list: {url: %q, whole: true, items: /data, operation_id: /operation, remote_id: /id, at: /at%s}", address, intent)
 	}
+	if t.listed && r.edition != "" {
+		settings += "pause_by_tenant: true, "
+	}
 	const schema = "{type: object, properties: {step: {type: string}, amount: {type: integer}}}"
 	return fmt.Sprintf("  - {name: %s, kind: http, description: A tool., input_schema: %s, %sconfig: {%s, capabilities: {%s}}}\n",
-		name, schema, exposure, config, capabilities)
+		name, schema, settings, config, capabilities)
 }
