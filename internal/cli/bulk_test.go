@@ -73,6 +73,19 @@ func TestBulkRetrySkipsTasksWithUnknownOperations(t *testing.T) {
 	s.expectLive(1)
 }
 
+func TestBulkCancelSparesATaskRetriedAfterThePreview(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	s.createTasks("old-", "import", 1)
+	s.expect("cli", "run cancel old-0", 200)
+	s.createTasks("new-", "import", 1)
+	const path = "/bulk/cancel?workflow=import"
+	cursor := regexp.MustCompile(`name="cursor" value="([^"]*)"`).FindStringSubmatch(s.expect("console", path, 200, "1 run(s) match"))[1]
+	s.expect("cli", "task retry old-0", 200)
+	s.expect("console", path+" reason=wrong&cursor="+cursor, 200, "Finished")
+	s.expect("cli", "run list --status live", 200, "old-0", "!new-0")
+}
+
 func TestBulkCancelSparesCompensations(t *testing.T) {
 	t.Parallel()
 	s := serve(t)

@@ -117,11 +117,37 @@ func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]sto
 		runs := slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
 			return !slices.ContainsFunc(created, func(t store.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
 		})
+		if err == nil {
+			runs, err = s.keepContinued(unlimited(ctx), runs, cursor)
+		}
 		if err != nil || len(runs) > 0 || page.Next.IsZero() || !page.Next.At.After(cursor) {
 			return runs, err
 		}
 		r.Filter.After = page.Next
 	}
+}
+
+// keepContinued drops the runs that descend from a retry after the cursor, which no preview has shown.
+func (s *Service) keepContinued(ctx context.Context, runs []store.RunView, cursor time.Time) (kept []store.RunView, _ error) {
+	// maxLinks bounds the reads for a task. One that has continued more often is kept, so that no loop escapes.
+	const maxLinks = 20
+	for _, run := range runs {
+		link := &run.RunID
+		for i := 0; i < maxLinks && link != nil; i++ {
+			earlier, err := s.store.GetRun(ctx, *link)
+			if err != nil {
+				return nil, err
+			}
+			if !earlier.CreatedAt.After(cursor) {
+				break
+			}
+			link = earlier.ContinuedFrom
+		}
+		if link != nil {
+			kept = append(kept, run)
+		}
+	}
+	return kept, nil
 }
 
 func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.RunPage, error) {
