@@ -70,6 +70,7 @@ func (a *API) routes() {
 	a.stuckRoutes()
 	a.stepRoutes()
 	a.bulkRoutes()
+	a.bulkDecisionRoute()
 	a.signalRoutes()
 	a.blockedRunRoutes()
 	a.operationRoutes()

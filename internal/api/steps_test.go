@@ -23,6 +23,9 @@ func listStepsAndApplyBulk(t *testing.T, s *scene) {
 		t.Errorf("steps = %+v, %v", page, err)
 	}
 	sendSignals(t, s, made[0].RunID)
+	if got := s.say("otto", "POST", "/api/v1/bulk/decide", `{"decision":"resend","tool":"mail","dry_run":true}`, nil); got.status != 200 {
+		t.Errorf("decide by filter: %+v", got)
+	}
 	for _, r := range []store.BulkRequest{
 		{Action: store.BulkCancel, Filter: store.RunQuery{Tenant: "steps"}, Actor: why},
 		{Action: store.BulkRetry, Filter: store.RunQuery{Tenant: "steps", Status: "cancelled"}, DryRun: true},

@@ -6,8 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 func (e *env) operationApprove() *cobra.Command {
@@ -27,7 +29,10 @@ the request is a different one.`,
 	}
 	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that you reviewed (default: the current one)")
 	cmd.Flags().DurationVar(&a.ValidFor, "valid-for", 24*time.Hour, "how long the approval lasts, at most 30d")
-	return cmd
+	return e.withBulkDecision(cmd, func(b *control.BulkDecision) error {
+		b.Decision, b.ValidFor = tools.DecideApprove, a.ValidFor
+		return nil
+	})
 }
 
 func (e *env) operationDeny() *cobra.Command {
@@ -44,7 +49,10 @@ receives a cancellation error.`,
 		}),
 	}
 	cmd.Flags().StringVar(&a.Digest, "digest", "", "digest of the request that you reviewed (default: the current one)")
-	return cmd
+	return e.withBulkDecision(cmd, func(b *control.BulkDecision) error {
+		b.Decision = tools.DecideDeny
+		return nil
+	})
 }
 
 func (e *env) operationAcknowledge() *cobra.Command {

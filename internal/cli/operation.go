@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 func (e *env) operationCommand() *cobra.Command {
@@ -153,6 +154,8 @@ func (e *env) printOperation(o store.OperationView, events []store.OperationEven
 	return nil
 }
 
+var errOneVerdict = usageError{errors.New("exactly one of --happened and --did-not-happen must be given")}
+
 func (e *env) operationResolve() *cobra.Command {
 	var (
 		happened, didNot, noRemoteID bool
@@ -177,7 +180,7 @@ disagrees is reported as a contradiction.`,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, args []string) error {
 			d.OperationID, d.Actor = protocol.OperationID(args[0]), e.by()
 			if happened == didNot {
-				return usageError{errors.New("exactly one of --happened and --did-not-happen must be given")}
+				return errOneVerdict
 			}
 			d.Status = protocol.OperationFailedFinal
 			if happened {
@@ -213,7 +216,16 @@ disagrees is reported as a contradiction.`,
 	cmd.Flags().StringVar(&result, "result", "", "the result that the workflow gets, as JSON or @FILE; @- is standard input")
 	cmd.Flags().BoolVar(&noRemoteID, "no-remote-id", false, "the effect has no id; explain in --reason how you confirmed it")
 	revisionFlag(cmd, &revision)
-	return cmd
+	return e.withBulkDecision(cmd, func(b *control.BulkDecision) error {
+		if happened == didNot {
+			return errOneVerdict
+		}
+		b.Decision = tools.DecideDidNotHappen
+		if happened {
+			b.Decision = tools.DecideHappened
+		}
+		return nil
+	})
 }
 
 // nonzero formats n, or returns "" for zero.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -26,8 +27,9 @@ func (e *env) operationResend() *cobra.Command {
 the tool does not deduplicate requests, --accept-duplicate is required. A
 reconciler sends it after earlier attempts have timed out, and queries the tool
 first if it can.`,
-		Example: `  leasehold operation resend default/0190…/notify/1 --accept-duplicate --reason "a second mail does no harm"`,
-		Args:    exactArgs("OPERATION"),
+		Example: `  leasehold operation resend default/0190…/notify/1 --accept-duplicate --reason "a second mail does no harm"
+  leasehold operation resend --tool mail --after 2026-03-01T09:30:00Z --dry-run`,
+		Args: exactArgs("OPERATION"),
 		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
 			id := protocol.OperationID(args[0])
 			rev, err := e.revisionOf(ctx, st, id, revision)
@@ -43,7 +45,10 @@ first if it can.`,
 	}
 	cmd.Flags().BoolVar(&duplicate, "accept-duplicate", false, "accept that the effect may happen twice")
 	revisionFlag(cmd, &revision)
-	return cmd
+	return e.withBulkDecision(cmd, func(b *control.BulkDecision) error {
+		b.Decision, b.AcceptDuplicate = tools.DecideResend, duplicate
+		return nil
+	})
 }
 
 func (e *env) operationSettle() *cobra.Command {

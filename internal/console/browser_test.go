@@ -82,6 +82,7 @@ func checkEveryPage(t *testing.T, b *rod.Browser) {
 	pages["run-steps"] = "/runs/" + runtest.Checkout(t, s.Scene).String()
 	pages["run-agent"] = "/runs/" + runtest.Agent(t, s.Scene).String()
 	pages["run-question"] = "/runs/" + runtest.Review(t, s.Scene).String()
+	pages["bulk-decision"] = "/bulk/decide?decision=resend&tenant=default"
 	pages["run-history"], pages["bulk"] = pages["run-doubt"]+"/history", "/bulk/cancel?workflow=test"
 	type page struct{ name, path string }
 	todo := make(chan page, len(pages))

@@ -108,6 +108,10 @@ var accessCases = []accessCase{
 	{viewer, allTenants, "GET /tools"},
 	{viewer, allTenants, "GET /fleet"},
 
+	{operator, byID, "GET /bulk/decide?decision=deny&tool=$TENANT-tool"},
+	{operator, byID, `POST /api/v1/bulk/decide {"decision":"deny","tool":"$TENANT-tool","dry_run":true}`},
+	{operator, byID, `POST /api/v1/bulk/decide {"decision":"deny","tool":"$TENANT-tool","reason":"r","items":[{"operation_id":"$OP","version":"x"}]}`},
+	{operator, byID, "POST /bulk/decide?decision=deny&tool=$TENANT-tool reason=r&confirm=1&item=x:$OP"},
 	{operator, listing, `POST /api/v1/bulk/cancel {"status":"live","dry_run":true}`},
 	{operator, listing, `POST /api/v1/bulk/retry {"status":"cancelled","dry_run":true}`},
 	{operatorOrSubmitter, creating, `POST /api/v1/tasks {"task_id":"$TENANT-1","tenant_id":"$TENANT","workflow":"w"}`},

@@ -1,0 +1,171 @@
+package cli_test
+
+import (
+	"fmt"
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// previewDecision makes a dry run for a tool, and returns the request that applies it.
+func (s *served) previewDecision(via, decision, tool string) string {
+	s.t.Helper()
+	switch via {
+	case "api":
+		request := fmt.Sprintf(`/bulk/decide {"decision":%q,"tool":%q,"accept_duplicate":%t,"valid_for":"1h",`, decision, tool, decision == "resend")
+		return request + `"reason":"outage",` + s.expect(via, request+`"dry_run":true}`, 200)[1:]
+	case "console":
+		path := "/bulk/decide?decision=" + decision + "&tool=" + tool
+		form := url.Values{"reason": {"outage"}, "valid_for": {"1h"}}
+		for _, field := range regexp.MustCompile(`name="(item|accept_duplicate)" value="([^"]*)"`).FindAllStringSubmatch(s.expect(via, path, 200), -1) {
+			form.Add(field[1], html.UnescapeString(field[2]))
+		}
+		return fmt.Sprint(path, " ", form.Encode(), "&confirm=", len(form["item"]))
+	}
+	verbs := strings.NewReplacer("happened", "resolve --happened", "did_not_happen", "resolve --did-not-happen", "resend", "resend --accept-duplicate")
+	command := "operation " + verbs.Replace(decision) + " --tool " + tool
+	return command + " --reason outage " + regexp.MustCompile(`--before \S+`).FindString(s.expect(via, command+" --dry-run", 200))
+}
+
+// expectDecisions compares the audited actions on an operation, followed by its status.
+func (s *served) expectDecisions(id protocol.OperationID, want string) {
+	s.t.Helper()
+	got := s.Text(`SELECT coalesce(string_agg(action || ' ', '' ORDER BY audit_id), '') FROM leasehold.audit_log
+	  WHERE operation_id = $1 AND reason = 'outage'`, string(id)) + string(s.Status(id))
+	if got != want {
+		s.t.Errorf("%s: %q, want %q", s.Column(id, "tool_name"), got, want)
+	}
+}
+
+// loseResend returns an operation to the inbox, as a resend without a response does.
+func (s *served) loseResend(id protocol.OperationID) {
+	s.rewrite(`UPDATE leasehold.tool_operations SET revision = revision + 2, updated_at = clock_timestamp(),
+	  attention = 'no response', next_attempt_at = NULL WHERE operation_id = '` + string(id) + `'`)
+}
+
+func TestDecisionByFilterReachesOnlyThePreviewedOperationsOnce(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	for _, via := range []string{"cli", "remote-cli", "api", "console"} {
+		for _, c := range []struct{ decision, from, want string }{
+			{"happened", "unknown", "resolve succeeded"},
+			{"did_not_happen", "unknown", "resolve failed_final"},
+			{"resend", "unknown", "authorize unknown"},
+			{"approve", "prepared", "approve prepared"},
+			{"deny", "prepared", "deny cancelled"},
+		} {
+			create := func(tool string) protocol.OperationID {
+				if c.from == "unknown" {
+					return s.Doubt(tool, unsafeTool, `{}`)
+				}
+				return s.Plan(tool, approvalTool, `{}`)[0]
+			}
+			tool := via + "-" + c.decision
+			other, changed, first, second := create("other"), create(tool), create(tool), create(tool)
+			request := s.previewDecision(via, c.decision, tool)
+			later := create(tool)
+			if c.from == "unknown" {
+				s.loseResend(changed)
+			} else {
+				s.expect("cli", "operation approve --valid-for 1ms --reason expires "+string(changed), 200)
+			}
+			s.expect(via, request, 200)
+			s.expect(via, request, 200)
+			for id, want := range map[protocol.OperationID]string{first: c.want, second: c.want, other: c.from, changed: c.from, later: c.from} {
+				s.expectDecisions(id, want)
+			}
+		}
+	}
+}
+
+func TestRepeatedResendByFilterAuthorizesNoSecondResend(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	id := s.Doubt("mail", unsafeTool, `{}`)
+	const command = "operation resend --tool mail --reason outage"
+	s.expect("cli", command, 409, "duplicate must be accepted")
+	s.expect("cli", command+" --accept-duplicate", 200)
+	s.loseResend(id)
+	next := s.Doubt("mail", unsafeTool, `{}`)
+	s.expect("remote-cli", command+" --accept-duplicate", 409, "resend it by id", "1 were skipped")
+	s.expectDecisions(id, "authorize unknown")
+	s.expectDecisions(next, "authorize unknown")
+}
+
+func TestDecisionByFilterNeedsTheSecondOperator(t *testing.T) {
+	t.Parallel()
+	s, tool := serve(t), unsafeTool
+	tool.SecondPerson = true
+	first, second := s.Doubt("mail", tool, `{}`), s.Doubt("mail", tool, `{}`)
+	command := s.previewDecision("cli", "happened", "mail")
+	s.expect("remote-cli", command, 409, "2 need a second operator")
+	s.expect("console", s.previewDecision("console", "happened", "mail"), 200, "0 decided", "2 proposed")
+	s.expectDecisions(first, "propose unknown")
+	s.run(append(strings.Fields(command), "--config", s.config, "--actor", "olga")...)
+	s.expectDecisions(first, "propose resolve succeeded")
+	s.expectDecisions(second, "propose resolve succeeded")
+}
+
+func TestDecisionByFilterContinuesAfterASlowBatch(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	locked, next := s.Doubt("mail", unsafeTool, `{}`), s.Doubt("mail", unsafeTool, `{}`)
+	tx, err := s.Probe().Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = tx.Rollback(t.Context()) }()
+	// The wait for this lock outlasts a batch.
+	if _, err := tx.Exec(t.Context(), `SELECT FROM leasehold.tool_operations WHERE operation_id = $1 FOR UPDATE`, string(locked)); err != nil {
+		t.Fatal(err)
+	}
+	page, form := s.expect("console", s.previewDecision("console", "resend", "mail"), 200, "1 left"), url.Values{}
+	for _, field := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
+		form.Add(field[1], html.UnescapeString(field[2]))
+	}
+	s.expect("console", "/bulk/decide?decision=resend&tool=mail "+form.Encode(), 200, "1 decided, 1 skipped", string(locked))
+	s.expectDecisions(next, "authorize unknown")
+}
+
+func TestApprovalByFilterSkipsPossibleDuplicates(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	ids := s.Plan("pay", approvalTool, `1`, `2`, `3`)
+	s.Exec(`SELECT leasehold.add_hold($1, 'failover'), leasehold.add_hold($2, 'intent')`, string(ids[0]), string(ids[1]))
+	s.expect("cli", "operation approve --tenant default --reason outage", 409, "possible duplicate")
+	for i, want := range []string{"prepared", "prepared", "approve prepared"} {
+		s.expectDecisions(ids[i], want)
+	}
+}
+
+func TestInvalidOrUnmatchedDecisionByFilterChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	id := s.Doubt("mail", unsafeTool, `{}`)
+	const resolve = "operation resolve --happened --reason outage "
+	for _, c := range []struct{ via, request, want string }{
+		{"cli", resolve + "--after 2020-01-01T00:00:00Z", "--tool or a tenant"},
+		{"cli", resolve + "--tool mail --tenant=", "--tenant must not be empty"},
+		{"cli", resolve + "--tool mail --before today", "--before must be a time"},
+		{"cli", resolve + "--tool mail --remote-id m1", "--remote-id cannot be combined"},
+		{"cli", resolve + "--tool mail --did-not-happen", "exactly one"},
+		{"cli", resolve + "--dry-run " + string(id), "cannot be combined with an id"},
+		{"cli", "operation resend --tool mail", "--reason must be given"},
+		{"api", `/bulk/decide {"decision":"happened","dry_run":true}`, "body.tool"},
+		{"api", `/bulk/decide {"decision":"happened","tool":"mail","reason":"outage"}`, "body.items"},
+		{"api", `/bulk/decide {"decision":"approve","tool":"mail","reason":"outage"}`, "body.valid_for"},
+		{"console", "/bulk/decide?decision=settle&tool=mail", "must be happened"},
+		{"console", s.previewDecision("console", "happened", "mail") + "0", "type the number"},
+	} {
+		s.expect(c.via, c.request, 422, c.want)
+	}
+	s.expect("cli", resolve+"--tenant acme", 200, "0 operation(s) match")
+	s.expect("cli", resolve+"--tool mail --after 2999-01-01T00:00:00Z", 200, "0 operation(s) match")
+	s.expect("cli", "operation snooze --for 1h --reason later "+string(id), 200)
+	s.expect("cli", resolve+"--tool mail", 200, "0 operation(s) match")
+	s.expectDecisions(id, "unknown")
+}
