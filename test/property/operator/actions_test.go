@@ -34,6 +34,10 @@ var jobActions = map[string]jobAction{
 	"query":        {30, onOperation(func(o operation) bool { return o.Status == "unknown" && tools[o.Tool].query }, (*activeJob).query)},
 	"allow-repeat": {8, onOperation(func(o operation) bool { return o.Status == "succeeded" }, (*activeJob).allowRepeat)},
 
+	"decide-by-filter": {20, onOperation(operation.open, (*activeJob).decideByFilter)},
+	"deny-by-filter":   {5, unlessSucceeded(onOperation(unsentCall, (*activeJob).denyByFilter))},
+	"resend-by-filter": {15, onOperation(operation.needsReview, (*activeJob).resendByFilter)},
+
 	"cancel":           {8, unlessSucceeded(onRun("cancel", run.isRoot, run.live))},
 	"cancel-child":     {8, unlessSucceeded(onRun("cancel", run.isChild, run.live))},
 	"cancel-unknown":   {35, unlessSucceeded(onOperation(operation.unknown, (*activeJob).cancelCaller))},

@@ -3,6 +3,9 @@ package operator_test
 import (
 	"slices"
 	"strconv"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/control"
 )
 
 func about(verb string, o operation) event {
@@ -103,4 +106,39 @@ func (j *activeJob) allowRepeat(o operation) bool {
 	e := about("allow-repeat", o)
 	e.effect = o.RemoteID
 	return j.clientRepeats() && j.do(e, "operation allow-repeat", o.ID)
+}
+
+// decideByFilter is decide with a filter. That cannot give the workflow the result of a call that happened.
+func (j *activeJob) decideByFilter(o operation) bool {
+	if _, happened := j.effectOf(o); happened || o.Request.Undoes != "" {
+		return false
+	}
+	if o.needsReview() {
+		return j.doByFilter("deny", o, "operation resolve", "--did-not-happen")
+	}
+	return o.needsApproval() && j.doByFilter("approve", o, "operation approve")
+}
+
+func (j *activeJob) denyByFilter(o operation) bool { return j.doByFilter("deny", o, "operation deny") }
+
+func (j *activeJob) resendByFilter(o operation) bool {
+	return j.doByFilter("resend", o, "operation resend") ||
+		j.call(o.Request.Step).Undo == "" && j.doByFilter("accept-duplicate", o, "operation resend", "--accept-duplicate")
+}
+
+// doByFilter runs a command if its dry run lists only o. The history has no decision for any other
+// operation, so the judge notices if the command lets one be sent.
+func (j *activeJob) doByFilter(verb string, o operation, name string, args ...string) bool {
+	name += " --tenant " + j.name // so that a dry run does not count as a success of the command
+	args = append(args, "--tool", o.Tool, "--before", o.UpdatedAt.Add(time.Microsecond).Format(time.RFC3339Nano))
+	preview := fromJSON[[]control.DecisionItem](j.must(name, append(args, "--dry-run")...))
+	if len(preview) != 1 || string(preview[0].OperationID) != o.ID {
+		return false
+	}
+	e := about(verb, o)
+	e.job, e.recovery = j.name, j.recovering
+	return j.history.attempt(e, func() bool {
+		result := j.command(name, args...)
+		return result.Code == 0 && len(fromJSON[[]control.DecisionItem](result.Out)) > 0
+	})
 }

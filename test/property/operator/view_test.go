@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
@@ -36,6 +37,7 @@ type operation struct {
 	Holds                         []string
 	Revision                      int
 	Request                       script.Request
+	UpdatedAt                     time.Time `json:"updated_at"`
 	// undoFailed is set if the inbox lists it for that reason.
 	undoFailed bool
 }
