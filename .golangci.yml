@@ -266,6 +266,13 @@ linters:
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/protocol
           deny: [{pkg: github.com/leasehold/leasehold/, desc: "the store and the configuration both import it"}]
+        causes:
+          list-mode: lax
+          files: ["${base-path}/internal/causes/**", "!$test"]
+          allow:
+            - github.com/leasehold/leasehold/pkg/protocol
+            - github.com/leasehold/leasehold/pkg/store
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "operators and reconcilers share the causes"}]
         leaves:
           list-mode: lax
           files:
@@ -273,7 +280,7 @@ linters:
             - "!${base-path}/pkg/{command,devdb,runner,worker,dispatcher,reconciler,client,workflow,tools}/**"
             - "!${base-path}/pkg/internal/{sending,ledgerwriter}/**"
             - "!${base-path}/pkg/store/*.go"
-            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,contract,prefilter,rules,testutil}/**"
+            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,causes,contract,prefilter,rules,testutil}/**"
             - "!$test"
           allow:
             - github.com/leasehold/leasehold/pkg/backoff

@@ -5,7 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/leasehold/leasehold/internal/causes"
+	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -42,18 +45,28 @@ func (w *stuckWatch) run(ctx context.Context, env Env, every time.Duration) {
 	}
 }
 
+// -- name: SurveyRuns
+const surveySQL = `SELECT facts, workers, refused FROM leasehold.survey_runs()`
+
 func (w *stuckWatch) survey(ctx context.Context, st *store.Store) error {
 	ctx, stop := context.WithTimeout(ctx, surveyTimeout)
 	defer stop()
-	s, err := causes.TakeSurvey(ctx, st.Pool())
-	w.last.Store(&s) // after an error, nothing is known to be overdue
+	var (
+		facts   []store.RunFacts
+		workers store.LiveWorkers
+		refused int
+	)
+	err := dbconn.With(ctx, st.Pool(), func(c *pgxpool.Conn) error { return c.QueryRow(ctx, surveySQL).Scan(&facts, &workers, &refused) })
 	if err != nil {
+		w.last.Store(nil) // its causes may be gone by now
 		return err
 	}
+	s := causes.NewSurvey(facts, workers)
+	w.last.Store(&s)
 	for _, kind := range causes.Kinds() {
 		w.metrics.Runs(string(kind), s.Counts[kind].Stuck, s.Counts[kind].Overdue)
 	}
-	w.metrics.Refused(s.Refused)
+	w.metrics.Refused(refused)
 	return nil
 }
 

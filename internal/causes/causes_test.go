@@ -62,9 +62,12 @@ func (s scene) list() (list []store.Cause) {
 }
 
 func (s scene) survey() causes.Survey {
-	survey, err := causes.TakeSurvey(s.t.Context(), s.Reconciler.Pool())
-	s.must(err)
-	return survey
+	var (
+		facts   []store.RunFacts
+		workers store.LiveWorkers
+	)
+	s.must(s.Reconciler.Pool().QueryRow(s.t.Context(), `SELECT facts, workers FROM leasehold.survey_runs()`).Scan(&facts, &workers))
+	return causes.NewSurvey(facts, workers)
 }
 
 func TestSurveyAgreesWithTheListAndReadsNoDocument(t *testing.T) {

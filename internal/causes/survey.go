@@ -1,12 +1,6 @@
 package causes
 
 import (
-	"context"
-	"fmt"
-
-	"github.com/jackc/pgx/v5/pgxpool"
-
-	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -16,27 +10,14 @@ type Survey struct {
 	Counts map[store.CauseKind]Count
 	// Overdue has the kind and the start of each cause that has lasted too long.
 	Overdue map[protocol.RunID]store.Cause
-	// Refused counts the events whose last notification was refused.
-	Refused int
 }
 
 // Count is the number of runs with one kind of cause.
 type Count struct{ Stuck, Overdue int }
 
-// -- name: SurveyRuns
-const surveySQL = `SELECT facts, workers, refused FROM leasehold.survey_runs()`
-
-// TakeSurvey needs only the reconciler's privileges.
-func TakeSurvey(ctx context.Context, pool *pgxpool.Pool) (Survey, error) {
-	var (
-		facts   []store.RunFacts
-		workers store.LiveWorkers
-	)
+// NewSurvey counts the causes of the runs of one query.
+func NewSurvey(facts []store.RunFacts, workers store.LiveWorkers) Survey {
 	s := Survey{Counts: map[store.CauseKind]Count{}, Overdue: map[protocol.RunID]store.Cause{}}
-	err := dbconn.With(ctx, pool, func(c *pgxpool.Conn) error { return c.QueryRow(ctx, surveySQL).Scan(&facts, &workers, &s.Refused) })
-	if err != nil {
-		return s, fmt.Errorf("survey stuck runs: %w", err)
-	}
 	d := NewDiagnosis(facts, workers, true)
 	for _, f := range facts {
 		c := d.CauseOf(f)
@@ -51,5 +32,5 @@ func TakeSurvey(ctx context.Context, pool *pgxpool.Pool) (Survey, error) {
 		}
 		s.Counts[c.Kind] = count
 	}
-	return s, nil
+	return s
 }

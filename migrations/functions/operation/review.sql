@@ -77,8 +77,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.authorize_resend TO leasehold_operator;
 
 -- query_doubts makes unknown operations due for a query now: the named ones, or those of p_tool (of
--- all tools if it is empty). It only reschedules, which is why it is the one action allowed in
--- bulk. It skips operations that a reconciler holds. left counts those beyond p_limit.
+-- all tools if it is empty). It skips operations that a reconciler holds. left counts those beyond p_limit.
 CREATE OR REPLACE FUNCTION leasehold.query_doubts(
   p_ids text[], p_tool text, p_limit integer, p_actor text, p_reason text
 ) RETURNS TABLE (brought bigint, in_hand bigint, not_in_doubt bigint, cannot_be_asked bigint, "left" bigint)
