@@ -71,7 +71,7 @@ more() {
 matrix() {
 	flags+=(-tags full)
 	# The store's tests of what differs between versions: plans, catalogues, roles, locks and errors.
-	local versioned=(pkg/store/{plan,empty_plan,catalogue,run_fence_catalogue,archive_chain,task_notification,function_rules,doctor_violations,doctor_findings,doctor_horizon,run_locking,trigger,cluster_contract,run_fast_path,execmode,pooler,upgrade,cluster_watchdog}_test.go)
+	local versioned=(pkg/store/{plan,empty_plan,catalogue,run_fence_catalogue,archive_chain,task_notification{,_outcome},run_turn,function_rules,doctor_violations,doctor_findings,doctor_horizon,run_locking,trigger,cluster_contract,run_fast_path,execmode,pooler,upgrade,cluster_watchdog}_test.go)
 	for version in 16 18; do
 		step "migrations on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./migrations
 		step "store on PostgreSQL $version" testcluster -version "$version" -- go test "${flags[@]}" -run "$(tests_in "${versioned[@]}")" ./pkg/store

@@ -3,7 +3,11 @@ package load_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestPauseUnderLoadStopsCallsAndLosesNone(t *testing.T) {
@@ -129,4 +133,79 @@ func TestScheduleCommandsUnderLoadStartAndStopCalls(t *testing.T) {
 	s.awaitCalls("report-new", 1)
 	s.command("schedule delete report")
 	expectOnly(ticks())
+}
+
+func TestCanaryUnderLoadMovesOnlyNewTasks(t *testing.T) {
+	t.Parallel()
+	s := startTraffic(t, obstacle{})
+	s.command("queue pause affected")
+	waiting := `r.queue = 'affected' AND t.created_at > '` + s.now() + `'`
+	s.until("tasks wait", func() bool { return len(s.tasks(waiting)) >= 5 })
+	s.command("rollout canary --queue affected --to bystander --share 100%")
+	s.awaitCalls(affected, 20)
+	s.command("rollout canary --queue affected --off")
+	later := `t.tenant_id = 'affected' AND t.created_at > '` + s.now() + `'::timestamptz + '1s'`
+	s.until("more tasks arrive", func() bool { return len(s.tasks(later)) >= 5 })
+	s.stop()
+	s.expect(s.tasks(`r.queue = 'bystander'`), fate{"succeeded", 1})
+	s.expect(s.tasks(waiting+" OR "+later), fate{"pending", 0})
+}
+
+func TestInboxCommandsUnderLoadChangeOneItem(t *testing.T) {
+	t.Parallel()
+	s := startTraffic(t, obstacle{approval: true})
+	s.until("calls are held and sent", func() bool {
+		return len(s.tasks(`t.task_id IN ('affected-0-obstacle', 'affected-4-obstacle') AND o.hold = 'approval' OR t.task_id = 'affected-1' AND o.status = 'succeeded'`)) == 3
+	})
+	idOf := func(task protocol.TaskID) string { return "affected/" + s.ActiveRun(task).String() + "/send/1" }
+	expectListed := func(f store.OperationFilter, want int) {
+		t.Helper()
+		if list, err := s.Operator.ListOperations(s.Ctx, f, store.Page{}); err != nil || len(list) != want {
+			t.Errorf("%+v lists %d operations, want %d: %v", f, len(list), want, err)
+		}
+	}
+	s.command("operation assign --to ann " + idOf("affected-4-obstacle"))
+	expectListed(store.OperationFilter{AssignedTo: "ann"}, 1)
+	s.command("operation snooze --for 1h " + idOf("affected-0-obstacle"))
+	s.command("operation approve --tool affected")
+	s.expect([]string{"affected-4-obstacle"}, fate{"succeeded", 1})
+	s.expect([]string{"affected-0-obstacle"}, fate{"running", 0})
+
+	// A late rejection contradicts a success.
+	s.Exec(`SELECT leasehold.record_evidence(ARRAY[operation_id], ARRAY[dispatch_owner], '{1}', ARRAY[gen_random_uuid()], ARRAY[request_digest],
+	  '{failed_final}', '{NULL}', '{1}', '{rejected}', '{1}') FROM leasehold.tool_operations WHERE operation_id = $1`, idOf("affected-1"))
+	expectListed(store.OperationFilter{Contradicted: true}, 1)
+	s.command("operation acknowledge " + idOf("affected-1"))
+	expectListed(store.OperationFilter{Contradicted: true}, 0)
+	s.expect([]string{"affected-1"}, fate{"succeeded", 1})
+}
+
+func TestMessagesUnderLoadAreAnsweredOnce(t *testing.T) {
+	t.Parallel()
+	s := startTraffic(t, obstacle{})
+	s.Submit(store.NewTask{TaskID: "chat", Workflow: "agent", Queue: affected, Input: []byte(`{"model": "main", "conversation": true}`)})
+	for _, n := range strings.Fields("1 2 2 3 1 4") {
+		s.command("task say chat chat-" + n + " --key " + n)
+	}
+	s.command("task say chat --end")
+	s.expect([]string{"chat"}, fate{"succeeded", 4})
+}
+
+func TestContinueUnderLoadFinishesOneRunWithoutASecondCall(t *testing.T) {
+	t.Parallel()
+	s := startTraffic(t, obstacle{})
+	first := s.Start("crasher", s.config)
+	for _, task := range []protocol.TaskID{"unstable-1", "unstable-2"} {
+		s.Submit(store.NewTask{TaskID: task, Workflow: "unstable", Queue: affected, Input: []byte(`"affected"`)})
+	}
+	s.until("both have called", func() bool { return s.calls("unstable") == 2 })
+	first.Terminate()
+	first.Wait()
+	s.Start("crasher", s.config)
+	s.command("run signal unstable-1 go --data true")
+	s.command("run signal unstable-2 go --data true")
+	s.until("both are blocked", func() bool { return s.Number(`SELECT count(*) FROM leasehold.blocked_runs()`) == 2 })
+	s.command("run continue unstable-1")
+	s.expect([]string{"unstable-1"}, fate{"succeeded", 1})
+	s.expect([]string{"unstable-2"}, fate{"running", 1})
 }

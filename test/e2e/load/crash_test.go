@@ -65,8 +65,7 @@ func TestAgentThatKillsItsWorkerFailsAlone(t *testing.T) {
 			return
 		}
 		<-time.After(time.Second)
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"choices": [{"finish_reason": "stop", "message": {"role": "assistant", "content": "Done"}}]}`)
+		answerAsModel(w)
 	}))
 	t.Cleanup(model.Close)
 	w := labtest.New(t, &programs)

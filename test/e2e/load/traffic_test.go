@@ -28,6 +28,7 @@ const (
 const trafficSettings = `
 http: {listen: "127.0.0.1:0"}
 worker: {queues: [affected, bystander]}
+models: [{name: main, model: scripted, base_url: "%[1]s"}]
 tools:
   - {name: affected, kind: http, config: {url: "%[1]s", timeout: 4s, capabilities: {max_request: 4s}}}
   - {name: bystander, kind: http, config: {url: "%[1]s", timeout: 4s, capabilities: {max_request: 4s}}}
@@ -37,7 +38,8 @@ tools:
 type traffic struct {
 	*lab.World
 
-	t *testing.T
+	t      *testing.T
+	config lab.Option
 	// stop ends the arrivals.
 	stop func()
 
@@ -56,12 +58,18 @@ func startTraffic(t *testing.T, o obstacle) *traffic {
 	s := &traffic{World: labtest.New(t, &programs), t: t, received: map[string]int{}}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body struct {
-			Task   string
-			Status int
+			Task     string
+			Status   int
+			Messages []struct{ Content string }
 		}
 		_ = json.NewDecoder(r.Body).Decode(&body) // a lost body shows as a missing call
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if n := len(body.Messages); n > 0 { // as a model, it counts the messages that it answers
+			s.received[body.Messages[n-1].Content]++
+			answerAsModel(w)
+			return
+		}
 		s.received[body.Task]++
 		if s.received[body.Task] == 1 && body.Status != 0 {
 			w.WriteHeader(body.Status)
@@ -69,8 +77,8 @@ func startTraffic(t *testing.T, o obstacle) *traffic {
 		fmt.Fprint(w, "{}")
 	}))
 	t.Cleanup(service.Close)
-	config := lab.WithFile(s.File(fmt.Sprintf(trafficSettings, service.URL)))
-	options := []lab.Option{config}
+	s.config = lab.WithFile(s.File(fmt.Sprintf(trafficSettings, service.URL)))
+	options := []lab.Option{s.config}
 	if o.status == http.StatusInternalServerError {
 		// An unknown call cannot be resent or marked failed until its claim would have expired.
 		options = append(options, lab.Set("dispatcher.claim_ttl", "6s"), lab.Set("dispatcher.send_margin", "1s"), lab.Set("dispatcher.drain_timeout", "4s"))
@@ -85,6 +93,11 @@ func startTraffic(t *testing.T, o obstacle) *traffic {
 	t.Cleanup(s.stop)
 	s.awaitCalls(affected, 5)
 	return s
+}
+
+func answerAsModel(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprint(w, `{"choices": [{"finish_reason": "stop", "message": {"role": "assistant", "content": "Done"}}]}`)
 }
 
 func planOf(task, tool string, o obstacle) json.RawMessage {

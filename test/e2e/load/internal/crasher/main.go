@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/httptool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -27,6 +29,21 @@ func order(ctx context.Context, run *workflow.Run, fatal bool) (bool, error) {
 	})
 }
 
+// unstable does not fit its journal in another process.
+func unstable(ctx context.Context, run *workflow.Run, tool string) (bool, error) {
+	request := struct {
+		Task workflow.TaskID
+		PID  int
+	}{run.TaskID(), os.Getpid()}
+	if _, err := run.Call(ctx, "send", tool, request); err != nil {
+		return false, err
+	}
+	return workflow.Signal[bool]("go").Receive(ctx, run, "wait")
+}
+
 func main() {
-	os.Exit(runner.Worker(runner.Program{Workflows: []workflow.Workflow{workflow.Define("order", order)}}))
+	os.Exit(runner.Worker(runner.Program{
+		Tools:     []tools.Factory{httptool.Factory()},
+		Workflows: []workflow.Workflow{workflow.Define("order", order), workflow.Define("unstable", unstable)},
+	}))
 }
