@@ -19,6 +19,7 @@ import (
 type Decider interface {
 	ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error)
 	GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error)
+	GetRun(ctx context.Context, id protocol.RunID) (store.RunView, error)
 	OperationEvents(ctx context.Context, id protocol.OperationID) ([]store.OperationEvent, error)
 	DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error)
 	AuthorizeResend(ctx context.Context, id protocol.OperationID, seen protocol.Revision, acceptDuplicate bool, by store.Actor) error
@@ -178,7 +179,7 @@ func (b *BulkDecision) applyTo(ctx context.Context, d Decider, item DecisionItem
 	approval := store.Approval{OperationID: o.OperationID, Digest: o.Digest, ValidFor: b.ValidFor, Actor: b.Actor}
 	switch b.Decision { //nolint:exhaustive // Check leaves only the two verdicts for the default
 	case tools.DecideApprove:
-		return d.ApproveOperation(ctx, approval)
+		return approveFirstCall(ctx, d, o.RunID, approval)
 	case tools.DecideDeny:
 		return d.DenyOperation(ctx, approval)
 	case tools.DecideResend:
@@ -186,6 +187,25 @@ func (b *BulkDecision) applyTo(ctx context.Context, d Decider, item DecisionItem
 	default:
 		return b.resolve(ctx, d, o)
 	}
+}
+
+// approveFirstCall refuses the calls of undos and retries. One of them may be held only because it has the request
+// from before an amendment, such as a refund of 900 for a charge that became 90.
+func approveFirstCall(ctx context.Context, d Decider, id protocol.RunID, a store.Approval) error {
+	run, err := d.GetRun(ctx, id)
+	if err != nil {
+		return err
+	}
+	// A workflow can also undo a call in its own run.
+	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: id, Status: protocol.OperationCancelled}, store.Page{Limit: All})
+	if err != nil {
+		return err
+	}
+	amended := slices.ContainsFunc(cancelled, func(o store.OperationView) bool { return o.Amended > 0 })
+	if amended || run.Compensates != nil || run.ResumedFrom != nil {
+		return fmt.Errorf("%w: its request may lack an earlier amendment: approve it by id", protocol.ErrNotAllowed)
+	}
+	return d.ApproveOperation(ctx, a)
 }
 
 // resend authorizes only an operation's first resend. Otherwise a repeated command would select the
