@@ -55,4 +55,7 @@ ALTER TABLE leasehold.notification_routes ADD COLUMN round bigint NOT NULL DEFAU
 -- When a tick first met the task that it overlaps. It is obsolete if that task is newer.
 ALTER TABLE leasehold.schedules ADD COLUMN overlap_since timestamptz;
 
+-- It now returns whether it changed a call. No release has this function.
+DROP FUNCTION IF EXISTS leasehold.hasten_refused;
+
 GRANT SELECT ON leasehold.tenant_pauses, leasehold.running_steps, leasehold.notification_subjects TO leasehold_auditor, leasehold_operator;

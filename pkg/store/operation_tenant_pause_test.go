@@ -45,3 +45,35 @@ func TestPauseOfATenantStopsOnlyItsResends(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthyTenantProbesAToolBeforeUrgentFailingOnes(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.backlog("x", -1, 3, keyed)
+	b.backlog("y", -1, 3, keyed)
+	b.backlog("g", 0, 1, keyed)
+	b.asSuperuser(`INSERT INTO leasehold.tenant_pauses SELECT 'pay', t, now() - interval '1 minute', '503' FROM unnest('{x,y}'::text[]) t`)
+	// One transaction has one time, so the claim comes exactly at the end of the tool's pause.
+	b.asSuperuser(`DO $$ BEGIN INSERT INTO leasehold.tool_state VALUES ('pay', now(), '503');
+	  PERFORM leasehold.claim_operations_v3(gen_random_uuid()::text, '{pay}', '{1}', 60000, false, '{0}', '{}', '{}', '{}', '{0}', '{0}', '{0}', NULL); END $$`)
+	if got := b.text(`SELECT left(operation_id, 1) FROM leasehold.tool_operations WHERE status = 'dispatching'`); got != "g" {
+		t.Fatalf("tenant %s probes the tool", got)
+	}
+	b.asSuperuser(`UPDATE leasehold.tool_state SET paused_until = now() - interval '1 minute'`)
+	if got := b.turns(6); got != "xy" {
+		t.Errorf("later probes: %q", got)
+	}
+}
+
+func TestResumeBetweenTwoPausesEndsTheDelayOfRefusedCalls(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	id := b.backlog("a", 0, 1, keyed)[0]
+	refused := result(b.claim("pay", 1, ttl)[0], protocol.OperationUnknown)
+	refused.Basis, refused.NextAttempt = "not_executed", time.Hour
+	b.complete(refused)
+	b.noError(b.operator.ReleaseTool(b.ctx, "pay", ann))
+	if got := b.take("pay").Claim.OperationID; got != id {
+		t.Errorf("%s is due", got)
+	}
+}

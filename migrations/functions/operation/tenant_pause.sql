@@ -12,7 +12,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leasehold_reconciler;
 
--- probe_turn is take_turn for a tenant that has a row in tenant_pauses.
+-- probe_turn is take_turn for a tenant that has a row in tenant_pauses. For three seconds after a pause of the whole
+-- tool, it takes nothing. A healthy tenant then probes the tool, even if its calls are less urgent.
 CREATE OR REPLACE FUNCTION leasehold.probe_turn(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -23,7 +24,8 @@ DECLARE
 BEGIN
   SELECT * INTO v FROM tenant_pauses s
   WHERE s.tenant_id = tenant_of_lane(p_lane.name) AND s.tool_name IN (p_tool, tool_pattern(p_tool))
-    AND paused_until(p_tool, s.tenant_id) <= now() LIMIT 1 FOR UPDATE SKIP LOCKED;
+    AND paused_until(p_tool, s.tenant_id) <= now() AND (paused_until(p_tool, NULL) > now() - interval '3 seconds') IS NOT TRUE
+  LIMIT 1 FOR UPDATE SKIP LOCKED;
   v_status := (SELECT o.status FROM tool_operations o WHERE o.operation_id = v.probe_id);
   IF v.tool_name IS NULL OR v_status = 'dispatching' OR v.probe_id = ANY (p_batch.ids) THEN
     RETURN p_batch;

@@ -49,34 +49,35 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
 
 -- release_tool ends a tool's pauses, including those that a dispatcher set; a tool that is still unreachable
--- is paused again. The calls that it had refused become due. It returns false if there was none.
+-- is paused again. The calls that it had refused become due. It returns false if nothing waited.
 CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
-  v_tenants boolean;
+  v_changed boolean;
 BEGIN
   PERFORM require_reason(p_reason);
   UPDATE tenant_pauses s SET paused_until = now() WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();
-  v_tenants := FOUND;
+  v_changed := FOUND;
   UPDATE tool_state s SET paused_until = clock_timestamp(), held_at = NULL, reason = left(p_actor || ': ' || p_reason, 500),
     updated_at = clock_timestamp()
   WHERE s.tool_name = p_tool AND s.paused_until > clock_timestamp();
-  IF NOT FOUND AND NOT v_tenants THEN
-    RETURN false;
-  END IF;
+  v_changed := v_changed OR FOUND;
   BEGIN
-    PERFORM hasten_refused(p_tool);
+    v_changed := hasten_refused(p_tool) OR v_changed;
   EXCEPTION WHEN SQLSTATE 'LH001' THEN
     NULL;  -- A tool can be resumed behind a closed gate, where no operation may change.
   END;
+  IF NOT v_changed THEN
+    RETURN false;
+  END IF;
   PERFORM write_audit(p_actor, 'resume_tool', NULL, NULL, NULL, p_reason, jsonb_build_object('tool', p_tool));
   RETURN true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
 
 -- hasten_refused ends the delay of the unexecuted calls of a tool or pattern. The send fence still decides on each.
-CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS void
+CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
 DECLARE
   v_locked text[] := ARRAY(
@@ -89,6 +90,7 @@ BEGIN
     PERFORM enter_gate(false);
     UPDATE tool_operations o SET next_attempt_at = clock_timestamp() WHERE o.operation_id = ANY (v_locked);
   END IF;
+  RETURN cardinality(v_locked) > 0;
 END $$;
 
 -- pause_tool stops all dispatchers from claiming a tool for a while, so that its operations stay

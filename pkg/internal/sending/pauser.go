@@ -56,9 +56,6 @@ const (
 	reviewsBeforePause = 5
 	// skippedBackoffs are left out of such a pause, because each failed probe costs an operator a decision.
 	skippedBackoffs = 3
-	// headStart is how long a tenant with such calls stays paused after its tool. Another tenant's call then
-	// probes the tool, even if it is less urgent.
-	headStart = 3 * time.Second
 )
 
 // pauseState holds the recent failures of one tool, as seen by this process.
@@ -117,15 +114,13 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 // observeReview counts a call that needs manual review against its tenant and against its tool. The tool is paused
 // even with PauseByTenant, because an outage would otherwise cost several decisions for each tenant.
 func (p *Pauser) observeReview(ctx context.Context, whole, own scope, v Verdict, began time.Time) {
-	var left time.Duration
 	switch {
 	case own == whole || !v.PauseByTenant:
-		left = p.pause(ctx, whole, v, began)
+		p.pause(ctx, whole, v, began)
 	case !p.isFailing(own):
-		left = p.pause(ctx, whole, Verdict{NeedsReview: true, Detail: v.Detail}, began) // without the tenant's Retry-After
+		p.pause(ctx, whole, Verdict{NeedsReview: true, Detail: v.Detail}, began) // without the tenant's Retry-After
 	}
 	if own != whole {
-		v.RetryAfter = max(v.RetryAfter, left+headStart)
 		p.pause(ctx, own, v, began)
 	}
 }
