@@ -143,7 +143,8 @@ func TestHeaderTimeoutLeavesSentSet(t *testing.T) {
 		req  sendonce.Request
 	}{
 		{"limit on the first byte", sendonce.Options{FirstByte: 50 * time.Millisecond}, sendonce.Request{}},
-		{"limit on the exchange", sendonce.Options{}, sendonce.Request{Timeout: 50 * time.Millisecond}},
+		// This limit includes connecting, and must not end before the send.
+		{"limit on the exchange", sendonce.Options{}, sendonce.Request{Timeout: 2 * time.Second}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
