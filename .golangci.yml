@@ -145,6 +145,7 @@ linters:
             - github.com/leasehold/leasehold/internal/document
             - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/internal/rules
+            - github.com/leasehold/leasehold/internal/spelling
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/tools
             - github.com/leasehold/leasehold/pkg/workflow/agent$
@@ -270,6 +271,7 @@ linters:
           list-mode: lax
           files: ["${base-path}/internal/causes/**", "!$test"]
           allow:
+            - github.com/leasehold/leasehold/internal/spelling
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/store
           deny: [{pkg: github.com/leasehold/leasehold/, desc: "operators and reconcilers share the causes"}]

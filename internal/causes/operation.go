@@ -24,7 +24,9 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 		return cause(store.CauseLimit, "call to "+o.Tool+" has no usable value for the intent or resource under the rules in force",
 			"Finish or reverse the rollout (see leasehold tool list), amend the request with the missing or encrypted value, or cancel the run.")
 	case o.NeedsApproval:
-		return cause(store.CauseApproval, "call to "+o.Tool+" needs approval"+askedBy(f.Creators), "Approve or deny the operation.")
+		c := cause(store.CauseApproval, "call to "+o.Tool+" needs approval", "Approve or deny the operation.")
+		c.AskedBy = strings.Join(f.Creators, " and ")
+		return c
 	case unknown && o.Attention != "":
 		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention,
 			"Find out at the remote service whether the call took effect, and resolve the operation.")
@@ -62,13 +64,6 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 			"Resolve the tool's open operations.")
 	}
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
-}
-
-func askedBy(creators []string) string {
-	if len(creators) == 0 {
-		return ""
-	}
-	return ", asked by " + strings.Join(creators, " and ")
 }
 
 func later(a, b time.Time) time.Time {

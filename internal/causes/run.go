@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/spelling"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -119,7 +120,8 @@ func progressCause(f store.RunFacts) *store.Cause {
 		return newCause(store.CauseNoProgress, step.Since, fmt.Sprintf("step %s has been running for %s", step.StepID, age(f.Now, step.Since)), hung)
 	case f.Executing && f.Now.Sub(f.UpdatedAt) >= longStep:
 		return newCause(store.CauseNoProgress, f.UpdatedAt, "has finished no step for "+age(f.Now, f.UpdatedAt), hung)
-	case signal != nil && f.Now.Sub(signal.Since) >= patience:
+	// A signal with an unrelated name has merely come early.
+	case signal != nil && f.Now.Sub(signal.Since) >= patience && spelling.Nearest(signal.Name, []string{signal.Awaited}) != "":
 		return newCause(store.CauseNoProgress, signal.Since, fmt.Sprintf("waits for signal %s, but was sent %s", signal.Awaited, signal.Name),
 			"If the name is misspelt, send the signal again.")
 	case f.AncestorsHoldKey:

@@ -126,7 +126,7 @@ func TestStepsSayWhyACallHasNotSucceeded(t *testing.T) {
 	s := serve(t)
 	unknown, held := s.Doubt("mail", unsafeTool, `{}`), s.Plan("wire", approvalTool, `{}`)[0]
 	s.expectRunViews(s.Column(unknown, "run_id"), "connection reset by peer", "not idempotent")
-	s.expectRunViews(s.Column(held, "run_id"), "awaiting approval")
+	s.expectRunViews(s.Column(held, "run_id"), "held: approval")
 	s.expect("cli", "op deny --reason duplicate "+string(held), 200)
 	s.expectRunViews(s.Column(held, "run_id"), "decided by otto: duplicate")
 	s.Cancel(unknown)

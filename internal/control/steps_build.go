@@ -223,9 +223,7 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 	case protocol.OperationPrepared:
 		st.Status, st.Detail = store.StepWaiting, "not sent yet"
 		st.NeedsApproval = op.Hold == "approval" || op.ApprovedUntil != nil && op.ApprovedUntil.Before(time.Now())
-		if st.NeedsApproval {
-			st.Detail = "awaiting approval"
-		} else if op.Hold != "" {
+		if op.Hold != "" {
 			st.Detail = "held: " + op.Hold
 		}
 	case protocol.OperationDispatching:

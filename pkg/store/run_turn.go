@@ -17,6 +17,8 @@ type runTurns struct {
 	last map[string]map[int]string
 }
 
+func newRunTurns() *runTurns { return &runTurns{last: map[string]map[int]string{}} }
+
 func turnKey(r AcquireRequest) string { return strings.Join(slices.Concat(r.Workflows, r.Queues), " ") }
 
 // of returns the last tenants by priority as a JSON object, or nil before edition 2.
@@ -43,9 +45,6 @@ func (t *runTurns) record(r AcquireRequest, runs []offeredRun) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last == nil {
-		t.last = map[string]map[int]string{}
-	}
 	key := turnKey(r)
 	if t.last[key] == nil || len(t.last[key]) >= maxTurnPriorities {
 		t.last[key] = map[int]string{}

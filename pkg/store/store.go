@@ -55,7 +55,7 @@ type Store struct {
 	channels      *channelStatus
 	pingInterval  time.Duration // how often an idle listener is pinged
 	lanes         *laneMarks
-	turns         runTurns
+	turns         *runTurns
 	swept         sweepCursor
 	incarnations  *incarnationGuard
 	monitor       *dbconn.Monitor // of all connections
@@ -78,7 +78,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, pingInterval: listenProbe, lanes: newLaneMarks(), incarnations: newIncarnationGuard()}
+	s := &Store{logger: cfg.Logger, pingInterval: listenProbe, lanes: newLaneMarks(), turns: newRunTurns(), incarnations: newIncarnationGuard()}
 	s.monitor = dbconn.NewMonitor(func(ctx context.Context) (*pgx.ConnConfig, error) { return s.currentSettings(ctx, cfg, cfg.AppName) })
 	var err error
 	if s.pool, err = s.openPool(ctx, cfg, cfg.MaxConns, cfg.AppName, nil); err != nil {

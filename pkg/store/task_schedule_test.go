@@ -59,7 +59,7 @@ func TestScheduleFiresItsTemplateOnceForAPastTick(t *testing.T) {
 	b.fire(d, 2*time.Hour, store.ScheduleStale)
 	b.fire(d, time.Second, store.ScheduleFired)
 	b.fire(d, time.Second, store.ScheduleStale)
-	got := b.text(`SELECT string_agg(concat_ws(' ', task_id, tenant_id, r.workflow, r.queue, r.priority, max_attempts, input,
+	got := b.text(`SELECT string_agg(concat_ws(' ', task_id, r.tenant_id, r.workflow, r.queue, r.priority, max_attempts, input,
 	  deadline - available_at, deadline > created_at), ',') FROM leasehold.agent_runs r JOIN leasehold.run_queue USING (run_id)`)
 	if want := "schedule/s/" + d.HandledUntil.Add(time.Second).UTC().Format(time.RFC3339) + " acme wf bulk 3 4 9007199254740993 00:09:00 t"; got != want {
 		t.Errorf("got %s, want %s", got, want)

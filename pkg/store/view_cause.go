@@ -40,6 +40,8 @@ type Cause struct {
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
 	// RunID is the stuck descendant, for [CauseChild].
 	RunID *protocol.RunID `json:"run_id,omitempty"`
+	// AskedBy names who submitted a task that needs approval.
+	AskedBy string `json:"asked_by,omitempty"`
 }
 
 // StuckQuery narrows the stuck runs; zero fields match everything.

@@ -102,7 +102,7 @@ BEGIN
   LEFT JOIN LATERAL last_entry(CASE WHEN r.status = 'running' THEN f.run_id END) e ON true
   LEFT JOIN LATERAL recent_errors(CASE WHEN r.status = 'running' THEN f.run_id END, r.workflow) j ON true
   LEFT JOIN LATERAL (
-    SELECT x.owner, x.expires_at, x.expires_at > clock_timestamp() AS executing FROM worker_leases x
+    SELECT x.owner, x.expires_at, x.expires_at > now() AS executing FROM worker_leases x
     WHERE x.run_id = f.run_id AND x.owner <> '' OFFSET 0) l ON true
   LEFT JOIN LATERAL (SELECT * FROM run_queue x WHERE x.run_id = f.run_id OFFSET 0) q ON true
   LEFT JOIN LATERAL (SELECT * FROM run_waits x WHERE x.run_id = f.run_id OFFSET 0) w ON true
