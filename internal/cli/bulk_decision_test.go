@@ -82,18 +82,66 @@ func TestDecisionByFilterReachesOnlyThePreviewedOperationsOnce(t *testing.T) {
 	}
 }
 
-func TestRepeatedResendByFilterAuthorizesNoSecondResend(t *testing.T) {
+// answerResend takes the authorized resend of a tool as a reconciler, and returns it to the inbox with basis.
+func (s *served) answerResend(tool, basis string) {
+	s.t.Helper()
+	s.rewrite(`UPDATE leasehold.tool_operations SET last_send_until = now() - interval '1 day', next_attempt_at = now()
+	  WHERE next_attempt_at IS NOT NULL AND tool_name = '` + tool + `'`)
+	outcome := s.Text(`SELECT r.outcome FROM leasehold.take_doubts($1, ARRAY[$2], '{1}', 60000) d,
+	  leasehold.grant_resend(d.operation_id, $1, d.revision, gen_random_uuid(), 60000) g,
+	  leasehold.resolve_operations(ARRAY[d.operation_id], ARRAY[$1], ARRAY[g.revision], ARRAY[gen_random_uuid()], ARRAY[d.request_digest],
+	    '{unknown}', '{null}', '{null}', '{null}', ARRAY[$3], '{null}', '{review}', '{null}', 0) r`, protocol.NewOwner().String(), tool, basis)
+	if outcome != "ok" {
+		s.t.Fatal(outcome)
+	}
+}
+
+func TestRepeatedResendByFilterFollowsOnlyAnUnexecutedResend(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	id := s.Doubt("mail", unsafeTool, `{}`)
 	const command = "operation resend --tool mail --reason outage"
 	s.expect("cli", command, 409, "duplicate must be accepted")
 	s.expect("cli", command+" --accept-duplicate", 200)
-	s.loseResend(id)
-	next := s.Doubt("mail", unsafeTool, `{}`)
-	s.expect("remote-cli", command+" --accept-duplicate", 409, "resend it by id", "1 were skipped")
-	s.expectDecisions(id, "authorize unknown")
+	s.answerResend("mail", "not_executed")
+	s.expect("remote-cli", command+" --accept-duplicate", 200)
+	s.answerResend("mail", "unknown")
+	next, cancelled := s.Doubt("mail", unsafeTool, `{}`), s.Doubt("mail", unsafeTool, `{}`)
+	s.Cancel(cancelled)
+	s.expect("remote-cli", command+" --accept-duplicate", 409, "may have been executed", "run has ended", "2 were skipped")
+	s.expectDecisions(id, "authorize authorize unknown")
 	s.expectDecisions(next, "authorize unknown")
+	s.expectDecisions(cancelled, "unknown")
+}
+
+func TestResumeHastensAnAuthorizedResend(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	id := s.Doubt("mail", unsafeTool, `{}`)
+	s.expect("cli", "operation resend --accept-duplicate --reason outage "+string(id), 200)
+	s.rewrite(`UPDATE leasehold.tool_operations SET next_attempt_at = now() + interval '1 hour' WHERE next_attempt_at IS NOT NULL`)
+	s.expect("cli", "tool resume mail --reason back", 200)
+	if s.Text(`SELECT (next_attempt_at <= now())::text FROM leasehold.tool_operations WHERE operation_id = $1`, string(id)) != "true" {
+		t.Error("the resend still waits")
+	}
+}
+
+func TestResolutionByFilterSkipsAResultThatThePlanReads(t *testing.T) {
+	t.Parallel()
+	s, want := serve(t), map[protocol.OperationID]string{}
+	for steps, status := range map[string]string{
+		`{"id":"step-0"}, {"id":"b","request":{"p":{"$ref":"steps.step-0#/id"}}}`:                                   "unknown",
+		`{"id":"step-0","compensate":{"request":{"$ref":"result"}}}`:                                                "unknown",
+		`{"id":"step-0"}, {"id":"b","request":{"$ref":"steps.step-01"},"compensate":{"request":{"$ref":"result"}}}`: "resolve succeeded",
+	} {
+		id := s.Doubt("mail", unsafeTool, `{}`)
+		s.rewrite(`UPDATE leasehold.agent_runs SET workflow = 'plan', input = '{"steps":[` + steps + `]}' WHERE run_id = '` + s.Column(id, "run_id") + `'`)
+		want[id] = status
+	}
+	s.expect("remote-cli", "operation resolve --happened --tool mail --reason outage", 409, "needs the result")
+	for id, status := range want {
+		s.expectDecisions(id, status)
+	}
 }
 
 func TestDecisionByFilterNeedsTheSecondOperator(t *testing.T) {
@@ -142,20 +190,15 @@ func TestApprovalByFilterSkipsPossibleDuplicates(t *testing.T) {
 	}
 }
 
-func TestApprovalByFilterSkipsUndosAndRetries(t *testing.T) {
+func TestApprovalByFilterSkipsExplainedHoldsAndRetries(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	for _, via := range []string{"cli", "remote-cli"} {
 		first, undo, retry := s.Plan(via, approvalTool, `1`)[0], s.Plan(via, approvalTool, `2`)[0], s.Plan(via, approvalTool, `3`)[0]
-		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_tasks SET compensates = '%[1]s', task_id = 'compensate/%[1]s' WHERE active_run_id = '%[2]s';
-		  UPDATE leasehold.agent_runs SET task_id = 'compensate/%[1]s', workflow = 'compensation' WHERE run_id = '%[2]s'`, s.Column(first, "run_id"), s.Column(undo, "run_id")))
-		sameRun := s.Plan(via, approvalTool, `4`, `5`)
-		s.expect("cli", "operation deny --reason replaced "+string(sameRun[0]), 200)
-		s.rewrite(`UPDATE leasehold.tool_operations SET amended_version = 2 WHERE operation_id = '` + string(sameRun[0]) + `'`)
+		s.Exec(`SELECT leasehold.hold_for_approval($1, 'amended', now())`, string(undo))
 		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_runs SET resumed_from = '%s' WHERE run_id = '%s'`, s.Column(first, "run_id"), s.Column(retry, "run_id")))
 		s.expect(via, "operation approve --reason outage --tool "+via, 409, "amendment")
 		s.expectDecisions(first, "approve prepared")
-		s.expectDecisions(sameRun[1], "prepared")
 		s.expectDecisions(undo, "prepared")
 		s.expectDecisions(retry, "prepared")
 	}

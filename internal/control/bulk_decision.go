@@ -172,53 +172,20 @@ func (b *BulkDecision) applyTo(ctx context.Context, d Decider, item DecisionItem
 	if versionOf(o) != item.Version || !b.matches(o) {
 		return fmt.Errorf("%w: it has changed since it was selected, or does not match the filter", protocol.ErrNotAllowed)
 	}
-	// What the operator knows about a tool's calls in general does not settle these.
-	if slices.Contains(o.Holds, "failover") || slices.Contains(o.Holds, "intent") {
-		return fmt.Errorf("%w: it is held as a possible duplicate: decide it by id", protocol.ErrNotAllowed)
+	if err := b.checkRoutine(ctx, d, o); err != nil {
+		return err
 	}
 	approval := store.Approval{OperationID: o.OperationID, Digest: o.Digest, ValidFor: b.ValidFor, Actor: b.Actor}
 	switch b.Decision { //nolint:exhaustive // Check leaves only the two verdicts for the default
 	case tools.DecideApprove:
-		return approveFirstCall(ctx, d, o.RunID, approval)
+		return d.ApproveOperation(ctx, approval)
 	case tools.DecideDeny:
 		return d.DenyOperation(ctx, approval)
 	case tools.DecideResend:
-		return b.resend(ctx, d, o)
+		return d.AuthorizeResend(ctx, o.OperationID, o.Revision, b.AcceptDuplicate, b.Actor)
 	default:
 		return b.resolve(ctx, d, o)
 	}
-}
-
-// approveFirstCall refuses the calls of undos and retries. One of them may be held only because it has the request
-// from before an amendment, such as a refund of 900 for a charge that became 90.
-func approveFirstCall(ctx context.Context, d Decider, id protocol.RunID, a store.Approval) error {
-	run, err := d.GetRun(ctx, id)
-	if err != nil {
-		return err
-	}
-	// A workflow can also undo a call in its own run.
-	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: id, Status: protocol.OperationCancelled}, store.Page{Limit: All})
-	if err != nil {
-		return err
-	}
-	amended := slices.ContainsFunc(cancelled, func(o store.OperationView) bool { return o.Amended > 0 })
-	if amended || run.Compensates != nil || run.ResumedFrom != nil {
-		return fmt.Errorf("%w: its request may lack an earlier amendment: approve it by id", protocol.ErrNotAllowed)
-	}
-	return d.ApproveOperation(ctx, a)
-}
-
-// resend authorizes only an operation's first resend. Otherwise a repeated command would select the
-// operations whose resend has become unknown too, and send them a third time.
-func (b *BulkDecision) resend(ctx context.Context, d Decider, o store.OperationView) error {
-	events, err := d.OperationEvents(ctx, o.OperationID)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "authorize" }) {
-		return fmt.Errorf("%w: an operator has already authorized a resend: resend it by id", protocol.ErrNotAllowed)
-	}
-	return d.AuthorizeResend(ctx, o.OperationID, o.Revision, b.AcceptDuplicate, b.Actor)
 }
 
 func (b *BulkDecision) resolve(ctx context.Context, d Decider, o store.OperationView) error {

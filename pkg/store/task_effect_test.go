@@ -277,6 +277,9 @@ func TestRepeatThatWaitedForADeniedCallAwaitsApproval(t *testing.T) {
 	if hold := b.shown(waiter.ID).Hold; hold != "approval" {
 		t.Errorf("hold %q", hold)
 	}
+	if why := b.text(`SELECT evidence::text FROM leasehold.operation_journal WHERE kind = 'hold' ORDER BY entry DESC LIMIT 1`); !strings.Contains(why, "denied") {
+		t.Errorf("reason %s", why)
+	}
 }
 
 func TestLedgerComparesARepeatWithItsHolder(t *testing.T) {

@@ -127,9 +127,7 @@ DECLARE
                      WHEN restarts_amended(v_op) THEN 'its request was amended before the task was retried' END;
 BEGIN
   IF v_why IS NOT NULL THEN
-    PERFORM add_hold(p_id, 'approval');
-    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-    VALUES (p_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared', jsonb_build_object('reason', v_why), v_op.created_at);
+    PERFORM hold_for_approval(p_id, v_why, v_op.created_at);
   END IF;
 END $$;
 

@@ -47,6 +47,15 @@ BEGIN
   PERFORM show_hold(p_id, NULL);
 END $$;
 
+-- hold_for_approval holds an unsent operation for a reason of its own, which the approver should read.
+CREATE OR REPLACE FUNCTION leasehold.hold_for_approval(p_id text, p_why text, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM add_hold(p_id, 'approval');
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  VALUES (p_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared', jsonb_build_object('reason', p_why), p_at);
+END $$;
+
 -- lift_holds removes the given holds and no others.
 CREATE OR REPLACE FUNCTION leasehold.lift_holds(p_id text, p_reasons text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$

@@ -134,7 +134,7 @@ BEGIN
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
      OR (v_later IS NOT NULL AND sets_state(p_op.tool_name, p_op.capabilities)) THEN
     IF waited_for_denial(p) THEN
-      PERFORM add_hold(p.operation_id, 'approval');
+      PERFORM hold_for_approval(p.operation_id, 'a call with the same intent was denied while this one waited', v_at);
     END IF;
     UPDATE operation_intents i
     SET follows = v_holder.operation_id, turn = 1 + coalesce((

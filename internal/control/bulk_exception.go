@@ -1,0 +1,89 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// checkRoutine refuses an operation that is not settled by what the operator knows about its tool's calls in general.
+func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.OperationView) error {
+	run, err := d.GetRun(ctx, o.RunID)
+	if err != nil {
+		return err
+	}
+	events, err := d.OperationEvents(ctx, o.OperationID)
+	if err != nil {
+		return err
+	}
+	var why string
+	switch {
+	case slices.Contains(o.Holds, "failover") || slices.Contains(o.Holds, "intent"):
+		why = "it is held as a possible duplicate"
+	// Only a hold with a reason of its own is journaled, such as that of a refund of 900 for a charge that became 90.
+	case b.Decision == tools.DecideApprove && slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "hold" }):
+		why = "its history has a reason for the hold"
+	case b.Decision == tools.DecideApprove && run.ResumedFrom != nil:
+		why = "its request may lack an earlier amendment"
+	case b.Decision == tools.DecideResend && run.Status.Terminal():
+		why = "its run has ended"
+	case b.Decision == tools.DecideResend && wasResent(events):
+		why = "an earlier resend by an operator may have been executed"
+	case b.Decision == tools.DecideHappened && run.Workflow == "plan" && planMayRead(run.Input, o.StepID):
+		why = "its plan needs the result"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
+}
+
+// wasResent reports whether an attempt after an operator's authorization may have been executed. A repeated
+// command selects the operations whose resend has become unknown too, and must not send them a third time.
+func wasResent(events []store.OperationEvent) bool {
+	first := slices.IndexFunc(events, func(e store.OperationEvent) bool { return e.Kind == "authorize" })
+	return first >= 0 && slices.ContainsFunc(events[first:], func(attempt store.OperationEvent) bool {
+		return attempt.Kind == "resend" && !slices.ContainsFunc(events, func(e store.OperationEvent) bool {
+			return e.Trusted && e.Owner == attempt.Owner && e.ClaimRevision != nil && *e.ClaimRevision == int64(attempt.Revision) &&
+				(e.Basis == string(tools.NotSent) || e.Basis == string(tools.NotExecuted))
+		})
+	})
+}
+
+// planMayRead reports whether another step of a plan, or the step's own undo, may refer to the step's result.
+func planMayRead(input json.RawMessage, id protocol.StepID) bool {
+	var plan struct {
+		Steps []struct {
+			ID                  protocol.StepID
+			Request, Compensate json.RawMessage
+		}
+	}
+	if json.Unmarshal(input, &plan) != nil || len(plan.Steps) == 0 {
+		return true
+	}
+	for _, s := range plan.Steps {
+		if s.ID == id && mayRefer(s.Compensate, "result") || s.ID != id && mayRefer(s.Request, "steps."+string(id)) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayRefer counts a masked value as a reference, because it may hide one.
+func mayRefer(template json.RawMessage, source string) bool {
+	if len(template) == 0 {
+		return false
+	}
+	found := bytes.Contains(template, []byte(`"$masked"`))
+	_, err := protocol.Substitute(template, func(ref string) (json.RawMessage, error) {
+		found = found || strings.HasPrefix(ref+"#", source+"#")
+		return json.RawMessage("null"), nil
+	})
+	return found || err != nil
+}
