@@ -180,6 +180,26 @@ func skipsTick(s scene) {
 	s.backdate("agent_tasks", "created_at")
 }
 
+func pausesAfterLongQueue(s scene) {
+	s.submit("job", `"vm"`)
+	s.until(parked)
+	s.backdate("tool_operations", "updated_at")
+	s.Exec(`INSERT INTO leasehold.tool_state (tool_name, paused_until, reason, down_since) VALUES ('vm', now() - interval '1 h', '', now() - interval '2 h')`)
+	s.Exec(`SELECT leasehold.pause_tool('vm', 600000, '503')`)
+}
+
+func resumesAfterLongQueue(s scene) {
+	pausesAfterLongQueue(s)
+	s.Exec(`SELECT leasehold.release_tool('vm', 'ann', 'back')`)
+}
+
+func meetsReleasedWorker(s scene) {
+	s.Exec(`SELECT leasehold.report_worker(gen_random_uuid(), 'old', '{other}', '{default}', NULL, 1, 600000)`)
+	s.submit("other", `1`)
+	s.Exec(`SET LOCAL session_replication_role = replica; UPDATE leasehold.agent_runs SET journal_format = 4`)
+	s.until(`EXISTS (SELECT FROM leasehold.run_queue)`)
+}
+
 func TestStandstillIsNamedAndBecomesOverdue(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -195,6 +215,9 @@ func TestStandstillIsNamedAndBecomesOverdue(t *testing.T) {
 		"parent's key":    {needsParentsKey, "run_slots", "available_at", store.CauseNoProgress, "key k, which a run that waits for it holds"},
 		"unchecked call":  {calls("vm", "in_progress"), "tool_operations", "next_attempt_at", store.CauseNoReconciler, "call to vm"},
 		"expired claim":   {calls("vm", ""), "tool_operations", "dispatch_until", store.CauseNoReconciler, "call to vm"},
+		"new pause":       {pausesAfterLongQueue, "tool_state", "down_since", store.CauseToolDown, "503"},
+		"resumed tool":    {resumesAfterLongQueue, "tool_state", "paused_until", store.CauseNoDispatcher, "vm"},
+		"released worker": {meetsReleasedWorker, "run_queue", "available_at", store.CauseNoWorker, "too old"},
 		"MCP server":      {calls(protocol.DescribeTool, "unknown"), "tool_operations", "unknown_since", store.CauseToolDown, "server of b.*"},
 		"skipped tick":    {skipsTick, "schedules", "overlap_since", store.CauseOverlap, "skips"},
 		"model":           {retries("agent", `{"model":"main","prompt":"Hi"}`), "run_journal", "created_at", store.CauseModelDown, "502"},

@@ -17,7 +17,7 @@ const (
 	// patience is how long work may wait for a worker or a dispatcher without a known reason before it
 	// counts as stuck.
 	patience = time.Minute
-	// probeTime is how long a tool counts as down after its pause, while one call tests it.
+	// probeTime is how long a tool counts as down after its pause, while one call tests it, as in operation_facts.
 	probeTime = 5 * time.Second
 	// A local step that lasts longStep, and a remote job that lasts longJob, count as making no progress.
 	longStep = 5 * time.Minute
@@ -155,6 +155,8 @@ func (d Diagnosis) queueCause(f store.RunFacts) *store.Cause {
 		return newCause(store.CausePaused, f.DueAt, "the gate is closed", "Open the gate.")
 	case short.missing != "" && !d.workers.Incomplete:
 		return newCause(store.CauseNoWorker, f.DueAt, short.summary(), short.advice(d.hideShared))
+	case f.NeedsNewerWorker:
+		return newCause(store.CauseNoWorker, f.DueAt, "the workers of queue "+f.Queue+" are too old for its edition", "Start a worker of the release that began the run.")
 	case p != nil:
 		return newCause(store.CausePaused, later(p.Since, f.DueAt), fmt.Sprintf("queue %s is paused by %s: %s", f.Queue, p.Actor, p.Reason), "Resume the queue.")
 	case f.Now.Sub(f.DueAt) < patience:

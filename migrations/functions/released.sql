@@ -265,3 +265,10 @@ BEGIN
     FROM jsonb_array_elements(v_due -> 'events') AS e(body) LIMIT 10))).created;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.send_notifications TO leasehold_reconciler;
+
+CREATE OR REPLACE FUNCTION leasehold.report_worker(
+  p_id uuid, p_name text, p_workflows text[], p_queues text[], p_models text[], p_slots integer, p_ttl_ms bigint
+) RETURNS void
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT report_worker_v2(p_id, p_name, p_workflows, p_queues, p_models, p_slots, p_ttl_ms, 3) $$;
+GRANT EXECUTE ON FUNCTION leasehold.report_worker TO leasehold_worker;

@@ -8,8 +8,15 @@ CREATE TABLE leasehold.tenant_pauses (
   reason       text NOT NULL,
   -- The operation that was claimed last after the pause.
   probe_id     text COLLATE "C",
+  down_since   timestamptz NOT NULL DEFAULT now(),
   PRIMARY KEY (tenant_id, tool_name)
 ) WITH (fillfactor = 50);
+
+-- The start of the current or last series of pauses.
+ALTER TABLE leasehold.tool_state ADD COLUMN down_since timestamptz NOT NULL DEFAULT now();
+
+-- The newest journal format that the worker reads.
+ALTER TABLE leasehold.worker_reports ADD COLUMN journal_format integer NOT NULL DEFAULT 3;
 
 -- The long local steps that workers have reported (cluster/worker_report.sql).
 CREATE TABLE leasehold.running_steps (
@@ -54,8 +61,5 @@ ALTER TABLE leasehold.notification_routes ADD COLUMN round bigint NOT NULL DEFAU
 
 -- When a tick first met the task that it overlaps. It is obsolete if that task is newer.
 ALTER TABLE leasehold.schedules ADD COLUMN overlap_since timestamptz;
-
--- It now returns whether it changed a call. No release has this function.
-DROP FUNCTION IF EXISTS leasehold.hasten_refused;
 
 GRANT SELECT ON leasehold.tenant_pauses, leasehold.running_steps, leasehold.notification_subjects TO leasehold_auditor, leasehold_operator;

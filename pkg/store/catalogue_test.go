@@ -178,6 +178,7 @@ var withoutLease = map[string]string{
 	"record_read_only_tools":    "changes no operation; only a worker that trusts the server reads it",
 	"read_only_tools":           "reads names of tools",
 	"report_worker":             "writes only what operators are shown",
+	"report_worker_v2":          "as report_worker",
 	"withdraw_worker":           "as report_worker",
 	"claim_operations":          "gives a claim: only of prepared operations of live runs",
 	"complete_operations":       "claim owner, claim revision and digest",

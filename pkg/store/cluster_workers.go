@@ -25,7 +25,7 @@ type WorkerReport struct {
 }
 
 // -- name: ReportWorker
-const reportWorkerSQL = `SELECT leasehold.report_worker($1, $2, $3, $4, $5, $6, $7)`
+const reportWorkerSQL = `SELECT leasehold.report_worker_v2($1, $2, $3, $4, $5, $6, $7, ` + journalFormat + `)`
 
 // ReportWorker records that a worker is live for ttl, at most one hour. A repeated report only
 // extends the first.

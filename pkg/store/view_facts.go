@@ -71,6 +71,8 @@ type RunFacts struct {
 	AncestorsHoldKey bool `json:"ancestors_hold_key"`
 	// HoldsScheduleSince is when a tick first waited for the run or was skipped for it, or zero.
 	HoldsScheduleSince time.Time `json:"holds_schedule_since"`
+	// NeedsNewerWorker reports that the workers of its queue cannot read the run's journal.
+	NeedsNewerWorker bool `json:"needs_newer_worker"`
 	// Creators have submitted the task. They are set only with Operations.
 	Creators []string `json:"creators"`
 }

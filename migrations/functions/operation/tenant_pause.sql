@@ -7,7 +7,8 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 BEGIN
   INSERT INTO tenant_pauses AS s (tool_name, tenant_id, paused_until, reason)
   VALUES (p_tool, p_tenant, clock_timestamp() + checked_ttl(p_ms, 'pause'), left(p_reason, 500))
-  ON CONFLICT (tenant_id, tool_name) DO UPDATE SET paused_until = excluded.paused_until, reason = excluded.reason, probe_id = NULL
+  ON CONFLICT (tenant_id, tool_name) DO UPDATE SET paused_until = excluded.paused_until, reason = excluded.reason, probe_id = NULL,
+    down_since = outage_start(s.down_since, s.paused_until)
   WHERE excluded.paused_until > s.paused_until;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leasehold_reconciler;

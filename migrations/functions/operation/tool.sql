@@ -41,6 +41,7 @@ BEGIN
   ON CONFLICT (tool_name) DO UPDATE
     -- Extending a pause keeps its start time.
     SET held_at = CASE WHEN s.paused_until > v_at THEN coalesce(s.held_at, v_at) ELSE v_at END,
+        down_since = outage_start(s.down_since, s.paused_until),
         paused_until = excluded.paused_until, reason = excluded.reason, updated_at = clock_timestamp();
   PERFORM write_audit(p_actor, 'pause_tool', NULL, NULL, NULL, p_reason,
                       jsonb_build_object('tool', p_tool, 'paused_until', v_until));
@@ -76,14 +77,16 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
 
--- hasten_refused ends the delay of the unexecuted calls of a tool or pattern. The send fence still decides on each.
+-- hasten_refused ends the delay of the unexecuted calls and authorized resends of a tool or pattern.
+-- The send fence still decides on each.
 CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
 DECLARE
   v_locked text[] := ARRAY(
     SELECT o.operation_id FROM tool_operations o
     WHERE o.status = 'unknown' AND o.next_attempt_at > now() AND (o.reconcile_until IS NULL OR o.reconcile_until <= now())
-      AND p_tool IN (o.tool_name, tool_pattern(o.tool_name)) AND last_basis(o.operation_id) IN ('not_sent','not_executed')
+      AND p_tool IN (o.tool_name, tool_pattern(o.tool_name))
+      AND (last_basis(o.operation_id) IN ('not_sent','not_executed') OR resend_authorized(o.operation_id, o.revision) IS NOT NULL)
     LIMIT 10000 FOR NO KEY UPDATE SKIP LOCKED);
 BEGIN
   IF cardinality(v_locked) > 0 THEN
@@ -92,6 +95,11 @@ BEGIN
   END IF;
   RETURN cardinality(v_locked) > 0;
 END $$;
+
+-- outage_start returns down_since for a new pause. Pauses that only a probe separates are one outage.
+CREATE OR REPLACE FUNCTION leasehold.outage_start(p_since timestamptz, p_last_until timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT CASE WHEN p_last_until > now() - interval '3 minutes' THEN p_since ELSE now() END $$;
 
 -- pause_tool stops all dispatchers from claiming a tool for a while, so that its operations stay
 -- prepared. It never shortens a pause.
@@ -105,6 +113,7 @@ BEGIN
     SET paused_until = greatest(s.paused_until, excluded.paused_until),
         reason = CASE WHEN excluded.paused_until > s.paused_until THEN excluded.reason ELSE s.reason END,
         held_at = CASE WHEN excluded.paused_until > s.paused_until THEN NULL ELSE s.held_at END,
+        down_since = outage_start(s.down_since, s.paused_until),
         updated_at = clock_timestamp();
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tool TO leasehold_dispatcher, leasehold_reconciler;

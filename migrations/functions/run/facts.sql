@@ -74,6 +74,9 @@ BEGIN
     'running_step', (SELECT jsonb_build_object('step_id', x.step_id, 'since', x.started_at) FROM running_steps x
                      WHERE l.executing AND (x.run_id, x.owner, x.revision) = (f.run_id, l.owner, r.revision) AND (x.expires_at > now()) IS TRUE),
     'due_at', CASE WHEN l.executing THEN NULL WHEN l.expires_at IS NOT NULL THEN l.expires_at ELSE q.available_at END,
+    'needs_newer_worker', CASE WHEN r.journal_format > 3 AND l.executing IS NOT TRUE THEN (
+      SELECT max(x.journal_format) < r.journal_format FROM worker_reports x
+      WHERE x.expires_at > now() AND r.workflow = ANY (x.workflows) AND r.queue = ANY (x.queues)) END,
     'queue_pause', (SELECT jsonb_build_object('since', p.paused_at, 'actor', p.actor, 'reason', p.reason) FROM queue_pauses p WHERE p.queue = r.queue),
     'concurrency', CASE WHEN s.state = 'waiting'
                         THEN jsonb_build_object('key', s.concurrency_key, 'limit', s.concurrency_limit, 'since', s.available_at) END,
@@ -95,9 +98,10 @@ BEGIN
     'creators', (SELECT string_to_array(t.creators, chr(10)) FROM agent_tasks t WHERE o.facts IS NOT NULL AND t.task_id = r.task_id))
   FROM with_awaited_descendants(p_runs) f
   CROSS JOIN LATERAL (
-    SELECT x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.revision, x.attempts, x.max_attempts, x.updated_at, x.input, x.failure
+    SELECT x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.revision, x.attempts, x.max_attempts, x.updated_at, x.input, x.failure,
+           x.journal_format
     FROM agent_runs x WHERE x.run_id = f.run_id
-    UNION ALL SELECT x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.revision, x.attempts, x.max_attempts, x.updated_at, x.input, x.failure
+    UNION ALL SELECT x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.revision, x.attempts, x.max_attempts, x.updated_at, x.input, x.failure, NULL
     FROM archived_runs x WHERE x.run_id = f.run_id LIMIT 1) r
   LEFT JOIN LATERAL last_entry(CASE WHEN r.status = 'running' THEN f.run_id END) e ON true
   LEFT JOIN LATERAL recent_errors(CASE WHEN r.status = 'running' THEN f.run_id END, r.workflow) j ON true

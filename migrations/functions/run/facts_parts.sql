@@ -91,22 +91,29 @@ BEGIN
                   WHEN x.status = 'unknown' AND x.next_attempt_at IS NOT NULL THEN greatest(x.next_attempt_at, x.reconcile_until) END AS due_at
       FROM tool_operations x)
     SELECT jsonb_agg(jsonb_build_object(
-      'operation_id', o.operation_id, 'tool', o.tool_name, 'status', o.status, 'hold', o.hold, 'attention', o.attention, 'since', o.since,
+      'operation_id', o.operation_id, 'tool', o.tool_name, 'status', o.status, 'hold', o.hold, 'attention', o.attention,
+      -- A call that has queued for an hour has not waited that long for a pause that began a moment ago, or since its end.
+      'since', greatest(o.since, CASE WHEN o.status = 'prepared' AND o.hold IS NULL AND NOT o.needs_approval THEN
+                 CASE WHEN p.resumed OR p.until + interval '5 seconds' < now() THEN p.until ELSE p.since END END),
       'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis, 'evidence', v.evidence - 'answer',
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
         SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
       'limited_by', (SELECT b.limited_by FROM tool_bottlenecks b
                      WHERE b.tool_name IN (o.tool_name, tool_pattern(o.tool_name)) AND b.expires_at > now() ORDER BY b.expires_at DESC LIMIT 1),
-      'pause', (SELECT to_jsonb(p) - 'tool' FROM (
-                  SELECT s.tool_name, s.paused_until, s.reason, s.held_at IS NOT NULL FROM tool_state s WHERE s.paused_until > s.updated_at
-                  UNION ALL SELECT s.tool_name, s.paused_until, s.reason, false FROM tenant_pauses s WHERE s.tenant_id = p_tenant
-                ) p(tool, until, reason, by_operator) WHERE p.tool IN (o.tool_name, tool_pattern(o.tool_name)) ORDER BY p.until DESC LIMIT 1)))
+      'pause', CASE WHEN NOT p.resumed THEN to_jsonb(p) END))
     FROM (
       SELECT DISTINCT ON (y.attention IS NULL, y.hold, y.status, y.tool_name) y.* FROM (
         SELECT z.* FROM unnest(p_awaited[1:1000]) k(id), LATERAL (SELECT * FROM operation x WHERE x.operation_id = k.id OFFSET 0) z
         UNION ALL (SELECT * FROM operation x WHERE p_executing AND x.run_id = p_run LIMIT 1000)) y
       WHERE array_position(ARRAY['prepared','unknown'], y.status) > 0 OR y.due_at <= now()
       ORDER BY y.attention IS NULL, y.hold, y.status, y.tool_name, y.since LIMIT 10) o
+    LEFT JOIN LATERAL (
+      SELECT * FROM (
+        SELECT s.tool_name, coalesce(s.held_at, s.down_since), s.paused_until, s.reason, s.held_at IS NOT NULL, s.paused_until <= s.updated_at
+        FROM tool_state s
+        UNION ALL SELECT s.tool_name, s.down_since, s.paused_until, s.reason, false, false FROM tenant_pauses s WHERE s.tenant_id = p_tenant
+      ) x(tool, since, until, reason, by_operator, resumed)
+      WHERE x.tool IN (o.tool_name, tool_pattern(o.tool_name)) ORDER BY x.until DESC LIMIT 1) p ON true
     LEFT JOIN LATERAL (
       SELECT x.basis, CASE WHEN jsonb_typeof(x.evidence) = 'object' THEN x.evidence END AS evidence FROM operation_journal x
       WHERE o.status = 'unknown' AND x.operation_id = o.operation_id AND x.trusted AND x.basis IS NOT NULL
