@@ -95,6 +95,7 @@ func (w *World) pool(role string) *pgxpool.Pool {
 		w.T.Fatalf("read connection string: %v", err)
 	}
 	config.MaxConns = 16
+	config.ConnConfig.RuntimeParams["application_name"] = "lab"
 	// A replaced server can be back before the pool would ping an idle connection.
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return true }
 	pool, err := pgxpool.NewWithConfig(w.Ctx, config)

@@ -34,8 +34,22 @@ func TestPauseUnderLoadStopsCallsAndLosesNone(t *testing.T) {
 
 func TestClosedGateUnderLoadStopsCallsAndLosesNone(t *testing.T) {
 	t.Parallel()
+	stopsAllCalls(t, "failover close", "failover open")
+}
+
+func TestMissingStandbyUnderLoadStopsCallsAndLosesNone(t *testing.T) {
+	t.Parallel()
+	stopsAllCalls(t, "failover durability synchronous", "failover durability asynchronous")
+}
+
+func stopsAllCalls(t *testing.T, stop, resume string) {
 	s := startTraffic(t, obstacle{})
-	s.command("failover close")
+	s.command(stop)
+	// A claim that had entered the gate may still commit.
+	stopped := s.now()
+	s.until("earlier transactions have ended", func() bool {
+		return s.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND state = 'active' AND xact_start < $1::text::timestamptz`, stopped) == 0
+	})
 	closed, claimed := s.now(), len(s.tasks("o.attempts > 0"))
 	s.until("the gate has been closed for two seconds", func() bool {
 		if n := s.calls(affected) + s.calls(bystander); n > claimed {
@@ -43,7 +57,7 @@ func TestClosedGateUnderLoadStopsCallsAndLosesNone(t *testing.T) {
 		}
 		return s.Text(`SELECT (now() > $1::text::timestamptz + '2s')::text`, closed) == "true"
 	})
-	s.command("failover open")
+	s.command(resume)
 	s.awaitCalls(affected, 20)
 	s.stop()
 	s.expect(s.tasks("true"), fate{"succeeded", 1})
@@ -208,4 +222,18 @@ func TestContinueUnderLoadFinishesOneRunWithoutASecondCall(t *testing.T) {
 	s.command("run continue unstable-1")
 	s.expect([]string{"unstable-1"}, fate{"succeeded", 1})
 	s.expect([]string{"unstable-2"}, fate{"running", 1})
+}
+
+func TestEnforcementUnderLoadStopsOnlyDirectWrites(t *testing.T) {
+	t.Parallel()
+	s := startTraffic(t, obstacle{})
+	migrator := []string{"LEASEHOLD_DATABASE_DSN=" + s.DB.DSN("superuser")}
+	s.Exec(`GRANT UPDATE ON leasehold.agent_runs TO leasehold_auditor`)
+	s.Leasehold(migrator, "rollout", "enforce", "--except", "lab", "--reason", "a test").Must(t)
+	if s.Text(`SELECT has_table_privilege('leasehold_auditor', 'leasehold.agent_runs', 'UPDATE')::text`) != "false" {
+		t.Error("the direct write is still allowed")
+	}
+	s.awaitCalls(affected, 20)
+	s.stop()
+	s.expect(s.tasks("true"), fate{"succeeded", 1})
 }
