@@ -1,6 +1,7 @@
 package app
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -10,6 +11,17 @@ import (
 // gcPercent is the default of GOGC. A process has a small live heap and allocates for every
 // step, so Go's default of 100 spends about a quarter of the CPU time on collection.
 const gcPercent = 400
+
+// memoryLimit is GOMEMLIMIT, read before adjustMemoryLimit lowers the runtime's limit.
+var memoryLimit = debug.SetMemoryLimit(-1)
+
+// activeBytes returns worker.Config.ActiveBytes. It leaves half of the memory for garbage, the cache and small runs.
+func activeBytes() int {
+	if memoryLimit == math.MaxInt64 {
+		return 0
+	}
+	return int(memoryLimit / 8)
+}
 
 // setGCPercent applies gcPercent and softLimit unless GOGC is set. GOMEMLIMIT still bounds the heap.
 func setGCPercent() {

@@ -164,6 +164,7 @@ func workerConfig(c config.Worker, capabilitiesByTool map[string]tools.Capabilit
 	wc.TrustMargin = c.TrustMargin
 	wc.ParkAfter = c.ParkAfter
 	wc.CacheBytes = c.CacheMiB << 20
+	wc.ActiveBytes = activeBytes()
 	wc.DrainTimeout = c.DrainTimeout
 	wc.RetryBase = c.RetryBase
 	wc.RetryCap = c.RetryCap

@@ -177,6 +177,8 @@ var withoutLease = map[string]string{
 	"report_bottlenecks":        "writes only what the console displays",
 	"record_read_only_tools":    "changes no operation; only a worker that trusts the server reads it",
 	"read_only_tools":           "reads names of tools",
+	"measure_runs":              "reads only sizes",
+	"held_operations":           "returns only ids that it was given",
 	"report_worker":             "writes only what operators are shown",
 	"report_worker_v2":          "as report_worker",
 	"withdraw_worker":           "as report_worker",

@@ -41,6 +41,7 @@ var unpinned = map[string]string{
 	"recent_errors":        "inlined; qualifies its tables",
 	"retry_entries":        "inlined; qualifies its tables",
 	"run_terms":            "inlined; qualifies its tables",
+	"loaded_size":          "inlined; reads no table",
 	"edition_of":           "inlined; reads no table",
 	"for_tool":             "inlined; reads no table",
 	"lacks_data_rule":      "inlined; reads no table",

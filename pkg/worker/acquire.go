@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -20,29 +21,33 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 		if healthy {
 			w.metrics.Beat()
 		}
-		want := min(free, batch.MaxItems)
+		o := w.fitOffer(w.nextOffer(free))
+		o.runs = min(o.runs, batch.MaxItems)
 		got := 0
-		if want > 0 {
-			turn, done := w.requestTurn(ctx)
+		if o.runs > 0 {
+			turn, done := TurnTaken, func(bool) {}
+			if !o.narrow {
+				turn, done = w.requestTurn(ctx)
+			}
 			if turn == TurnBusy {
 				sleep(ctx, backoff.Spread(batch.ShortDelay))
 				continue
 			}
 			if turn == TurnTaken {
 				began := time.Now()
-				got = w.acquire(ctx, want)
+				got = w.acquire(ctx, o)
 				pacer.Record(began, got)
-				w.parkPolicy.backlog.Store(got == want)
-				done(got < want)
+				w.parkPolicy.backlog.Store(got == o.runs || o.narrow)
+				done(got < o.runs)
 			}
 		}
-		if got == want && got < free {
+		if got > 0 && got == o.runs && (got < free || w.isLending()) {
 			continue
 		}
 		// A full result suggests that more runs are queued, so the next free slot triggers a call.
 		// Otherwise a free slot triggers none: with an empty queue, each finished run would cost a
 		// call.
-		w.awaitRuns(ctx, got == want, &pacer)
+		w.awaitRuns(ctx, got == o.runs || o.narrow, &pacer)
 	}
 }
 
@@ -66,9 +71,9 @@ func (w *Worker) awaitRuns(ctx context.Context, more bool, pacer *batch.Pacer) {
 	})
 }
 
-// acquire acquires up to n runs, starts their sessions, and returns their number.
-func (w *Worker) acquire(ctx context.Context, n int) int {
-	owners := make([]protocol.Owner, n)
+// acquire acquires the runs of an offer, starts their sessions, and returns their number.
+func (w *Worker) acquire(ctx context.Context, o offer) int {
+	owners := make([]protocol.Owner, o.runs)
 	for i := range owners {
 		owners[i] = protocol.NewOwner()
 	}
@@ -79,7 +84,7 @@ func (w *Worker) acquire(ctx context.Context, n int) int {
 	began := protocol.Now()
 	runs, err := w.store.AcquireRuns(call, store.AcquireRequest{
 		Owners:    owners,
-		Workflows: w.names,
+		Workflows: o.workflows,
 		Queues:    w.cfg.Queues,
 		TTL:       w.cfg.LeaseTTL,
 		Worker:    w.cfg.Name,
@@ -91,25 +96,17 @@ func (w *Worker) acquire(ctx context.Context, n int) int {
 		w.log.WarnContext(ctx, "failed to acquire runs", "error", err)
 		return 0
 	}
-	w.startSessions(ctx, runs, began)
+	w.startSessions(ctx, runs, began, o.borrows)
 	return len(runs)
 }
 
 // startSessions starts a session for each run that is not exhausted. Runs without a cached
 // execution share one read. began is the start of the call that acquired them.
-func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began protocol.Instant) {
+func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began protocol.Instant, borrows bool) {
 	w.assignBudgets(runs)
-	resumable, unread := make([]*cached, len(runs)), make([]store.Acquired, 0, len(runs))
-	for i, a := range runs {
-		if resumable[i] = w.cache.take(a); resumable[i] == nil && !a.Exhausted {
-			unread = append(unread, a)
-		}
-	}
-	var prefetch *runRead
-	if len(unread) > 0 {
-		prefetch = w.startRead(w.alive, unread)
-	}
-	for i, a := range runs {
+	sessions := make([]*session, 0, len(runs))
+	for _, a := range runs {
+		resumable := w.cache.take(a)
 		w.metrics.LockWait(a.LockWait)
 		log := w.log.With("run_id", a.Lease.RunID, "owner", a.Lease.Owner, "epoch", a.Lease.Epoch)
 		if a.Exhausted {
@@ -120,9 +117,18 @@ func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began
 		log.InfoContext(ctx, "run acquired", "revision", a.Revision, "attempt", a.Attempt,
 			"takeover", a.Takeover, "since_expiry", a.SinceExpiry)
 		s := newSession(w, log, a, began)
-		if s.code.resumable = resumable[i]; resumable[i] == nil {
+		s.code.resumable, s.borrows = resumable, borrows
+		sessions = append(sessions, s)
+	}
+	w.admit(ctx, sessions)
+	unread := slices.DeleteFunc(slices.Clone(sessions), func(s *session) bool { return s.refused || s.code.resumable != nil })
+	if len(unread) > 0 {
+		prefetch := w.startRead(w.alive, runsOf(unread))
+		for _, s := range unread {
 			s.journal.prefetch = prefetch
 		}
+	}
+	for _, s := range sessions {
 		w.start(s)
 	}
 }
@@ -136,34 +142,4 @@ func (w *Worker) recordExhausted(ctx context.Context, log *slog.Logger, a store.
 	w.cfg.Tracer.RunEnded(tracing.Ended{
 		RunID: a.Lease.RunID, TaskID: a.TaskID, Workflow: a.Workflow, Status: a.Status, Age: time.Since(a.Lease.RunID.MintedAt()),
 	})
-}
-
-// start runs a session in a new goroutine, and frees its slot when it ends.
-func (w *Worker) start(s *session) {
-	w.mu.Lock()
-	w.sessions[s] = struct{}{}
-	n := len(w.sessions)
-	w.mu.Unlock()
-	w.metrics.Slots(n)
-	go func() {
-		defer func() {
-			w.mu.Lock()
-			delete(w.sessions, s)
-			n := len(w.sessions)
-			w.mu.Unlock()
-			w.metrics.Slots(n)
-			close(s.done)
-			signal(w.freed)
-			if s.acquired.Keyed {
-				signal(w.runsQueued) // the next acquisition admits the key's next run
-			}
-		}()
-		s.run()
-	}()
-}
-
-func (w *Worker) inUse() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.sessions)
 }

@@ -51,6 +51,10 @@ func (s *session) await(ctx context.Context, w workflow.Awaited) ([]workflow.Ope
 		select {
 		case <-wait.changed:
 			read = true
+			if wait.held.Swap(false) {
+				timer.decided = true
+				timer.Reset(0)
+			}
 		case <-ctx.Done():
 		case <-s.ctx.Done():
 		case <-s.worker.draining.Done():
@@ -110,6 +114,8 @@ func (s *session) shouldPark(ctx context.Context, w workflow.Awaited, waited tim
 	left := s.worker.cfg.ParkAfter - waited
 	switch {
 	case len(w.Questions) > 0: // the inbox shows the questions of parked runs
+		return true, 0
+	case s.isCrowdedOut():
 		return true, 0
 	case slices.ContainsFunc(w.Events, isTaskEvent): // a child may need this slot
 		free, _ := s.worker.capacity()

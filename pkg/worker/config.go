@@ -15,7 +15,8 @@ type Config struct {
 	// Name identifies the process, for example by host and process id. The database uses it to
 	// offer a woken run first to the worker that has cached it.
 	Name string
-	// Slots is the maximum number of runs that execute at once. A parked run uses no slot.
+	// Slots is the maximum number of runs that execute at once. A parked run uses no slot. During a
+	// model call, a run lends its slot to the workflows that call no model.
 	Slots int
 	// Queues lists the queues from which runs are acquired.
 	Queues []string
@@ -55,6 +56,9 @@ type Config struct {
 	Seal workflow.Seal
 	// Edition is that of the runs which this worker is the first to execute: 1 or 2. Zero means 1.
 	Edition int
+	// ActiveBytes bounds the inputs, journals and responses of the large runs that execute at once. They take
+	// about four times as much memory. Zero means no limit.
+	ActiveBytes int
 }
 
 // DefaultConfig returns settings for a database in the same region.
@@ -93,6 +97,8 @@ func (c Config) Validate() error {
 		return refuse("ParkAfter must be positive, not %s", c.ParkAfter)
 	case c.CacheBytes < 0:
 		return refuse("CacheBytes must not be negative, not %d", c.CacheBytes)
+	case c.ActiveBytes < 0:
+		return refuse("ActiveBytes must not be negative, not %d", c.ActiveBytes)
 	case c.DrainTimeout <= 0:
 		return refuse("DrainTimeout must be positive, not %s", c.DrainTimeout)
 	case c.RetryBase <= 0 || c.RetryCap < c.RetryBase:

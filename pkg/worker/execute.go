@@ -79,6 +79,10 @@ func (s *session) resumeOrStart() (*execution, error) {
 			return entry.execution, nil
 		}
 	}
+	if s.refused {
+		s.log.Info("run waits for memory", "limit_bytes", s.worker.cfg.ActiveBytes)
+		return nil, errNoMemory
+	}
 	if s.worker.draining.Err() != nil {
 		return nil, errDrained
 	}

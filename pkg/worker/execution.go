@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -44,7 +45,7 @@ type execution struct {
 
 var _ workflow.EventBackend = (*execution)(nil)
 
-// sessionValues gives workflow code the trace span of its current session, and a place for streamed text.
+// sessionValues gives workflow code the trace span of its current session, a place for streamed text, and its slot.
 type sessionValues struct {
 	context.Context
 	execution *execution
@@ -53,6 +54,9 @@ type sessionValues struct {
 func (c sessionValues) Value(key any) any {
 	if key == (textstream.Key{}) {
 		return textstream.Opener(c.execution.openText)
+	}
+	if key == (stepctx.LenderKey{}) {
+		return stepctx.Lender(c.execution.lendSlot)
 	}
 	return c.execution.session.Load().traced.Value(key)
 }

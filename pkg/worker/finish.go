@@ -154,6 +154,8 @@ func (s *session) loggable(text string) string {
 func (s *session) releaseOrAbandon(cause error) {
 	switch {
 	case errors.Is(cause, errParked):
+	case errors.Is(cause, errNoMemory):
+		s.release()
 	case (errors.Is(cause, errDrained) || errors.Is(cause, protocol.ErrDeadline)) && !s.journal.unconfirmed && s.worker.alive.Err() == nil:
 		s.release()
 	default:

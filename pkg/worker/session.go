@@ -29,6 +29,11 @@ type session struct {
 	span     *tracing.Span // nil if the run is not traced
 	step     atomic.Pointer[runningStep]
 
+	// These are set before the session starts. borrows means that it uses the slot of a model call, and
+	// refused that there is no memory for its run.
+	borrows, refused bool
+	admittedSize     int64
+
 	// traced is Worker.alive with the span.
 	traced context.Context
 	// ctx represents the lease. It ends when the lease is lost or cannot be confirmed, the run is

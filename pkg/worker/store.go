@@ -49,6 +49,10 @@ type (
 		ReportWorker(ctx context.Context, r store.WorkerReport, ttl time.Duration) error
 		WithdrawWorker(ctx context.Context, id uuid.UUID) error
 	}
+	loadStore interface {
+		MeasureRuns(ctx context.Context, runs []store.Acquired, limit int64) ([]int64, error)
+		HeldOperations(ctx context.Context, ids []protocol.OperationID) ([]protocol.OperationID, error)
+	}
 	stepStore interface {
 		ReportSteps(ctx context.Context, steps []store.StepReport) error
 	}
@@ -77,6 +81,7 @@ type adaptedStore struct {
 	shapes      shapeStore
 	reports     reportStore
 	steps       stepStore
+	load        loadStore
 	chunks      chunkStore
 	annotations annotationStore
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -106,6 +111,10 @@ func adaptStore(st Store) adaptedStore {
 	}
 	if s.reports, _ = st.(reportStore); s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
+	}
+	s.load, _ = st.(loadStore)
+	if s.load == nil {
+		s.missing["MeasureRuns, HeldOperations"] = "admission by bytes, and early parking of held calls"
 	}
 	s.steps, _ = st.(stepStore)
 	if s.steps == nil {

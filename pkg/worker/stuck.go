@@ -36,11 +36,3 @@ func (w *Worker) addStuck(delta int) {
 	w.metrics.Stuck(w.stuck)
 	signal(w.freed)
 }
-
-// capacity returns the free slots. Stuck executions hold memory, so at most Slots of them are
-// replaced. With more, the worker is unhealthy and should be restarted.
-func (w *Worker) capacity() (free int, healthy bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return max(w.cfg.Slots-len(w.sessions)+min(w.stuck, w.cfg.Slots), 0), w.stuck <= w.cfg.Slots
-}

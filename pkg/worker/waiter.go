@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -54,6 +55,8 @@ type wait struct {
 	// changed is signalled when the wait may be over or has exceeded its budget. budget may be nil.
 	changed chan struct{}
 	budget  *store.ResponseBudget
+	// held is set when an operation is known to be held, so that the run should park.
+	held atomic.Bool
 
 	// events holds the names that have not arrived. Only the session uses events and arrived.
 	events  []string
@@ -67,6 +70,8 @@ type wait struct {
 	final    []store.Operation
 	due      time.Time
 	interval time.Duration
+	// checked is set once takeUnchecked has returned the wait.
+	checked bool
 }
 
 func (wt *wait) addEvents(events []protocol.Event) {

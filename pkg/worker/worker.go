@@ -73,11 +73,16 @@ type Worker struct {
 	// lastPoll is when the prefilter last allowed a poll or was overruled. Only acquireLoop uses
 	// it.
 	lastPoll time.Time
+	shortage shortage // only acquireLoop uses it
 
-	mu       sync.Mutex // guards sessions and stuck
+	mu       sync.Mutex // guards the fields below
 	sessions map[*session]struct{}
 	// stuck counts the sessions whose code ignores its cancelled context.
 	stuck int
+	// modelCalls counts the sessions that wait for a model, and borrowed those that use the slot of one.
+	modelCalls, borrowed int
+	// usesModel has the workflows that have called a model.
+	usesModel map[string]bool
 }
 
 // New returns a worker for the given workflows. It never acquires runs of other workflows. New logs
@@ -97,6 +102,7 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		childUpdates: make(chan struct{}, 1),
 		intents:      newIntentRules(cfg.Tools),
 		tools:        make(map[string]*toolSnapshot, len(cfg.Tools)),
+		usesModel:    map[string]bool{},
 		sessions:     make(map[*session]struct{}),
 	}
 	for tool, capabilities := range cfg.Tools {
@@ -155,6 +161,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	services.Go(func() { w.chunks.run(alive) })
 	services.Go(func() { w.relay(alive) })
 	services.Go(func() { w.decideRepeats(alive) })
+	services.Go(func() { w.parkHeld(ctx) })
 	services.Go(func() { w.sweep(ctx) })
 	services.Go(func() { w.report(ctx) })
 	services.Go(func() { w.reportSteps(alive) })

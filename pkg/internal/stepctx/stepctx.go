@@ -1,4 +1,4 @@
-// Package stepctx passes facts about a local step between package workflow and the built-in workflows.
+// Package stepctx passes facts about a local step between the worker, package workflow and the built-in workflows.
 package stepctx
 
 import "context"
@@ -32,3 +32,17 @@ func WithProgress(ctx context.Context, progress bool) context.Context {
 
 // IsProgress reports whether the step of ctx resets the run's attempts.
 func IsProgress(ctx context.Context) bool { return ctx.Value(noProgressKey{}) == nil }
+
+// LenderKey is the context key of a [Lender].
+type LenderKey struct{}
+
+// Lender lets other runs use a step's worker slot until reclaim is called.
+type Lender func() (reclaim func())
+
+// LendSlot calls the context's Lender, if it has one.
+func LendSlot(ctx context.Context) (reclaim func()) {
+	if lend, ok := ctx.Value(LenderKey{}).(Lender); ok {
+		return lend()
+	}
+	return func() {}
+}

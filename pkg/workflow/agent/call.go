@@ -118,6 +118,7 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 		question.OnText, stop = streamText(ctx, step, a.anyTool(Tool.hasPolicy))
 	}
 	defer stop()
+	defer stepctx.LendSlot(ctx)()
 	traced, span := tracing.Chat(ctx, tracing.ChatRequest{
 		Agent: Name, TaskID: a.run.TaskID(), Provider: cmp.Or(info.Provider, "custom"), Model: cmp.Or(info.Name, name),
 	})

@@ -1,0 +1,47 @@
+-- What a worker reads to share its slots and memory. These functions return no document, and need no lease.
+
+-- loaded_size estimates a document's size as text. Only a compressed one has to be read for that. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.loaded_size(p jsonb) RETURNS integer
+LANGUAGE sql STABLE AS $$
+  SELECT CASE WHEN pg_catalog.pg_column_compression(p) IS NULL THEN coalesce(pg_catalog.pg_column_size(p), 0)
+              ELSE pg_catalog.octet_length(p::pg_catalog.text) END
+$$;
+
+-- measure_runs returns the size of each run with those that it resumes, until the sum reaches p_limit. A row counts
+-- 1 kB more, as in the worker.
+CREATE OR REPLACE FUNCTION leasehold.measure_runs(p_runs uuid[], p_limit bigint) RETURNS SETOF bigint
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_run  uuid;
+  v_size bigint;
+BEGIN
+  FOREACH v_run IN ARRAY p_runs LOOP
+    v_size := coalesce((SELECT loaded_size(r.input) + loaded_size(r.checkpoint) FROM agent_runs r WHERE r.run_id = v_run), 0);
+    WHILE v_run IS NOT NULL LOOP
+      SELECT v_size + coalesce(sum(1024 + d.size), 0), (SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = v_run) INTO v_size, v_run
+      FROM (SELECT loaded_size(j.payload) FROM run_journal j WHERE j.run_id = v_run
+            UNION ALL SELECT loaded_size(o.result) FROM tool_operations o WHERE o.run_id = v_run) d(size);
+    END LOOP;
+    RETURN NEXT v_size;
+    p_limit := p_limit - v_size;
+    EXIT WHEN p_limit <= 0;
+  END LOOP;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.measure_runs TO leasehold_worker;
+
+-- held_operations returns those of p_ids that no dispatcher can send now.
+CREATE OR REPLACE FUNCTION leasehold.held_operations(p_ids text[]) RETURNS SETOF text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT o.operation_id FROM unnest(p_ids) AS i(id),
+      LATERAL (SELECT x.operation_id, x.tool_name, x.status, x.hold, x.attention, x.resource_key
+               FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
+    WHERE o.status IN ('prepared','unknown') AND (
+      coalesce(o.hold, o.attention) IS NOT NULL OR paused_until(o.tool_name, split_part(o.operation_id, '/', 1)) > now()
+      OR (SELECT bool_or(x.status = 'unknown') FROM tool_operations x
+          WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.held_operations TO leasehold_worker;

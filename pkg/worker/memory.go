@@ -1,0 +1,141 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// errNoMemory ends a session before its run is read. The run is released, which uses no attempt.
+var errNoMemory = errors.New("worker has no memory for the run")
+
+const (
+	// largeRun is the size from which a run counts against Config.ActiveBytes. Slots bound the others.
+	largeRun = 256 << 10
+	// For shortageMemory after a refusal, a worker asks only for as many runs as would fit.
+	shortageMemory = 10 * time.Second
+	// suspectAttempt is the first attempt of a run that is tried apart, as in run/suspect.sql.
+	suspectAttempt = 3
+)
+
+// memoryUse describes the large runs that a worker executes. While they fill the limit, their workflows
+// get no further run. So a run of any size can execute, and other workflows do not wait.
+type memoryUse struct {
+	bytes, limit int64
+	runs         int64
+	workflows    map[string]bool
+}
+
+// shortage is the last time that memory was full, and the mean size of the large runs then.
+type shortage struct {
+	at       time.Time
+	runBytes int64
+}
+
+// memoryUse leaves out the session except, which may be nil.
+func (w *Worker) memoryUse(except *session) memoryUse {
+	m := memoryUse{limit: int64(w.cfg.ActiveBytes), workflows: map[string]bool{}}
+	for _, s := range w.snapshot() {
+		if s != except {
+			m.add(s)
+		}
+	}
+	return m
+}
+
+func (m *memoryUse) add(s *session) {
+	if size := s.size(); size >= largeRun {
+		m.bytes += size
+		m.runs++
+		m.workflows[s.acquired.Workflow] = true
+	}
+}
+
+func (m *memoryUse) refuses(workflow string) bool { return m.bytes >= m.limit && m.workflows[workflow] }
+
+func (s *session) size() int64 {
+	if e := s.code.attached(); e != nil {
+		return e.size.Load()
+	}
+	return s.admittedSize
+}
+
+// isCrowdedOut reports whether runs have grown so much since their admission that this one would now be refused.
+func (s *session) isCrowdedOut() bool {
+	if s.worker.cfg.ActiveBytes == 0 || s.size() < largeRun {
+		return false
+	}
+	others := s.worker.memoryUse(s)
+	return others.refuses(s.acquired.Workflow)
+}
+
+// fitOffer leaves out the runs that admit would probably refuse.
+func (w *Worker) fitOffer(o offer) offer {
+	if w.cfg.ActiveBytes == 0 {
+		return o
+	}
+	switch m := w.memoryUse(nil); {
+	case m.bytes >= m.limit:
+		w.shortage = shortage{time.Now(), m.bytes / m.runs}
+		o.exclude(m.refuses)
+	case time.Since(w.shortage.at) < shortageMemory:
+		o.runs = min(o.runs, int((m.limit-m.bytes)/w.shortage.runBytes)+1)
+	}
+	return o
+}
+
+// admit measures the runs of new sessions, and marks those for which there is no memory.
+func (w *Worker) admit(ctx context.Context, sessions []*session) {
+	if w.cfg.ActiveBytes == 0 || w.store.load == nil {
+		return
+	}
+	m := w.memoryUse(nil)
+	var unread []*session
+	for _, s := range sessions {
+		switch {
+		case s.code.resumable != nil:
+			s.admittedSize = s.code.resumable.size
+			m.add(s)
+		case s.acquired.Takeover && s.acquired.Attempt >= suspectAttempt:
+			unread = slices.Insert(unread, 0, s) // a release would end its trial
+		default:
+			unread = append(unread, s)
+		}
+	}
+	// No heartbeat renews these leases yet.
+	ctx, cancel := context.WithTimeout(ctx, w.cfg.LeaseTTL/4)
+	defer cancel()
+	for len(unread) > 0 {
+		for _, size := range w.measure(ctx, unread, max(m.limit-m.bytes, largeRun)) {
+			unread[0].admittedSize = size
+			m.add(unread[0])
+			unread = unread[1:]
+		}
+		unread = slices.DeleteFunc(unread, func(s *session) bool {
+			s.refused = m.refuses(s.acquired.Workflow)
+			return s.refused
+		})
+	}
+}
+
+// measure returns the sizes of the first runs, at least one. A run that cannot be measured takes all the room
+// until it has been read.
+func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) []int64 {
+	sizes, err := w.store.load.MeasureRuns(ctx, runsOf(sessions), room)
+	if err != nil {
+		w.log.WarnContext(ctx, "failed to measure runs", "error", err)
+		return []int64{room}
+	}
+	return sizes
+}
+
+func runsOf(sessions []*session) []store.Acquired {
+	runs := make([]store.Acquired, len(sessions))
+	for i, s := range sessions {
+		runs[i] = s.acquired
+	}
+	return runs
+}

@@ -1,0 +1,100 @@
+package worker
+
+import "slices"
+
+// offer is what one acquisition asks for.
+type offer struct {
+	runs      int
+	workflows []string
+	// borrows is set if the runs take the slots of model calls.
+	borrows bool
+	// narrow is set if some runs were left out. An empty result then says nothing about the queue.
+	narrow bool
+}
+
+// capacity returns the free slots. Stuck executions hold memory, so at most Slots of them are
+// replaced. With more, the worker is unhealthy and should be restarted.
+func (w *Worker) capacity() (free int, healthy bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(w.cfg.Slots-len(w.sessions)+w.borrowed+min(w.stuck, w.cfg.Slots), 0), w.stuck <= w.cfg.Slots
+}
+
+// nextOffer offers the free slots. Without any, it lends those of model calls to the workflows that have made
+// none. Lending them to all workflows would only start more model calls.
+func (w *Worker) nextOffer(free int) offer {
+	o := offer{runs: free, workflows: w.names}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if free == 0 && w.modelCalls > 0 {
+		o.runs, o.borrows = max(min(w.modelCalls, w.cfg.Slots)-w.borrowed, 0), true
+		o.exclude(func(workflow string) bool { return w.usesModel[workflow] })
+	}
+	return o
+}
+
+func (w *Worker) isLending() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.modelCalls > w.borrowed
+}
+
+func (o *offer) exclude(matches func(workflow string) bool) {
+	o.workflows, o.narrow = slices.DeleteFunc(slices.Clone(o.workflows), matches), true
+	if len(o.workflows) == 0 {
+		o.runs = 0
+	}
+}
+
+// lendSlot implements stepctx.Lender.
+func (e *execution) lendSlot() (reclaim func()) {
+	s := e.session.Load()
+	w := s.worker
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.modelCalls++
+	w.usesModel[s.acquired.Workflow] = true
+	signal(w.freed)
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.modelCalls--
+	}
+}
+
+// start runs a session in a new goroutine, and frees its slot when it ends.
+func (w *Worker) start(s *session) {
+	w.track(s, true)
+	go func() {
+		defer func() {
+			w.track(s, false)
+			close(s.done)
+			signal(w.freed)
+			if s.acquired.Keyed {
+				signal(w.runsQueued) // the next acquisition admits the key's next run
+			}
+		}()
+		s.run()
+	}()
+}
+
+func (w *Worker) track(s *session, live bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := len(w.sessions)
+	if live {
+		w.sessions[s] = struct{}{}
+	} else {
+		delete(w.sessions, s)
+	}
+	if s.borrows {
+		w.borrowed += len(w.sessions) - before
+	}
+	w.metrics.Slots(len(w.sessions) - w.borrowed)
+}
+
+func (w *Worker) inUse() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.sessions)
+}
