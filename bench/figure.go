@@ -65,18 +65,25 @@ type experiment struct {
 	// Row is the experiment's title.
 	Row string
 	// Loops is set if the sides start instantly, which allows more and shorter turns.
-	Loops   bool
-	Figures []figure
-	Run     func(ctx context.Context, b *bench, r *recorder) error
+	Loops bool
+	// Once is set if the figures are counts or sizes, for which one turn is enough.
+	Once bool
+	// Programs is set if it runs the built programs.
+	Programs bool
+	Figures  []figure
+	Run      func(ctx context.Context, b *bench, r *recorder) error
 }
 
 // experiments returns all experiments in the order of the run and of the report.
 func experiments() []experiment {
-	return []experiment{
+	return slices.Concat([]experiment{
+		callerExperiment(), clientExperiment(), bystanderExperiment(),
+		idleExperiment(500, previousRelease), idleExperiment(5000, ""), wakeExperiment(100, previousRelease), wakeExperiment(1000, ""),
+	}, growthExperiments(), []experiment{
 		stepExperiment(), plainExperiment(), latencyExperiment(), replicaExperiment(), childExperiment(),
 		takeoverExperiment(), claimExperiment(), commitExperiment(), renewalExperiment(), sustainedExperiment(),
 		networkExperiment(), longRunExperiment(), historyExperiment(), storageExperiment(), retentionExperiment(), soakExperiment(),
-	}
+	})
 }
 
 // has reports whether the experiment has the figure. Selection removes the figures that a run omits.

@@ -189,6 +189,10 @@ func (b *bench) compare(ctx context.Context, sides ...side) ([]turns, error) {
 				continue
 			}
 			out[i] = append(out[i], got)
+			if got.Elapsed == 0 {
+				b.note("  %-34s turn %d  %v", s.name, turn+1, got.Extra)
+				continue
+			}
 			b.note("  %-34s turn %d  %10.0f/s  p50 %8.3f ms  p99 %8.3f ms", s.name, turn+1,
 				got.rate(), ms(got.quantile(0.5)), ms(got.quantile(0.99)))
 		}

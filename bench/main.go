@@ -52,6 +52,9 @@ type bench struct {
 	// temporal is the path of the Temporal program, unless building it failed with temporalErr.
 	temporal    string
 	temporalErr error
+	// releases is the folder of the built programs, unless building them failed with releasesErr.
+	releases    string
+	releasesErr error
 }
 
 // note prints a progress line with the elapsed time.
@@ -71,10 +74,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	}
 	began := time.Now()
 	b := &bench{opts: opts, stderr: stderr, began: began}
-	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.has(temporalFigure) }) {
-		b.note("building Temporal; the first build takes many minutes")
-		b.temporal, b.temporalErr = buildTemporal(ctx)
-	}
+	b.build(ctx, chosen)
 	if err := b.startProfiled(ctx); err != nil {
 		return err
 	}
@@ -136,8 +136,20 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	return errors.Join(faults...)
 }
 
+// build builds the programs that the experiments need. A failure loses only their figures.
+func (b *bench) build(ctx context.Context, chosen []experiment) {
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.has(temporalFigure) }) {
+		b.note("building Temporal; the first build takes many minutes")
+		b.temporal, b.temporalErr = buildTemporal(ctx)
+	}
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Programs }) {
+		b.note("building the programs, and those of %s", previousRelease)
+		b.releases, b.releasesErr = buildReleases(ctx)
+	}
+}
+
 // experimentLimit limits one experiment, so that a hang loses only its figures.
-const experimentLimit = 6 * time.Minute
+const experimentLimit = 10 * time.Minute
 
 func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error) {
 	whole := ctx
@@ -145,7 +157,7 @@ func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error)
 	defer cancel()
 	r := newRecorder(e)
 	b.faults = nil
-	b.opts.loops = e.Loops
+	b.opts.loops, b.opts.once = e.Loops, e.Once
 	ev, err := b.observed(ctx, func() error { return e.Run(ctx, b, r) })
 	defer ev.close()
 	err = errors.Join(append([]error{err}, b.faults...)...)

@@ -14,13 +14,13 @@ import (
 type options struct {
 	short bool
 	all   bool
-	// loops is the current experiment's Loops.
-	loops   bool
-	only    string
-	report  string
-	explain string
-	json    string
-	profile bool
+	// loops and once are the current experiment's Loops and Once.
+	loops, once bool
+	only        string
+	report      string
+	explain     string
+	json        string
+	profile     bool
 	// complete makes a figure without a value, and missing plans, an error.
 	complete bool
 	pgbin    string
@@ -50,7 +50,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 // slower for several seconds, and more turns reduce that effect.
 func (o options) turns() int {
 	switch {
-	case o.short:
+	case o.short, o.once:
 		return 1
 	case o.loops:
 		return 5

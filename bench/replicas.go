@@ -34,8 +34,8 @@ func runReplicas(ctx context.Context, b *bench, r *recorder) error {
 	}
 	defer limit.close()
 	got, err := b.compare(ctx,
-		b.fleetSide(fleet{workers: b.opts.size(8, 2), dispatchers: b.opts.size(4, 2)}),
-		b.fleetSide(fleet{workers: 1, dispatchers: 1}),
+		b.fleetSide(replicaSet{workers: b.opts.size(8, 2), dispatchers: b.opts.size(4, 2)}),
+		b.fleetSide(replicaSet{workers: 1, dispatchers: 1}),
 		limit.side(b, b.opts.size(32, 4)))
 	if err != nil {
 		return err
@@ -45,12 +45,12 @@ func runReplicas(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// fleet is a number of replicas, each with its own store. The workers share
+// replicaSet is a number of replicas, each with its own store. The workers share
 // stepClients slots equally, and so do the dispatchers.
-type fleet struct{ workers, dispatchers int }
+type replicaSet struct{ workers, dispatchers int }
 
 // fleetSide drains a backlog of runs of Call steps. The sample's items are steps.
-func (b *bench) fleetSide(f fleet) side {
+func (b *bench) fleetSide(f replicaSet) side {
 	return b.inNewDatabase(fmt.Sprintf("Call steps, backlog, %d + %d", f.workers, f.dispatchers), func(ctx context.Context, d *database) (_ sample, err error) {
 		// Every connection compiles the SQL functions once. With 12 pools, a short
 		// warm-up would count that as the cost of steps.

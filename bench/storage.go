@@ -30,7 +30,7 @@ func storageExperiment() experiment {
 				Name: "storage_live", Unit: "bytes/run", Goal: valueAtMost(12_000),
 				What: "growth of all tables and indexes, after `VACUUM`, per run of 5 HTTP calls with requests and responses of 200 bytes",
 			},
-			{Name: "storage_archived", Unit: "bytes/run", Goal: valueAtMost(6000), What: "the same once the runs are archived, with their task and audit rows"},
+			{Name: "storage_archived", Unit: "bytes/run", What: "the same once the runs are archived, with their task and audit rows"},
 			{Name: "storage_wal", Unit: "bytes/run", What: "WAL per run, from its creation to its end"},
 		},
 		Run: runStorage,

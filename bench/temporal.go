@@ -16,11 +16,10 @@ const temporalFigure = "call_steps_vs_temporal"
 // buildTemporal builds the program in bench/temporal into the repository's bin folder, and returns
 // its path.
 func buildTemporal(ctx context.Context) (string, error) {
-	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/leasehold/leasehold").Output()
+	root, err := repositoryRoot(ctx)
 	if err != nil {
-		return "", fmt.Errorf("find the repository (run the benchmark inside it): %w", err)
+		return "", err
 	}
-	root := string(bytes.TrimSpace(out))
 	program := filepath.Join(root, "bin", "bench-temporal")
 	// The tag, which Temporal's own builds use, and the lack of debug information shorten the build.
 	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-tags=disable_grpc_modules",

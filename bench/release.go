@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// previousRelease is the commit that the built programs are compared with.
+const previousRelease = "39aac02"
+
+// buildScript builds the programs of the working tree into $1/current, and those of the commit $2 into $1/$2.
+const buildScript = `
+build() {
+  go build -trimpath -buildvcs=false -o "$1/" ./cmd/leasehold ./cmd/dispatcher ./cmd/reconciler
+  go build -trimpath -buildvcs=false -o "$1/worker" bench/soakworker/main.go
+}
+build "$1/current"
+source=$(mktemp -d)
+trap 'rm -rf "$source"' EXIT
+git archive "$2" | tar -x -C "$source"
+cp -r bench/soakworker "$source/bench/"
+cd "$source"
+build "$1/$2"`
+
+func repositoryRoot(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/leasehold/leasehold").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the repository (run the benchmark inside it): %w", err)
+	}
+	return string(bytes.TrimSpace(out)), nil
+}
+
+// buildReleases returns the folder of buildScript.
+func buildReleases(ctx context.Context) (string, error) {
+	root, err := repositoryRoot(ctx)
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, "bin", "bench-releases")
+	build := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", buildScript, "build", dir, previousRelease)
+	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build the programs (in a shallow clone, run git fetch --unshallow): %w: %s", err, tail(out))
+	}
+	return dir, nil
+}
+
+// measures maps the names of figures to their values in one turn.
+type measures map[string]float64
+
+// withPrograms completes an experiment on the built programs. Each turn has a new fleet. The previous release
+// takes turns too if it is the baseline.
+func withPrograms(e experiment, measure func(context.Context, *fleet) (measures, error)) experiment {
+	e.Programs = true
+	e.Run = func(ctx context.Context, b *bench, r *recorder) error {
+		if b.releasesErr != nil {
+			return b.releasesErr
+		}
+		sideOf := func(release string) side {
+			return side{release, func(ctx context.Context) (sample, error) {
+				f := &fleet{opts: b.opts, bin: filepath.Join(b.releases, release)}
+				defer f.close()
+				if err := f.open(ctx, b.server); err != nil {
+					return sample{}, err
+				}
+				values, err := measure(ctx, f)
+				return sample{Extra: values}, err
+			}}
+		}
+		sides := []side{sideOf("current"), {}}
+		if r.exp.Figures[0].Baseline != "" {
+			sides[1] = sideOf(previousRelease)
+		}
+		got, err := b.compare(ctx, sides...)
+		if err != nil {
+			return err
+		}
+		for _, f := range r.exp.Figures {
+			r.ratio(f.Name, got[0].extra(f.Name), got[1].extra(f.Name))
+		}
+		return nil
+	}
+	return e
+}
