@@ -130,3 +130,33 @@ func TestStreamReadsOnlyNewEntriesAndChunks(t *testing.T) {
 		t.Errorf("%d records from %d rows", result.RowsAffected(), read)
 	}
 }
+
+const firstChunksSQL = `SELECT leasehold.write_chunks(array_agg(run_id), array_agg(owner), array_agg(epoch), array_agg(revision),
+    array_agg('s'::text), array_agg(0), array_agg(task_id::bytea), '{}') FROM leasehold.worker_leases JOIN leasehold.agent_runs USING (run_id)`
+
+func TestBatchOfChunksReadsEachFamilyOnce(t *testing.T) {
+	t.Parallel()
+	wantGrowth(t, 10, 12, func(children int) int {
+		b := setup(t)
+		b.queue(1000) // gives the indexes the same depth at both sizes
+		parent := b.running()
+		for i := range children {
+			b.child(parent, protocol.StepID(fmt.Sprint("c", i)))
+		}
+		return b.buffers(firstChunksSQL + ` WHERE owner IS NOT NULL`)
+	})
+}
+
+func TestBatchOfChunksLeavesOutOnlyTheHiddenFamily(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.running()
+	parent := b.running()
+	b.child(parent, "a")
+	_, sibling := b.child(parent, "b")
+	sibling.plan("look", "crm", `{"class":"none","max_request_ms":1,"hidden":{"result":["/card"]}}`)
+	b.asSuperuser(firstChunksSQL)
+	if got := b.text(chunksSQL); got != "task-1" {
+		t.Errorf("the chunks are %q", got)
+	}
+}

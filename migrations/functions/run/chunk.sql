@@ -25,16 +25,20 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeo
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 DECLARE
   v_chunks run_chunks[];
+  v_hidden text[];
 BEGIN
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
-  -- A reply can repeat only values from before its request, so its first chunk decides about masking.
   v_chunks := ARRAY(
     SELECT ROW(q.*)::run_chunks
     FROM unnest(p_run, p_start, p_owner, p_step, p_epoch, p_revision, p_data) AS q(run_id, start, owner, step_id, epoch, revision, data)
-    WHERE CASE WHEN NOT chunk_is_current(q.run_id, q.owner, q.epoch, q.revision) THEN false
-               WHEN q.start > 0 THEN true
-               ELSE NOT EXISTS (SELECT FROM tasks_with_hidden_fields(ARRAY[run_task(q.run_id)])) END);
+    WHERE chunk_is_current(q.run_id, q.owner, q.epoch, q.revision));
+  -- A reply can repeat only values from before its request, so its first chunk decides about masking.
+  -- One call for the whole batch reads each family once.
+  IF 0 >= ANY (p_start) THEN
+    v_hidden := ARRAY(SELECT tasks_with_hidden_fields(ARRAY(SELECT run_task(n.run_id) FROM unnest(v_chunks) n WHERE n.start <= 0)));
+    v_chunks := ARRAY(SELECT n FROM unnest(v_chunks) n WHERE v_hidden = '{}' OR n.start > 0 OR run_task(n.run_id) <> ALL (v_hidden));
+  END IF;
   PERFORM drop_chunks(p_ended || ARRAY(SELECT n.run_id FROM unnest(v_chunks) n WHERE n.start = 0));
   -- A step that returns an error writes no entry, so the next step may have the same revision.
   DELETE FROM run_chunks c USING unnest(v_chunks) n

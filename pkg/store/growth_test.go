@@ -1,0 +1,36 @@
+package store_test
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// buffers returns how many buffers of tables and indexes a statement reads once it is planned. The
+// statement is rolled back.
+func (b *bundle) buffers(sql string) int {
+	b.t.Helper()
+	const count = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid))::integer FROM pg_class WHERE relnamespace = 'leasehold'::regnamespace`
+	var before, after int
+	conn := b.db.Conn(b.t, "")
+	for range 2 {
+		tx, err := conn.Begin(b.ctx)
+		b.noError(err)
+		b.noError(tx.QueryRow(b.ctx, count).Scan(&before))
+		_, err = tx.Exec(b.ctx, sql, pgx.QueryExecModeSimpleProtocol)
+		b.noError(err)
+		b.noError(tx.QueryRow(b.ctx, count).Scan(&after))
+		b.noError(tx.Rollback(b.ctx))
+	}
+	return after - before
+}
+
+// wantGrowth requires that ten times the size takes at most factor times the buffers.
+func wantGrowth(t *testing.T, size, factor int, buffers func(size int) int) {
+	t.Helper()
+	small, large := buffers(size), buffers(10*size)
+	t.Logf("%d buffers at size %d, and %d at size %d", small, size, large, 10*size)
+	if small == 0 || large > factor*small {
+		t.Errorf("want at most %d times as many", factor)
+	}
+}
