@@ -16,7 +16,7 @@ var dynamic = map[string]string{}
 // unpinned lists the functions without a search_path setting, and why. None is SECURITY DEFINER,
 // and each qualifies its tables.
 var unpinned = map[string]string{
-	"signal_digest": "inlined", "stored_runs": "inlined", "stored_operations": "inlined",
+	"signal_digest": "inlined", "stored_runs": "inlined", "stored_operations": "inlined", "waiting_repeats": "inlined",
 	"lane_of":              "inlined into the insert of operations; reads no table",
 	"run_may_become":       "inlined into the trigger's expression; reads no table",
 	"operation_may_become": "inlined into the trigger's expression; reads no table",

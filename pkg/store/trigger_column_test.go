@@ -19,7 +19,7 @@ var mutableColumns = map[string]map[string]string{
 		"remote_id": "a query finds it", "next_attempt_at": "reconciliation", "rounds": "reconciliation", "reconcile_owner": "a reconciler's claim",
 		"reconcile_until": "a reconciler's claim", "attention": "manual review", "settled_at": "once, while unknown",
 	},
-	"operation_intents": {"repeat_allowed": "audited"},
+	"operation_intents": {"repeat_allowed": "audited", "awaits": "when a repeat is read again"},
 	"operation_desk":    {"assigned_to": "an operator", "snoozed_until": "an operator", "updated_at": "a timestamp"},
 	"database_gate": {
 		"state": "audited", "reason": "audited", "incarnation": "forward", "durability": "audited",
@@ -51,6 +51,8 @@ var mutableColumns = map[string]map[string]string{
 	"tool_rules":            {"*": "no history: the audit log has it"},
 	"stopped_compensations": {"*": "no history: an index of failed compensations"},
 	"tenant_pauses":         {"*": "no history: a pause"},
+	"intent_changes":        {"*": "no history: an outbox"},
+	"repeat_sweeps":         {"*": "no history: the position of a sweep"},
 	"running_steps":         {"*": "no history: a report"},
 	"notification_subjects": {"*": "no history: an index of notifications"},
 	"retry_choices":         {"*": "no history: the audit log has it"},

@@ -198,6 +198,7 @@ BEGIN
     PERFORM add_hold(v_last.operation_id, 'repeat');
     UPDATE operation_intents i SET turn = NULL WHERE i.operation_id = v_last.operation_id;
   END IF;
+  INSERT INTO intent_changes VALUES (v_tenant, e.tool_name, e.intent);
   PERFORM hold_possible_sends(ARRAY[v_last.operation_id], clock_timestamp());
 END $$;
 

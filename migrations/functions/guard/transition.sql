@@ -212,9 +212,13 @@ BEGIN
      OR NEW.resolved_by NOT IN ('response','query','retry','late_response','callback','cancel','operator') THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a claim needs an owner and an expiry, an unknown operation needs unknown_since, and a result needs resolved_by');
   END IF;
-  IF NEW.status = 'dispatching' AND NEW.capabilities ? 'once_within_ms' THEN
-    IF NOT EXISTS (SELECT FROM leasehold.operation_intents i WHERE i.operation_id = NEW.operation_id AND (i.turn > 0) IS TRUE) THEN
-      PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation with once_within is claimed only in its turn');
+  IF NEW.capabilities ? 'once_within_ms' THEN
+    IF NEW.status = 'dispatching' THEN
+      IF NOT EXISTS (SELECT FROM leasehold.operation_intents i WHERE i.operation_id = NEW.operation_id AND (i.turn > 0) IS TRUE) THEN
+        PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation with once_within is claimed only in its turn');
+      END IF;
+    ELSIF NEW.status NOT IN ('prepared','unknown') OR NEW.settled_at IS DISTINCT FROM OLD.settled_at THEN
+      PERFORM leasehold.note_intent_change(OLD);
     END IF;
   END IF;
   RETURN NEW;

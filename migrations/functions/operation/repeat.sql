@@ -161,31 +161,34 @@ BEGIN
   RETURN 'stopped';
 END $$;
 
--- decide_repeats decides up to 100 waiting operations, oldest first, and waits for none.
--- outcome: admitted | stopped | gone (it was cancelled while it waited).
+-- repeat_awaits returns what a repeat waits for (repeat_wait.sql), or null if only decide_repeat can tell.
+CREATE OR REPLACE FUNCTION leasehold.repeat_awaits(p leasehold.operation_intents) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN (SELECT o.status = 'prepared' FROM tool_operations o WHERE o.operation_id = p.operation_id)
+      AND (SELECT o.status IN ('prepared','dispatching','unknown') AND o.settled_at IS NULL FROM tool_operations o WHERE o.operation_id = (
+             SELECT h.operation_id FROM operation_intents h
+             WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn IS NOT NULL
+             ORDER BY h.turn DESC LIMIT 1)) THEN 'holder'
+    WHEN EXISTS (SELECT FROM lost_history l WHERE NOT l.released) OR EXISTS (SELECT FROM lost_effects e WHERE e.recorded_as IS NULL)
+      THEN CASE WHEN awaits_recovery(p) THEN 'other' END END;
+END $$;
+
+-- decide_repeats decides a batch of waiting operations, and waits for none. Callers repeat it until it returns no row.
+-- outcome: admitted | stopped | gone (it was cancelled while it waited) | waits (it is no longer due).
 CREATE OR REPLACE FUNCTION leasehold.decide_repeats() RETURNS TABLE (operation_id text, tool_name text, outcome text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
 DECLARE
-  v_due     operation_intents[];
+  v_due     operation_intents[] := due_repeats();
+  v_awaits  text;
   v_row     operation_intents;
   v_op      tool_operations;
   v_stopped text[] := '{}';
 BEGIN
-  -- Many operations can wait behind an open holder for days. They must not use up the limit.
-  v_due := ARRAY(
-    SELECT w FROM operation_intents w
-    WHERE w.turn IS NULL AND w.repeats IS NULL AND (
-      (SELECT o.status = 'prepared' FROM tool_operations o WHERE o.operation_id = w.operation_id)
-      AND (SELECT o.status IN ('prepared','dispatching','unknown') AND o.settled_at IS NULL FROM tool_operations o WHERE o.operation_id = (
-             SELECT h.operation_id FROM operation_intents h
-             WHERE h.tenant_id = w.tenant_id AND h.tool_name = w.tool_name AND h.intent = w.intent AND h.turn IS NOT NULL
-             ORDER BY h.turn DESC LIMIT 1))) IS NOT TRUE
-      AND CASE WHEN EXISTS (SELECT FROM lost_history l WHERE NOT l.released) OR EXISTS (SELECT FROM lost_effects e WHERE e.recorded_as IS NULL)
-               THEN NOT awaits_recovery(w) ELSE true END
-    ORDER BY w.created_at, w.operation_id LIMIT 100);
   IF v_due = '{}' THEN
     RETURN;
   END IF;
@@ -196,7 +199,13 @@ BEGIN
     CONTINUE WHEN NOT lock_intent(v_row.tenant_id, v_row.tool_name, v_row.intent);
     SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = v_row.operation_id FOR NO KEY UPDATE SKIP LOCKED;
     IF v_op.hold = 'repeat' THEN
-      outcome := decide_repeat(v_row, v_op);
+      v_awaits := repeat_awaits(v_row);
+      outcome := CASE WHEN v_awaits IS NULL THEN decide_repeat(v_row, v_op) END;
+      IF outcome IS NULL THEN
+        v_awaits := coalesce(v_awaits, 'other');
+        UPDATE operation_intents i SET awaits = v_awaits WHERE i.operation_id = v_row.operation_id AND i.awaits <> v_awaits;
+        outcome := CASE WHEN FOUND THEN 'waits' END;
+      END IF;
     ELSE
       DELETE FROM operation_intents i WHERE i.operation_id = v_row.operation_id AND i.turn IS NULL AND i.repeats IS NULL
         AND EXISTS (SELECT FROM find_operation(i.operation_id) o WHERE o.status = 'cancelled');

@@ -1,0 +1,32 @@
+-- +goose NO TRANSACTION
+-- +goose Up
+
+SET lock_timeout = '100ms';
+
+-- What a waiting repeat was last found to wait for (operation/repeat_wait.sql). Empty if it is due for a check.
+ALTER TABLE leasehold.operation_intents ADD COLUMN IF NOT EXISTS awaits text COLLATE "C" NOT NULL DEFAULT '';
+
+SET lock_timeout = '1min';
+DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_awaits_idx;
+CREATE INDEX CONCURRENTLY operation_intents_awaits_idx ON leasehold.operation_intents (awaits, created_at, operation_id)
+  WHERE turn IS NULL AND repeats IS NULL;
+DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_waiter_idx;
+CREATE INDEX CONCURRENTLY operation_intents_waiter_idx ON leasehold.operation_intents (tenant_id, tool_name, intent, created_at, operation_id)
+  WHERE turn IS NULL AND repeats IS NULL;
+DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_waiting_idx;
+
+-- The intents whose repeats are to be checked again. Writers only insert, so they never wait.
+CREATE TABLE IF NOT EXISTS leasehold.intent_changes (
+  tenant_id text COLLATE "C" NOT NULL,
+  tool_name text COLLATE "C" NOT NULL,
+  intent    text COLLATE "C" NOT NULL,
+  change_id uuid PRIMARY KEY DEFAULT gen_random_uuid()
+);
+
+-- The last repeat that each sweep has read. A sweep without a row starts at the oldest.
+CREATE TABLE IF NOT EXISTS leasehold.repeat_sweeps (
+  awaits       text COLLATE "C" PRIMARY KEY,
+  created_at   timestamptz NOT NULL,
+  operation_id text COLLATE "C" NOT NULL
+) WITH (fillfactor = 20);
+GRANT SELECT ON leasehold.intent_changes, leasehold.repeat_sweeps TO leasehold_auditor, leasehold_operator;
