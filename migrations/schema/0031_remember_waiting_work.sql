@@ -30,3 +30,22 @@ CREATE TABLE IF NOT EXISTS leasehold.repeat_sweeps (
   operation_id text COLLATE "C" NOT NULL
 ) WITH (fillfactor = 20);
 GRANT SELECT ON leasehold.intent_changes, leasehold.repeat_sweeps TO leasehold_auditor, leasehold_operator;
+
+-- The operations of a lane with starts_at <= updated_at < ends_at wait for unknown operations (operation/blocked.sql).
+CREATE TABLE IF NOT EXISTS leasehold.blocked_ranges (
+  tool_name text COLLATE "C" NOT NULL,
+  lane      text COLLATE "C" NOT NULL,
+  starts_at timestamptz NOT NULL,
+  ends_at   timestamptz NOT NULL,
+  found_at  timestamptz NOT NULL,
+  PRIMARY KEY (tool_name, lane)
+) WITH (fillfactor = 50);
+
+-- Resources that those ranges may still count as blocked. oldest is the updated_at of their next operation.
+CREATE TABLE IF NOT EXISTS leasehold.freed_resources (
+  tool_name text COLLATE "C" NOT NULL,
+  oldest    timestamptz NOT NULL,
+  change_id uuid NOT NULL DEFAULT gen_random_uuid(),
+  PRIMARY KEY (tool_name, change_id)
+);
+GRANT SELECT ON leasehold.blocked_ranges, leasehold.freed_resources TO leasehold_auditor, leasehold_operator;

@@ -53,6 +53,8 @@ var mutableColumns = map[string]map[string]string{
 	"tenant_pauses":         {"*": "no history: a pause"},
 	"intent_changes":        {"*": "no history: an outbox"},
 	"repeat_sweeps":         {"*": "no history: the position of a sweep"},
+	"blocked_ranges":        {"*": "no history: what a claim can skip"},
+	"freed_resources":       {"*": "no history: an outbox"},
 	"running_steps":         {"*": "no history: a report"},
 	"notification_subjects": {"*": "no history: an index of notifications"},
 	"retry_choices":         {"*": "no history: the audit log has it"},

@@ -212,6 +212,9 @@ BEGIN
      OR NEW.resolved_by NOT IN ('response','query','retry','late_response','callback','cancel','operator') THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a claim needs an owner and an expiry, an unknown operation needs unknown_since, and a result needs resolved_by');
   END IF;
+  IF OLD.resource_key IS NOT NULL AND OLD.status = 'unknown' AND NEW.status <> 'unknown' THEN
+    PERFORM leasehold.note_freed_resource(OLD);
+  END IF;
   IF NEW.capabilities ? 'once_within_ms' THEN
     IF NEW.status = 'dispatching' THEN
       IF NOT EXISTS (SELECT FROM leasehold.operation_intents i WHERE i.operation_id = NEW.operation_id AND (i.turn > 0) IS TRUE) THEN

@@ -94,7 +94,7 @@ DECLARE
   v_id       text;
   v_resource text;
   v_updated  timestamptz;
-  v_from     timestamptz := p_lane.head;
+  v_from     timestamptz := skip_blocked(p_tool, p_lane);
   v_skip     text[] := p_seen;
 BEGIN
   ids := '{}';
