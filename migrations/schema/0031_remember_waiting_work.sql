@@ -6,6 +6,12 @@ SET lock_timeout = '100ms';
 -- What a waiting repeat was last found to wait for (operation/repeat_wait.sql). Empty if it is due for a check.
 ALTER TABLE leasehold.operation_intents ADD COLUMN IF NOT EXISTS awaits text COLLATE "C" NOT NULL DEFAULT '';
 
+-- purge_audit has read the entries up to audit_through since audit_began_at, with these ages.
+ALTER TABLE leasehold.retention_state
+  ADD COLUMN IF NOT EXISTS audit_through  bigint,
+  ADD COLUMN IF NOT EXISTS audit_began_at timestamptz,
+  ADD COLUMN IF NOT EXISTS audit_ages_ms  bigint[];
+
 SET lock_timeout = '1min';
 DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_awaits_idx;
 CREATE INDEX CONCURRENTLY operation_intents_awaits_idx ON leasehold.operation_intents (awaits, created_at, operation_id)
@@ -49,3 +55,17 @@ CREATE TABLE IF NOT EXISTS leasehold.freed_resources (
   PRIMARY KEY (tool_name, change_id)
 );
 GRANT SELECT ON leasehold.blocked_ranges, leasehold.freed_resources TO leasehold_auditor, leasehold_operator;
+
+-- Runs with after < run_id <= through, among which a pass has found no candidate (archive/range.sql).
+CREATE TABLE IF NOT EXISTS leasehold.kept_ranges (
+  -- A digest of the kind of pass, and of the selectors of its rules.
+  scan     bytea NOT NULL,
+  after    uuid NOT NULL,
+  through  uuid NOT NULL,
+  -- For each rule, a time before which none of its possible candidates has ended.
+  oldest   timestamptz[] NOT NULL,
+  found_at timestamptz NOT NULL,
+  PRIMARY KEY (scan, through)
+);
+CREATE INDEX IF NOT EXISTS kept_ranges_time_idx ON leasehold.kept_ranges (found_at);
+GRANT SELECT ON leasehold.kept_ranges TO leasehold_auditor, leasehold_operator;

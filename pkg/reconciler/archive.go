@@ -18,8 +18,7 @@ const (
 	retentionActor = "reconciler"
 )
 
-// applyRetention makes one pass of purging and one of archiving. The position of a pass is not stored:
-// a restarted pass just finds less to do.
+// applyRetention makes one pass of purging and one of archiving. A restarted pass just finds less to do.
 func (r *Reconciler) applyRetention(ctx context.Context) (more bool, err error) {
 	// Purging first saves archiving what is due for both. A purge without rules still expires what an
 	// operator's purge has left.

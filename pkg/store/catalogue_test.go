@@ -222,7 +222,7 @@ var withoutLease = map[string]string{
 	"live_workers":              "as run_facts",
 	"survey_runs":               "reads why runs wait, without their documents",
 	"pause_tenant":              "as pause_tool",
-	"retention_candidates":      "reads run ids",
+	"retention_candidates":      "reads run ids, and records where there are none",
 	"archive_runs":              "as archive_tasks",
 	"purge_runs":                "deletes only final work past its retention, and keeps what stops a repeat, audited",
 	"erase_task":                "operator; deletes one family without open work, and keeps what stops a repeat, audited",
@@ -277,6 +277,8 @@ func TestGrantedFunctionsTakeALeaseOrListTheirGuard(t *testing.T) {
 
 // withoutGate lists the functions that write even if the gate is closed, and why.
 var withoutGate = map[string]string{
+	"retention_candidates": "records only what it has read; a dry run works with the gate closed",
+
 	"set_schedule_paused":     "drops a backlog before the gate opens, and creates no task",
 	"set_gate":                "is the gate's switch",
 	"close_gate":              "is the gate's switch",
@@ -299,6 +301,8 @@ var withoutGate = map[string]string{
 // mayBeLost lists the functions whose acknowledged writes a crash may undo if the login has turned
 // synchronous_commit off, and why that is safe.
 var mayBeLost = map[string]string{
+	"retention_candidates": "the next pass reads the runs again",
+
 	"mark_drained": "without it, a switchover is only treated as possibly lossy",
 	"pause_tenant": "as pause_tool",
 	"pause_tool":   "a tool that still cannot be reached is paused again by the next call",

@@ -55,6 +55,7 @@ var mutableColumns = map[string]map[string]string{
 	"repeat_sweeps":         {"*": "no history: the position of a sweep"},
 	"blocked_ranges":        {"*": "no history: what a claim can skip"},
 	"freed_resources":       {"*": "no history: an outbox"},
+	"kept_ranges":           {"*": "no history: what a pass can skip"},
 	"running_steps":         {"*": "no history: a report"},
 	"notification_subjects": {"*": "no history: an index of notifications"},
 	"retry_choices":         {"*": "no history: the audit log has it"},

@@ -59,16 +59,28 @@ BEGIN
     WHERE j.run_id = ANY (p_runs) AND j.kind = 'event' AND j.payload ? 'received');
 END $$;
 
+-- is_candidate reports whether a finished run stands for a task or a segment.
+CREATE OR REPLACE FUNCTION leasehold.is_candidate(p_run uuid, p_task text, p_purge boolean) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN starts_with(p_task, 'compensate/') THEN false
+    WHEN p_run = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task)
+      THEN NOT (p_purge AND EXISTS (SELECT FROM child_tasks c WHERE c.task_id = p_task))
+    ELSE ends_segment(p_run) END;
+END $$;
+
 -- retention_candidates scans the runs after p_after in id order, which is creation order, and returns
 -- those that are old enough. A pass starts with a null p_after and ends when next is null. With
 -- p_purge it also scans the archive, and leaves out children, which are purged with their parents.
 --
--- It reads at most 1,000 runs, and stops at 100 candidates or 5,000 of their journal entries.
+-- It reads at most 1,000 runs, and stops at 100 candidates or 5,000 of their journal entries. It records
+-- the ranges between the candidates, which later passes skip (range.sql).
 CREATE OR REPLACE FUNCTION leasehold.retention_candidates(
   p_purge boolean, p_after uuid, p_limit integer, p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[],
   OUT next uuid, OUT runs uuid[]
 )
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off AS $$
 DECLARE
   v_after   uuid := coalesce(p_after, '00000000-0000-0000-0000-000000000000');
@@ -76,31 +88,42 @@ DECLARE
   v_run     record;
   v_entries bigint := 0;
   v_last    boolean;
+  v_scan    bytea := sha256(convert_to(ROW(p_purge, p_tenant, p_workflow, p_queue)::text, 'UTF8'));
+  v_now     timestamptz[] := array_fill(now(), ARRAY[coalesce(cardinality(p_tenant), 0)]);
+  v_range   kept_ranges := ROW(v_scan, v_after, NULL, v_now, now());
+  v_kept    integer := 0;  -- the runs in v_range
+  v_rule    integer;
+  v_due     boolean;
+  v_found   boolean;
 BEGIN
   runs := '{}';
-  FOR v_run IN
-    (SELECT x.run_id, x.task_id, x.tenant_id, x.workflow, x.queue, x.revision, x.created_at, x.finished_at
-     FROM agent_runs x WHERE x.run_id > v_after ORDER BY x.run_id LIMIT 1000)
-    UNION ALL
-    (SELECT x.run_id, x.task_id, x.tenant_id, x.workflow, x.queue, x.revision, x.created_at, x.finished_at
-     FROM archived_runs x WHERE p_purge AND x.run_id > v_after ORDER BY x.run_id LIMIT 1000)
-    ORDER BY 1 LIMIT 1000
-  LOOP
+  FOR v_run IN SELECT * FROM runs_to_scan(v_scan, p_purge, v_after, p_age_ms) LOOP
     -- If the first run is too new, so are all later ones. A derived id is older than its run, so the id's time counts too.
     v_last := coalesce(v_last, (least(v_run.created_at,
       to_timestamp(('x' || left(replace(v_run.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0)) <= v_newest) IS NOT TRUE);
     next := CASE WHEN NOT v_last THEN v_run.run_id END;
-    CONTINUE WHEN starts_with(v_run.task_id, 'compensate/')
-      OR (v_run.finished_at <= now() - retention_of(v_run.tenant_id, v_run.workflow, v_run.queue, p_tenant, p_workflow, p_queue, p_age_ms)) IS NOT TRUE;
-    IF v_run.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = v_run.task_id) THEN
-      CONTINUE WHEN p_purge AND EXISTS (SELECT FROM child_tasks c WHERE c.task_id = v_run.task_id);
-    ELSE
-      CONTINUE WHEN NOT ends_segment(v_run.run_id);
+    v_rule := matching_rule(v_run.tenant_id, v_run.workflow, v_run.queue, p_tenant, p_workflow, p_queue);
+    v_due := (p_age_ms[v_rule] > 0 AND v_run.finished_at <= now() - p_age_ms[v_rule] * interval '1 millisecond') IS TRUE;
+    v_found := v_due AND is_candidate(v_run.run_id, v_run.task_id, p_purge);
+    IF v_found OR v_run.section > v_range.after THEN
+      PERFORM keep_range(v_range, v_kept);
+      v_range := ROW(v_scan, CASE WHEN v_found THEN v_run.run_id ELSE v_run.section END, NULL, v_now, now());
+      v_kept := 0;
     END IF;
-    runs := runs || v_run.run_id;
-    v_entries := v_entries + v_run.revision;
-    EXIT WHEN cardinality(runs) >= least(p_limit, 100) OR v_entries >= 5000;
+    IF v_found THEN
+      runs := runs || v_run.run_id;
+      v_entries := v_entries + v_run.revision;
+      EXIT WHEN cardinality(runs) >= least(p_limit, 100) OR v_entries >= 5000;
+    ELSIF NOT v_last THEN
+      v_range.through := v_run.run_id;
+      v_kept := v_kept + 1;
+      -- A run that is due and no candidate goes with another run.
+      IF NOT v_due AND v_run.finished_at < v_range.oldest[v_rule] THEN
+        v_range.oldest[v_rule] := v_run.finished_at;
+      END IF;
+    END IF;
   END LOOP;
+  PERFORM keep_range(v_range, v_kept);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.retention_candidates TO leasehold_reconciler, leasehold_operator;
 

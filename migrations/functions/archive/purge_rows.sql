@@ -139,20 +139,38 @@ END $$;
 -- purge_audit deletes the entries that programs wrote, among the 1,000 after p_after: those about a run
 -- that has been purged, and those of archiving and of a reconciler's purge that are older than
 -- p_longest_ms. What operators decided stays. next is null once entries are newer than p_shortest_ms.
+--
+-- If 1,000 entries are older than that, later passes with the same ages continue where this one has ended.
+-- They start again after p_shortest_ms or a day, for the entries whose runs have been purged since.
 CREATE OR REPLACE FUNCTION leasehold.purge_audit(p_after bigint, p_shortest_ms bigint, p_longest_ms bigint, OUT next bigint, OUT deleted integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 DECLARE
-  v_ids bigint[];
+  v_age     interval := p_shortest_ms * interval '1 millisecond';
+  v_ages    bigint[] := ARRAY[p_shortest_ms, p_longest_ms];
+  v_mark    bigint := (SELECT s.audit_through FROM retention_state s
+                       WHERE s.audit_ages_ms = v_ages AND now() - s.audit_began_at BETWEEN '0' AND least(v_age, '1 day'));
+  v_after   bigint := greatest(p_after, v_mark);
+  v_old     integer;
+  v_through bigint;
+  v_ids     bigint[];
 BEGIN
-  SELECT CASE WHEN count(*) = 1000 AND min(a.created_at) < now() - p_shortest_ms * interval '1 millisecond' THEN max(a.audit_id) END,
+  SELECT CASE WHEN count(*) = 1000 AND min(a.created_at) < now() - v_age THEN max(a.audit_id) END,
+         count(*) FILTER (WHERE a.created_at < now() - v_age), max(a.audit_id) FILTER (WHERE a.created_at < now() - v_age),
          array_agg(a.audit_id) FILTER (WHERE CASE
            WHEN a.action = 'archive' OR (a.action IN ('purge','forget') AND a.actor = 'reconciler')
              THEN a.created_at < now() - p_longest_ms * interval '1 millisecond'
            WHEN a.action IN ('create','compensate') OR (a.action = 'signal' AND a.reason = '')
              OR (a.action = 'retry' AND a.actor ~ '^run [0-9a-f-]{36}$') OR (a.action = 'cancel' AND a.actor = 'parent run')
              THEN a.run_id IS NOT NULL AND run_task(a.run_id) IS NULL END)
-  INTO next, v_ids FROM (SELECT * FROM audit_log x WHERE x.audit_id > p_after ORDER BY x.audit_id LIMIT 1000) a;
+  INTO next, v_old, v_through, v_ids FROM (SELECT * FROM audit_log x WHERE x.audit_id > v_after ORDER BY x.audit_id LIMIT 1000) a;
+  IF v_after = 0 AND v_old = 1000 THEN
+    PERFORM lock_retention();
+    UPDATE retention_state SET audit_through = v_through, audit_began_at = now(), audit_ages_ms = v_ages;
+  ELSIF v_after = v_mark AND v_old > 0 THEN
+    PERFORM lock_retention();
+    UPDATE retention_state s SET audit_through = v_through WHERE s.audit_through = v_mark AND s.audit_ages_ms = v_ages;
+  END IF;
   deleted := 0;
   IF v_ids IS NOT NULL THEN
     PERFORM lock_retention();

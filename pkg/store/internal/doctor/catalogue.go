@@ -99,6 +99,7 @@ const Triggers = `
     ('tenant_pauses','tenant_pauses_untruncated'), ('running_steps','running_steps_untruncated'),
     ('intent_changes','intent_changes_untruncated'), ('repeat_sweeps','repeat_sweeps_untruncated'),
     ('blocked_ranges','blocked_ranges_untruncated'), ('freed_resources','freed_resources_untruncated'),
+    ('kept_ranges','kept_ranges_untruncated'),
     ('notification_subjects','notification_subjects_untruncated'),
     ('amended_steps','amended_steps_untruncated'), ('intent_resources','intent_resources_untruncated'),
     ('operation_senders','operation_senders_untruncated'), ('tool_operations','tool_operations_rules'),
