@@ -92,7 +92,7 @@ func startReconciler(
 	env.Health.Loop("clamp leases", 2*rc.SweepEvery+slack)
 	env.Health.Loop("fire schedules", 2*rc.SweepEvery+slack)
 	env.Health.Loop("measure ledger", 2*rc.StatsEvery+slack)
-	if rc.Retention.Ends() {
+	if rc.Retention.Ends() || rc.Retention.Purges() {
 		// A step may spend ten minutes on each of several large tasks, and a restart would only repeat it.
 		env.Health.Loop("archive tasks", 2*rc.ArchiveEvery+slack+2*time.Hour)
 	}

@@ -60,7 +60,7 @@ task is kept; docs/operations/retention.md has the rules.`,
 				return err
 			}
 			if !rules.Ends() {
-				return usageError{fmt.Errorf("no retention period is configured: set retention.rules or use --after")}
+				return usageError{fmt.Errorf("no retention period is configured for archiving: set after in retention.rules, or use --after")}
 			}
 			return e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
 				return e.archivePass(ctx, st, cfg.Retention, rules)
@@ -141,7 +141,7 @@ func (e *env) archiveStatus() *cobra.Command {
 			for _, rule := range cfg.Retention.Rules {
 				pairs = append(pairs, pair{"rule", rule})
 			}
-			if !rules.Ends() {
+			if !rules.Ends() && !rules.Purges() {
 				pairs = append(pairs, pair{"rule", "everything stays where it is"})
 			}
 			growth := "not known yet"

@@ -198,9 +198,9 @@ type Contract struct {
 // Retention configures archiving and purging. Tasks with unresolved work are always kept.
 type Retention struct {
 	// Such as "tenant=acme workflow=report queue=bulk after=30d purge_after=90d". Selectors are
-	// optional; the first match wins. `after` archives and `purge_after` deletes; both are at least 1h,
-	// and count from the last run's end. `require_export=true` purges only what a verified export
-	// holds. `after=never` or no match keeps the task.
+	// optional; the first match wins. `after` archives and `purge_after` deletes; a rule needs one or both.
+	// They are at least 1h, and count from the last run's end. `require_export=true` needs both, and purges
+	// only what a verified export holds. `after=never` or no match keeps the task.
 	Rules []string `yaml:"rules"`
 	// How long a purged task's id and outcome are kept; 0 means forever. After that, submitting the
 	// task again repeats its effects.

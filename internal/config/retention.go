@@ -15,7 +15,7 @@ const minRetention = time.Hour
 type RetentionRule struct {
 	// An empty selector matches everything.
 	Tenant, Workflow, Queue string
-	// After is zero to keep tasks for ever.
+	// After is zero to archive nothing.
 	After time.Duration
 	// PurgeAfter is zero to delete nothing.
 	PurgeAfter    time.Duration
@@ -67,12 +67,14 @@ func parseRetentionRule(text string) (rule RetentionRule, err error) {
 		}
 	}
 	switch {
-	case !seen["after"]:
-		return rule, errors.New("after is missing")
-	case rule.PurgeAfter > 0 && (rule.After == 0 || rule.PurgeAfter < rule.After):
+	case !seen["after"] && !seen["purge_after"]:
+		return rule, errors.New("after or purge_after is missing")
+	case seen["after"] && rule.PurgeAfter > 0 && (rule.After == 0 || rule.PurgeAfter < rule.After):
 		return rule, errors.New("purge_after must not be earlier than after")
 	case rule.RequireExport && rule.PurgeAfter == 0:
 		return rule, errors.New("require_export needs purge_after")
+	case rule.RequireExport && rule.After == 0:
+		return rule, errors.New("require_export needs after, because only archived tasks are exported")
 	}
 	return rule, nil
 }

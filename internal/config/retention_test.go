@@ -27,6 +27,7 @@ func TestRetentionRulesKeepTheirOrder(t *testing.T) {
 		"workflow=report":                            "after is missing",
 		"after=2h purge_after=1h":                    "purge_after must not be earlier than after",
 		"after=never purge_after=1h":                 "purge_after must not be earlier than after",
+		"purge_after=2h require_export=true":         "require_export needs after",
 		"after=2h purge_after=90":                    "purge_after: ",
 		"after=2h require_export=true":               "needs purge_after",
 		"after=2h purge_after=3h require_export=yes": "true or false",
@@ -42,5 +43,13 @@ func TestRetentionRulesKeepTheirOrder(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", rule, err)
 		}
+	}
+}
+
+func TestRuleMayPurgeWithoutArchiving(t *testing.T) {
+	t.Parallel()
+	got, err := Retention{Rules: []string{"tenant=acme purge_after=never", "purge_after=2h"}}.Parsed()
+	if err != nil || !slices.Equal(got, []RetentionRule{{Tenant: "acme"}, {PurgeAfter: 2 * time.Hour}}) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
