@@ -14,12 +14,18 @@ type History struct {
 	Calls float64
 	// PayloadBytes is the mean size of a call's request and response together.
 	PayloadBytes int
+	// Copies is how often a run stores that payload again, apart from its operation.
+	Copies int
 	// ArchiveAfter and PurgeAfter count from the end of a task, and ForgetAfter from its purge. Zero means never.
 	ArchiveAfter, PurgeAfter, ForgetAfter time.Duration
 }
 
-// DefaultHistory returns the runs of the storage benchmark, without a rate or any retention.
-func DefaultHistory() History { return History{Calls: 5, PayloadBytes: 400} }
+// planCopies counts the responses in a plan's result and in its last journal entry. Requests are usually
+// smaller, and have one copy, in the input.
+const planCopies = 2
+
+// DefaultHistory returns plans with the calls of the storage benchmark, without a rate or any retention.
+func DefaultHistory() History { return History{Calls: 5, PayloadBytes: 400, Copies: planCopies} }
 
 // Disk is the result of [EstimateDisk]. It covers tables and indexes, but not WAL or backups.
 type Disk struct {
@@ -37,7 +43,7 @@ type runCost struct {
 }
 
 func (c runCost) of(h History) int64 {
-	return int64(c.run + h.Calls*(c.call+c.payloadByte*float64(h.PayloadBytes)))
+	return int64(c.run + h.Calls*(c.call+c.payloadByte*float64(h.PayloadBytes)*float64(1+h.Copies)))
 }
 
 // TestDiskEstimateMatchesMeasurement in the bench module compares these costs with a database.
