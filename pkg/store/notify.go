@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -87,6 +88,8 @@ func newNotifier(s *Store) *notifier {
 	return &notifier{stop: stop, batcher: batch.New(batch.Config[notification]{
 		Flush: func(_ context.Context, list []notification, _ bool) { s.flushNotifications(ctx, list) },
 		Size:  func(notification) (items, bytes int) { return 0, 0 }, // merging bounds the payload
+		// The long pauses of progress must not delay the notifications that start work.
+		Partition: func(n notification) string { return strconv.FormatBool(n.channel == dbconn.ChannelProgress) },
 	})}
 }
 
@@ -107,6 +110,23 @@ func (n *notifier) sendTools(count int, tools []string) {
 	n.batcher.Add(notification{ChannelOperations, mapSlice(tools, ToolHintName), count})
 }
 
+// sendProgress tells consoles that the clients of the runs have something to read, after count events.
+func (n *notifier) sendProgress(count int, runs ...protocol.RunID) {
+	if len(runs) > 0 {
+		names := mapSlice(runs, func(id protocol.RunID) string { return hintName(id.String()) })
+		n.batcher.Add(notification{dbconn.ChannelProgress, names, count})
+	}
+}
+
+// pacing returns the policy of a channel. No work waits for progress, so a worker that ends over 333
+// runs a second announces them only ten times a second.
+func pacing(channel string) batch.Policy {
+	if channel == dbconn.ChannelProgress {
+		return batch.Policy{PerItem: 3 * time.Millisecond, MaxLinger: 100 * time.Millisecond}
+	}
+	return batch.Notifications
+}
+
 // close drops the notifications that have not been sent.
 func (n *notifier) close() {
 	n.stop()
@@ -123,7 +143,7 @@ func (s *Store) flushNotifications(ctx context.Context, list []notification) {
 	if err := dbconn.Exec(limited, s.pool, notifySQL, channels, payloads); err != nil && ctx.Err() == nil {
 		s.logger.DebugContext(ctx, "failed to send notification", "channels", channels, "error", err)
 	}
-	batch.Linger(ctx, batch.Notifications.Linger(count), nil, nil)
+	batch.Linger(ctx, pacing(list[0].channel).Linger(count), nil, nil)
 }
 
 // mergeNotifications returns one payload for each channel. A payload is empty if any subject may

@@ -43,6 +43,7 @@ func (s *Store) cancel(ctx context.Context, verb, sql, id string, by Actor) (pro
 	}
 	switch got := rows[0]; got.Outcome {
 	case "ok":
+		s.notifier.sendProgress(1, protocol.RunID(*got.Run))
 		s.notifier.send(ChannelRuns) // the run may have held a concurrency slot
 		_ = s.RelayChildUpdates(ctx) // the cancel is committed, and the next sweep relays what is left
 		return protocol.RunID(*got.Run), nil

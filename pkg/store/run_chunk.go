@@ -27,7 +27,7 @@ const writeChunksSQL = `SELECT unnest(leasehold.write_chunks($1, $2, $3, $4, $5,
 // refuses a chunk if its lease or revision is not current, or if its task has hidden fields. A chunk
 // may be sent again. WriteChunks also deletes the outdated chunks of the ended runs.
 func (s *Store) WriteChunks(ctx context.Context, chunks []Chunk, ended []protocol.RunID) ([]protocol.RunID, error) {
-	return query(ctx, s, once("write chunks", writeChunksSQL,
+	accepted, err := query(ctx, s, once("write chunks", writeChunksSQL,
 		mapSlice(chunks, func(c Chunk) string { return c.Lease.RunID.String() }),
 		mapSlice(chunks, func(c Chunk) string { return c.Lease.Owner.String() }),
 		mapSlice(chunks, func(c Chunk) int64 { return int64(c.Lease.Epoch) }),
@@ -40,4 +40,6 @@ func (s *Store) WriteChunks(ctx context.Context, chunks []Chunk, ended []protoco
 		err = row.Scan((*uuid.UUID)(&id))
 		return id, err
 	})
+	s.notifier.sendProgress(1, accepted...) // the caller paces its writes
+	return accepted, err
 }

@@ -157,13 +157,14 @@ func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutM
 	return rows, err
 }
 
-// notifyWrites notifies dispatchers of the new operations, and workers of the new runs. It queues one
-// notification for the whole list, because each NOTIFY costs a transaction.
+// notifyWrites notifies dispatchers of the new operations, workers of the new runs, and consoles of
+// progress. It queues one notification for the whole list, because each NOTIFY costs a transaction.
 func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 	var (
 		tools      []string
 		registered int
 		parked     bool
+		progressed []protocol.RunID
 	)
 	for _, r := range rows {
 		w := list[r.Item-1]
@@ -180,7 +181,11 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 		if w.Kind == WriteEvent || w.continues() {
 			s.notifier.send(ChannelRuns) // it may have created a run
 		}
+		if w.Kind == WriteComplete || w.Kind == WriteFail || w.Kind == WritePark && len(w.Wait.Operations) == 0 {
+			progressed = append(progressed, w.Lease.RunID)
+		}
 	}
+	s.notifier.sendProgress(len(progressed), progressed...)
 	switch {
 	case parked:
 		// A park locks the awaited operations, so a claim may have skipped them. Their
