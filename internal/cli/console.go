@@ -173,6 +173,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		work.Go(func() error { return admin(ctx) })
 	}
 	work.Go(func() error { return c.Run(ctx) })
+	work.Go(func() error { return o.Control.Run(ctx) })
 	work.Go(func() error {
 		if f.reads || f.alone { // such a console may have any file
 			return server.Run(ctx)

@@ -16,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/intentkey"
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -24,6 +23,8 @@ import (
 const (
 	// callPrefix begins the task id of each call. migrations/functions/operation/call.sql has the rest.
 	callPrefix = "mcp-call/"
+	// callStep is the only step of a call's plan.
+	callStep = "call"
 	// callLifetime is the deadline of a call's task, which cancels the call if it is still unsent.
 	callLifetime = 24 * time.Hour
 )
@@ -55,8 +56,10 @@ type Call struct {
 }
 
 // IsOpen reports whether the call may still have its effect, or may have had it.
-func (c Call) IsOpen() bool {
-	return c.Status == CallPending || c.Status == CallAwaitingApproval || c.Status == CallUnknown
+func (c Call) IsOpen() bool { return isOpenCall(c.Status) }
+
+func isOpenCall(status string) bool {
+	return status == CallPending || status == CallAwaitingApproval || status == CallUnknown
 }
 
 // CallRequest asks for a call of an exposed tool.
@@ -216,7 +219,7 @@ func newCallTask(tool Tool, q store.CallQuery, found store.FoundCall) store.NewT
 		Digest    string          `json:"digest"`
 		Steps     []step          `json:"steps"`
 	}{q.Request, q.Digest, []step{{
-		ID: "call", Tool: tool.Name, Request: json.RawMessage(`{"$ref":"input#/arguments"}`), OnRepeat: "reuse",
+		ID: callStep, Tool: tool.Name, Request: json.RawMessage(`{"$ref":"input#/arguments"}`), OnRepeat: "reuse",
 		Follows: found.Follows, Approval: found.Approval || q.Receipt != "" && tool.Repeat == config.RepeatApprove,
 	}}})
 	return store.NewTask{
@@ -245,21 +248,33 @@ func (s *Service) readCall(ctx context.Context, tenant, id string) (store.CallVi
 
 // AwaitCall returns a call when it is no longer open, or at the time until.
 func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.Time) (Call, error) {
-	for attempt := 0; ; attempt++ {
-		v, err := s.readCall(ctx, tenant, id)
-		if err != nil {
-			return Call{}, err
+	v, err := s.readCall(ctx, tenant, id)
+	if err == nil && isOpenCall(v.Status) && time.Now().Before(until) {
+		v, err = s.awaitCallEnd(ctx, tenant, id, until)
+	}
+	if err != nil {
+		return Call{}, err
+	}
+	c := Call{CallView: v, Replayed: v.Stopped}
+	err = s.addDocuments(unlimited(ctx), &c)
+	return c, err
+}
+
+func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (store.CallView, error) {
+	waiting, stop := context.WithDeadline(ctx, until)
+	defer stop()
+	for u := range s.watcher.follow(waiting, subject{watchCall, id}, time.Time{}) {
+		if isOpenCall(u.status) {
+			continue
 		}
-		c, left := Call{CallView: v, Replayed: v.Stopped}, time.Until(until)
-		if !c.IsOpen() || left <= 0 {
-			return c, s.addDocuments(unlimited(ctx), &c)
-		}
-		select {
-		case <-ctx.Done():
-			return Call{}, context.Cause(ctx)
-		case <-time.After(min(left, backoff.Delay(20*time.Millisecond, 500*time.Millisecond, attempt))):
+		if v, err := s.readCall(ctx, tenant, id); err != nil || !isOpenCall(v.Status) {
+			return v, err
 		}
 	}
+	if ctx.Err() != nil {
+		return store.CallView{}, context.Cause(ctx)
+	}
+	return s.readCall(ctx, tenant, id)
 }
 
 // addDocuments reads what must be masked.

@@ -38,6 +38,10 @@ type Service struct {
 	// privateTools names the configured tools that have hidden fields.
 	privateTools []string
 	workers      *workerCache
+	watcher      *watcher
+	checked      *checkedInputs
+	// streamReads has an element for each open stream that is reading its events.
+	streamReads chan struct{}
 }
 
 // plainQueries are the store's queries whose results need neither masking nor pagination. They cover
@@ -58,7 +62,8 @@ func New(st *store.Store, o Options) *Service {
 	if o.Config == nil {
 		o.Config = func() (*config.Config, error) { return &config.Config{}, nil }
 	}
-	s := &Service{plainQueries: st, store: st, options: o, workers: &workerCache{}}
+	s := &Service{plainQueries: st, store: st, options: o, workers: &workerCache{}, checked: &checkedInputs{}}
+	s.watcher, s.streamReads = newWatcher(s.readStates), make(chan struct{}, maxStreamReads)
 	if st != nil {
 		s.rules = rules.On(st.Pool())
 	}

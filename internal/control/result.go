@@ -14,13 +14,38 @@ const MaxResultWait = 20 * time.Second
 
 // TaskResult returns a task's state when the task has finished, or after wait or MaxResultWait.
 func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
+	if wait <= 0 {
+		return s.readResult(ctx, id)
+	}
+	task, until := subject{watchResult, string(id)}, time.Now().Add(min(wait, MaxResultWait))
+	admitted := false
+	for u := range s.watcher.follow(ctx, task, until) {
+		if !admitted {
+			if err := s.admitWatched(ctx, id, u.watchState); err != nil {
+				return store.TaskResult{}, err
+			}
+			admitted = true
+		}
+		var err error
+		r := store.TaskResult{TaskID: id, RunID: u.run, Status: protocol.RunStatus(u.status)}
+		if !task.isOpen(u.watchState) {
+			r, err = s.readResult(unlimited(ctx), id)
+		}
+		if err != nil || r.Status.Terminal() || !u.at.Before(until) {
+			return r, err
+		}
+	}
+	return store.TaskResult{}, context.Cause(ctx)
+}
+
+func (s *Service) readResult(ctx context.Context, id protocol.TaskID) (store.TaskResult, error) {
 	if IsLimited(ctx) {
 		if _, err := s.findInScope(ctx, id, protocol.RunID{}); err != nil {
 			return store.TaskResult{}, err
 		}
 		ctx = unlimited(ctx)
 	}
-	r, err := s.store.TaskResult(ctx, id, min(wait, MaxResultWait))
+	r, err := s.store.TaskResult(ctx, id, 0)
 	if err != nil || !r.Status.Terminal() || len(s.privateTools) == 0 {
 		return r, err
 	}

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,26 +101,51 @@ func (s *Service) admitWork(ctx context.Context, task protocol.TaskID, run proto
 // findInScope reads the run, or the task if run is zero. The error wraps ErrNotFound unless the
 // caller's scope covers it. A submitter's scope covers the work that it could have created.
 func (s *Service) findInScope(ctx context.Context, task protocol.TaskID, run protocol.RunID) (store.ScopeView, error) {
-	c, open := callerOf(ctx), unlimited(ctx)
 	tasks, runs, absent := []protocol.TaskID{task}, []protocol.RunID(nil), fmt.Errorf("task %q: %w", task, protocol.ErrNotFound)
 	if !run.IsZero() {
 		tasks, runs, absent = nil, []protocol.RunID{run}, fmt.Errorf("run %s: %w", run, protocol.ErrNotFound)
 	}
-	found, err := s.store.ReadScopes(open, tasks, runs)
+	found, err := s.store.ReadScopes(unlimited(ctx), tasks, runs)
 	if err != nil {
 		return store.ScopeView{}, err
 	}
-	if len(found) == 0 || !c.Tenants.Allows(found[0].Tenant) || !c.Workflows.Allows(found[0].Workflow) {
+	if len(found) == 0 {
 		return store.ScopeView{}, absent
 	}
-	if c.Tools == "" {
-		return found[0], nil
+	if covered, err := s.covers(ctx, found[0]); !covered {
+		return store.ScopeView{}, cmp.Or(err, absent)
 	}
-	input, err := s.builtInInput(open, found[0])
-	if err == nil && c.checkTools(found[0].Workflow, input) != nil {
-		return store.ScopeView{}, absent
+	return found[0], nil
+}
+
+// covers reports whether the caller's scope covers the run, tenant and workflow of v. It is false after an error.
+func (s *Service) covers(ctx context.Context, v store.ScopeView) (bool, error) {
+	c := callerOf(ctx)
+	if !c.Tenants.Allows(v.Tenant) || !c.Workflows.Allows(v.Workflow) {
+		return false, nil
 	}
-	return found[0], err
+	key := checkedInput{v.RunID, c.Tools}
+	if c.Tools == "" || s.checked.has(key) {
+		return true, nil
+	}
+	input, err := s.builtInInput(unlimited(ctx), v)
+	covered := err == nil && c.checkTools(v.Workflow, input) == nil
+	if covered && input != nil {
+		s.checked.add(key)
+	}
+	return covered, err
+}
+
+// admitWatched is findInScope for a task whose state has been polled.
+func (s *Service) admitWatched(ctx context.Context, id protocol.TaskID, state watchState) error {
+	if state.status != "" {
+		covered, err := s.covers(ctx, store.ScopeView{RunID: state.run, Tenant: state.tenant, Workflow: state.workflow})
+		if covered || err != nil {
+			return err
+		}
+	}
+	_, err := s.findInScope(ctx, id, protocol.RunID{}) // it makes every refusal, so that all look alike
+	return err
 }
 
 func (*Service) admitOperation(ctx context.Context, id protocol.OperationID) (context.Context, error) {

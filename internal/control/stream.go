@@ -12,11 +12,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// The pauses between a stream's polls: while a worker has the run, while none has, and after an error.
 const (
-	busyPoll   = 200 * time.Millisecond
-	idlePoll   = 500 * time.Millisecond
+	// failedPoll is a stream's pause after an error.
 	failedPoll = 2 * time.Second
+	// maxStreamReads keeps busy streams from taking all database connections.
+	maxStreamReads = 4
+	// streamReadTimeout limits a read together with the wait for its turn.
+	streamReadTimeout = 30 * time.Second
 )
 
 // ErrStreamEnded means that a stream is resumed after its end event, and the task was not retried.
@@ -27,9 +29,11 @@ type Stream struct {
 	service *Service
 	task    protocol.TaskID
 	at      streamCursor
-	// events are those of the last poll, and pause is the time until the next.
+	// events are those of the last poll. more reports that further ones can be read at once.
 	events []store.TaskEvent
-	pause  time.Duration
+	more   bool
+	// seen is a state of the task from before the last read, or zero. While it lasts, there are no new events.
+	seen watchState
 	// private stays set once the task is known to be masked. inspected is the last run whose
 	// input has been checked for that.
 	private   bool
@@ -43,10 +47,13 @@ func (s *Service) OpenStream(ctx context.Context, id protocol.TaskID, cursor str
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.findInScope(ctx, id, protocol.RunID{}); err != nil {
+	st := &Stream{service: s, task: id, at: at}
+	if states, err := s.readStates(unlimited(ctx), []subject{st.subject()}); err == nil { // the reads below report an outage
+		st.seen = states[0]
+	}
+	if err := s.admitWatched(ctx, id, st.seen); err != nil {
 		return nil, err
 	}
-	st := &Stream{service: s, task: id, at: at}
 	if err := st.poll(unlimited(ctx)); err != nil {
 		return nil, err
 	}
@@ -56,21 +63,56 @@ func (s *Service) OpenStream(ctx context.Context, id protocol.TaskID, cursor str
 	return st, nil
 }
 
+func (st *Stream) subject() subject { return subject{watchStream, string(st.task)} }
+
 // Polls yields the events of each poll, which may be none, until the end event or the end of ctx.
 // After an error it polls again, unless the task no longer exists.
 func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error] {
 	return func(yield func([]store.TaskEvent, error) bool) {
-		var err error
-		for yield(st.events, err) && !st.at.Ended && !errors.Is(err, protocol.ErrNotFound) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(st.pause):
-				err = st.poll(unlimited(ctx))
+		if !st.drain(ctx, nil, yield) {
+			return
+		}
+		for u := range st.service.watcher.follow(ctx, st.subject(), time.Time{}) {
+			var err error
+			st.events = nil
+			if u.status == "" || u.watchState != st.seen {
+				st.seen = u.watchState
+				err = st.pollInTurn(ctx)
 			}
-			if ctx.Err() != nil {
+			if !st.drain(ctx, err, yield) {
 				return
 			}
 		}
+	}
+}
+
+// drain yields the last poll, whose error was err, and polls until nothing is left to read. It reports
+// whether the stream goes on.
+func (st *Stream) drain(ctx context.Context, err error, yield func([]store.TaskEvent, error) bool) bool {
+	for ctx.Err() == nil && yield(st.events, err) && !st.at.Ended && !errors.Is(err, protocol.ErrNotFound) {
+		if err != nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(failedPoll):
+			}
+		} else if !st.more {
+			return true
+		}
+		err = st.pollInTurn(ctx)
+	}
+	return false
+}
+
+func (st *Stream) pollInTurn(ctx context.Context) error {
+	ctx, stop := context.WithTimeout(unlimited(ctx), streamReadTimeout)
+	defer stop()
+	select {
+	case st.service.streamReads <- struct{}{}:
+		defer func() { <-st.service.streamReads }()
+		return st.poll(ctx)
+	case <-ctx.Done():
+		st.events = nil
+		return context.Cause(ctx)
 	}
 }
 
@@ -100,18 +142,18 @@ func (s *Service) TaskEvents(ctx context.Context, id protocol.TaskID, cursor str
 // poll sets events. If it fails, the position does not move.
 func (st *Stream) poll(ctx context.Context) error {
 	before := st.at
-	st.events = nil
+	st.events, st.more = nil, false
 	err := st.read(ctx)
 	if err != nil {
-		st.at, st.events, st.pause = before, nil, failedPoll
+		st.at, st.events = before, nil
 	}
 	return err
 }
 
 // runRecord is the payload of the record "run" of store.StreamRecords.
 type runRecord struct {
-	More, Finished, Executing bool
-	Next                      *struct {
+	More, Finished bool
+	Next           *struct {
 		RunID protocol.RunID `json:"run_id"`
 		Fresh bool
 	}
@@ -150,16 +192,13 @@ func (st *Stream) read(ctx context.Context) error {
 		}
 		break
 	}
-	switch st.pause = 0; {
+	st.more = run.More || run.Next != nil
+	switch {
 	case run.More:
 	case run.Next != nil:
 		st.enter(run.Next.RunID, run.Next.Fresh)
 	case run.Finished:
 		return st.end(ctx, false)
-	case run.Executing:
-		st.pause = busyPoll
-	default:
-		st.pause = idlePoll
 	}
 	return nil
 }
@@ -189,8 +228,8 @@ func (st *Stream) end(ctx context.Context, purged bool) error {
 	if st.at.Ended {
 		return nil
 	}
-	result, err := st.service.TaskResult(ctx, st.task, 0)
-	if st.pause = busyPoll; err == nil && result.Status.Terminal() && (purged || result.RunID == st.at.Run) {
+	result, err := st.service.readResult(ctx, st.task)
+	if err == nil && result.Status.Terminal() && (purged || result.RunID == st.at.Run) {
 		st.at.Run, st.at.Ended = result.RunID, true
 		st.emit(store.TaskEvent{Type: "end", Result: &result})
 	}

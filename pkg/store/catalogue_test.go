@@ -132,6 +132,7 @@ var withoutLease = map[string]string{
 	"decide_operation":          "operator; only an unknown operation at the revision that was seen, audited",
 	"decide_repeats":            "decides only operations that wait for their intent, by the ledger's own facts",
 	"allow_repeat":              "operator; only the succeeded holder of an intent, once, audited; sends nothing itself",
+	"watch_tasks":               "reads the status of tasks and calls, and none of their documents",
 	"read_call":                 "reads the state of one call of the MCP endpoint",
 	"find_call_v2":              "reads which call answers a request",
 	"repeated_operation":        "reads the holder of one operation's intent",

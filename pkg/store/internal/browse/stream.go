@@ -24,7 +24,6 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
     UNION ALL
     SELECT 2, 0, 'run', r.through, '', 0, jsonb_build_object(
       'more', r.through < r.revision, 'finished', r.finished_at IS NOT NULL,
-      'executing', (SELECT l.owner IS NOT NULL FROM leasehold.worker_leases l WHERE l.run_id = r.run_id),
       'next', CASE WHEN r.finished_at IS NOT NULL AND r.through = r.revision THEN (` + nextRun + `) END), r.created_at
     UNION ALL
     SELECT 3, c.start, 'chunk', h.revision, h.step_id, h.epoch,

@@ -1,0 +1,248 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+const (
+	// pollGap follows a poll in which nothing has ended, so idle clients cost at most 40 statements a second.
+	pollGap = 25 * time.Millisecond
+	// A stream is polled every busyPoll while a worker has its run, and otherwise every idlePoll. Other
+	// subjects back off from pollGap to idlePoll.
+	busyPoll = 200 * time.Millisecond
+	idlePoll = 500 * time.Millisecond
+)
+
+// watcher polls for all waiting clients of a process, with one statement for those that are due. A
+// notification makes its subject due at once. It only reduces latency: polling finds the same changes.
+//
+// The watcher applies no scope and reports no errors. A client gets a zero state from a failed poll, and
+// then makes its own read, which has the error. A watcher without clients has no goroutine.
+type watcher struct {
+	read func(context.Context, []subject) ([]watchState, error)
+	wake chan struct{}
+
+	mu      sync.Mutex // guards the fields below
+	watches map[*watch]bool
+	running bool
+	// notified has the names that are not yet matched. They are matched between polls, because the poll
+	// in flight may miss the change, and may be the one that finds out a subject's name.
+	notified map[string]bool
+}
+
+// watch is one client's interest in a subject.
+type watch struct {
+	subject
+
+	// until, if not zero, is the time of an additional poll.
+	until time.Time
+	// updates holds the newest poll that the client has not taken.
+	updates chan update
+
+	// These belong to the watcher's goroutine.
+	due   time.Time
+	polls int
+	state watchState
+	names []string
+}
+
+// update is the state that a poll has found, and when the poll began.
+type update struct {
+	watchState
+
+	at time.Time
+}
+
+func newWatcher(read func(context.Context, []subject) ([]watchState, error)) *watcher {
+	return &watcher{read: read, wake: make(chan struct{}, 1), watches: map[*watch]bool{}, notified: map[string]bool{}}
+}
+
+// follow yields the result of each poll of s until ctx ends. A slow client gets only the newest.
+func (w *watcher) follow(ctx context.Context, s subject, until time.Time) iter.Seq[update] {
+	return func(yield func(update) bool) {
+		client := &watch{subject: s, until: until, updates: make(chan update, 1)}
+		w.add(client)
+		defer w.remove(client)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case u := <-client.updates:
+				if !yield(u) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (w *watcher) add(client *watch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.watches[client] = true
+	if !w.running {
+		w.running = true
+		go w.run()
+	}
+	w.signal()
+}
+
+func (w *watcher) remove(client *watch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.watches, client)
+	if len(w.watches) == 0 {
+		w.signal()
+	}
+}
+
+func (w *watcher) notify(names iter.Seq[string]) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.running {
+		return
+	}
+	for name := range names {
+		w.notified[name] = true
+	}
+	w.signal()
+}
+
+func (w *watcher) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (w *watcher) run() {
+	var notBefore time.Time
+	for {
+		due, pause, running := w.collect(notBefore)
+		switch {
+		case !running:
+			return
+		case len(due) == 0:
+			select {
+			case <-w.wake:
+			case <-time.After(pause):
+			}
+		default:
+			if ended := w.poll(due); !ended {
+				notBefore = time.Now().Add(pollGap)
+			}
+		}
+	}
+}
+
+// collect returns the watches to poll now, or else how long to pause. Only a notification overrides notBefore.
+func (w *watcher) collect(notBefore time.Time) (due []*watch, pause time.Duration, running bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer clear(w.notified)
+	w.running = len(w.watches) > 0
+	now := time.Now()
+	gap := notBefore.Sub(now)
+	if gap > 0 && len(w.notified) == 0 {
+		return nil, gap, w.running
+	}
+	pause = idlePoll
+	for client := range w.watches {
+		switch {
+		case slices.ContainsFunc(client.names, func(name string) bool { return w.notified[name] }):
+			due, gap = append(due, client), 0
+		case client.due.After(now):
+			pause = min(pause, client.due.Sub(now))
+		default:
+			due = append(due, client)
+		}
+	}
+	if gap > 0 {
+		return nil, gap, w.running
+	}
+	return due, pause, w.running
+}
+
+// poll updates the watches, and reports whether it has found the end of one.
+func (w *watcher) poll(due []*watch) (ended bool) {
+	subjects := make([]subject, len(due))
+	for i, client := range due {
+		subjects[i] = client.subject
+	}
+	began := time.Now()
+	states, err := w.read(context.Background(), subjects) // one client must not cancel it for the others
+	if err != nil {
+		states = make([]watchState, len(due))
+	}
+	for i, client := range due {
+		ended = ended || states[i] != client.state && !client.isOpen(states[i])
+		client.deliver(update{states[i], began})
+	}
+	return ended && err == nil
+}
+
+// deliver passes u to the client and schedules the next poll.
+func (c *watch) deliver(u update) {
+	if c.names == nil || u.run != c.state.run {
+		c.names = c.notifiedAs(u.watchState)
+	}
+	c.state = u.watchState
+	c.due = u.at.Add(c.interval())
+	if u.at.Before(c.until) && c.until.Before(c.due) {
+		c.due = c.until
+	}
+	c.polls++
+	select {
+	case <-c.updates:
+	default:
+	}
+	c.updates <- u
+}
+
+// interval is random, so that clients that came together do not form one long poll, for which a
+// notification would have to wait.
+func (c *watch) interval() time.Duration {
+	switch {
+	case c.kind != watchStream:
+		return backoff.Delay(pollGap, idlePoll, c.polls)
+	case c.state.executing:
+		return backoff.Spread(busyPoll)
+	default:
+		return backoff.Spread(idlePoll)
+	}
+}
+
+// Run listens for notifications until ctx ends, on a connection outside the pool. Without it, streams,
+// long polls and calls learn of a change by polling alone.
+func (s *Service) Run(ctx context.Context) error {
+	var listeners sync.WaitGroup
+	for _, channel := range []string{dbconn.ChannelProgress, store.ChannelResults} {
+		listeners.Go(func() { s.listen(ctx, channel) })
+	}
+	listeners.Wait()
+	return nil
+}
+
+func (s *Service) listen(ctx context.Context, channel string) {
+	for ctx.Err() == nil {
+		// A notification without names is left to the polls, because it would make every client due.
+		err := s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
+		pause := time.Second
+		if errors.Is(err, store.ErrNoHints) { // the store has logged it
+			pause = time.Minute
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(backoff.Spread(pause)):
+		}
+	}
+}
