@@ -38,7 +38,7 @@ type Options struct {
 	Prepare func(context.Context, []store.NewTask) error
 	// ReadOnly rejects every action.
 	ReadOnly bool
-	// MaxStreams limits the open event streams. Zero means 500.
+	// MaxStreams limits the open event streams. One user gets half of them. Zero means 5,000.
 	MaxStreams int
 	Version    string
 	Logger     *slog.Logger
@@ -50,8 +50,8 @@ type API struct {
 
 	mux  *http.ServeMux
 	huma huma.API
-	// streams has an element for each open stream. They end with serving.
-	streams    chan struct{}
+	// streams counts the open streams. They end with serving.
+	streams    *streamLimit
 	serving    context.Context
 	endStreams context.CancelFunc
 }
@@ -64,7 +64,7 @@ func New(o Options) (*API, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	a := &API{Options: o, mux: http.NewServeMux(), streams: make(chan struct{}, cmp.Or(o.MaxStreams, defaultMaxStreams))}
+	a := &API{Options: o, mux: http.NewServeMux(), streams: &streamLimit{limit: cmp.Or(o.MaxStreams, defaultMaxStreams), byUser: map[string]int{}}}
 	a.serving, a.endStreams = context.WithCancel(context.Background())
 	cfg := huma.DefaultConfig("Leasehold", "1")
 	cfg.Info.Description = "Create tasks, inspect runs and operations, and record operator decisions. " +

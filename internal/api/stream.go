@@ -21,8 +21,6 @@ import (
 
 const (
 	taskStreamOperation = "stream-task"
-	// defaultMaxStreams keeps the polls of streams from taking all database connections.
-	defaultMaxStreams = 500
 	// maxStreamAge makes a client reconnect, which checks its credentials again.
 	maxStreamAge = 15 * time.Minute
 )
@@ -52,15 +50,14 @@ func (a *API) taskStreamRoute() {
 }
 
 func (a *API) openStream(ctx context.Context, in *streamInput) (*huma.StreamResponse, error) {
-	select {
-	case a.streams <- struct{}{}:
-		context.AfterFunc(ctx, func() { <-a.streams }) // admit ends ctx with the request
-	default:
+	user := by(ctx, "").Name
+	if err := a.streams.acquire(user); err != nil {
 		return nil, huma.ErrorWithHeaders(&huma.ErrorModel{
 			Type: ProblemType + typeBusy, Status: http.StatusServiceUnavailable, Title: http.StatusText(http.StatusServiceUnavailable),
-			Detail: "this server has too many open streams",
+			Detail: err.Error(),
 		}, http.Header{"Retry-After": {"5"}})
 	}
+	context.AfterFunc(ctx, func() { a.streams.release(user) }) // admit ends ctx with the request
 	opening, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	stream, err := a.Control.OpenStream(opening, protocol.TaskID(in.ID), cmp.Or(in.LastEventID, in.Cursor))

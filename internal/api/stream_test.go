@@ -236,6 +236,26 @@ func TestStreamsAreLimitedAndOutliveTheWriteTimeoutButNotTheServer(t *testing.T)
 	})
 }
 
+func TestOneTokenGetsHalfOfTheStreams(t *testing.T) {
+	t.Parallel()
+	s := setup(t, func(o *api.Options) { o.MaxStreams = 4 })
+	s.Plan("mail", mail, `{}`)
+	var got []int
+	for _, token := range []string{"shop", "shop", "shop", "vera", "otto", "ada"} {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, s.server.URL+"/api/v1/tasks/task-1/stream", nil)
+		req.Header.Set("Authorization", "Bearer "+token)
+		resp, err := s.server.Client().Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = resp.Body.Close() })
+		got = append(got, resp.StatusCode)
+	}
+	if fmt.Sprint(got) != "[200 200 503 200 200 503]" {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestMessageIsCheckedBeforeItIsSent(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
