@@ -267,6 +267,13 @@ linters:
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/protocol
           deny: [{pkg: github.com/leasehold/leasehold/, desc: "the store and the configuration both import it"}]
+        taskstate:
+          list-mode: lax
+          files: ["${base-path}/internal/taskstate/**", "!$test"]
+          allow:
+            - github.com/leasehold/leasehold/internal/dbconn
+            - github.com/leasehold/leasehold/pkg/protocol
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "taskstate only makes one read for control"}]
         causes:
           list-mode: lax
           files: ["${base-path}/internal/causes/**", "!$test"]
@@ -282,7 +289,7 @@ linters:
             - "!${base-path}/pkg/{command,devdb,runner,worker,dispatcher,reconciler,client,workflow,tools}/**"
             - "!${base-path}/pkg/internal/{sending,ledgerwriter}/**"
             - "!${base-path}/pkg/store/*.go"
-            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,causes,contract,prefilter,rules,testutil}/**"
+            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,causes,contract,prefilter,rules,taskstate,testutil}/**"
             - "!$test"
           allow:
             - github.com/leasehold/leasehold/pkg/backoff
@@ -325,7 +332,7 @@ linters:
           files:
             - "${base-path}/{cmd,internal,migrations,pkg}/**"
             - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/tools/sqltool}/**"
-            - "!${base-path}/internal/{app,dbconn,localpg,pooling,rules,testutil}/**"
+            - "!${base-path}/internal/{app,dbconn,localpg,pooling,rules,taskstate,testutil}/**"
             - "!$test"
           deny: [{pkg: github.com/jackc/pgx, desc: "only the store knows which driver errors mean that a write may have happened"}]
         goose:

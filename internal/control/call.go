@@ -264,7 +264,7 @@ func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until tim
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
 	for u := range s.watcher.follow(waiting, subject{watchCall, id}, time.Time{}) {
-		if isOpenCall(u.status) {
+		if isOpenCall(u.Status) {
 			continue
 		}
 		if v, err := s.readCall(ctx, tenant, id); err != nil || !isOpenCall(v.Status) {

@@ -27,7 +27,7 @@ func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.
 			admitted = true
 		}
 		var err error
-		r := store.TaskResult{TaskID: id, RunID: u.run, Status: protocol.RunStatus(u.status)}
+		r := store.TaskResult{TaskID: id, RunID: u.Run, Status: protocol.RunStatus(u.Status)}
 		if !task.isOpen(u.watchState) {
 			r, err = s.readResult(unlimited(ctx), id)
 		}

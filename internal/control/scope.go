@@ -138,8 +138,8 @@ func (s *Service) covers(ctx context.Context, v store.ScopeView) (bool, error) {
 
 // admitWatched is findInScope for a task whose state has been polled.
 func (s *Service) admitWatched(ctx context.Context, id protocol.TaskID, state watchState) error {
-	if state.status != "" {
-		covered, err := s.covers(ctx, store.ScopeView{RunID: state.run, Tenant: state.tenant, Workflow: state.workflow})
+	if state.Status != "" {
+		covered, err := s.covers(ctx, store.ScopeView{RunID: state.Run, Tenant: state.Tenant, Workflow: state.Workflow})
 		if covered || err != nil {
 			return err
 		}

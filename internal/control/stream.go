@@ -75,7 +75,7 @@ func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error]
 		for u := range st.service.watcher.follow(ctx, st.subject(), time.Time{}) {
 			var err error
 			st.events = nil
-			if u.status == "" || u.watchState != st.seen {
+			if u.Status == "" || u.watchState != st.seen {
 				st.seen = u.watchState
 				err = st.pollInTurn(ctx)
 			}

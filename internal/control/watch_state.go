@@ -2,14 +2,9 @@ package control
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
-
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -29,30 +24,25 @@ type subject struct {
 	id   string
 }
 
-// watchState is a row of watch_tasks. It is zero if the subject does not exist or the poll has failed.
-type watchState struct {
-	run              protocol.RunID
-	tenant, workflow string
-	status, version  string
-	executing        bool
-}
+// watchState has no status if the subject does not exist or the poll has failed.
+type watchState = taskstate.State
 
 // isOpen reports whether the subject is known not to have ended.
 func (s subject) isOpen(state watchState) bool {
 	if s.kind == watchCall {
-		return isOpenCall(state.status)
+		return isOpenCall(state.Status)
 	}
-	return state.status != "" && !protocol.RunStatus(state.status).Terminal()
+	return state.Status != "" && !protocol.RunStatus(state.Status).Terminal()
 }
 
 // notifiedAs returns the names of the subject in notifications.
 func (s subject) notifiedAs(state watchState) []string {
-	names := []string{store.HintName(protocol.OperationID(state.run.String()))}
+	names := []string{store.HintName(protocol.OperationID(state.Run.String()))}
 	if s.kind != watchCall {
 		return names
 	}
 	// A call ends with its operation, which a worker may not have registered yet.
-	operation, err := protocol.NewOperationID(state.tenant, state.run, callStep, 1)
+	operation, err := protocol.NewOperationID(state.Tenant, state.Run, callStep, 1)
 	if err != nil { // the call is the operation of another task
 		operation = protocol.OperationID(s.id)
 	}
@@ -62,11 +52,8 @@ func (s subject) notifiedAs(state watchState) []string {
 // watchTimeout limits one poll, for which all clients wait.
 const watchTimeout = 5 * time.Second
 
-// -- name: WatchTasks
-const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, executing FROM leasehold.watch_tasks($1, $2)`
-
 // readStates returns the state of each subject, in order.
-func (s *Service) readStates(ctx context.Context, subjects []subject) (states []watchState, err error) {
+func (s *Service) readStates(ctx context.Context, subjects []subject) ([]watchState, error) {
 	ctx, stop := context.WithTimeout(ctx, watchTimeout)
 	defer stop()
 	ids, kinds := make([]string, len(subjects)), make([]string, len(subjects))
@@ -76,20 +63,5 @@ func (s *Service) readStates(ctx context.Context, subjects []subject) (states []
 			ids[i] = sub.id
 		}
 	}
-	err = dbconn.With(ctx, s.store.Pool(), func(conn *pgxpool.Conn) error {
-		rows, err := conn.Query(ctx, watchTasksSQL, ids, kinds)
-		if err == nil {
-			states, err = pgx.CollectRows(rows, scanWatchState)
-		}
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("watch tasks: %w", err)
-	}
-	return states, nil
-}
-
-func scanWatchState(row pgx.CollectableRow) (s watchState, err error) {
-	err = row.Scan((*uuid.UUID)(&s.run), &s.tenant, &s.workflow, &s.status, &s.version, &s.executing)
-	return s, err
+	return taskstate.Read(ctx, s.store.Pool(), ids, kinds)
 }

@@ -192,7 +192,7 @@ func (w *watcher) poll(due []*watch) (ended bool) {
 
 // deliver passes u to the client and schedules the next poll.
 func (c *watch) deliver(u update) {
-	if c.names == nil || u.run != c.state.run {
+	if c.names == nil || u.Run != c.state.Run {
 		c.names = c.notifiedAs(u.watchState)
 	}
 	c.state = u.watchState
@@ -214,7 +214,7 @@ func (c *watch) interval() time.Duration {
 	switch {
 	case c.kind != watchStream:
 		return backoff.Delay(pollGap, idlePoll, c.polls)
-	case c.state.executing:
+	case c.state.Executing:
 		return backoff.Spread(busyPoll)
 	default:
 		return backoff.Spread(idlePoll)

@@ -23,7 +23,7 @@ func TestWatcherPollsNoMoreOftenForMoreClients(t *testing.T) {
 		var polls atomic.Int64
 		s := &Service{watcher: newWatcher(func(_ context.Context, list []subject) ([]watchState, error) {
 			polls.Add(1)
-			return slices.Repeat([]watchState{{status: "running"}}, len(list)), nil
+			return slices.Repeat([]watchState{{Status: "running"}}, len(list)), nil
 		})}
 		began := time.Now()
 		var clients sync.WaitGroup
@@ -47,12 +47,12 @@ func TestWatcherPollsNoMoreOftenForMoreClients(t *testing.T) {
 func TestWatcherKeepsANotificationThatArrivesDuringTheFirstPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		task, state := subject{watchResult, "t"}, watchState{run: protocol.RunID{1}, status: "running"}
+		task, state := subject{watchResult, "t"}, watchState{Run: protocol.RunID{1}, Status: "running"}
 		var w *watcher
 		w = newWatcher(func(context.Context, []subject) ([]watchState, error) {
 			found := state
 			if task.isOpen(state) {
-				state.status = "succeeded"
+				state.Status = "succeeded"
 				w.notify(slices.Values(task.notifiedAs(state)))
 			}
 			return []watchState{found}, nil
@@ -128,7 +128,7 @@ func (s *watchScene) finishCall() error {
 func (s *watchScene) state(kind watchKind) watchState {
 	s.t.Helper()
 	states, err := s.service.readStates(s.t.Context(), []subject{{kind, "\x00\xff"}, {kind, string(s.task)}})
-	if err != nil || states[0].status != "" {
+	if err != nil || states[0].Status != "" {
 		s.t.Fatal(states, err)
 	}
 	return states[1]
@@ -162,7 +162,7 @@ func TestWatcherIsNotifiedOfProgress(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.Until("an update", func() bool { return len(client.updates) > 0 })
-			if u := <-client.updates; u.status == "" || u.watchState == before {
+			if u := <-client.updates; u.Status == "" || u.watchState == before {
 				t.Errorf("from %+v to %+v", before, u)
 			}
 		})

@@ -145,7 +145,7 @@ func TestWatcherFollowsContinueAsNewWithoutNotifications(t *testing.T) {
 	t.Parallel()
 	s := newWatchSite(t)
 	result := s.waitForResult()
-	s.commit(s.run, store.Write{Kind: store.WriteComplete, StepID: store.ContinueAsNew, Payload: json.RawMessage(`{"input":{}}`)})
+	s.commit(s.run, store.Write{Kind: store.WriteComplete, StepID: store.ContinueAsNew, Payload: json.RawMessage(`{"continued_with":{}}`)})
 	next, err := s.Operator.TaskResult(t.Context(), watchedTask, 0)
 	if err != nil {
 		t.Fatal(err)

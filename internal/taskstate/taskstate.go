@@ -1,0 +1,47 @@
+// Package taskstate reads the state of many tasks in one statement, for the console's watcher.
+//
+// It applies no scope, and does not retry.
+package taskstate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// State is a row of watch_tasks. See migrations/functions/task/watch.sql.
+type State struct {
+	Run              protocol.RunID
+	Tenant, Workflow string
+	Status, Version  string
+	Executing        bool
+}
+
+// -- name: WatchTasks
+const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, executing FROM leasehold.watch_tasks($1, $2)`
+
+// Read returns a state for each id and its kind, in order.
+func Read(ctx context.Context, pool *pgxpool.Pool, ids, kinds []string) (states []State, err error) {
+	err = dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error {
+		rows, err := conn.Query(ctx, watchTasksSQL, ids, kinds)
+		if err == nil {
+			states, err = pgx.CollectRows(rows, scanState)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("watch tasks: %w", err)
+	}
+	return states, nil
+}
+
+func scanState(row pgx.CollectableRow) (s State, err error) {
+	err = row.Scan((*uuid.UUID)(&s.Run), &s.Tenant, &s.Workflow, &s.Status, &s.Version, &s.Executing)
+	return s, err
+}
