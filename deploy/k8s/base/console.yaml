@@ -146,7 +146,7 @@ spec:
               memory: 64Mi
             # There is no CPU limit, as for the other processes.
             limits:
-              memory: 256Mi
+              memory: 512Mi # 5,000 event streams take about 400 MiB
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
