@@ -222,11 +222,13 @@ UPDATE leasehold.retention_state SET archived_tasks = (SELECT count(*) FROM leas
 -- find_operation returns a live or archived operation. Archived columns are matched by name; a JSON
 -- null in them reads as NULL.
 CREATE OR REPLACE FUNCTION leasehold.find_operation(p_id text) RETURNS SETOF leasehold.tool_operations
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-  SELECT o.* FROM tool_operations o WHERE o.operation_id = p_id
-  UNION ALL
-  SELECT o.* FROM archived_operations a, jsonb_populate_record(NULL::tool_operations, to_jsonb(a)) o WHERE a.operation_id = p_id
-$$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT o.* FROM tool_operations o WHERE o.operation_id = p_id
+    UNION ALL
+    SELECT o.* FROM archived_operations a, jsonb_populate_record(NULL::tool_operations, to_jsonb(a)) o WHERE a.operation_id = p_id;
+END $$;
 
 -- operation_events returns the live and archived journal entries of an operation.
 CREATE OR REPLACE FUNCTION leasehold.operation_events(p_id text) RETURNS SETOF leasehold.operation_journal

@@ -7,17 +7,19 @@
 
 -- turn_succeeded_at returns when a turn had its effect, or null.
 CREATE OR REPLACE FUNCTION leasehold.turn_succeeded_at(p leasehold.operation_intents) RETURNS timestamptz
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT coalesce(p.succeeded_at, (SELECT o.updated_at FROM find_operation(p.operation_id) o WHERE o.status = 'succeeded'))
-$$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN coalesce(p.succeeded_at, (SELECT o.updated_at FROM find_operation(p.operation_id) o WHERE o.status = 'succeeded'));
+END $$;
 
 -- turn_receipt returns null unless the turn has succeeded. It covers the time of that, so it cannot be
 -- computed from a call's id, nor before the success.
 CREATE OR REPLACE FUNCTION leasehold.turn_receipt(p leasehold.operation_intents) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT 'r' || p.turn || '-' || left(encode(sha256(convert_to(
-    p.operation_id || ' ' || (extract(epoch FROM turn_succeeded_at(p)) * 1000000)::bigint, 'UTF8')), 'hex'), 24)
-$$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN 'r' || p.turn || '-' || left(encode(sha256(convert_to(
+    p.operation_id || ' ' || (extract(epoch FROM turn_succeeded_at(p)) * 1000000)::bigint, 'UTF8')), 'hex'), 24);
+END $$;
 
 -- times_done counts the effects of p's intent that are inside their window, among its last 1,000 turns.
 CREATE OR REPLACE FUNCTION leasehold.times_done(p leasehold.operation_intents) RETURNS integer
@@ -47,8 +49,9 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.call_status(
   p_op leasehold.tool_operations, p_compensable boolean, p_run uuid, p_run_status text, p_expired boolean
 ) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT CASE
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
     WHEN p_op.settled_at IS NOT NULL THEN 'undone'
     WHEN p_op.status = 'succeeded' THEN
       CASE effect_state(p_op, p_compensable) WHEN 'undone' THEN 'undone' WHEN 'being_undone' THEN 'pending' ELSE 'succeeded' END
@@ -66,15 +69,16 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     WHEN p_op.status = 'failed_final' AND NOT none_executed(p_op.operation_id) THEN 'failed'
     WHEN p_expired THEN 'expired'
     WHEN p_run_status = 'cancelled' OR (p_run IS NULL AND p_op.status = 'cancelled') THEN 'cancelled'
-    ELSE 'failed' END
-$$;
+    ELSE 'failed' END;
+END $$;
 
 -- call_of returns the id of the call that an operation belongs to.
 CREATE OR REPLACE FUNCTION leasehold.call_of(p_operation text) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT CASE WHEN starts_with(t.id, 'mcp-call/') THEN t.id ELSE p_operation END
-  FROM run_task(split_part(p_operation, '/', 2)::uuid) AS t(id)
-$$;
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT CASE WHEN starts_with(t.id, 'mcp-call/') THEN t.id ELSE p_operation END
+          FROM run_task(split_part(p_operation, '/', 2)::uuid) AS t(id));
+END $$;
 
 -- is_conflict reports whether a caller must not take an earlier call for its own. After a purge that is true only
 -- if the requests are known to differ, because a retry of the same request would otherwise be refused.
@@ -91,7 +95,8 @@ $$;
 
 -- read_call returns the state of a call as the members of store.CallView, or null if there is none.
 CREATE OR REPLACE FUNCTION leasehold.read_call(p_call text) RETURNS jsonb
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+LANGUAGE plpgsql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_run    record;
   v_op     tool_operations;
@@ -165,7 +170,8 @@ CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
   p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
   OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
 )
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_key      operation_intents;
   v_followed operation_intents;
