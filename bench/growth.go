@@ -11,7 +11,7 @@ import (
 func growthExperiments() []experiment {
 	return []experiment{
 		growthExperiment("sub_agents", 10, 12, subAgentCost, "storing the streamed text of 100 sub-agents, against 10"),
-		growthExperiment("idle_purge", 500, 2, idlePurgeCost, "a repeated purge pass that keeps 5,000 archived runs, against 500"),
+		growthExperiment("idle_purge", 1000, 2, idlePurgeCost, "a repeated purge pass that keeps 10,000 archived runs, against 1,000"),
 		growthExperiment("waiting_repeats", 100, 2, repeatCost, "deciding repeats during unrelated calls, beside 1,000 waiting repeats against 100"),
 		growthExperiment("blocked_resources", 100, 2, blockedCost, "a claim beside 1,000 blocked resources, against 100"),
 	}
@@ -50,11 +50,15 @@ func idlePurgeCost(ctx context.Context, f *fleet, from, to int) (float64, error)
 			return 0, err
 		}
 	}
+	// Each size has its own rule, so that a pass remembers nothing from before the rows were backdated.
 	purge := func() error {
-		return f.cli(ctx, "operator", "archive", "purge", "--set", "retention.rules=tenant=other after=1h purge_after=2h")
+		return f.cli(ctx, "operator", "archive", "purge", "--set", fmt.Sprintf("retention.rules=tenant=other%d after=1h purge_after=2h%[1]ds", to))
 	}
 	err := firstOf(f.behindGuards(ctx, historyRows[0], from+1, to), f.behindGuards(ctx, historyRows[1], from+1, to),
 		f.behindGuards(ctx, `UPDATE leasehold.agent_runs SET finished_at = created_at, updated_at = created_at WHERE workflow = 'big'`),
+		f.behindGuards(ctx, `INSERT INTO leasehold.audit_log (actor, database_role, action, task_id, run_id)
+		  SELECT 'bench', 'x', 'create', task_id, run_id FROM leasehold.agent_runs WHERE workflow = 'big'`),
+		f.behindGuards(ctx, `UPDATE leasehold.audit_log SET created_at = now() - interval '1 day'`),
 		f.cli(ctx, "operator", "archive", "run", "--after", "1h"), f.awaitRows(ctx, to, "archived_runs"), f.settle(ctx), purge())
 	used, costErr := f.costOf(ctx, "retention|purge|expire_records", purge)
 	return used.buffers, firstOf(err, costErr)
