@@ -61,7 +61,7 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 		return nil
 	case o.Hold != "" || o.ResourceBusy:
 		return cause(store.CauseLimit, "call to "+o.Tool+" waits for an earlier call with the same intent or resource",
-			"Resolve the tool's open operations.")
+			"Resolve the tool's open operations. One that is marked compensated keeps its resource until then (see leasehold operation list --settled).")
 	}
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
 }

@@ -165,7 +165,7 @@ func (d Diagnosis) queueCause(f store.RunFacts) *store.Cause {
 		return newCause(store.CauseNoWorker, f.DueAt, "no worker has taken it, and none reports "+short.missing,
 			"Some workers do not report what they serve. Check their workflows, queues and free slots.")
 	}
-	return newCause(store.CauseLimit, f.DueAt, "waiting for a free worker on queue "+f.Queue, "Add workers or raise worker.slots.")
+	return newCause(store.CauseLimit, f.DueAt, "waiting for a free worker on queue "+f.Queue, "Add workers or raise worker.slots. Large runs also wait for memory.")
 }
 
 // serverPrefix starts a model's error. It would push the status out of a narrow column.

@@ -138,7 +138,11 @@ func TestResolutionByFilterSkipsAResultThatThePlanReads(t *testing.T) {
 		s.rewrite(`UPDATE leasehold.agent_runs SET workflow = 'plan', input = '{"steps":[` + steps + `]}' WHERE run_id = '` + s.Column(id, "run_id") + `'`)
 		want[id] = status
 	}
-	s.expect("remote-cli", "operation resolve --happened --tool mail --reason outage", 409, "needs the result")
+	once := unsafeTool
+	once.OnceWithinMS = 3_600_000
+	want[s.Doubt("mail", once, `7`)] = "unknown"
+	s.Plan("mail", once, `7`)
+	s.expect("remote-cli", "operation resolve --happened --tool mail --reason outage", 409, "needs the result", "a repeat waits")
 	for id, status := range want {
 		s.expectDecisions(id, status)
 	}

@@ -40,6 +40,9 @@ type BulkDecision struct {
 	AcceptDuplicate bool          // for a resend
 	ValidFor        time.Duration // for an approval
 	Actor           store.Actor
+
+	// awaited has the operations that a repeat waited for when the batch began.
+	awaited map[protocol.OperationID]bool
 }
 
 // The outcomes of a DecisionItem.
@@ -141,6 +144,9 @@ func versionOf(o store.OperationView) string {
 // It returns an error only if that is not specific to an operation.
 func (b *BulkDecision) Apply(ctx context.Context, d Decider, items []DecisionItem) (int, error) {
 	if err := cmp.Or(b.Check(false), require(len(items) > 0, "items", "must list operations from a dry run")); err != nil {
+		return 0, err
+	}
+	if err := b.findAwaited(ctx, d); err != nil {
 		return 0, err
 	}
 	refusals := []error{protocol.ErrConflict, protocol.ErrTerminal, protocol.ErrNotAllowed, protocol.ErrNotFound, protocol.ErrBusy}

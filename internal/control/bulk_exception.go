@@ -38,10 +38,25 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 		why = "an earlier resend by an operator may have been executed"
 	case b.Decision == tools.DecideHappened && run.Workflow == "plan" && planMayRead(run.Input, o.StepID):
 		why = "its plan needs the result"
+	case b.awaited[o.OperationID]:
+		why = "a repeat waits for its result"
 	default:
 		return nil
 	}
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
+}
+
+// findAwaited sets awaited for a decision that stores a null result.
+func (b *BulkDecision) findAwaited(ctx context.Context, d Decider) error {
+	if b.Decision != tools.DecideHappened {
+		return nil
+	}
+	unsent, err := d.ListOperations(ctx, store.OperationFilter{Tool: b.Tool, Status: protocol.OperationPrepared}, store.Page{Limit: All})
+	b.awaited = map[protocol.OperationID]bool{}
+	for _, o := range unsent {
+		b.awaited[o.Repeats] = true
+	}
+	return err
 }
 
 // wasResent reports whether an attempt after an operator's authorization may have been executed. A repeated

@@ -151,6 +151,12 @@ func TestResendAuthorizedBeforeALossNeedsANewAuthorization(t *testing.T) {
 	used, renewed := b.unknown(b.running(), "used", classNone, "unknown"), b.unknown(b.running(), "renewed", classNone, "unknown")
 	b.noError(b.operator.AuthorizeResend(b.ctx, used, 2, true, ann))
 	b.loseHistory()
+	if b.shown(used).Attention == "" {
+		t.Error("the held resend is not in the inbox")
+	}
+	// Not even after a release.
+	b.asSuperuser(`SELECT leasehold.lift_holds($1, '{failover}', now())`, string(used))
+	b.asSuperuser(`UPDATE leasehold.tool_operations SET next_attempt_at = now() WHERE operation_id = $1`, string(used))
 	if _, err := b.reconciler.GrantResend(b.ctx, b.take("used").Claim, protocol.NewCallID(), ttl); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("resend: %v", err)
 	}

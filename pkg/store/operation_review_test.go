@@ -101,6 +101,29 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 	b.requireHealthy()
 }
 
+func TestCancelEndsAnEarlierAuthorizationUnderEdition2(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	for _, c := range []struct {
+		format            int
+		cancelFirst, sent bool
+	}{{3, false, true}, {4, false, false}, {4, true, true}} {
+		h, sent, _ := b.expiredClaim(promiseless)
+		b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = $2 WHERE run_id = $1`, h.lease.RunID.String(), c.format)
+		if c.cancelFirst {
+			b.cancel(h.lease.RunID)
+		}
+		id := sent.Claim.OperationID
+		b.noError(b.operator.AuthorizeResend(b.ctx, id, b.shown(id).Revision, true, ada))
+		if !c.cancelFirst {
+			b.cancel(h.lease.RunID)
+		}
+		if _, err := b.reconciler.GrantResend(b.ctx, b.take(sent.Tool).Claim, protocol.NewCallID(), ttl); (err == nil) != c.sent {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestAuthorizeResendRejectsUnsafeOrInvalidRequests(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

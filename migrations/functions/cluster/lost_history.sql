@@ -102,13 +102,13 @@ BEGIN
       PERFORM add_hold(v_op.operation_id, 'failover', v_start);
     ELSIF v_start IS NOT NULL THEN
       PERFORM add_hold(v_op.operation_id, 'failover');
-      INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-      VALUES (v_op.operation_id, v_op.revision, nextval('operation_evidence_seq'), 'hold', v_op.status,
-              jsonb_build_object('failover', (SELECT l.incarnation FROM lost_history l)), p_at);
-      IF awaits_resend(v_op) THEN
+      IF awaits_resend(v_op) OR (v_op.settled_at IS NULL AND resend_authorized(v_op.operation_id, v_op.revision) IS NOT NULL) THEN
         UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'a failover may have lost the record of a resend'
         WHERE o.operation_id = v_op.operation_id;
       END IF;
+      INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+      VALUES (v_op.operation_id, v_op.revision, nextval('operation_evidence_seq'), 'hold', v_op.status,
+              jsonb_build_object('failover', (SELECT l.incarnation FROM lost_history l)), p_at);
     END IF;
   END LOOP;
 END $$;

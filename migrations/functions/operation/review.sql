@@ -3,12 +3,16 @@
 
 -- resend_authorized returns null unless an operator has authorised a resend at this revision, and
 -- otherwise whether they accepted a duplicate effect. A grant increments the revision, so it uses
--- the authorisation up.
+-- the authorisation up. A later hold ends it too, because a lost history may have used it. Under edition 2, so does
+-- a later cancellation of the run.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT (j.evidence ->> 'accept_duplicate')::boolean FROM operation_journal j
-  WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind = 'authorize'
-  ORDER BY j.entry DESC LIMIT 1
+  SELECT (a.evidence ->> 'accept_duplicate')::boolean FROM (
+    SELECT j.evidence, j.created_at FROM operation_journal j
+    WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind IN ('authorize','hold')
+    ORDER BY j.entry DESC LIMIT 1) a
+  WHERE (SELECT r.status = 'cancelled' AND r.finished_at > a.created_at AND edition_of(r.journal_format) >= 2
+         FROM agent_runs r WHERE r.run_id = (SELECT o.run_id FROM tool_operations o WHERE o.operation_id = p_id)) IS NOT TRUE
 $$;
 
 -- authorize_resend allows one more send of an unknown operation under its own id, even if its run
