@@ -187,6 +187,7 @@ linters:
             - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/pkg/internal/contexts
             - github.com/leasehold/leasehold/pkg/internal/missing
+            - github.com/leasehold/leasehold/pkg/internal/stepctx
             - github.com/leasehold/leasehold/pkg/internal/textstream
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/store
