@@ -16,13 +16,13 @@ const previousRelease = "39aac02"
 const buildScript = `
 build() {
   go build -trimpath -buildvcs=false -o "$1/" ./cmd/leasehold ./cmd/dispatcher ./cmd/reconciler
-  go build -trimpath -buildvcs=false -o "$1/worker" bench/soakworker/main.go
+  go build -trimpath -buildvcs=false -o "$1/worker" ./test/lab/soakworker
 }
 build "$1/current"
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$2" | tar -x -C "$source"
-cp -r bench/soakworker "$source/bench/"
+cp -r test/lab/soakworker "$source/test/lab/"
 cd "$source"
 build "$1/$2"`
 

@@ -28,16 +28,25 @@ func updateReport(path string, h header, all []result) error {
 	if !found {
 		return fmt.Errorf("report %s: no line %q", path, reportEnd)
 	}
-	block := reportBegin + "\n\n" + reportBlock(h, all) + "\n" + reportEnd
+	block := reportBegin + "\n" + reportBlock(h, all) + "\n" + reportEnd
 	return os.WriteFile(path, []byte(before+block+after), 0o644)
 }
 
 // reportBlock renders the results as Markdown.
 func reportBlock(h header, all []result) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "Source: %s.\n\nServer settings: %s.\n\n", h, h.settings())
-	out.WriteString("| Figure | Median (range) | Baseline | Ratio | Goal | Result |\n|---|---|---|---|---|---|\n")
+	titles, last := map[string]string{}, ""
+	for _, e := range experiments() {
+		titles[e.Name] = "Roles in one process"
+		if e.Programs {
+			titles[e.Name] = "Built programs with default settings"
+		}
+	}
 	for _, r := range all {
+		if title := titles[r.Experiment]; title != last {
+			last = title
+			out.WriteString("\n### " + title + "\n\n| Figure | Median (range) | Baseline | Ratio | Goal | Result |\n|---|---|---|---|---|---|\n")
+		}
 		against, ratio := "", ""
 		if r.Baseline != "" {
 			against = cmp.Or(r.Setting, r.Baseline) + ": " + withRange(r.BaselineValue, r.BaselineRange)
@@ -46,6 +55,7 @@ func reportBlock(h header, all []result) string {
 		fmt.Fprintf(&out, "| `%s` | %s %s | %s | %s | %s | %s |\n",
 			r.Name, withRange(r.Value, r.Range), r.Unit, against, ratio, r.Goal, verdict(r))
 	}
+	fmt.Fprintf(&out, "\nSource: %s.\n\nServer settings: %s.\n", h, h.settings())
 	return out.String()
 }
 
@@ -74,7 +84,7 @@ func verdict(r result) string {
 }
 
 func withRange(x *float64, s *span) string {
-	if s == nil {
+	if s == nil || s[0] == s[1] {
 		return number(x)
 	}
 	return fmt.Sprintf("%s (%s–%s)", number(x), number(&s[0]), number(&s[1]))

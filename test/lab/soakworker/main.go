@@ -1,4 +1,4 @@
-// Command soakworker is the standard worker with the soak's task. It must also build against the previous release.
+// Command soakworker is the standard worker with a task for the benchmark. It must also build against the previous release.
 package main
 
 import (
