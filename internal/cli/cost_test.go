@@ -123,11 +123,8 @@ func (m *meter) send(request string) (status int, output string) {
 	return w.Code, w.Body.String()
 }
 
-// total returns the cost of all requests so far. A backend publishes its counters when it exits, or
-// when it is told to.
-func (m *meter) total() (c cost) {
-	m.t.Helper()
-	ctx := m.t.Context()
+// flushIdle has the idle connections of the test's pools publish their counters, and returns their processes.
+func (m *meter) flushIdle(ctx context.Context) []uint32 {
 	pids := []uint32{m.stats.PgConn().PID()}
 	for _, pool := range []*pgxpool.Pool{m.Worker.Pool(), m.Dispatcher.Pool(), m.Operator.Pool(), m.Reconciler.Pool(), m.Probe()} {
 		for _, conn := range pool.AcquireAllIdle(ctx) {
@@ -138,7 +135,16 @@ func (m *meter) total() (c cost) {
 			}
 		}
 	}
+	return pids
+}
+
+// total returns the cost of all requests so far. A backend publishes its counters when it exits, or
+// when it is told to.
+func (m *meter) total() (c cost) {
+	m.t.Helper()
+	ctx := m.t.Context()
 	m.Until("the end of the command's sessions", func() (ended bool) {
+		pids := m.flushIdle(ctx) // in each round, because a health check or the watcher may be using a connection
 		err := m.stats.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM pg_stat_activity
 		  WHERE datname = current_database() AND backend_type IN ('client backend', 'parallel worker') 
 		    AND pid <> ALL ($1) AND application_name NOT LIKE 'test worker %')`, pids).Scan(&ended)
