@@ -130,6 +130,7 @@ func TestResolutionByFilterSkipsAResultThatThePlanReads(t *testing.T) {
 	t.Parallel()
 	s, want := serve(t), map[protocol.OperationID]string{}
 	for steps, status := range map[string]string{
+		`{"id":"step-0"}, {"id":"b","request":{"p":{"$masked":"omit-from-logs"}}}`:                                  "unknown",
 		`{"id":"step-0"}, {"id":"b","request":{"p":{"$ref":"steps.step-0#/id"}}}`:                                   "unknown",
 		`{"id":"step-0","compensate":{"request":{"$ref":"result"}}}`:                                                "unknown",
 		`{"id":"step-0"}, {"id":"b","request":{"$ref":"steps.step-01"},"compensate":{"request":{"$ref":"result"}}}`: "resolve succeeded",
@@ -194,15 +195,23 @@ func TestApprovalByFilterSkipsPossibleDuplicates(t *testing.T) {
 	}
 }
 
-func TestApprovalByFilterSkipsExplainedHoldsAndRetries(t *testing.T) {
+func TestApprovalByFilterSkipsUndosAndRetries(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	for _, via := range []string{"cli", "remote-cli"} {
 		first, undo, retry := s.Plan(via, approvalTool, `1`)[0], s.Plan(via, approvalTool, `2`)[0], s.Plan(via, approvalTool, `3`)[0]
-		s.Exec(`SELECT leasehold.hold_for_approval($1, 'amended', now())`, string(undo))
+		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_tasks SET compensates = '%[1]s', task_id = 'compensate/%[1]s' WHERE active_run_id = '%[2]s';
+		  UPDATE leasehold.agent_runs SET task_id = 'compensate/%[1]s', workflow = 'compensation' WHERE run_id = '%[2]s'`, s.Column(first, "run_id"), s.Column(undo, "run_id")))
+		sameRun := s.Plan(via, approvalTool, `4`, `5`)
+		s.expect("cli", "operation deny --reason replaced "+string(sameRun[0]), 200)
+		s.rewrite(`UPDATE leasehold.tool_operations SET amended_version = 2 WHERE operation_id = '` + string(sameRun[0]) + `'`)
 		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_runs SET resumed_from = '%s' WHERE run_id = '%s'`, s.Column(first, "run_id"), s.Column(retry, "run_id")))
+		explained := s.Plan(via, approvalTool, `6`)[0]
+		s.Exec(`SELECT leasehold.hold_for_approval($1, 'denied', now())`, string(explained))
 		s.expect(via, "operation approve --reason outage --tool "+via, 409, "amendment")
 		s.expectDecisions(first, "approve prepared")
+		s.expectDecisions(sameRun[1], "prepared")
+		s.expectDecisions(explained, "prepared")
 		s.expectDecisions(undo, "prepared")
 		s.expectDecisions(retry, "prepared")
 	}

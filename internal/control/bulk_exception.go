@@ -30,8 +30,8 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	// Only a hold with a reason of its own is journaled, such as that of a refund of 900 for a charge that became 90.
 	case b.Decision == tools.DecideApprove && slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "hold" }):
 		why = "its history has a reason for the hold"
-	case b.Decision == tools.DecideApprove && run.ResumedFrom != nil:
-		why = "its request may lack an earlier amendment"
+	case b.Decision == tools.DecideApprove:
+		return checkUnamended(ctx, d, run)
 	case b.Decision == tools.DecideResend && run.Status.Terminal():
 		why = "its run has ended"
 	case b.Decision == tools.DecideResend && wasResent(events):
@@ -44,6 +44,21 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 		return nil
 	}
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
+}
+
+// checkUnamended refuses the calls of undos and retries. One that was registered before an upgrade has no
+// journaled reason for its hold.
+func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
+	// A workflow can also undo a call in its own run.
+	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationCancelled}, store.Page{Limit: All})
+	if err != nil {
+		return err
+	}
+	amended := slices.ContainsFunc(cancelled, func(o store.OperationView) bool { return o.Amended > 0 })
+	if amended || run.Compensates != nil || run.ResumedFrom != nil {
+		return fmt.Errorf("%w: its request may lack an earlier amendment: decide it by id", protocol.ErrNotAllowed)
+	}
+	return nil
 }
 
 // findAwaited sets awaited for a decision that stores a null result.
