@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 func TestGOGCOverridesTheDefault(t *testing.T) {
@@ -35,4 +37,15 @@ func TestMemoryLimitFollowsTheLiveHeap(t *testing.T) {
 		t.Errorf("limit = %d MiB with 200 MiB live", limit>>20)
 	}
 	runtime.KeepAlive(live)
+}
+
+func TestWorkerLimitsLargeRunsOnlyUnderAMemoryLimit(t *testing.T) {
+	before := memoryLimit
+	t.Cleanup(func() { memoryLimit = before })
+	for limit, want := range map[int64]int{512 << 20: 64 << 20, math.MaxInt64: 0} {
+		memoryLimit = limit
+		if got := workerConfig(config.Worker{}, nil).ActiveBytes; got != want {
+			t.Errorf("GOMEMLIMIT=%d: ActiveBytes = %d, want %d", limit, got, want)
+		}
+	}
 }

@@ -235,6 +235,9 @@ func TestStandstillIsNamedAndBecomesOverdue(t *testing.T) {
 			if c.table == "run_journal" { // a further failure must not reset the age
 				s.until(`EXISTS (SELECT FROM leasehold.run_journal WHERE step_id LIKE '%backoff' AND created_at > now() - interval '30 min')`)
 			}
+			if c.column == "down_since" { // nor must a further pause
+				s.Exec(`SELECT leasehold.pause_tool('vm', 600000, '503')`)
+			}
 			defer func() { t.Log(s.list()) }()
 			s.Until("the cause", func() bool {
 				return s.survey().Counts[c.kind] == causes.Count{Stuck: 1, Overdue: 1} && strings.Contains(fmt.Sprint(s.list()), c.summary)

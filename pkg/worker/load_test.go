@@ -3,6 +3,8 @@ package worker_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -157,4 +159,37 @@ func TestRunsThatOutgrowTheLimitPark(t *testing.T) {
 	for _, run := range runs {
 		b.awaitStatus(t, run, protocol.RunSucceeded)
 	}
+}
+
+func TestRetriedRunIsMeasuredWithTheRunThatItResumes(t *testing.T) {
+	t.Parallel()
+	b, cfg, l := setup(t), fast(), &lobby{open: make(chan struct{})}
+	var retried atomic.Bool
+	flow := workflow.Define("large", func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
+		if _, err := workflow.Do(ctx, run, "step", func(context.Context) (string, error) { return large, nil }); err != nil {
+			return 0, err
+		}
+		if !retried.Load() {
+			return 0, workflow.Fail(errors.New("not yet"))
+		}
+		_, err := l.Complete(ctx, agent.Request{})
+		return 0, err
+	})
+	runs, first := make([]protocol.RunID, 6), b.start(t, cfg, b.open(t, "worker", 4), flow)
+	task := func(i int) protocol.TaskID { return protocol.TaskID(fmt.Sprint("task-", i)) }
+	for i := range runs {
+		b.awaitStatus(t, b.create(t, store.NewTask{TaskID: task(i), Workflow: "large"}), protocol.RunFailed)
+	}
+	first.stop()
+	first.wait(t)
+	retried.Store(true)
+	for i := range runs {
+		var err error
+		if runs[i], err = b.operator.RetryTask(t.Context(), store.RetryTask{TaskID: task(i), Actor: store.Actor{Name: "ann", Reason: "test"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg.ActiveBytes = 1 << 20
+	b.start(t, cfg, b.open(t, "worker", 4), bystander, flow)
+	b.expectAdmitted(t, l, 3, runs)
 }
