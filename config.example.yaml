@@ -34,7 +34,7 @@ database:
 
 # Executes runs.
 worker:
-  slots: 100 # concurrent runs, excluding parked ones
+  slots: 100 # concurrent runs, excluding parked ones; a model call lends its slot
   workflows: [] # [] means all that are linked in
   queues: [default]
   poll_interval: 1s

@@ -74,7 +74,7 @@ type RoleDSN struct {
 
 // Worker configures run execution.
 type Worker struct {
-	// Concurrent runs, excluding parked ones.
+	// Concurrent runs, excluding parked ones and those that borrow the slot of a model call.
 	Slots int `yaml:"slots"`
 	// Workflows to run. Empty means all that are linked in.
 	Workflows []string `yaml:"workflows"`
