@@ -182,6 +182,7 @@ linters:
           files: ["${base-path}/pkg/worker/**", "!$test"]
           allow:
             - github.com/leasehold/leasehold/internal/rules
+            - github.com/leasehold/leasehold/internal/taskstate
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/internal/intentkey
@@ -254,6 +255,7 @@ linters:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/internal/pooling
             - github.com/leasehold/leasehold/internal/rules
+            - github.com/leasehold/leasehold/internal/taskstate
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/pkg/protocol
@@ -274,7 +276,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/pkg/protocol
-          deny: [{pkg: github.com/leasehold/leasehold/, desc: "taskstate only makes one read for control"}]
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "the store, the worker and control all import it"}]
         causes:
           list-mode: lax
           files: ["${base-path}/internal/causes/**", "!$test"]
