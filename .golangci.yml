@@ -182,7 +182,6 @@ linters:
           files: ["${base-path}/pkg/worker/**", "!$test"]
           allow:
             - github.com/leasehold/leasehold/internal/rules
-            - github.com/leasehold/leasehold/internal/taskstate
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/internal/intentkey
@@ -255,7 +254,6 @@ linters:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/internal/pooling
             - github.com/leasehold/leasehold/internal/rules
-            - github.com/leasehold/leasehold/internal/taskstate
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/internal/batch
             - github.com/leasehold/leasehold/pkg/protocol
@@ -276,7 +274,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/pkg/protocol
-          deny: [{pkg: github.com/leasehold/leasehold/, desc: "the store, the worker and control all import it"}]
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "taskstate only makes one read for control"}]
         causes:
           list-mode: lax
           files: ["${base-path}/internal/causes/**", "!$test"]

@@ -1,5 +1,4 @@
-// Package taskstate reads the state of many tasks in one statement, for the console's watcher and for workers.
-// These reads are not part of the store's public API.
+// Package taskstate reads the state of many tasks in one statement, for the console's watcher.
 //
 // It applies no scope, and does not retry.
 package taskstate
@@ -28,24 +27,18 @@ type State struct {
 const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, executing FROM leasehold.watch_tasks($1, $2)`
 
 // Read returns a state for each id and its kind, in order.
-func Read(ctx context.Context, pool *pgxpool.Pool, ids, kinds []string) ([]State, error) {
-	return collect(ctx, pool, "watch tasks", scanState, func(c *pgxpool.Conn) (pgx.Rows, error) { return c.Query(ctx, watchTasksSQL, ids, kinds) })
-}
-
-func collect[T any](
-	ctx context.Context, pool *pgxpool.Pool, verb string, scan pgx.RowToFunc[T], query func(*pgxpool.Conn) (pgx.Rows, error),
-) (list []T, err error) {
+func Read(ctx context.Context, pool *pgxpool.Pool, ids, kinds []string) (states []State, err error) {
 	err = dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error {
-		rows, err := query(conn)
+		rows, err := conn.Query(ctx, watchTasksSQL, ids, kinds)
 		if err == nil {
-			list, err = pgx.CollectRows(rows, scan)
+			states, err = pgx.CollectRows(rows, scanState)
 		}
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", verb, err)
+		return nil, fmt.Errorf("watch tasks: %w", err)
 	}
-	return list, nil
+	return states, nil
 }
 
 func scanState(row pgx.CollectableRow) (s State, err error) {

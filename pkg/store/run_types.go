@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -85,8 +84,6 @@ type AcquireRequest struct {
 
 // Acquired is a run whose lease was acquired. The same call starts a pending run, at revision 1.
 type Acquired struct {
-	small
-
 	Lease    protocol.Lease
 	TaskID   protocol.TaskID
 	Tenant   string
@@ -119,8 +116,6 @@ type Acquired struct {
 	// state is the run's state if it came with the lease. Otherwise ReadRuns queries it.
 	state *RunState
 }
-
-type small = taskstate.Small
 
 // RenewOutcome is the outcome of one lease's renewal.
 type RenewOutcome struct {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -38,7 +37,7 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	held, err := taskstate.Held(ctx, w.store.load, slices.Collect(maps.Keys(waits)))
+	held, err := w.store.load.HeldOperations(ctx, slices.Collect(maps.Keys(waits)))
 	if err != nil {
 		w.log.DebugContext(ctx, "failed to check for held operations", "error", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -125,14 +124,7 @@ func (w *Worker) admit(ctx context.Context, sessions []*session) {
 // measure returns the sizes of the first runs, at least one. A run that cannot be measured takes all the room
 // until it has been read.
 func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) []int64 {
-	if taskstate.AllSmall(runsOf(sessions)) {
-		return make([]int64, len(sessions))
-	}
-	ids := make([]string, len(sessions))
-	for i, s := range sessions {
-		ids[i] = s.acquired.Lease.RunID.String()
-	}
-	sizes, err := taskstate.Measure(ctx, w.store.load, ids, room)
+	sizes, err := w.store.load.MeasureRuns(ctx, runsOf(sessions), room)
 	if err != nil {
 		w.log.WarnContext(ctx, "failed to measure runs", "error", err)
 		return []int64{room}

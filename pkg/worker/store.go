@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -50,6 +49,10 @@ type (
 		ReportWorker(ctx context.Context, r store.WorkerReport, ttl time.Duration) error
 		WithdrawWorker(ctx context.Context, id uuid.UUID) error
 	}
+	loadStore interface {
+		MeasureRuns(ctx context.Context, runs []store.Acquired, limit int64) ([]int64, error)
+		HeldOperations(ctx context.Context, ids []protocol.OperationID) ([]protocol.OperationID, error)
+	}
 	stepStore interface {
 		ReportSteps(ctx context.Context, steps []store.StepReport) error
 	}
@@ -78,7 +81,7 @@ type adaptedStore struct {
 	shapes      shapeStore
 	reports     reportStore
 	steps       stepStore
-	load        taskstate.Source
+	load        loadStore
 	chunks      chunkStore
 	annotations annotationStore
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -109,9 +112,9 @@ func adaptStore(st Store) adaptedStore {
 	if s.reports, _ = st.(reportStore); s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
 	}
-	s.load, _ = st.(taskstate.Source)
+	s.load, _ = st.(loadStore)
 	if s.load == nil {
-		s.missing["Pool"] = "admission by bytes, and early parking of held calls"
+		s.missing["MeasureRuns, HeldOperations"] = "admission by bytes, and early parking of held calls"
 	}
 	s.steps, _ = st.(stepStore)
 	if s.steps == nil {
