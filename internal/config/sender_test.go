@@ -33,7 +33,7 @@ var harmless = map[string]string{
 		synchronous_commit pause_by_tenant`,
 	"they are credentials, which must rotate under open operations": `callback auth tls proxy secret_path_env secret_path_file env dir
 		server.auth server.tls server.proxy server.env server.dir server.args server.headers`,
-	"they shape a request that has the same key at the same service": `method headers params body content_type run_id incarnation epoch
+	"they shape a request that has the same key at the same service": `method headers params body form content_type run_id incarnation epoch
 		run_id_argument statement query.method query.headers query.params query.body query.content_type query.arguments
 		cancel.method cancel.headers cancel.params cancel.body cancel.content_type`,
 	"they read a response, and a correction must apply to open operations": `answers remote_id result remote_id_is_path replay_header poll

@@ -63,11 +63,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	if err != nil {
 		return unsendable(err, req.Attempt)
 	}
-	marks, err := a.callMarks(v)
-	if err != nil {
-		return a.redact(unsendable(err, req.Attempt))
-	}
-	hreq, err := a.call.build(v, a.known, marks)
+	hreq, err := a.buildCall(v, a.known)
 	if err != nil {
 		return a.redact(unsendable(err, req.Attempt))
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // checker collects configuration errors, each prefixed with its YAML key.
@@ -94,29 +93,6 @@ func (c *checker) headerName(key, name string) {
 	case ownHeader(name):
 		c.refuse(key, "%s belongs to the connection and cannot be set", name)
 	}
-}
-
-func (c *checker) paramList(key string, list []Param, allowed []string, name func(key, name string)) []param {
-	var out []param
-	for i, p := range list {
-		at := fmt.Sprintf("%s[%d]", key, i)
-		name(at+".name", p.Name)
-		made := param{name: p.Name, prefix: p.Prefix}
-		switch {
-		case p.ValueEnv == "" && p.ValueFile == "":
-			t, err := parseTemplate(p.Prefix+p.Value, always(asText), allowed...)
-			c.add(at+".value", err)
-			made.value = t
-		case p.Value != "" || p.ValueEnv != "" && p.ValueFile != "":
-			c.refuse(at, "has more than one of value, value_env and value_file")
-		default:
-			var err error
-			made.secret, err = secret.From(p.ValueEnv, p.ValueFile)
-			c.add(at, err)
-		}
-		out = append(out, made)
-	}
-	return out
 }
 
 // The key formats. Their output must never change. See protocol.ShortKey.

@@ -48,6 +48,7 @@ type endpoint struct {
 	body        *template // nil sends the operation's request unchanged
 	contentType string
 	form        bool
+	formFields  []param // replaces body
 
 	asks        bool            // set for requests other than the call
 	search      *verdict.Search // query only: locates the effect in a response
@@ -76,7 +77,7 @@ func compile(cfg *Config) (*spec, error) {
 	}
 	s.call = c.endpoint("", endpointConfig{
 		method: cfg.Method, url: cfg.URL, headers: cfg.Headers, params: cfg.Params,
-		body: cfg.Body, contentType: cfg.ContentType,
+		body: cfg.Body, form: cfg.Form, contentType: cfg.ContentType,
 		answers: cfg.Answers, remoteID: cfg.RemoteID, result: cfg.Result,
 	}, identity, callKinds())
 	if cfg.SecretPathEnv+cfg.SecretPathFile != "" {
@@ -180,7 +181,7 @@ func (c *checker) places(s *spec) {
 // bodyless reports whether the request has no body. A query never sends the operation's request,
 // because at the wrong URL that would cause the effect.
 func (e endpoint) bodyless() bool {
-	if e.body != nil {
+	if e.body != nil || e.formFields != nil {
 		return false
 	}
 	return e.asks || e.method == http.MethodGet || e.method == http.MethodHead || e.method == http.MethodDelete
@@ -247,7 +248,7 @@ func (c *checker) limits(cfg *Config) {
 
 type endpointConfig struct {
 	method, url, body, contentType, remoteID, result string
-	headers, params                                  []Param
+	headers, params, form                            []Param
 	answers                                          []Rule
 }
 
@@ -259,31 +260,27 @@ func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []strin
 		c.refuse(at+"method", "%q is not GET, HEAD, POST, PUT, PATCH or DELETE", cfg.method)
 	}
 	e.url = c.url(at+"url", cfg.url, allowed)
-	e.headers = c.paramList(at+"headers", cfg.headers, allowed, c.headerName)
-	e.params = c.paramList(at+"params", cfg.params, allowed, func(key, name string) {
-		if name == "" {
-			c.refuse(key, "is missing")
-		}
-	})
+	e.headers = c.paramList(at+"headers", cfg.headers, allowed, true)
+	e.params = c.paramList(at+"params", cfg.params, allowed, false)
+	e.formFields = c.paramList(at+"form", cfg.form, allowed, false)
 
-	place := inJSON
 	switch mediaType := strings.TrimSpace(strings.Split(cfg.contentType, ";")[0]); {
 	case mediaType == "application/json" || strings.HasSuffix(mediaType, "+json"):
-	case mediaType == "application/x-www-form-urlencoded":
-		e.form, place = true, always(asQuery)
-		if cfg.body == "" {
-			c.refuse(at+"body", "is missing: a form needs a body template")
+	case mediaType == formType:
+		e.form = true
+		if cfg.body == "" && e.formFields == nil {
+			c.refuse(at+"body", "is missing: a form needs a body template or form")
 		}
 	default:
-		c.refuse(at+"content_type", "%q is neither JSON nor application/x-www-form-urlencoded", cfg.contentType)
+		c.refuse(at+"content_type", "%q is neither JSON nor %s", cfg.contentType, formType)
+	}
+	if e.formFields != nil && (cfg.body != "" || !e.form) {
+		c.refuse(at+"form", "cannot be combined with body or a JSON content_type")
 	}
 	if cfg.body != "" {
-		t, err := parseTemplate(cfg.body, place, allowed...)
+		t, err := parseBody(cfg.body, e.form, allowed)
 		c.add(at+"body", err)
 		e.body = &t
-		if err == nil && !e.form && !json.Valid([]byte(sample(t))) {
-			c.refuse(at+"body", "is not JSON with values in place of its placeholders")
-		}
 	}
 
 	c.pointer(at+"result", cfg.result)
@@ -294,14 +291,25 @@ func (c *checker) endpoint(at string, cfg endpointConfig, allowed, kinds []strin
 	return e
 }
 
+const formType = "application/x-www-form-urlencoded"
+
+func parseBody(src string, form bool, allowed []string) (template, error) {
+	if form {
+		return parseTemplate(src, always(asQuery), allowed...)
+	}
+	t, err := parseJSONTemplate(src, allowed)
+	if err == nil && !json.Valid([]byte(sample(t))) {
+		err = errors.New("is not JSON with values in place of its placeholders")
+	}
+	return t, err
+}
+
 // sample fills a JSON template with dummy values that are valid in any position.
 func sample(t template) string {
 	var b strings.Builder
 	for _, p := range t.parts {
-		switch {
-		case p.expr == "":
-			b.WriteString(p.literal)
-		case p.escape == asJSON:
+		b.WriteString(p.literal)
+		if p.escape == asJSON {
 			b.WriteString(`""`)
 		}
 	}
@@ -309,9 +317,16 @@ func sample(t template) string {
 }
 
 func (e endpoint) uses(names ...string) bool {
-	if e.url.uses(names...) || e.body != nil && e.body.uses(names...) {
-		return true
+	return slices.ContainsFunc(e.templates(), func(t template) bool { return t.uses(names...) })
+}
+
+func (e endpoint) templates() []template {
+	list := []template{e.url}
+	if e.body != nil {
+		list = append(list, *e.body)
 	}
-	uses := func(p param) bool { return p.value.uses(names...) }
-	return slices.ContainsFunc(e.headers, uses) || slices.ContainsFunc(e.params, uses)
+	for _, p := range slices.Concat(e.headers, e.params, e.formFields) {
+		list = append(list, p.value)
+	}
+	return list
 }

@@ -26,8 +26,10 @@ type Config struct {
 	// Body is a template. Without one the body is the operation's request,
 	// byte for byte (and empty for GET, HEAD and DELETE).
 	Body string `yaml:"body"`
+	// Form lists the fields of a URL-encoded body, in place of Body.
+	Form []Param `yaml:"form"`
 	// ContentType of the body: application/json, another type that ends in
-	// +json, or application/x-www-form-urlencoded (which needs a Body).
+	// +json, or application/x-www-form-urlencoded (which needs a Body or Form).
 	ContentType string `yaml:"content_type"`
 
 	// OperationID and RunID are the locations of the IDs in the request.
@@ -86,7 +88,7 @@ type Config struct {
 	EvidenceHeaders []string `yaml:"evidence_headers"`
 }
 
-// Param is one header or query parameter.
+// Param is one header, query parameter or form field.
 type Param struct {
 	Name string `yaml:"name"`
 	// Prefix goes before the value, such as "Bearer ".
@@ -95,6 +97,10 @@ type Param struct {
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`
+	// Style and Explode encode an array or object as in OpenAPI. With a Style and no Name, each member of
+	// an object is sent under its own name.
+	Style   string `yaml:"style"`
+	Explode *bool  `yaml:"explode"`
 }
 
 // Place is a value's location in a request. Any combination of fields may be set.

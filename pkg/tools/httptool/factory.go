@@ -44,7 +44,7 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	}
 	errs := []error{
 		checkSecrets("headers", s.call.headers), checkSecrets("params", s.call.params),
-		a.connect(cfg),
+		checkSecrets("form", s.call.formFields), a.connect(cfg),
 	}
 	if s.call.secretPath != nil {
 		if _, err := s.call.secretPath(); err != nil {

@@ -187,6 +187,9 @@ func (cfg *Config) expand(c *checker) *Config {
 		q := *cfg.Query
 		out.Query = &q
 	}
+	if len(cfg.Form) > 0 {
+		out.ContentType = cmp.Or(out.ContentType, formType)
+	}
 	if p, ok := findPreset(cfg.Preset); ok {
 		p.fill(&out, c)
 	} else if cfg.Preset != "" {
@@ -270,5 +273,5 @@ func (cfg *Config) usesKey() bool {
 	const placeholder = "${" + exprKey + "}"
 	in := func(p Param) bool { return strings.Contains(p.Value, placeholder) }
 	return strings.Contains(cfg.URL, placeholder) || strings.Contains(cfg.Body, placeholder) ||
-		slices.ContainsFunc(cfg.Headers, in) || slices.ContainsFunc(cfg.Params, in)
+		slices.ContainsFunc(slices.Concat(cfg.Headers, cfg.Params, cfg.Form), in)
 }

@@ -45,6 +45,15 @@ func (s *spec) values(req tools.Request) (values, error) {
 	return v, nil
 }
 
+// buildCall builds the request that has the operation's effect.
+func (s *spec) buildCall(v values, known *secret.Redactor) (sendonce.Request, error) {
+	marks, err := s.callMarks(v)
+	if err != nil {
+		return sendonce.Request{}, err
+	}
+	return s.call.build(v, known, marks)
+}
+
 // build builds a request to e and adds marks to it. An error other than errUnfit may be temporary.
 func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonce.Request, error) {
 	req := sendonce.Request{Method: e.method, Header: make(http.Header)}
@@ -66,44 +75,14 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 		req.URL.Path = cmp.Or(req.URL.Path, "/")
 		req.URL = req.URL.JoinPath(path)
 	}
-	body, err := e.render(v)
+	body, err := e.render(v, known)
 	if err != nil {
-		return req, unfit("body", err)
+		return req, err
 	}
-
-	query := req.URL.RawQuery
-	addParam := func(name, value string) {
-		if query != "" {
-			query += "&"
-		}
-		query += url.QueryEscape(name) + "=" + url.QueryEscape(value)
+	if err := e.addHeaders(req.Header, v, known); err != nil {
+		return req, err
 	}
-	inherited := len(e.headers) - e.ownHeaders
-	for i, p := range e.headers {
-		if i < inherited && slices.ContainsFunc(e.headers[inherited:], func(own param) bool { return strings.EqualFold(own.name, p.name) }) {
-			continue
-		}
-		value, err := e.fill(p, v, known)
-		if err != nil {
-			return req, err
-		}
-		if !httpclient.Sendable(value) {
-			return req, unfit("header "+p.name, httpclient.ErrUnsendable)
-		}
-		req.Header.Add(p.name, value)
-	}
-	for name, value := range map[string]string{"Accept": "application/json", "User-Agent": "leasehold"} {
-		if req.Header[name] == nil {
-			req.Header.Set(name, value)
-		}
-	}
-	for _, p := range e.params {
-		value, err := e.fill(p, v, known)
-		if err != nil {
-			return req, err
-		}
-		addParam(p.name, value)
-	}
+	params := slices.Clip(e.params)
 	for _, m := range marks {
 		if m.place.Header != "" {
 			if !httpclient.Sendable(m.value) {
@@ -112,11 +91,14 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 			req.Header.Set(m.place.Header, m.value)
 		}
 		if m.place.Param != "" {
-			addParam(m.place.Param, m.value)
+			params = append(params, param{name: m.place.Param, value: template{parts: []part{{literal: m.value}}}})
 		}
 		token := quote(m.value)
 		if m.number {
 			token = json.RawMessage(m.value)
+		}
+		if len(body) == 0 && m.place.Field+m.place.Pointer != "" {
+			body = []byte("{}") // an optional body was omitted
 		}
 		if m.place.Field != "" {
 			if body, err = addField(body, m.place.Field, token); err != nil {
@@ -129,20 +111,37 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 			}
 		}
 	}
-	req.URL.RawQuery = query
-	if len(body) > 0 {
+	if len(body) > 0 || e.formFields != nil {
 		req.Header.Set("Content-Type", e.contentType)
 		req.Body = body
 	}
-	return req, nil
+	req.URL.RawQuery, err = encodeParams(req.URL.RawQuery, params, v, known)
+	return req, err
 }
 
-func (e endpoint) fill(p param, v values, known *secret.Redactor) (string, error) {
-	value, err := p.render(v, known)
-	if err != nil && p.secret == nil {
-		return "", unfit(p.name, err)
+func (e endpoint) addHeaders(header http.Header, v values, known *secret.Redactor) error {
+	inherited := len(e.headers) - e.ownHeaders
+	for i, p := range e.headers {
+		if i < inherited && slices.ContainsFunc(e.headers[inherited:], func(own param) bool { return strings.EqualFold(own.name, p.name) }) {
+			continue
+		}
+		pairs, err := p.pairs(v, known)
+		if err != nil {
+			return err
+		}
+		for _, one := range pairs {
+			if !httpclient.Sendable(one.value) {
+				return unfit("header "+p.name, httpclient.ErrUnsendable)
+			}
+			header.Add(p.name, one.value)
+		}
 	}
-	return value, err
+	for name, value := range map[string]string{"Accept": "application/json", "User-Agent": "leasehold"} {
+		if header[name] == nil {
+			header.Set(name, value)
+		}
+	}
+	return nil
 }
 
 // mark is a value, such as an ID or key, and its location in the request.
@@ -182,18 +181,25 @@ func (s *spec) queryMarks(v values) []mark {
 	return list
 }
 
-func (e endpoint) render(v values) ([]byte, error) {
-	if e.body != nil {
-		text, err := e.body.render(v)
-		if err == nil && !e.form && !json.Valid([]byte(text)) {
-			err = errors.New("is not JSON once its placeholders are filled in")
-		}
+// render returns the body.
+func (e endpoint) render(v values, known *secret.Redactor) ([]byte, error) {
+	switch {
+	case e.formFields != nil:
+		text, err := encodeParams("", e.formFields, v, known)
 		return []byte(text), err
-	}
-	if e.bodyless() {
+	case e.bodyless():
 		return nil, nil
+	case e.body == nil:
+		return v.request, nil
 	}
-	return v.request, nil
+	text, err := e.body.withoutOmitted(v).render(v)
+	if err == nil && text != "" && !e.form && !json.Valid([]byte(text)) {
+		err = errors.New("is not JSON once its placeholders are filled in")
+	}
+	if err != nil {
+		return nil, unfit("body", err)
+	}
+	return []byte(text), nil
 }
 
 var errFieldTaken = errors.New("the request has a member of this name already")

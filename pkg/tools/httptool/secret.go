@@ -10,26 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
-// param is a validated header or query parameter.
-type param struct {
-	name   string
-	prefix string
-	value  template
-	secret secret.Source // nil for a template
-}
-
-func (p param) render(v values, known *secret.Redactor) (string, error) {
-	if p.secret == nil {
-		return p.value.render(v)
-	}
-	value, err := p.secret()
-	if err != nil {
-		return "", err
-	}
-	known.Learn(value)
-	return p.prefix + value, nil
-}
-
 // checkSecrets reads each secret, so that errors appear at start-up instead of at the first
 // operation.
 func checkSecrets(section string, list []param) error {

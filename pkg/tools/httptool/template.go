@@ -19,6 +19,8 @@ type part struct {
 	literal string
 	expr    string // "" for a literal
 	escape  escape
+	// optional is set for ${?request/...}. In a JSON object, literal is then the member's name and colon.
+	optional bool
 }
 
 // escape selects how a value is encoded.
@@ -62,6 +64,14 @@ func inJSON(before string) escape {
 
 // parseTemplate parses src, which may use only the allowed placeholders.
 func parseTemplate(src string, place placement, allowed ...string) (template, error) {
+	t, err := parseWithOptional(src, place, allowed)
+	if err == nil && t.hasOptional() {
+		err = errors.New("optional placeholders work only in params, headers, form and a JSON body")
+	}
+	return t, err
+}
+
+func parseWithOptional(src string, place placement, allowed []string) (template, error) {
 	var t template
 	var before strings.Builder
 	literal := func(s string) {
@@ -86,10 +96,14 @@ func parseTemplate(src string, place placement, allowed ...string) (template, er
 		if !closed {
 			return t, fmt.Errorf("placeholder %q has no closing brace", src[i:])
 		}
+		optional := strings.HasPrefix(expr, "?"+exprRequest+"/")
+		if optional {
+			expr = expr[1:]
+		}
 		if err := checkExpr(expr, allowed); err != nil {
 			return t, err
 		}
-		t.parts = append(t.parts, part{expr: expr, escape: place(before.String())})
+		t.parts = append(t.parts, part{expr: expr, escape: place(before.String()), optional: optional})
 		src = rest
 	}
 }
@@ -135,8 +149,8 @@ func (t template) uses(names ...string) bool {
 func (t template) render(v values) (string, error) {
 	var b strings.Builder
 	for _, p := range t.parts {
+		b.WriteString(p.literal)
 		if p.expr == "" {
-			b.WriteString(p.literal)
 			continue
 		}
 		s, err := v.write(p)
