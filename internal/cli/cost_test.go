@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/console"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -218,6 +219,21 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	}
 	if name := "run list --workflow none"; !large[name].exceeds(small[name]) {
 		t.Errorf("a full scan was not detected: %+v, then %+v", small[name], large[name])
+	}
+	if _, err := rules.On(m.Worker.Pool()).NewProcess("worker", rules.Report{Role: "worker", Edition: 2}).Report(t.Context(), time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	for name := range growing {
+		before := m.total()
+		_, output := m.send(name)
+		after := m.total()
+		c := cost{after.buffers - before.buffers, after.rows - before.rows}
+		if c.exceeds(small[name]) || !strings.Contains(output, "older rows were not searched") {
+			t.Errorf("%s under edition 2: %+v, and %+v with ten times the history:\n%.500s", name, small[name], c, output)
+		}
+	}
+	if _, output := m.send("run list --workflow old --all"); !strings.Contains(output, "h-7001") {
+		t.Errorf("--all stopped at the scan limit:\n%.500s", output)
 	}
 }
 

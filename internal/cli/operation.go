@@ -49,9 +49,7 @@ func (e *env) operationList() *cobra.Command {
 				filter.AssignedTo = e.actor
 			}
 			filter.Awake = !asleep
-			list, err := readList(e, p, control.OperationCursor, func(page store.Page) ([]store.OperationView, error) {
-				return st.ListOperations(ctx, filter, page)
-			})
+			list, err := searchList(ctx, e, st, p, filter, control.OperationCursor, st.ListOperations, (*control.Service).ScanOperations)
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -24,9 +25,26 @@ func (p *pageFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.before, "before", "", "only rows created before this time (RFC 3339)")
 }
 
-// readList reads the rows that the flags select. If more follow, it prints their cursor to
-// standard error.
+// readList is readPages for a list that fills its page.
 func readList[T any](e *env, p pageFlags, position func(T) store.Cursor, list func(store.Page) ([]T, error)) ([]T, error) {
+	return readPages(e, p, func(page store.Page) (control.Page[T], error) { return control.ReadPage(page, position, list) })
+}
+
+// searchList reads a list whose filter may have no index. Under edition 2 a page ends at the scan limit,
+// as in the API. Released scripts rely on a full page, which can take a scan of the whole history.
+func searchList[F, T any](ctx context.Context, e *env, l ledger, p pageFlags, filter F, position func(T) store.Cursor,
+	list func(context.Context, F, store.Page) ([]T, error),
+	scan func(*control.Service, context.Context, F, store.Page) (control.Page[T], error),
+) ([]T, error) {
+	if service, direct := l.(*control.Service); direct && service.Edition(ctx) >= 2 {
+		return readPages(e, p, func(page store.Page) (control.Page[T], error) { return scan(service, ctx, filter, page) })
+	}
+	return readList(e, p, position, func(page store.Page) ([]T, error) { return list(ctx, filter, page) })
+}
+
+// readPages reads the rows that the flags select. If more follow, it prints their cursor to
+// standard error.
+func readPages[T any](e *env, p pageFlags, read func(store.Page) (control.Page[T], error)) ([]T, error) {
 	before, err := time.Parse(time.RFC3339Nano, p.before)
 	if err != nil && p.before != "" {
 		return nil, usageError{fmt.Errorf("--before must be a time such as 2026-12-01T12:00:00Z, got %q", p.before)}
@@ -40,13 +58,17 @@ func readList[T any](e *env, p pageFlags, position func(T) store.Cursor, list fu
 	}
 	rows := []T{}
 	for {
-		page, err := control.ReadPage(next, position, list)
+		page, err := read(next)
 		rows, next.After = append(rows, page.Items...), page.Next
 		if err != nil || page.Next.IsZero() {
 			return rows, err
 		}
 		if !p.all {
-			e.say("more rows follow: use --all, or --cursor %s", store.FormatCursor(page.Next))
+			more := "more rows follow"
+			if page.Partial {
+				more = "older rows were not searched"
+			}
+			e.say("%s: use --all, or --cursor %s", more, store.FormatCursor(page.Next))
 			return rows, nil
 		}
 	}

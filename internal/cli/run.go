@@ -40,7 +40,7 @@ func (e *env) runList() *cobra.Command {
 			if stuck.given() {
 				return e.listStuck(ctx, st, stuck, filter.RunQuery, p)
 			}
-			list, err := readList(e, p, control.RunCursor, func(page store.Page) ([]store.RunView, error) { return st.ListRuns(ctx, filter.Filter(), page) })
+			list, err := searchList(ctx, e, st, p, filter.Filter(), control.RunCursor, st.ListRuns, (*control.Service).ScanRuns)
 			if err != nil {
 				return err
 			}

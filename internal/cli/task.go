@@ -30,7 +30,7 @@ func (e *env) taskList() *cobra.Command {
 		Use: "list", Short: "List tasks, newest first", Example: `  leasehold task list --label team=billing --limit 10`,
 		Args: noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
-			list, err := readList(e, p, control.TaskCursor, func(page store.Page) ([]store.TaskView, error) { return st.FindTasks(ctx, filter, page) })
+			list, err := searchList(ctx, e, st, p, filter, control.TaskCursor, st.FindTasks, (*control.Service).Tasks)
 			if err != nil {
 				return err
 			}

@@ -47,13 +47,14 @@ func (s *Service) Operations(ctx context.Context, f store.OperationFilter, p sto
 		return s.scopedOperations(ctx, f, p)
 	}
 	if f != (store.OperationFilter{Status: f.Status, Tool: f.Tool}) || !p.Before.IsZero() {
-		return s.scanOperations(ctx, f, p)
+		return s.ScanOperations(ctx, f, p)
 	}
 	page, err := s.store.BrowseOperations(ctx, store.OperationQuery{Status: f.Status, Tool: f.Tool, After: p.After, Limit: min(p.Limit, maxBrowsed)})
 	return Page[store.OperationView]{page.Operations, page.Next, page.Partial}, err
 }
 
-func (s *Service) scanOperations(ctx context.Context, f store.OperationFilter, p store.Page) (Page[store.OperationView], error) {
+// ScanOperations is ListOperations at a bounded cost. It is not limited to the caller's tenants.
+func (s *Service) ScanOperations(ctx context.Context, f store.OperationFilter, p store.Page) (Page[store.OperationView], error) {
 	page, err := scanPage(p, OperationCursor, func(p store.Page) ([]store.OperationView, store.Cursor, error) {
 		return s.store.ScanOperations(ctx, f, p)
 	})

@@ -57,3 +57,9 @@ func (s *Service) requireCallRules(ctx context.Context, tool Tool) error {
 	}
 	return err
 }
+
+// Edition returns the fleet's edition, or 0 if it has never been read.
+func (s *Service) Edition(ctx context.Context) int {
+	inForce, _ := s.rules.Recent(ctx)
+	return inForce.Edition
+}

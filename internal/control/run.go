@@ -87,11 +87,15 @@ func (s *Service) Runs(ctx context.Context, q RunQuery) (Page[store.RunView], er
 		page, err := s.BrowseRuns(ctx, q.RunQuery)
 		return Page[store.RunView]{page.Runs, page.Next, page.Partial}, err
 	}
-	f := q.Filter()
+	return s.ScanRuns(ctx, q.Filter(), store.Page{Limit: q.Limit, Before: q.Before, After: q.After})
+}
+
+// ScanRuns is ListRuns at a bounded cost. It is not limited to the caller's tenants.
+func (s *Service) ScanRuns(ctx context.Context, f store.RunFilter, p store.Page) (Page[store.RunView], error) {
 	if err := checkLabels(f.Labels); err != nil {
 		return Page[store.RunView]{}, err
 	}
-	page, err := scanPage(store.Page{Limit: q.Limit, Before: q.Before, After: q.After}, RunCursor,
+	page, err := scanPage(p, RunCursor,
 		func(p store.Page) ([]store.RunView, store.Cursor, error) { return s.store.ScanRuns(ctx, f, p) })
 	if err == nil {
 		page.Items, err = s.maskRuns(ctx, page.Items)

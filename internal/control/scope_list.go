@@ -148,7 +148,7 @@ func (s *Service) scopedOperations(ctx context.Context, f store.OperationFilter,
 		return Page[store.OperationView]{}, ignoreAbsent(err)
 	}
 	return scopedList[store.OperationView]{
-		read:     func(p store.Page) (Page[store.OperationView], error) { return s.scanOperations(open, f, p) },
+		read:     func(p store.Page) (Page[store.OperationView], error) { return s.ScanOperations(open, f, p) },
 		keep:     keepTenants(tenants, func(o store.OperationView) string { return tenantOf(o.OperationID) }),
 		position: OperationCursor, lastID: lastName,
 	}.page(p)
