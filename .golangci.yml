@@ -264,6 +264,7 @@ linters:
           list-mode: lax
           files: ["${base-path}/internal/rules/**", "!$test"]
           allow:
+            - github.com/leasehold/leasehold/internal/schemas
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/pkg/backoff
             - github.com/leasehold/leasehold/pkg/protocol

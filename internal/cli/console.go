@@ -205,6 +205,7 @@ func (e *env) consoleTools(cfg *config.Config) ([]control.Tool, error) {
 	list := make([]control.Tool, 0, len(cfg.Tools))
 	for _, t := range cfg.Tools {
 		tool := control.NewTool(t, promises[t.Name])
+		tool.Rules = cfg.ReportedRules(t, tool.Capabilities)
 		tool.Recovery = recoveryOf(tool.Capabilities).String()
 		list = append(list, tool)
 	}

@@ -106,12 +106,18 @@ func (e *env) operationShow() *cobra.Command {
 					Choices []choice               `json:"choices"`
 				}{o, events, may})
 			}
-			return e.printOperation(o, events, may)
+			var preview control.Preview
+			if service, direct := st.(*control.Service); direct {
+				if preview, err = service.PreviewOperation(ctx, o); err != nil {
+					return err
+				}
+			}
+			return e.printOperation(o, preview, events, may)
 		}),
 	}
 }
 
-func (e *env) printOperation(o store.OperationView, events []store.OperationEvent, may []choice) error {
+func (e *env) printOperation(o store.OperationView, preview control.Preview, events []store.OperationEvent, may []choice) error {
 	if err := e.printPairs(nil, []pair{
 		{"operation", string(o.OperationID)},
 		{"task", string(o.TaskID)},
@@ -136,6 +142,8 @@ func (e *env) printOperation(o store.OperationView, events []store.OperationEven
 		{"remote id", o.RemoteID},
 		{"archived", stampOf(o.ArchivedAt)},
 		{"request", string(o.Request)},
+		{"will send", preview.HTTP},
+		{"warning", strings.Join(preview.Warnings(), "\n")},
 		{"result", string(o.Result)},
 		{"repeats", string(o.Repeats)},
 		{"follows", string(o.Follows)},

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"encoding/json"
 	"net/url"
 	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 var secretName = regexp.MustCompile(
@@ -102,3 +105,26 @@ func maskQuery(raw string) string {
 	}
 	return strings.Join(pairs, "&")
 }
+
+// MaskCall masks the values with the name of a secret in an HTTP request, and returns its masked body.
+// Such a value may stand in the configuration file, which an approver cannot read.
+func MaskCall(address *url.URL, header map[string][]string, body []byte) string {
+	address.RawQuery = maskQuery(address.RawQuery)
+	for name := range header {
+		if secretKey(name) || secretHeader.MatchString(name) && name != "Idempotency-Key" {
+			header[name] = []string{masked}
+		}
+	}
+	shown, err := protocol.ReplaceEach(body, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
+		if value[0] == '"' && secretKey(pointer[strings.LastIndexByte(pointer, '/')+1:]) {
+			return json.RawMessage(`"` + masked + `"`), nil
+		}
+		return nil, nil
+	})
+	if err != nil {
+		return maskQuery(string(body)) // it is a form
+	}
+	return string(shown)
+}
+
+var secretHeader = regexp.MustCompile(`(?i)auth|key|signature`)

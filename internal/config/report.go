@@ -20,7 +20,10 @@ func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]
 	r := rules.Report{Role: string(role), Edition: c.Edition, Tools: map[string]rules.Tool{}, Senders: map[string]rules.Sender{}}
 	var err error
 	for _, t := range c.Tools {
-		own := t.Rules(capabilities[t.Name])
+		own := c.ReportedRules(t, capabilities[t.Name])
+		if role == RoleDispatcher {
+			own.Mapping = t.Mapping(factories)
+		}
 		switch {
 		case role == RoleWorker && own.OnceWithinMS > 0:
 			own.IntentSealing, err = c.intentSealing(ctx, own)
@@ -39,7 +42,16 @@ func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]
 	return r, err
 }
 
-// Rules returns the rules of a tool that every role reports.
+// ReportedRules returns the rules of a tool that every role reports.
+func (c *Config) ReportedRules(t Tool, capabilities tools.Capabilities) rules.Tool {
+	r := t.Rules(capabilities)
+	if c.Edition >= 2 && t.InputSchema != "" {
+		r.InputSchema, r.ChecksInput = string(t.InputSchema.JSON()), true
+	}
+	return r
+}
+
+// Rules returns the rules of a tool that do not depend on the edition.
 func (t Tool) Rules(c tools.Capabilities) rules.Tool {
 	r := rules.Tool{
 		Approval: c.Approval, SeparateApprover: c.SeparateApprover, SecondPerson: c.SecondPerson,

@@ -55,6 +55,23 @@ func (t Tool) sender(c tools.Capabilities, factories []tools.Factory) (rules.Sen
 	return s, nil
 }
 
+// Mapping returns a digest of the settings that turn a request into an HTTP call, or "" for another kind of tool.
+// It leaves out where secrets are read from, which may differ between roles.
+func (t Tool) Mapping(factories []tools.Factory) string {
+	settings, err := Settings(t, factories)
+	if err != nil || t.Kind != "http" || t.Config == nil {
+		return ""
+	}
+	names := []string{"preset", "method", "body", "content_type", "marks"}
+	for _, list := range []string{"headers", "params", "form"} {
+		names = append(names, list+".name", list+".prefix", list+".value", list+".style", list+".explode")
+	}
+	digest := sha256.New()
+	fmt.Fprintln(digest, scalarUnder(t.Config, "url"))
+	writeSettings(digest, reflect.ValueOf(settings), "", names)
+	return hex.EncodeToString(digest.Sum(nil)[:8])
+}
+
 var urlOrigin = regexp.MustCompile(`^[^/]*//[^/?#]*`)
 
 // writeSettings writes the named settings that have a value. The digest of this text is stored with
@@ -63,6 +80,8 @@ func writeSettings(w io.Writer, v reflect.Value, path string, names []string) {
 	named := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(path+".", name+".") })
 	switch {
 	case !v.IsValid() || v.IsZero():
+	case named && v.Type() == reflect.TypeFor[*bool](): // false differs from unset
+		fmt.Fprintln(w, path, v.Elem())
 	case v.Kind() == reflect.Pointer:
 		writeSettings(w, v.Elem(), path, names)
 	case v.Kind() == reflect.Slice:

@@ -18,7 +18,7 @@ import (
 // Every setting of a tool is in one of these classes, or in contractSettings. A setting includes those below it.
 const (
 	// reportedRules go into rules.Tool.
-	reportedRules = `formerly expose repeat data capabilities.approval capabilities.separate_approver capabilities.second_person
+	reportedRules = `formerly input_schema expose repeat data capabilities.approval capabilities.separate_approver capabilities.second_person
 		capabilities.once_within capabilities.intent_key capabilities.resource_key capabilities.sets_state`
 	// The SQL function promises_less compares contractCapabilities with an operation's.
 	contractCapabilities = `kind trust_annotations capabilities.class capabilities.read_only capabilities.retention capabilities.max_request
@@ -28,7 +28,7 @@ const (
 // harmless has the settings that two processes may differ in, by reason.
 var harmless = map[string]string{
 	"they select an entry, which has its own report": "name config overrides exclude",
-	"they are displayed":                             "description input_schema card evidence_headers",
+	"they are displayed":                             "description card evidence_headers",
 	"they limit load or time": `slots rate fleet timeout connect_timeout keep_alive max_answer http2 connections grace server.max_answer
 		synchronous_commit pause_by_tenant`,
 	"they are credentials, which must rotate under open operations": `callback auth tls proxy secret_path_env secret_path_file env dir

@@ -91,6 +91,9 @@ func (c *Console) effects(q *request, list []inboxRow) error {
 			i.Request = request
 			t := c.toolOf(i.Tool)
 			list[n].Effect = t.effect(i.OperationView, t.Capabilities)
+			if i.Waiting == store.WaitingApproval {
+				list[n].Warnings = c.Control.CallWarnings(i.OperationView)
+			}
 			if i.Waiting == store.WaitingApproval && t.Card.Summary == "" {
 				list[n].Arguments = request
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -38,6 +39,8 @@ type cardPage struct {
 	Conversation *transcript
 	// Undo is set if a compensation has stopped at this operation.
 	Undo *store.EffectView
+	// Preview is empty once the operation has been sent.
+	Preview control.Preview
 }
 
 // Repeatable reports whether the page offers to allow a repeat. An archived holder has no
@@ -125,6 +128,9 @@ func (c *Console) operation(q *request) error {
 		p.Conversation = newTranscript(p.Run, steps)
 	}
 	if p.Undo, err = c.undoOf(q, o); err != nil {
+		return err
+	}
+	if p.Preview, err = c.Control.PreviewOperation(ctx, o); err != nil {
 		return err
 	}
 	p.Effect = tool.effect(o, p.Promises)

@@ -28,6 +28,7 @@ type inboxRow struct {
 	Effect string
 	// Arguments is the masked request of an approval, unless the tool's card has a summary.
 	Arguments []byte
+	Warnings  []string
 	Due       due
 	// Seen encodes the displayed row for bulk triage.
 	Seen string

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -29,6 +30,11 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 		return nil, err
 	}
 	if err := s.requireDataRules(ctx, cfg, op, "request"); err != nil {
+		return nil, err
+	}
+	if err := s.rules.CheckRequest(ctx, op.Tool, "", body, false); errors.Is(err, protocol.ErrInvalid) {
+		return nil, &protocol.FieldError{Field: "request", Err: err}
+	} else if err != nil {
 		return nil, err
 	}
 	sealer, err := cfg.Sealer(ctx)

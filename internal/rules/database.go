@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -32,10 +33,14 @@ type Database struct {
 	mu     sync.Mutex // guards the fields below
 	recent InForce
 	readAt time.Time
+	// compiled has the input schemas that were used, by their text.
+	compiled map[string]*schemas.Schema
 }
 
 // On returns the Database behind a store's pool.
-func On(pool *pgxpool.Pool) *Database { return &Database{pool: pool} }
+func On(pool *pgxpool.Pool) *Database {
+	return &Database{pool: pool, compiled: map[string]*schemas.Schema{}}
+}
 
 // queryValue returns the single value of a query.
 func queryValue[T any](ctx context.Context, d *Database, action, sql string, args pgx.NamedArgs) (value T, err error) {

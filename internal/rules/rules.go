@@ -35,6 +35,11 @@ type Tool struct {
 	IntentSealing string `json:"intent_sealing,omitempty"`
 	// Sender is [Sender.Contract]. It is reported for display, and is never in force.
 	Sender string `json:"sender,omitempty"`
+	// InputSchema is reported under edition 2. It is too large for the rules in force, which have only ChecksInput.
+	InputSchema string `json:"input_schema,omitempty"`
+	ChecksInput bool   `json:"checks_input,omitempty"`
+	// Mapping is a digest of the settings with which a dispatcher builds a request. It is never in force.
+	Mapping string `json:"mapping,omitempty"`
 	// KeysChangedAt is when a key or once_within last came into force. It is not reported.
 	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"`
 }
@@ -55,6 +60,7 @@ func (t Tool) String() string {
 	add(t.ResourceKey != "", "resource_key "+t.ResourceKey)
 	add(t.SetsState, "sets_state")
 	add(t.Formerly != "", "formerly "+t.Formerly)
+	add(t.ChecksInput, "input_schema")
 	add(t.Repeat != "", "repeat "+t.Repeat)
 	for _, f := range t.Protected {
 		list = append(list, f.Action+" "+f.Part+f.Field)

@@ -1,4 +1,4 @@
-// Package schemas checks a model's JSON against a JSON Schema, with errors of one line that the model can act on.
+// Package schemas checks JSON against a JSON Schema, with errors of one line that a model or a user can act on.
 package schemas
 
 import (
@@ -60,6 +60,10 @@ func describeViolation(err error) string {
 	for i, cause := range invalid.Causes {
 		causes[i] = describeViolation(cause)
 	}
+	return joinCauses(causes)
+}
+
+func joinCauses(causes []string) string {
 	text := strings.Join(causes, "; ")
 	if len(text) > maxErrorBytes {
 		return strings.ToValidUTF8(text[:maxErrorBytes], "") + " …"

@@ -1,7 +1,9 @@
 package worker
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -117,6 +119,15 @@ func (e *execution) AwaitRules(tool string) error {
 		return err
 	}
 	return s.parkForTool(s.ctx, tool)
+}
+
+// CheckRequest applies a tool's input_schema. It parks the run if the schemas in force cannot be read.
+func (e *execution) CheckRequest(tool string, request json.RawMessage, draft bool) error {
+	err := rules.CheckRequest(e.session.Load().worker.alive, tool, request, draft)
+	if err == nil || errors.Is(err, protocol.ErrInvalid) {
+		return err
+	}
+	return cmp.Or(e.AwaitWorker(missing.Need{Tool: tool}), err)
 }
 
 // AwaitWorker parks the run for a local step that needs what this worker lacks.

@@ -91,6 +91,9 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.checkNewCall(c); err != nil {
 			return err
 		}
+		if err := b.checkInput(c.intent); err != nil {
+			return err
+		}
 	}
 	if len(missing) > 0 && ctx.Err() != nil {
 		return context.Cause(ctx)

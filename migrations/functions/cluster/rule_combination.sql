@@ -29,6 +29,7 @@ BEGIN
       'approval', bool_or((r.rules -> 'approval')::boolean),
       'separate_approver', bool_or((r.rules -> 'separate_approver')::boolean),
       'second_person', bool_or((r.rules -> 'second_person')::boolean),
+      'checks_input', bool_or((r.rules -> 'checks_input')::boolean),
       'sets_state', nullif(bool_and(r.rules ? 'sets_state') FILTER (WHERE r.rules ? 'once_within_ms'), false),
       'once_within_ms', max((r.rules -> 'once_within_ms')::bigint),
       'repeat', (array_agg(r.rules ->> 'repeat' ORDER BY array_position('{never,approve,allow}', r.rules ->> 'repeat')))[1],
@@ -44,7 +45,7 @@ END $$;
 -- required_capabilities is the part of the rules that the ledger applies to an operation.
 CREATE OR REPLACE FUNCTION leasehold.required_capabilities(p_rules jsonb) RETURNS jsonb
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT (p_rules - '{repeat,protected,intent_sealing,sets_state}'::text[]) || jsonb_strip_nulls(jsonb_build_object('hidden', jsonb_object_agg(h.part, h.fields)))
+  SELECT (p_rules - '{repeat,protected,intent_sealing,sets_state,checks_input}'::text[]) || jsonb_strip_nulls(jsonb_build_object('hidden', jsonb_object_agg(h.part, h.fields)))
   FROM (SELECT f.part, jsonb_agg(f.field ORDER BY f.field) AS fields
         FROM jsonb_to_recordset(p_rules -> 'protected') AS f(part text, field text, action text)
         WHERE f.action = 'omit-from-logs' GROUP BY f.part) h
@@ -101,16 +102,18 @@ BEGIN
       SELECT o.rules FROM rule_reports o JOIN process_reports x USING (process_id) WHERE o.subject = r.subject AND x.expires_at > now()
       ORDER BY x.role = p.role DESC, x.started_at DESC LIMIT 1) newest
     CROSS JOIN LATERAL (
-      SELECT CASE WHEN p.expires_at <= now() THEN newest.rules - 'sender'
+      SELECT CASE WHEN p.expires_at <= now() THEN newest.rules - '{sender,mapping}'::text[]
                   ELSE (SELECT t.rules FROM tool_rules t WHERE t.tool_name = r.subject) || coalesce((
-                    SELECT jsonb_build_object('sender', o.rules -> 'sender') FROM rule_reports o JOIN process_reports x USING (process_id)
-                    WHERE o.subject = r.subject AND x.expires_at > now() AND o.rules ? 'sender' ORDER BY x.started_at DESC LIMIT 1), '{}') END
+                    SELECT jsonb_object_agg(k.name, v.value) FROM unnest('{sender,input_schema}'::text[]) AS k(name), LATERAL (
+                      SELECT o.rules -> k.name AS value FROM rule_reports o JOIN process_reports x USING (process_id)
+                      WHERE o.subject = r.subject AND x.expires_at > now() AND o.rules ? k.name ORDER BY x.started_at DESC LIMIT 1) v), '{}') END
       OFFSET 0) other(rules)
     CROSS JOIN LATERAL (
       SELECT CASE WHEN r.subject = '(retention)' THEN CASE WHEN r.rules <> newest.rules THEN ARRAY['retention'] END
-                  -- Not every role reports these three.
+                  -- Not every role reports these.
                   ELSE ARRAY(SELECT m.name FROM unnest(differing_members(r.rules, other.rules)) AS m(name)
-                             WHERE m.name NOT IN ('sender','repeat','intent_sealing') OR (r.rules ? m.name AND other.rules ? m.name)) END
+                             WHERE m.name NOT IN ('sender','mapping','repeat','intent_sealing','checks_input')
+                                OR (r.rules ? m.name AND other.rules ? m.name)) END
       OFFSET 0) d(settings)
     WHERE (p_process IS NULL OR p.process_id = p_process) AND d.settings <> '{}' ORDER BY 1, 2, 3 LIMIT 500;
 END $$;
@@ -126,6 +129,13 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
   FROM tool_rules t
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.rules_in_force TO leasehold_worker, leasehold_operator, leasehold_auditor;
+
+-- reported_values returns each value that a member has in the reports of a tool.
+CREATE OR REPLACE FUNCTION leasehold.reported_values(p_tool text, p_member text) RETURNS text[]
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT ARRAY(SELECT DISTINCT r.rules ->> p_member FROM rule_reports r WHERE r.subject = p_tool AND r.rules ? p_member ORDER BY 1)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
 -- reported_retention returns each distinct retention that reconcilers have reported, as the arguments of a pass.
 -- It binds only the actor 'reconciler', by which released reconcilers are known too. An operator's command has its own rules.

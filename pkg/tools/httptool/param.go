@@ -88,7 +88,7 @@ func (c *checker) style(at string, p param) {
 // pairs returns what p adds to a request. An error other than errUnfit may be temporary.
 func (p param) pairs(v values, known *secret.Redactor) ([]pair, error) {
 	if p.secret != nil {
-		value, err := p.secret()
+		value, err := v.read(p.secret)
 		if err != nil {
 			return nil, err
 		}
@@ -108,6 +108,9 @@ func (p param) pairs(v values, known *secret.Redactor) ([]pair, error) {
 	expr := p.value.parts[0].expr
 	token, err := v.token(expr)
 	if err == nil && p.name == "" && token[0] != '{' {
+		if v.preview && string(token) == hiddenToken {
+			return []pair{{hidden, hidden}}, nil
+		}
 		err = errors.New("is not an object")
 	}
 	if err != nil {

@@ -66,7 +66,7 @@ func (e endpoint) build(v values, known *secret.Redactor, marks []mark) (sendonc
 		return req, unfit("url", err)
 	}
 	if e.secretPath != nil {
-		path, err := e.secretPath()
+		path, err := v.read(e.secretPath)
 		if err != nil {
 			return req, err
 		}

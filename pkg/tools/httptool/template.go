@@ -190,6 +190,8 @@ type values struct {
 	request json.RawMessage
 	// remoteIDIsPath keeps the slashes of ${remote_id} in a path.
 	remoteIDIsPath bool
+	// preview reads no secret, and accepts a masked request.
+	preview bool
 }
 
 var (
@@ -241,6 +243,9 @@ func escapePath(segments []string) (string, error) {
 
 func (v values) token(expr string) (json.RawMessage, error) {
 	name, pointer, _ := cutPointer(expr)
+	if name == exprRequest && v.preview {
+		return lookupMasked(v.request, pointer)
+	}
 	if name == exprRequest {
 		return protocol.Lookup(v.request, pointer)
 	}

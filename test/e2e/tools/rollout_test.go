@@ -50,7 +50,7 @@ func TestNewIntentKeyHoldsTheCallOfAnEarlierTask(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	start := func(capabilities string) *lab.Process {
-		const config = `tools: [{name: pay, kind: http, config: {url: "http://127.0.0.1:1", timeout: 1s, capabilities: {%s}}}]`
+		const config = `{http: {listen: "127.0.0.1:0"}, tools: [{name: pay, kind: http, config: {url: "http://127.0.0.1:1", timeout: 1s, capabilities: {%s}}}]}`
 		return w.Start("worker", lab.WithFile(w.File(fmt.Sprintf(config, capabilities)))).Ready()
 	}
 	old := start("")

@@ -1,0 +1,79 @@
+package rules
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// -- name: ReportedValues
+const reportedValuesSQL = `SELECT leasehold.reported_values(@tool, @member)`
+
+func (d *Database) reported(ctx context.Context, tool, member string) ([]string, error) {
+	return queryValue[[]string](ctx, d, "read the reported "+member, reportedValuesSQL, pgx.NamedArgs{"tool": tool, "member": member})
+}
+
+// MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own.
+func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
+	list, err := d.reported(ctx, tool, "mapping")
+	return slices.ContainsFunc(list, func(m string) bool { return m != own }), err
+}
+
+// CheckRequest refuses a request that fits none of the tool's reported input schemas. One is enough, so
+// that a rollout fails neither the callers of the old schema nor those of the new one. own is the caller's
+// schema, or empty. The error wraps protocol.ErrInvalid, unless the schemas could not be read.
+// See schemas.CheckRequest for draft.
+func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
+	var refusal error
+	if own != "" {
+		if refusal = d.checkAgainst(own, request, draft); refusal == nil {
+			return nil
+		}
+	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
+		return err
+	} else if !inForce.For(tool).ChecksInput {
+		return nil
+	}
+	list, err := d.reported(ctx, tool, "input_schema")
+	if err != nil {
+		return err
+	}
+	for _, schema := range list {
+		if refusal = d.checkAgainst(schema, request, draft); refusal == nil {
+			break
+		}
+	}
+	return refusal
+}
+
+func (d *Database) checkAgainst(text string, request json.RawMessage, draft bool) error {
+	schema, err := d.compile(text)
+	if err != nil {
+		return err
+	}
+	return schemas.CheckRequest(schema, request, draft)
+}
+
+func (d *Database) compile(text string) (schema *schemas.Schema, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.compiled[text] == nil {
+		d.compiled[text], err = schemas.Compile([]byte(text))
+	}
+	return d.compiled[text], err
+}
+
+// CheckRequest is [Database.CheckRequest] for the worker of ctx.
+func CheckRequest(ctx context.Context, tool string, request json.RawMessage, draft bool) error {
+	p, ok := ctx.Value(processKey{}).(*Process)
+	if !ok {
+		return nil
+	}
+	own, _ := protocol.LookupTool(p.report.Tools, tool)
+	return p.db.CheckRequest(ctx, tool, own.InputSchema, request, draft)
+}
