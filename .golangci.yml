@@ -150,6 +150,16 @@ linters:
             - github.com/leasehold/leasehold/pkg/tools
             - github.com/leasehold/leasehold/pkg/workflow/agent$
           deny: [{pkg: github.com/leasehold/leasehold/, desc: "configuration is loaded before the store and the roles start"}]
+        toolimport:
+          list-mode: lax
+          files: ["${base-path}/internal/toolimport/**", "!$test"]
+          allow:
+            - github.com/leasehold/leasehold/internal/document
+            - github.com/leasehold/leasehold/internal/schemas
+            - github.com/leasehold/leasehold/internal/spelling
+            - github.com/leasehold/leasehold/internal/visible
+            - github.com/leasehold/leasehold/pkg/tools/httptool
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "the importer only converts one file to text"}]
         telemetry:
           list-mode: lax
           files: ["${base-path}/internal/{telemetry,otlp}/**", "!$test"]
@@ -291,7 +301,7 @@ linters:
             - "!${base-path}/pkg/{command,devdb,runner,worker,dispatcher,reconciler,client,workflow,tools}/**"
             - "!${base-path}/pkg/internal/{sending,ledgerwriter}/**"
             - "!${base-path}/pkg/store/*.go"
-            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,causes,contract,prefilter,rules,taskstate,testutil}/**"
+            - "!${base-path}/internal/{cli,api,console,mcpserver,control,taskspec,app,config,telemetry,otlp,callbacks,causes,contract,prefilter,rules,taskstate,testutil,toolimport}/**"
             - "!$test"
           allow:
             - github.com/leasehold/leasehold/pkg/backoff

@@ -239,7 +239,7 @@ var growing = map[string]string{
 var unmeasured = map[string]string{
 	"does not query the ledger": `version, size, config print, config validate, keys new, keys rotate, keys seal,
 		console hash-password, console new-token, console new-cookie-key,
-		tool preview, completion bash, completion zsh, completion fish, completion powershell,
+		tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
 	"starts a process":                          `dev, process`,
 	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback`,

@@ -22,6 +22,12 @@ func TestGettingStartedResolvesALostResponse(t *testing.T) {
 	runMarkdown(t, strings.ReplaceAll(doctest.Read(t, "../../docs/getting-started.md"), "127.0.0.1:8090", freeAddress(t)), environ)
 }
 
+func TestConnectYourAPIRunsAsWritten(t *testing.T) {
+	t.Parallel()
+	environ := userEnviron(t)
+	runMarkdown(t, strings.ReplaceAll(doctest.Read(t, "../../docs/guides/connect-your-api.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+}
+
 func TestGoTutorialReplaysAfterAKill(t *testing.T) {
 	t.Parallel()
 	runMarkdown(t, doctest.Read(t, "../../docs/tutorial-go.md"), userEnviron(t))
