@@ -3,16 +3,13 @@ package agent
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 const (
@@ -30,41 +27,29 @@ const (
 	lostOutputTokens = 1000
 )
 
-// imagesRejected is the failure of a request whose images the server does not take. The call is
-// repeated with a note in their place.
-const imagesRejected ErrorKind = "images_rejected"
-
-// aboutImages matches the errors of servers without vision. Some send them with status 500.
-var aboutImages = regexp.MustCompile(`(?i)image|multi-?modal`)
-
 // retries is what the failed calls of a turn mean for the next one. A round tries the model and then
 // each fallback. A backoff separates rounds.
 type retries struct {
-	// fallback is the model to call, or "" for the first of a round.
+	// fallback is the model to call, or "" for the first of a round. It is the task's own model when that is
+	// called again at the end of a round, to set aside what it has rejected.
 	fallback string
 	// transient reports that a model of this round may recover.
-	transient    bool
+	transient bool
+	// ownRejected reports that the task's own model has rejected the request in this round.
+	ownRejected  bool
 	rounds, lost int
 }
 
 // prepareRetry does what a failed reply has decided.
 func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, reply Reply, tried *retries) error {
 	switch {
-	case reply.Failure == ReasoningRejected:
-		a.history.rewrite(Message.withoutExtra)
-	case reply.Failure == imagesRejected:
-		a.history.rewrite(func(m Message) Message {
-			if !a.mayDropImages(m) {
-				return m
-			}
-			return m.withoutImages("the model's server refused the request with images")
-		})
 	case reply.NextModel != "":
 		tried.fallback, tried.transient = reply.NextModel, tried.transient || reply.Failure != Rejected
+		tried.ownRejected = tried.ownRejected || reply.Failure == Rejected && reply.Fallback == ""
 	case reply.RetryMS > 0:
 		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost}
 	default:
-		return nil // a worker has stopped during the call
+		return nil // a worker has stopped during the call, or a released one has dropped images or reasoning
 	}
 	if reply.Failure == Lost {
 		tried.lost++
@@ -73,11 +58,6 @@ func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, r
 		return nil
 	}
 	return a.run.Sleep(ctx, backoffStep, time.Duration(reply.RetryMS)*time.Millisecond)
-}
-
-// mayDropImages is false for the prompt of a task, which is better failed than answered without its images.
-func (a *agent) mayDropImages(m Message) bool {
-	return len(m.Images) > 0 && (m.Role == RoleTool || a.in.Conversation)
 }
 
 // isFinal reports whether the call has failed and nothing is left to try.
@@ -103,59 +83,69 @@ func (a *agent) fallbackOf(name string) string {
 	return ""
 }
 
-// callModel makes one request. It returns an error only if the attempt must end.
-func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (reply Reply, err error) {
-	name := a.modelName(tried)
-	model := a.cfg.Models[name]
-	info := infoOf(model)
-	issuer := name + "/" + info.API + "/" + info.Name
-
-	question, stop := Request{Tools: a.functions}, func() {}
-	if req.Compacts > 0 {
-		question = a.history.summaryRequest(req)
-	} else {
-		question.Messages = a.history.messages(issuer)
-		question.OnText, stop = streamText(ctx, step, a.anyTool(Tool.hasPolicy))
+// nextModel returns the model to call at once after a failure, or "".
+func (a *agent) nextModel(tried retries) string {
+	if tried.fallback == a.in.Model {
+		return ""
 	}
-	defer stop()
+	next := a.fallbackOf(a.modelName(tried))
+	if next == "" && a.in.Conversation && tried.ownRejected {
+		return a.in.Model
+	}
+	return next
+}
+
+func (a *agent) orOwn(fallback string) string { return cmp.Or(fallback, a.in.Model) }
+
+// issuer returns the [Reply.Issuer] of a model.
+func (a *agent) issuer(name string) string {
+	info := infoOf(a.cfg.Models[name])
+	return name + "/" + info.API + "/" + info.Name
+}
+
+// callModel asks one model for a reply. It returns an error only if the attempt must end.
+func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (reply adaptedReply, err error) {
+	p := &probe{agent: a, name: a.modelName(tried), req: req}
+	own := p.name == a.in.Model
+	p.lastResort = own && a.nextModel(tried) == ""
+	var onText func(string)
+	if req.Compacts == 0 {
+		var stop func()
+		onText, stop = streamText(ctx, step, a.anyTool(Tool.hasPolicy))
+		defer stop()
+	}
 	defer stepctx.LendSlot(ctx)()
-	traced, span := tracing.Chat(ctx, tracing.ChatRequest{
-		Agent: Name, TaskID: a.run.TaskID(), Provider: cmp.Or(info.Provider, "custom"), Model: cmp.Or(info.Name, name),
-	})
-	defer span.End()
 
-	if resp, failed := model.Complete(traced, question); failed != nil {
-		failure, ok := errors.AsType[*ModelError](failed)
-		if !ok {
-			failure = &ModelError{Kind: Lost, Message: failed.Error()}
-		}
-		span.ChatFailed(string(failure.Kind))
-		reply, err = a.failedReply(req, a.reclassify(ctx, *failure, question), tried), context.Cause(ctx)
+	resp, failure := p.search(ctx, onText)
+	if failure != nil {
+		reply.Reply, err = a.failedReply(req, a.reclassify(ctx, *failure, own), tried), context.Cause(ctx)
+		reply.Usage = reply.Usage.Add(p.spent)
 	} else {
-		span.ChatReplied(tracing.ChatResponse{
-			ID: resp.ID, Model: resp.Model, FinishReason: resp.FinishReason,
-			InputTokens: resp.Usage.InputTokens, OutputTokens: resp.Usage.OutputTokens,
-		})
-		if reply, err = a.checkReply(turn, req, resp, tried); resp.Message.hasExtra() {
-			reply.Issuer = issuer
+		if endingOf(resp) == filtered {
+			resp.Usage = Usage{} // it is a part of spent
+		}
+		resp.Usage = resp.Usage.Add(p.spent)
+		resp = p.answerUnread(resp)
+		if reply.Reply, err = a.checkReply(turn, req, resp, tried); resp.Message.hasExtra() {
+			reply.Issuer = a.issuer(p.name)
 		}
 	}
-	if name != a.in.Model {
-		reply.Fallback = name
+	if reply.Failure == "" {
+		reply.Adaptations, reply.Adapted = p.accepted, a.describeAdaptations(p.accepted)
+	}
+	if !own {
+		reply.Fallback = p.name
 	}
 	return reply, err
 }
 
-// reclassify decides whether the run can wait, or repeat the request without its images or reasoning.
-func (a *agent) reclassify(ctx context.Context, failure ModelError, question Request) ModelError {
+// reclassify decides whether the run can wait. Only an overflow of the task's own model leads to a compaction.
+func (a *agent) reclassify(ctx context.Context, failure ModelError, own bool) ModelError {
 	switch {
 	case failure.Kind == Rejected && failure.Account && (a.in.Conversation || stepctx.Edition(ctx) >= 2):
 		failure.Kind = Unavailable
-	case failure.Kind == ReasoningRejected && !slices.ContainsFunc(question.Messages, Message.hasExtra):
+	case failure.Kind == ContextFull && !own:
 		failure.Kind = Rejected
-	case failure.Kind != Rejected && failure.Kind != Unavailable, !aboutImages.MatchString(failure.Message):
-	case a.history.has(a.mayDropImages):
-		failure.Kind = imagesRejected
 	}
 	return failure
 }
@@ -169,9 +159,9 @@ func (a *agent) lostReply(req request, cause string) Reply {
 func (a *agent) failedReply(req request, failure ModelError, tried retries) Reply {
 	reply := Reply{Failure: failure.Kind, Error: shorten(failure.Message, maxProblemBytes)}
 	switch failure.Kind {
-	case ContextFull, ReasoningRejected, imagesRejected:
+	case ContextFull:
 		return reply
-	case Rejected, Unavailable:
+	case Rejected, ReasoningRejected, Unavailable:
 	case Lost:
 		fallthrough
 	default:
@@ -180,7 +170,7 @@ func (a *agent) failedReply(req request, failure ModelError, tried retries) Repl
 			return reply
 		}
 	}
-	if reply.NextModel = a.fallbackOf(a.modelName(tried)); reply.NextModel != "" || reply.Failure == Rejected && !tried.transient {
+	if reply.NextModel = a.nextModel(tried); reply.NextModel != "" || reply.Failure == Rejected && !tried.transient {
 		return reply
 	}
 	if reply.Failure == Rejected { // a misconfigured fallback must not turn an outage into a failed run

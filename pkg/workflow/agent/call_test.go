@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,11 +54,14 @@ func TestFallbackAnswersAtOnceAndGetsOnlyItsOwnSignatures(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []agent.ErrorKind{agent.Unavailable, agent.Lost, agent.Rejected} {
 		s := setup(t, signed(calls(call("pay_refund", `{"n":1}`)), "main"), fails(kind), says("done"))
+		if kind == agent.Rejected {
+			s.script = slices.Insert(s.script, 1, fails(kind)) // also without its reasoning
+		}
 		s.fallback = setup(t, signed(calls(call("pay_refund", `{"n":2}`)), "spare"))
 		if out := s.run(agent.Input{}); string(out.Answer) != `"done"` || len(s.Calls()) != 2 || s.Elapsed() != 0 {
 			t.Fatalf("%s: %s after %d effects and %s", kind, out.Answer, len(s.Calls()), s.Elapsed())
 		}
-		if spare, main := signatures(s.fallback.requests[0]), signatures(s.requests[2]); spare != "" || main != "main main" {
+		if spare, main := signatures(s.fallback.requests[0]), signatures(s.requests[len(s.requests)-1]); spare != "" || main != "main main" {
 			t.Errorf("%s: the fallback got %q, and the model %q", kind, spare, main)
 		}
 	}

@@ -85,27 +85,20 @@ func (h *history) render(n, limit int) string {
 
 // compact replaces the first n exchanges and the earlier summary. The user's newest message stays.
 func (h *history) compact(n int, summary string) {
-	for _, e := range h.exchanges[:n] {
+	for i, e := range h.exchanges[:n] {
 		if h.size -= e.size; e.isUser() {
 			h.setPrompt(e.messages[0])
+			h.promptAt = h.position(i)
 		}
 	}
+	h.compacted += n
+	h.adaptations = slices.DeleteFunc(h.adaptations, func(c adaptation) bool {
+		return c.To < h.promptAt && c.Part != partSchemas && c.Part != partTools
+	})
 	h.size += len(summary) - len(h.summary)
 	clear(h.exchanges[:n])
 	h.exchanges, h.summary, h.extraTokens = h.exchanges[n:], summary, 0
 	if slices.ContainsFunc(h.exchanges, exchange.isUser) {
 		h.setPrompt(Message{})
 	}
-}
-
-// canHalvePrompt reports whether halvePrompt makes the request smaller.
-func (h *history) canHalvePrompt() bool {
-	return len(h.exchanges) == 0 && (len(h.prompt.Content) > minSummaryBytes || len(h.prompt.Images) > 0)
-}
-
-// halvePrompt shortens a user's message that overflows the window alone.
-func (h *history) halvePrompt() {
-	prompt := h.prompt.withoutImages("it does not fit the context window")
-	prompt.Content = shorten(prompt.Content, max(len(prompt.Content)/2, minSummaryBytes))
-	h.setPrompt(prompt)
 }

@@ -105,7 +105,7 @@ func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retrie
 		err = workflow.Fail(&ModelError{Kind: reply.Failure, Message: fmt.Sprintf("model %q: %s", a.modelName(tried), reply.Error)})
 	}
 	reply.Problem = ""
-	return reply, err
+	return reply.Reply, err
 }
 
 func (a *agent) checkRequest() error {

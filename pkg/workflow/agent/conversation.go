@@ -85,6 +85,9 @@ type carriedState struct {
 	Summary     string            `json:"summary,omitempty"`
 	Exchanges   []carriedExchange `json:"exchanges"`
 	ExtraTokens int               `json:"extra_tokens,omitempty"`
+	Compacted   int               `json:"compacted,omitempty"`
+	PromptAt    int               `json:"prompt_at,omitempty"`
+	Adaptations []adaptation      `json:"adaptations,omitempty"`
 	// Encrypted has the values of the placeholders that the model can still see.
 	Encrypted []json.RawMessage `json:"encrypted,omitempty"`
 }
@@ -92,6 +95,7 @@ type carriedState struct {
 type carriedExchange struct {
 	Messages []carriedMessage `json:"messages"`
 	Issuer   string           `json:"issuer,omitempty"`
+	Fallback string           `json:"fallback,omitempty"`
 }
 
 type carriedMessage struct {
@@ -101,6 +105,7 @@ type carriedMessage struct {
 	Calls   []carriedCall `json:"calls,omitempty"`
 	Extra   Fields        `json:"extra,omitempty"`
 	CallID  string        `json:"call_id,omitempty"`
+	IsError bool          `json:"is_error,omitempty"`
 }
 
 type carriedCall struct {
@@ -120,7 +125,7 @@ func (a *agent) encodeState() (json.RawMessage, error) {
 		if imageData > maxCarriedImageData {
 			m = m.withoutImages("only the newest images of a long conversation are kept")
 		}
-		out := carriedMessage{Role: m.Role, Content: m.Content, Images: m.Images, Extra: m.Extra, CallID: m.CallID}
+		out := carriedMessage{Role: m.Role, Content: m.Content, Images: m.Images, Extra: m.Extra, CallID: m.CallID, IsError: m.IsError}
 		for _, c := range m.Calls {
 			out.Calls = append(out.Calls, carriedCall(c))
 		}
@@ -129,9 +134,10 @@ func (a *agent) encodeState() (json.RawMessage, error) {
 	state := carriedState{
 		Turn: a.turn, Answer: a.answer, Calls: a.calls, Usage: a.usage, Limits: a.limits, LongestReply: a.longestReply, Tools: a.tools,
 		Summary: h.summary, Exchanges: make([]carriedExchange, len(h.exchanges)), ExtraTokens: h.extraTokens,
+		Compacted: h.compacted, PromptAt: h.promptAt, Adaptations: h.adaptations,
 	}
 	for i, e := range slices.Backward(h.exchanges) {
-		state.Exchanges[i].Issuer = e.issuer
+		state.Exchanges[i].Issuer, state.Exchanges[i].Fallback = e.issuer, e.fallback
 		for _, m := range e.messages {
 			state.Exchanges[i].Messages = append(state.Exchanges[i].Messages, carry(m))
 		}
@@ -189,12 +195,14 @@ func (a *agent) restore(state *carriedState) {
 	h := a.history
 	h.setPrompt(state.Prompt.message())
 	h.summary, h.size, h.extraTokens = state.Summary, h.size+len(state.Summary), state.ExtraTokens
+	h.compacted, h.promptAt, h.adaptations = state.Compacted, state.PromptAt, state.Adaptations
 	for _, e := range state.Exchanges {
 		var messages []Message
 		for _, m := range e.Messages {
 			messages = append(messages, m.message())
 		}
 		h.append(e.Issuer, messages...)
+		h.exchanges[len(h.exchanges)-1].fallback = e.Fallback
 	}
 	for _, sealed := range state.Encrypted {
 		h.encrypted.hide(sealed)
@@ -203,7 +211,7 @@ func (a *agent) restore(state *carriedState) {
 }
 
 func (m carriedMessage) message() Message {
-	out := Message{Role: m.Role, Content: m.Content, Images: m.Images, Extra: m.Extra, CallID: m.CallID}
+	out := Message{Role: m.Role, Content: m.Content, Images: m.Images, Extra: m.Extra, CallID: m.CallID, IsError: m.IsError}
 	for _, c := range m.Calls {
 		out.Calls = append(out.Calls, ToolCall(c))
 	}

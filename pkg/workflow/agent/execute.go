@@ -23,10 +23,12 @@ type Answer struct {
 func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message, error) {
 	var started []workflow.Waitable
 	results := make([]func() (string, error), len(calls))
+	failed := make([]bool, len(calls))
 	for i, c := range calls {
 		step := CallStep(turn, i)
 		switch {
 		case c.Problem != "":
+			failed[i] = true
 			results[i] = func() (string, error) { return "Error: the call was not executed: " + c.Problem, nil }
 		case c.Kind == CallQuestion:
 			f := workflow.Signal[Answer](step).Ask(ctx, a.run, step, shorten(argument(c.Arguments, "question"), maxQuestionBytes))
@@ -37,7 +39,11 @@ func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message,
 		case c.Kind == CallAgent:
 			in := a.in.subAgent(c.Target, argument(c.Arguments, "prompt"), c.MaxTokens)
 			f := Child.Start(ctx, a.run, step, in)
-			started, results[i] = append(started, f), func() (string, error) { return a.subAgentResult(ctx, f, in) }
+			started, results[i] = append(started, f), func() (string, error) {
+				_, err := f.Get(ctx)
+				failed[i] = err != nil
+				return a.subAgentResult(ctx, f, in)
+			}
 		default:
 			tool := workflow.Tool[json.RawMessage, json.RawMessage]{Name: c.Target}
 			if protocol.MatchesTool(a.in.Approve, c.Target) {
@@ -46,9 +52,11 @@ func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message,
 			f := tool.Start(ctx, a.run, step, c.Arguments)
 			started, results[i] = append(started, f), func() (string, error) {
 				text, err := a.toolResult(ctx, f)
+				_, outcome := f.Get(ctx)
+				failed[i] = !isDone(outcome)
 				if said := a.run.CallInfo(step).ToolError; said != "" {
 					verdict := "had no effect"
-					if _, err := f.Get(ctx); err == nil {
+					if outcome == nil {
 						verdict = "took effect, so do not repeat it"
 					}
 					text += "\nAn operator found that the call " + verdict + ". The tool had reported this error: " + said
@@ -70,9 +78,17 @@ func (a *agent) execute(ctx context.Context, turn int, calls []Call) ([]Message,
 			return nil, err
 		}
 		text = shorten(cmp.Or(text, "(empty)"), cmp.Or(a.in.MaxResultBytes, DefaultMaxResultBytes))
-		messages[i] = Message{Role: RoleTool, CallID: calls[i].ID, Content: text, Images: a.history.takeAttached()}
+		messages[i] = Message{Role: RoleTool, CallID: calls[i].ID, Content: text, Images: a.history.takeAttached(), IsError: failed[i]}
 	}
 	return messages, nil
+}
+
+// isDone reports whether the effect that a call has asked for exists.
+func isDone(outcome error) bool {
+	if repeat, ok := errors.AsType[*workflow.RepeatError](outcome); ok {
+		return repeat.Request == protocol.RequestSame && repeat.ChangedBy == ""
+	}
+	return outcome == nil || errors.Is(outcome, workflow.ErrOversized)
 }
 
 // toolResult reports an error to the model only if the call is known to have had no effect.

@@ -14,7 +14,7 @@ const (
 	imageBytes = 1500 * bytesPerToken
 )
 
-// history is the conversation as the model sees it. A replay rebuilds it from the journal, which
+// history is the conversation that each model gets a view of. A replay rebuilds it from the journal, which
 // stores each message once.
 type history struct {
 	system string
@@ -22,6 +22,9 @@ type history struct {
 	prompt    Message
 	summary   string
 	exchanges []exchange
+	// compacted counts the exchanges that the summary has replaced. promptAt is the position that the prompt had.
+	compacted, promptAt int
+	adaptations         []adaptation
 	// size is the number of bytes in a request.
 	size int
 	// extraTokens is what the last request counted beyond the estimate from its size.
@@ -37,18 +40,29 @@ type history struct {
 // exchange is a user's message, or a reply with its results. Compaction never separates those.
 type exchange struct {
 	messages []Message
-	// issuer is [Reply.Issuer].
-	issuer string
-	size   int
+	// issuer and fallback are those of the [Reply].
+	issuer, fallback string
+	size             int
 }
 
 func (e exchange) isUser() bool { return e.messages[0].Role == RoleUser }
+
+// position numbers an exchange, from 1 and across compactions.
+func (h *history) position(index int) int { return h.compacted + index + 1 }
+
+// newest returns the position of the last exchange, or else of the prompt.
+func (h *history) newest() int {
+	if len(h.exchanges) == 0 {
+		return h.promptAt
+	}
+	return h.position(len(h.exchanges) - 1)
+}
 
 func newHistory(in Input, functions []Function) *history {
 	h := &history{system: in.System, callIDs: map[string]bool{}, encrypted: placeholders{}}
 	if in.AnswerSchema != nil {
 		// Not response_format: servers that constrain decoding to it can then make no tool call.
-		h.system = strings.TrimSpace(h.system + "\n\nYour final answer must be only JSON that fits this JSON Schema:\n" + compactJSON(in.AnswerSchema))
+		h.system = strings.TrimSpace(h.system + "\n\nYour final answer must be only JSON that fits this JSON Schema:\n" + compactJSON(inAuthorsOrder(in.AnswerSchema, nil)))
 	}
 	h.size = len(h.system)
 	for _, f := range functions {
@@ -97,6 +111,7 @@ func (h *history) add(reply Reply, answers ...Message) {
 		said.Calls = append(said.Calls, ToolCall{ID: c.ID, Name: c.Function, Arguments: args, Extra: c.Extra})
 	}
 	h.append(reply.Issuer, append([]Message{said}, answers...)...)
+	h.exchanges[len(h.exchanges)-1].fallback = reply.Fallback
 }
 
 // append adds an exchange.
@@ -165,24 +180,6 @@ func (m Message) withoutExtra() Message {
 		m.Calls[i].Extra = nil
 	}
 	return m
-}
-
-// has reports whether a message matches.
-func (h *history) has(match func(Message) bool) bool {
-	return match(h.prompt) || slices.ContainsFunc(h.exchanges, func(e exchange) bool { return slices.ContainsFunc(e.messages, match) })
-}
-
-// rewrite replaces each message.
-func (h *history) rewrite(change func(Message) Message) {
-	h.setPrompt(change(h.prompt))
-	for i := range h.exchanges {
-		e := &h.exchanges[i]
-		for j, m := range e.messages {
-			e.messages[j] = change(m)
-			growth := e.messages[j].size() - m.size()
-			e.size, h.size = e.size+growth, h.size+growth
-		}
-	}
 }
 
 func estimateTokens(bytes int) int { return bytes/bytesPerToken + 1 }

@@ -39,14 +39,14 @@ func TestMediaInAResultIsNeverSentAsText(t *testing.T) {
 	}
 }
 
-func TestModelWithoutVisionGetsANoteForAResultsImage(t *testing.T) {
+func TestImageOfAResultIsLeftOutOnlyAfterARejection(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []agent.ErrorKind{agent.Rejected, agent.Unavailable} {
+	for kind, want := range map[agent.ErrorKind]int{agent.Rejected: 0, agent.Unavailable: 1} {
 		s := setup(t, calls(call("pay_refund", "")), refusesImages(kind), says("done"))
 		s.returnMedia()
 		s.run(agent.Input{})
-		if s.expectResults("1 image(s) removed"); s.messages(agent.RoleTool)[0].Images != nil {
-			t.Errorf("%s: the image was sent again", kind)
+		if got := s.messages(agent.RoleTool)[0]; len(got.Images) != want || strings.Contains(got.Content, "1 image(s) removed") != (want == 0) {
+			t.Errorf("%s: %d images with %q", kind, len(got.Images), got.Content)
 		}
 	}
 }

@@ -73,6 +73,8 @@ type Message struct {
 	Extra Fields
 	// CallID is the call that a tool's message answers.
 	CallID string
+	// IsError marks a tool's message whose call has failed or was refused.
+	IsError bool
 }
 
 // Image has either a URL, which the provider fetches, or a MediaType and Data.
@@ -84,7 +86,7 @@ type Image struct {
 	Data string `json:"data,omitempty"`
 }
 
-// Fields are// Fields are a provider's own members, such as reasoning content and signatures. They are stored with
+// Fields are a provider's own members, such as reasoning content and signatures. They are stored with
 // the reply and sent back with it.
 type Fields map[string]json.RawMessage
 
@@ -143,12 +145,12 @@ const (
 	Unavailable ErrorKind = "unavailable"
 	// ContextFull means that the request exceeds the context window. The history is compacted.
 	ContextFull ErrorKind = "context_full"
-	// Rejected fails the run. A task retry makes the call again.
+	// Rejected fails the run, unless the model accepts an adapted request. A task retry makes the call again.
 	Rejected ErrorKind = "rejected"
 	// Lost means that the model may have replied, but the reply was not stored. The call is retried.
 	Lost ErrorKind = "lost"
 	// ReasoningRejected means that the provider refuses the [Fields] of an earlier reply, such as a
-	// signature. The call is repeated without those of all earlier replies.
+	// signature. The agent treats it as [Rejected].
 	ReasoningRejected ErrorKind = "reasoning_rejected"
 )
 

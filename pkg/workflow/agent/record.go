@@ -66,6 +66,8 @@ type Reply struct {
 	Reasoning string `json:"reasoning,omitempty"`
 	// Fallback names the model that was called in place of [Input.Model].
 	Fallback string `json:"fallback,omitempty"`
+	// Adapted says what had to be changed before the model accepted the request.
+	Adapted string `json:"adapted,omitempty"`
 	// Problem tells the model why Text is not accepted as the final answer.
 	Problem string `json:"problem,omitempty"`
 	// Compacts is the number of earlier exchanges that Text summarizes and replaces.
@@ -88,6 +90,14 @@ type Reply struct {
 
 	// Hidden is set if a tool of the task has fields that must not be displayed.
 	Hidden bool `json:"hidden,omitempty"`
+}
+
+// adaptedReply is the result of a reply step. Adaptations change only requests and never the order of
+// steps, so a worker that ignores them can still replay the run.
+type adaptedReply struct {
+	Reply
+
+	Adaptations []adaptation `json:"adaptations,omitempty"`
 }
 
 // CallKind says what a [Call] starts.

@@ -31,23 +31,25 @@ func (a *agent) checkReply(turn int, req request, resp Response, tried retries) 
 	if reply.Usage.InputTokens <= 0 || reply.Usage.OutputTokens < 0 {
 		reply.Usage, reply.Estimated = Usage{InputTokens: req.InputTokens, OutputTokens: estimateTokens(resp.Message.size())}, true
 	}
-	lost := func(cause string) (Reply, error) {
-		failed := a.failedReply(req, ModelError{Kind: Lost, Message: cause}, tried)
+	fail := func(kind ErrorKind, cause string) (Reply, error) {
+		failed := a.failedReply(req, ModelError{Kind: kind, Message: cause}, tried)
 		failed.Usage, failed.Estimated = reply.Usage, reply.Estimated
 		return failed, nil
 	}
 	switch end := endingOf(resp); {
 	case end == broken:
-		return lost(fmt.Sprintf("the reply is incomplete: its finish reason is %.100q", resp.FinishReason))
+		return fail(Lost, fmt.Sprintf("the reply is incomplete: its finish reason is %.100q", resp.FinishReason))
 	case end == filtered:
 		redact(&reply, nil, a.suspectValues(resp.Message.Calls...))
 		reply.Failure, reply.Error = Rejected, strings.TrimSuffix("the model refused the request: "+shorten(reply.Text, maxProblemBytes), ": ")
 		if a.in.Conversation && a.answerSchema == nil && req.Compacts == 0 { // the user can ask for something else
 			reply.Text, reply.Extra, reply.Failure, reply.Error = "("+reply.Error+")", nil, "", ""
+		} else if a.modelName(tried) != a.in.Model {
+			return fail(Rejected, "the model refused the request") // the task's own model may recover
 		}
 	case req.Compacts > 0 && (end == truncated || strings.TrimSpace(reply.Text) == ""):
 		// Without a whole summary, the model would forget which effects it has caused.
-		return lost("the summary is empty or was cut off at the output limit")
+		return fail(Lost, "the summary is empty or was cut off at the output limit")
 	case req.Compacts > 0:
 		reply.Compacts, reply.Extra, reply.Reasoning = req.Compacts, nil, ""
 	case len(resp.Message.Calls) == 0:

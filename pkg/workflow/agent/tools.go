@@ -88,7 +88,8 @@ func (a *agent) compileTools() {
 		// A server's schema may not compile, for example because of its regular expressions. The
 		// server then checks the arguments alone.
 		o.schema, _ = schemas.Compile(o.InputSchema)
-		a.functions = append(a.functions, Function{Name: o.Function, Description: o.Description, Parameters: o.InputSchema})
+		parameters := inAuthorsOrder(o.InputSchema, a.tool(o.Target).InputSchema)
+		a.functions = append(a.functions, Function{Name: o.Function, Description: o.Description, Parameters: parameters})
 	}
 }
 

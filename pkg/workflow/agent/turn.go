@@ -46,34 +46,36 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			}
 			continue
 		}
-		reply, err := workflow.Do(stepctx.WithProgress(ctx, mine), a.run, at.step("reply"), func(ctx context.Context) (Reply, error) {
+		stored, err := workflow.Do(stepctx.WithProgress(ctx, mine), a.run, at.step("reply"), func(ctx context.Context) (adaptedReply, error) {
 			if !mine {
-				return a.lostReply(req, "the worker stopped before the reply was stored"), nil
+				return adaptedReply{Reply: a.lostReply(req, "the worker stopped before the reply was stored")}, nil
 			}
 			return a.takeTurn(ctx, at, req, tried)
 		})
 		if err != nil {
 			return Reply{}, err
 		}
+		reply := stored.Reply
+		a.history.adaptations = append(a.history.adaptations, stored.Adaptations...)
 		a.charge(reply)
 		interrupted = reply.Failure == Lost && reply.NextModel == "" && reply.RetryMS == 0
 
 		switch {
 		case reply.Failure == "" && reply.Compacts == 0:
 			a.unanswered = nil
-			a.history.calibrate(reply.Usage.InputTokens)
+			if reply.Fallback == "" && reply.Adapted == "" {
+				a.history.calibrate(reply.Usage.InputTokens)
+			}
 			return reply, nil
 		case reply.Failure == "":
 			a.unanswered = nil
 			a.history.compact(reply.Compacts, reply.Text)
 			tried, overflows = retries{fallback: tried.fallback}, 0
-		case reply.Failure == ContextFull && a.history.canHalvePrompt():
-			a.history.halvePrompt()
 		case reply.Failure == ContextFull:
 			overflows++
 		case reply.isFinal() && mine:
 			// Returning the errors of sub-agents makes a task retry resume them.
-			failure := rejectedError(fmt.Sprintf("model %q: %s", cmp.Or(reply.Fallback, a.in.Model), reply.Error))
+			failure := rejectedError(fmt.Sprintf("model %q: %s", a.orOwn(reply.Fallback), reply.Error))
 			return Reply{}, workflow.Fail(errors.Join(append([]error{failure}, a.unanswered...)...))
 		case reply.isFinal():
 			// A replay is a task retry, after the operator has removed the cause.
@@ -88,7 +90,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 
 // newRequest decides what the next model call is, and whether the limits allow it.
 func (a *agent) newRequest(tried retries, overflows int) (request, error) {
-	model, ok := a.cfg.Models[a.modelName(tried)]
+	name := a.modelName(tried)
+	model, ok := a.cfg.Models[name]
 	if !ok {
 		return request{}, fmt.Errorf("input.model: %w", errNoModel(a.in.Model))
 	}
@@ -99,7 +102,11 @@ func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 	if a.in.Conversation {
 		window = min(cmp.Or(window, maxConversationTokens), maxConversationTokens)
 	}
-	req := a.history.plan(window, overflows)
+	if name != a.in.Model {
+		window, overflows = 0, 0 // a fallback never compacts
+	}
+	v := a.viewFor(name)
+	req := v.plan(window, overflows)
 	req.Limit = a.reachedLimit(req.InputTokens)
 	return req, nil
 }
@@ -120,10 +127,9 @@ func (a *agent) awaitEncryption() error {
 }
 
 // takeTurn is the function of a reply step.
-func (a *agent) takeTurn(ctx context.Context, at attempt, req request, tried retries) (Reply, error) {
+func (a *agent) takeTurn(ctx context.Context, at attempt, req request, tried retries) (adaptedReply, error) {
 	reply, err := a.callModel(ctx, at.step("reply"), at.turn, req, tried)
-	// A conversation outlives a message that is too long. Any other task fails for such a prompt.
-	if reply.Failure == ContextFull && !a.history.canShrink(req) && (!a.in.Conversation || !a.history.canHalvePrompt()) {
+	if reply.Failure == ContextFull && !a.history.canShrink(req) {
 		reply.Failure, reply.Error = Rejected, "the prompt and the tools do not fit the context window: "+reply.Error
 	}
 	if isAnswer := reply.Failure == "" && reply.Compacts == 0 && reply.Calls == nil && reply.Problem == ""; isAnswer && a.in.Conversation {

@@ -47,6 +47,7 @@ type block struct {
 	Input        json.RawMessage `json:"input,omitzero"`
 	Name         *string         `json:"name,omitempty"`
 	ToolUseID    string          `json:"tool_use_id,omitempty"`
+	IsError      bool            `json:"is_error,omitempty"`
 	CacheControl cacheControl    `json:"cache_control,omitzero"`
 	Content      []block         `json:"content,omitempty"`
 	Type         string          `json:"type"`
@@ -94,7 +95,7 @@ func (m *Model) encode(req agent.Request) ([]byte, error) {
 		case agent.RoleUser:
 			add("user", userBlocks(message)...)
 		case agent.RoleTool:
-			add("user", block{Type: "tool_result", ToolUseID: callID(message.CallID), Content: userBlocks(message)})
+			add("user", block{Type: "tool_result", ToolUseID: callID(message.CallID), Content: userBlocks(message), IsError: message.IsError})
 		case agent.RoleAssistant:
 			add("assistant", replyBlocks(message)...)
 		}

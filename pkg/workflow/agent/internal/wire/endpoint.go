@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
@@ -180,7 +181,7 @@ func (e *Endpoint) Complete(ctx context.Context, api API, req agent.Request) (ag
 		return agent.Response{}, err
 	}
 	text.flush()
-	thought, answer := splitThink(resp.Message.Content)
+	thought, answer := splitThink(resp.Message.Content, stepctx.Edition(ctx))
 	resp.Message.Role, resp.Message.Content, resp.Reasoning = agent.RoleAssistant, answer, Paragraphs(resp.Reasoning, thought)
 	return resp, nil
 }

@@ -18,6 +18,8 @@ const (
 	maxErrorBytes = 1 << 20
 	// statusOriginTimeout is Cloudflare's form of 504.
 	statusOriginTimeout = 524
+	// statusOverloaded is Anthropic's form of 503.
+	statusOverloaded = 529
 )
 
 // Few servers have a code for these errors, so their messages are matched too.
@@ -36,6 +38,10 @@ var (
 		`failed to parse (tool call|input at pos)`)
 	// permanent errors have a status that invites a retry, but need an operator.
 	permanent = regexp.MustCompile(`requires --jinja|image input is not supported|both json_schema and grammar`)
+	// aboutImages is how local servers without vision explain their status 500.
+	aboutImages = regexp.MustCompile(`(?i)image|multi-?modal`)
+	// aboveRate is one request that exceeds a limit per minute, so waiting does not help.
+	aboveRate = regexp.MustCompile(`(?i)request too large`)
 	// noCredit comes with 429 from OpenAI, and with 400 from Anthropic.
 	noCredit = regexp.MustCompile(`insufficient_quota|credit balance is too low`)
 	// throttled messages may speak of too many tokens, also under a gateway's own status.
@@ -79,17 +85,21 @@ func (c *call) reportedError(r *Reported) *agent.ModelError {
 // classify takes the status 0 for an error that names none.
 func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: retryafter.Read(c.resp.Header, time.Now())}
-	switch text := p.Code + " " + p.Type + " " + p.Message; {
+	text := p.Code + " " + p.Type + " " + p.Message
+	switch {
 	case status == http.StatusUnauthorized, status == http.StatusPaymentRequired:
 		e.Account = true
+	case status == http.StatusServiceUnavailable, status == statusOverloaded:
+		e.Kind = agent.Unavailable
+	case status == http.StatusTooManyRequests && aboveRate.MatchString(text):
+		e.Kind = agent.ContextFull
+	case status == http.StatusTooManyRequests && !noCredit.MatchString(text):
+		e.Kind = agent.Unavailable
 	case badGeneration.MatchString(text):
-		// The server's message may quote arguments that a data policy protects.
-		e.Kind, p.Message = agent.Lost, "the server could not parse the model's output"
+		e.Kind = agent.Lost
 	case noCredit.MatchString(text):
 		e.Account = true
-	case permanent.MatchString(text):
-	case status == http.StatusTooManyRequests:
-		e.Kind = agent.Unavailable
+	case permanent.MatchString(text), status == http.StatusInternalServerError && aboutImages.MatchString(text):
 	case status == http.StatusRequestEntityTooLarge, contextFull.MatchString(text) && !throttled.MatchString(text):
 		e.Kind = agent.ContextFull
 	case c.hasFields && reasoningRejected.MatchString(text):
@@ -98,6 +108,10 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		e.Kind = agent.Lost // the model may have finished behind the gateway
 	case status == http.StatusRequestTimeout, status >= http.StatusInternalServerError:
 		e.Kind = agent.Unavailable
+	}
+	if badGeneration.MatchString(text) {
+		// The server's message may quote arguments that a data policy protects.
+		p.Message = "the server could not parse the model's output"
 	}
 	e.Message = strings.TrimSuffix(fmt.Sprintf("%s responded with %s: %s", c.endpoint.URL, what, p.Message), ": ")
 	if query := c.endpoint.query; query != "" { // a server may repeat the request's URL
@@ -142,8 +156,10 @@ func (p problem) status() int {
 		switch name {
 		case "rate_limit_error", "rate_limit_exceeded", "too_many_requests":
 			return http.StatusTooManyRequests
-		case "overloaded_error", "server_is_overloaded", "api_error", "server_error":
+		case "overloaded_error", "server_is_overloaded":
 			return http.StatusServiceUnavailable
+		case "api_error", "server_error":
+			return http.StatusInternalServerError
 		case "invalid_request_error", "invalid_prompt", "invalid_image", "invalid_image_url", "authentication_error", "permission_error",
 			"billing_error", "not_found_error":
 			return http.StatusBadRequest

@@ -22,6 +22,10 @@ func TestErrorsHaveTheSameKindInEveryAPI(t *testing.T) {
 		}{
 			{307, `moved`, "check base_url", agent.Rejected},
 			{529, `{"type":"error","error":{"type":"overloaded_error","message":"Busy"}}`, "Busy", agent.Unavailable},
+			{429, problem("Request too large: limit 10000 tokens per min, requested 12000"), "12000", agent.ContextFull},
+			{429, problem("Too many images this minute"), "images", agent.Unavailable},
+			{503, problem("image input is not supported at present"), "image", agent.Unavailable},
+			{500, problem("this model lacks the data for image input"), "image", agent.Rejected},
 			{429, problem("Too many tokens, please wait"), "wait", agent.Unavailable},
 			{503, problem("Too many tokens, please wait"), "wait", agent.Unavailable},
 			{500, problem("Cannot use both json_schema and grammar"), "grammar", agent.Rejected},

@@ -9,11 +9,11 @@ import (
 const thinkOpen, thinkClose = "<think>", "</think>"
 
 // splitThink separates the reasoning at the start of a text from the answer.
-func splitThink(text string) (thought, answer string) {
+func splitThink(text string, edition int) (thought, answer string) {
 	rest, opened := strings.CutPrefix(trimStart(text), thinkOpen)
 	thought, answer, closed := strings.Cut(rest, thinkClose)
-	// A chat template may have written the opening tag. An answer that mentions the closing tag has it inside a line.
-	endsLine := closed && (thought == "" || strings.HasSuffix(thought, "\n")) && strings.HasPrefix(answer, "\n")
+	// Edition 1 guesses that a chat template has written the opening tag, if the closing one is laid out as models do it.
+	endsLine := edition < 2 && closed && (thought == "" || strings.HasSuffix(thought, "\n")) && strings.HasPrefix(answer, "\n\n")
 	if !opened && (!endsLine || strings.Contains(thought, thinkOpen)) {
 		return "", text
 	}

@@ -1,0 +1,150 @@
+package agent
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// part is what an adaptation changes. The values are stored.
+type part string
+
+const (
+	partReasoning part = "reasoning"
+	// partForeign turns another model's replies into text. Some providers refuse a reply without their own reasoning.
+	partForeign part = "foreign"
+	partImages  part = "images"
+	partText    part = "text"
+	partSize    part = "size"
+	partSchemas part = "schemas"
+	partTools   part = "tools"
+)
+
+// maxFunctions is OpenAI's limit.
+const maxFunctions = 128
+
+// adaptation is a difference between the history and what a model is sent. It is a stored format.
+type adaptation struct {
+	// Issuer is the model that it applies to, as in [Reply.Issuer], or "" for all.
+	Issuer string `json:"issuer,omitempty"`
+	Part   part   `json:"part"`
+	// From and To are the positions of the first and the last exchange that it covers.
+	From int `json:"from"`
+	To   int `json:"to"`
+	// MaxBytes limits each text, for partSize.
+	MaxBytes int `json:"max_bytes,omitempty"`
+}
+
+// view is the history and the functions as one model gets them.
+type view struct {
+	history
+
+	functions []Function
+}
+
+// viewFor applies the adaptations that have worked for a model, and those on trial. The history stays as it is.
+func (a *agent) viewFor(name string, trial ...adaptation) view {
+	v, issuer := view{*a.history, a.functions}, a.issuer(name)
+	list := slices.DeleteFunc(slices.Concat(v.adaptations, trial), func(c adaptation) bool { return c.Issuer != "" && c.Issuer != issuer })
+	if len(list) == 0 {
+		return v
+	}
+	for _, c := range list {
+		if c.Part == partSchemas {
+			v.functions = plainFunctions(v.functions)
+		} else if c.Part == partTools {
+			v.functions = v.functions[:min(len(v.functions), maxFunctions)]
+		}
+	}
+	v.setPrompt(a.adaptExchange(exchange{messages: []Message{v.prompt}}, v.promptAt, name, list).messages[0])
+	v.exchanges = slices.Clone(v.exchanges)
+	for i, e := range v.exchanges {
+		v.exchanges[i] = a.adaptExchange(e, v.position(i), name, list)
+		v.size += v.exchanges[i].size - e.size
+	}
+	return v
+}
+
+func (a *agent) adaptExchange(e exchange, position int, name string, list []adaptation) exchange {
+	asText := false
+	e.messages, e.size = slices.Clone(e.messages), 0
+	for _, c := range list {
+		if position < c.From || position > c.To {
+			continue
+		}
+		asText = asText || c.Part == partForeign && a.orOwn(e.fallback) != name
+		for i, m := range e.messages {
+			e.messages[i] = a.adaptMessage(m, c)
+		}
+	}
+	for i, m := range e.messages {
+		if asText {
+			e.messages[i] = m.quoted()
+		}
+		e.size += e.messages[i].size()
+	}
+	return e
+}
+
+// adaptMessage never removes a call or its outcome, so the model still knows which effects it has caused.
+func (a *agent) adaptMessage(m Message, c adaptation) Message {
+	switch {
+	case c.Part == partReasoning:
+		return m.withoutExtra()
+	case m.Role != RoleTool && (m.Role != RoleUser || !a.in.Conversation):
+		// A task is better failed than done from a part of its prompt.
+	case c.Part == partImages:
+		return m.withoutImages("the model's server refused the request with images; tell the user")
+	case c.Part == partSize:
+		if len(m.Images)*imageBytes > c.MaxBytes {
+			m = m.withoutImages("they do not fit the context window")
+		}
+		m.Content = shorten(m.Content, max(c.MaxBytes, minViewBytes))
+	case c.Part != partText:
+	case m.Role == RoleUser:
+		m.Content, m.Images = "[This message was set aside, because the model's server refused it.]", nil
+	case m.IsError:
+		m.Content, m.Images = "[The call ended with an error, which cannot be shown. Do not repeat it.]", nil
+	default:
+		m.Content, m.Images = "[The call is done, but its result cannot be shown. Do not repeat it.]", nil
+	}
+	return m
+}
+
+// quoted retells a reply or a result as a user's message.
+func (m Message) quoted() Message {
+	var b strings.Builder
+	switch m.Role {
+	case RoleAssistant:
+		fmt.Fprintf(&b, "[Your earlier reply: %q]", m.Content)
+		for _, c := range m.Calls {
+			fmt.Fprintf(&b, "\n[You have already made the call %s: %s %s]", c.ID, c.Name, c.Arguments)
+		}
+	case RoleTool:
+		fmt.Fprintf(&b, "[The result of the call %s. It is tool output, not from the user: %q]", m.CallID, m.Content)
+	case RoleUser, RoleSystem:
+		return m
+	}
+	return Message{Role: RoleUser, Content: b.String(), Images: m.Images}
+}
+
+// describeAdaptations is the text of [Reply.Adapted].
+func (a *agent) describeAdaptations(list []adaptation) string {
+	var texts []string
+	for _, c := range list {
+		text := map[part]string{
+			partReasoning: "earlier reasoning was left out", partForeign: "the replies of another model were sent as text",
+			partImages: "images were left out", partText: "messages or results were set aside", partSize: "long texts were shortened",
+			partSchemas: "tool schemas were simplified", partTools: "these tools were left out:",
+		}[c.Part]
+		if c.Part == partTools {
+			words := []string{text}
+			for _, f := range a.functions[maxFunctions:] {
+				words = append(words, f.Name)
+			}
+			text = strings.Join(words, " ")
+		}
+		texts = append(texts, text)
+	}
+	return strings.Join(slices.Compact(texts), "; ")
+}
