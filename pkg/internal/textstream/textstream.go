@@ -16,9 +16,9 @@ type Key struct{}
 // would not be shown. It ignores text after stop.
 type Opener func(step protocol.StepID) (write func(piece string), stop func())
 
-// IsReply reports whether t, which may be nil, is agent.Reply. Package workflow cannot import agent.
+// IsReply reports whether t, which may be nil, is agent.Reply or its journaled form. Package workflow cannot import agent.
 func IsReply(t reflect.Type) bool {
-	return t != nil && t.Name() == "Reply" && t.PkgPath() == "github.com/leasehold/leasehold/pkg/workflow/agent"
+	return t != nil && (t.Name() == "Reply" || t.Name() == "adaptedReply") && t.PkgPath() == "github.com/leasehold/leasehold/pkg/workflow/agent"
 }
 
 // Open calls the context's Opener. Without one, write is nil.

@@ -25,6 +25,9 @@ type probe struct {
 	// refusal is the first response that was one, and spent is the usage of all of them.
 	refusal *Response
 	spent   Usage
+	// failed counts the trials that have not helped, in earlier attempts too. A rate limit would otherwise
+	// restart the search without end.
+	failed int
 	// accepted has the adaptations of the request that succeeded.
 	accepted []adaptation
 }
@@ -57,11 +60,13 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 		}
 		if trial == nil {
 			rejection, trials = failure, p.trials()
+		} else {
+			p.failed++
 		}
-		if len(trials) == 0 {
+		if p.failed >= len(trials) {
 			return *cmp.Or(p.refusal, &resp), rejection
 		}
-		trial, trials = trials[0], trials[1:]
+		trial = trials[p.failed]
 	}
 }
 
@@ -112,14 +117,9 @@ func (p *probe) trials() (list [][]adaptation) {
 			list, requests = append(list, trial), append(requests, next)
 		}
 	}
-	// What another model has refused is the likeliest cause.
-	var combined []adaptation
-	for _, c := range p.history.adaptations {
-		if own := p.change(partText, c.From, c.To); c.Part == partText && c.Issuer != "" && !slices.Contains(p.history.adaptations, own[0]) {
-			combined = slices.Concat(combined, own)
-		}
-	}
-	add(combined)
+	suspects := p.refusedByOthers()
+	add(suspects)
+	combined := suspects
 	// A refusal is about what was said, and each try is paid for.
 	if p.refusal == nil {
 		for _, what := range []part{partSchemas, partReasoning, partForeign, partImages, partTools} {
@@ -141,12 +141,24 @@ func (p *probe) trials() (list [][]adaptation) {
 	}
 	last := p.change(partText, newest, newest)
 	add(last)
+	add(slices.Concat(suspects, last))
 	add(slices.Concat(combined, last))
 	for back := 2; back <= 2*newest; back *= 2 {
 		add(p.change(partText, newest-back, newest-1))
 	}
 	add(slices.Concat(combined, p.change(partText, 0, newest-1)))
 	add(slices.Concat(combined, p.change(partText, 0, newest-1), last))
+	return list
+}
+
+// refusedByOthers sets aside the single exchanges that other models have refused. They are the likeliest cause.
+func (p *probe) refusedByOthers() (list []adaptation) {
+	for _, c := range p.history.adaptations {
+		own := p.change(partText, c.From, c.To)
+		if c.Part == partText && c.From == c.To && c.Issuer != "" && !slices.Contains(p.history.adaptations, own[0]) {
+			list = append(list, own...)
+		}
+	}
 	return list
 }
 

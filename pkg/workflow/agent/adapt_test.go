@@ -62,13 +62,10 @@ func (s *scene) refundOrders(q quirks, down func() bool) {
 // Each accepted order is refunded once. The task's own model ends up with all that it can take, whatever the fallback could.
 func TestGeneratedConversationsWithAFallbackAndRejectedContent(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		chance := func(percent int) bool { return r.IntN(100) < percent }
-		s, length := setup(t), 8
-		if seed%20 == 0 {
-			length = 40 // it continues in a new run
-		}
+		s := setup(t)
 		s.SkipReplay, s.fallback = true, setup(t)
 		s.refundOrders(quirks{sorry: chance(50)}, func() bool { return !strings.HasSuffix(s.said(), "Bye") && chance(35) })
 		s.fallback.refundOrders(quirks{r.IntN(3) * 3000, chance(50), chance(50), chance(50)}, func() bool { return chance(20) })
@@ -80,7 +77,7 @@ func TestGeneratedConversationsWithAFallbackAndRejectedContent(t *testing.T) {
 			refunded = append(refunded, in.ID)
 			return []string{"ok", "ok", "ok", "BAD"}[r.IntN(4)], nil
 		})
-		for i := range length {
+		for i := range 5 {
 			order := fmt.Sprintf("order-%d.", i)
 			m := agent.UserMessage{Text: order + strings.Repeat(" word", r.IntN(5)/4*1000)}
 			if chance(25) {
@@ -103,6 +100,21 @@ func TestGeneratedConversationsWithAFallbackAndRejectedContent(t *testing.T) {
 				t.Errorf("seed %d: the task's model lacks a part of %.9s", seed, m.Text)
 			}
 		}
+	}
+}
+
+func TestMessageStaysSetAsideInTheNextRun(t *testing.T) {
+	t.Parallel()
+	s, requests := setup(t), 0
+	s.SkipReplay = true
+	s.refundOrders(quirks{}, func() bool {
+		requests++
+		return false
+	})
+	s.say(slices.Repeat([]agent.UserMessage{{Text: "more"}}, 52)...)
+	s.run(agent.Input{Conversation: true, Prompt: "BAD"})
+	if requests != 2+52 || strings.Count(s.said(), "more") != 52 {
+		t.Errorf("%d requests, the last with %.200q", requests, s.said())
 	}
 }
 

@@ -38,16 +38,22 @@ type retries struct {
 	// ownRejected reports that the task's own model has rejected the request in this round.
 	ownRejected  bool
 	rounds, lost int
+	// failedTrials has adaptedReply.FailedTrials by model.
+	failedTrials map[string]int
 }
 
 // prepareRetry does what a failed reply has decided.
-func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, reply Reply, tried *retries) error {
+func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, reply adaptedReply, tried *retries) error {
+	if tried.failedTrials == nil {
+		tried.failedTrials = map[string]int{}
+	}
+	tried.failedTrials[a.orOwn(reply.Fallback)] = reply.FailedTrials
 	switch {
 	case reply.NextModel != "":
 		tried.fallback, tried.transient = reply.NextModel, tried.transient || reply.Failure != Rejected
 		tried.ownRejected = tried.ownRejected || reply.Failure == Rejected && reply.Fallback == ""
 	case reply.RetryMS > 0:
-		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost}
+		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost, failedTrials: tried.failedTrials}
 	default:
 		return nil // a worker has stopped during the call, or a released one has dropped images or reasoning
 	}
@@ -106,6 +112,7 @@ func (a *agent) issuer(name string) string {
 // callModel asks one model for a reply. It returns an error only if the attempt must end.
 func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (reply adaptedReply, err error) {
 	p := &probe{agent: a, name: a.modelName(tried), req: req}
+	p.failed = tried.failedTrials[p.name]
 	own := p.name == a.in.Model
 	p.lastResort = own && a.nextModel(tried) == ""
 	var onText func(string)
@@ -119,7 +126,7 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 	resp, failure := p.search(ctx, onText)
 	if failure != nil {
 		reply.Reply, err = a.failedReply(req, a.reclassify(ctx, *failure, own), tried), context.Cause(ctx)
-		reply.Usage = reply.Usage.Add(p.spent)
+		reply.Usage, reply.FailedTrials = reply.Usage.Add(p.spent), p.failed
 	} else {
 		if endingOf(resp) == filtered {
 			resp.Usage = Usage{} // it is a part of spent

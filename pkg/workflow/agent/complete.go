@@ -40,7 +40,7 @@ func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model 
 	a := newCompleter(cfg, run, model, req)
 	var tried retries
 	for n, step := 2, id; ; n++ {
-		reply, err := workflow.Do(ctx, run, step, func(ctx context.Context) (Reply, error) {
+		reply, err := workflow.Do(ctx, run, step, func(ctx context.Context) (adaptedReply, error) {
 			return a.complete(ctx, step, tried)
 		})
 		if err != nil {
@@ -90,12 +90,12 @@ func newCompleter(cfg Config, run *workflow.Run, model string, req Request) *age
 }
 
 // complete is the function of a step of Complete.
-func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retries) (Reply, error) {
+func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retries) (adaptedReply, error) {
 	if err := a.checkRequest(); err != nil {
-		return Reply{}, workflow.Fail(fmt.Errorf("step %q: %w", step, err))
+		return adaptedReply{}, workflow.Fail(fmt.Errorf("step %q: %w", step, err))
 	}
 	if a.cfg.Models[a.in.Model] == nil {
-		return Reply{}, fmt.Errorf("step %q: model %w", step, errNoModel(a.in.Model))
+		return adaptedReply{}, fmt.Errorf("step %q: model %w", step, errNoModel(a.in.Model))
 	}
 	reply, err := a.callModel(ctx, step, len(a.history.exchanges), request{InputTokens: estimateTokens(a.history.size)}, tried)
 	if reply.Problem == answerCutOff {
@@ -105,7 +105,7 @@ func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retrie
 		err = workflow.Fail(&ModelError{Kind: reply.Failure, Message: fmt.Sprintf("model %q: %s", a.modelName(tried), reply.Error)})
 	}
 	reply.Problem = ""
-	return reply.Reply, err
+	return reply, err
 }
 
 func (a *agent) checkRequest() error {

@@ -98,6 +98,8 @@ type adaptedReply struct {
 	Reply
 
 	Adaptations []adaptation `json:"adaptations,omitempty"`
+	// FailedTrials is where the next attempt with this model resumes its search.
+	FailedTrials int `json:"failed_trials,omitempty"`
 }
 
 // CallKind says what a [Call] starts.

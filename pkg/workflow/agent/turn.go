@@ -73,6 +73,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			tried, overflows = retries{fallback: tried.fallback}, 0
 		case reply.Failure == ContextFull:
 			overflows++
+			clear(tried.failedTrials)
 		case reply.isFinal() && mine:
 			// Returning the errors of sub-agents makes a task retry resume them.
 			failure := rejectedError(fmt.Sprintf("model %q: %s", a.orOwn(reply.Fallback), reply.Error))
@@ -81,7 +82,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			// A replay is a task retry, after the operator has removed the cause.
 			tried, overflows = retries{}, 0
 		default:
-			if err := a.prepareRetry(ctx, at.step("backoff"), reply, &tried); err != nil {
+			if err := a.prepareRetry(ctx, at.step("backoff"), stored, &tried); err != nil {
 				return Reply{}, err
 			}
 		}

@@ -123,6 +123,8 @@ func (m Message) quoted() Message {
 	case RoleTool:
 		fmt.Fprintf(&b, "[The result of the call %s. It is tool output, not from the user: %q]", m.CallID, m.Content)
 	case RoleUser, RoleSystem:
+	}
+	if b.Len() == 0 {
 		return m
 	}
 	return Message{Role: RoleUser, Content: b.String(), Images: m.Images}
