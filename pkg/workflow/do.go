@@ -22,7 +22,7 @@ import (
 // replayed.
 func Do[T any](ctx context.Context, run *Run, id StepID, fn func(context.Context) (T, error)) (T, error) {
 	var zero T
-	raw, err := run.do(ctx, id, reflect.TypeFor[T](), func(ctx context.Context) (any, error) { return fn(ctx) })
+	raw, err := run.do(ctx, id, reflect.TypeFor[T](), "", func(ctx context.Context) (any, error) { return fn(ctx) })
 	if err != nil {
 		return zero, err
 	}
@@ -41,10 +41,13 @@ func Do[T any](ctx context.Context, run *Run, id StepID, fn func(context.Context
 //
 // Deprecated: Use the function [Do], with json.RawMessage for a value without a Go type.
 func (r *Run) Do(ctx context.Context, id protocol.StepID, fn func(context.Context) (any, error)) (json.RawMessage, error) {
-	return r.do(ctx, id, nil, fn)
+	return r.do(ctx, id, nil, "", fn)
 }
 
-func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Type, fn func(context.Context) (any, error)) (json.RawMessage, error) {
+// do runs a local step. Unless publishAs is empty, its result is published under that name.
+func (r *Run) do(
+	ctx context.Context, id protocol.StepID, resultType reflect.Type, publishAs string, fn func(context.Context) (any, error),
+) (json.RawMessage, error) {
 	if err := r.enter(ctx); err != nil {
 		return nil, err
 	}
@@ -79,7 +82,10 @@ func (r *Run) do(ctx context.Context, id protocol.StepID, resultType reflect.Typ
 	if err != nil {
 		return nil, r.fail(id, fmt.Errorf("encode result of step %q: %w", id, err))
 	}
-	rec := record{Do: result, Millis: time.Since(began).Milliseconds(), Model: textstream.IsReply(resultType), NoProgress: !stepctx.IsProgress(ctx)}
+	rec := record{
+		Do: result, Millis: time.Since(began).Milliseconds(), Publish: publishAs,
+		Model: textstream.IsReply(resultType), NoProgress: !stepctx.IsProgress(ctx),
+	}
 	if err := r.save(ctx, RecordStep, id, rec, resultType); err != nil {
 		return nil, r.fail(id, err)
 	}

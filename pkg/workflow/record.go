@@ -14,6 +14,8 @@ type record struct {
 	Millis int64 `json:"ms,omitempty"`
 	// NoProgress marks a Do that only records a takeover. It does not reset the attempts.
 	NoProgress bool `json:"no_progress,omitempty"`
+	// Publish is the name under which the result of a Do is published. Replay ignores it.
+	Publish string `json:"publish,omitempty"`
 	// Model marks a Do whose result is a model's reply, for the task's stream. Replay ignores it.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`

@@ -126,6 +126,27 @@ func (e *Env) Cancel(after time.Duration) {
 // Calls returns the calls that took effect, in order.
 func (e *Env) Calls() []Call { return e.calls }
 
+// Published returns the values that the task has published under a name, oldest first. Call it after [Run].
+func Published[T any](e *Env, name string) (values []T) {
+	e.t.Helper()
+	type step struct {
+		Publish string
+		Do      json.RawMessage
+	}
+	for _, l := range e.tasks[0].lines {
+		for _, entry := range l.state.Journal {
+			if s := decode[step](e.t, "journal", entry.Payload); s.Publish == name {
+				data, err := protocol.FromStorable(s.Do)
+				if err != nil {
+					e.t.Fatal(err)
+				}
+				values = append(values, decode[T](e.t, "value "+name, data))
+			}
+		}
+	}
+	return values
+}
+
 // Elapsed returns the virtual time that the task took, in whole seconds.
 func (e *Env) Elapsed() time.Duration { return e.tasks[0].endedAt.Sub(e.start).Round(time.Second) }
 

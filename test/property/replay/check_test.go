@@ -65,27 +65,30 @@ type storedRun struct {
 	// Active reports that it is the newest run of its task.
 	Active bool
 	// Received counts its signals, and Retried has the errors that ended its attempts.
-	Received            int
-	Retried, Discharged []string
+	Received                       int
+	Retried, Discharged, Published []string
 }
 
 // checkLedgerOf checks a trial that has ended against the database. accepted counts its signals.
 func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations) {
 	runs := query[[]storedRun](w, `SELECT json_agg(json_build_object('RunID', r.run_id, 'Path', r.input ->> 'Path', 'Status', r.status,
 			'Active', t.active_run_id = r.run_id,
-			'Received', j.received, 'Retried', j.retried, 'Discharged', j.discharged))
+			'Received', j.received, 'Retried', j.retried, 'Discharged', j.discharged, 'Published', j.published))
 		FROM (TABLE leasehold.agent_runs UNION ALL TABLE leasehold.archived_runs) r JOIN leasehold.agent_tasks t USING (task_id), LATERAL (
 			SELECT count(*) FILTER (WHERE payload #>> '{received,name}' IN ('a', 'b')) AS received,
 				json_agg(payload ->> 'error') FILTER (WHERE kind = 'retry') AS retried,
+				json_agg(payload -> 'do') FILTER (WHERE payload ? 'publish') AS published,
 				json_agg(payload ->> 'discharge') FILTER (WHERE payload ? 'discharge') AS discharged
 			FROM (TABLE leasehold.run_journal UNION ALL TABLE leasehold.archived_run_journal) x WHERE run_id = r.run_id) j
 		WHERE r.tenant_id = $1 AND r.workflow <> 'compensation'`, t.name)
 
-	var discharged, standing []string
+	var discharged, standing, published []string
 	for _, run := range runs {
 		view, err := w.scene.Operator.GetRun(w.ctx, run.RunID)
 		w.check(err)
 		accepted -= run.Received + view.UnreceivedSignals["a"] + view.UnreceivedSignals["b"]
+		published = append(published, run.Published...)
+		v.unless(len(slices.Compact(slices.Sorted(slices.Values(run.Published)))) == len(run.Published), "a replay publishes nothing", run.Path)
 		for _, id := range run.Discharged {
 			discharged = append(discharged, strings.TrimSuffix(id, renamed))
 		}
@@ -100,6 +103,9 @@ func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations
 		}
 		forgotten := slices.Contains(last.Report.Forgotten, strings.ReplaceAll(run.Path, ".n", ""))
 		v.unless(!forgotten || !run.Active || run.Status != "cancelled", "the children of a succeeded task are not left cancelled", run.Path)
+	}
+	for _, value := range last.Report.Published {
+		v.unless(slices.Contains(published, value), "a published value is in the journal", value)
 	}
 	v.unless(accepted == 0, "each signal is received or reported", fmt.Sprint(accepted, " are missing"))
 

@@ -33,12 +33,14 @@ type report struct {
 	Done, Clean, Forgotten []string
 	// Undone has the children that succeeded and were then compensated.
 	Undone []string
+	// Published has the values of Publish.
+	Published []string
 }
 
 func (r *report) add(other report) {
 	r.Trace, r.Done = append(r.Trace, other.Trace...), append(r.Done, other.Done...)
 	r.Clean, r.Forgotten = append(r.Clean, other.Clean...), append(r.Forgotten, other.Forgotten...)
-	r.Undone = append(r.Undone, other.Undone...)
+	r.Undone, r.Published = append(r.Undone, other.Undone...), append(r.Published, other.Published...)
 }
 
 // job is the input of a run.
@@ -364,6 +366,13 @@ func (e *execution) signal(ctx context.Context, path string, s statement) (err e
 }
 
 func (e *execution) local(ctx context.Context, path string, s statement) error {
+	if s.N != 1 {
+		e.use("Publish")
+		if err := workflow.Publish(ctx, e.run, workflow.StepID(path+".publish"), "at", path); err != nil {
+			return err
+		}
+		e.report.Published = append(e.report.Published, path)
+	}
 	if s.N == 0 || e.Body[0].Kind == "reminders" { // they own the checkpoint
 		e.use("Now")
 		_, err := workflow.Now(ctx, e.run, workflow.StepID(path))

@@ -1,0 +1,43 @@
+package workflow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// maxPublished is the size in bytes of the largest published value.
+const maxPublished = 16 << 10
+
+// Publish makes value the task's latest value of that name, such as its progress or a quote. Whoever
+// may read the task's result can wait for the value, and gets it in the task's event stream.
+//
+// It is a step like [Do]: each call needs its own id, and a replay publishes nothing. The name follows
+// the rules of a signal's name, and the value has at most 16 KiB of JSON. Otherwise the error wraps
+// [protocol.ErrInvalid], and returning it fails the run.
+func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value T) error {
+	_, err := run.do(ctx, id, nil, name, func(context.Context) (any, error) {
+		data, err := encodePublished(name, value)
+		if err != nil {
+			return nil, Fail(fmt.Errorf("step %q: publish %q: %w", id, name, err))
+		}
+		return data, nil
+	})
+	return err
+}
+
+func encodePublished[T any](name string, value T) (json.RawMessage, error) {
+	if err := protocol.ValidateSignalName(name); err != nil {
+		return nil, fmt.Errorf("the name must be valid as a signal name: %w", err)
+	}
+	data, err := json.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("%w: value: %w", protocol.ErrInvalid, err)
+	}
+	if len(data) > maxPublished {
+		return nil, fmt.Errorf("%w: value: %d bytes exceed the limit of %d KiB", protocol.ErrInvalid, len(data), maxPublished>>10)
+	}
+	return data, nil
+}
