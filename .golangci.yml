@@ -285,7 +285,7 @@ linters:
           allow:
             - github.com/leasehold/leasehold/internal/dbconn
             - github.com/leasehold/leasehold/pkg/protocol
-          deny: [{pkg: github.com/leasehold/leasehold/, desc: "taskstate only makes one read for control"}]
+          deny: [{pkg: github.com/leasehold/leasehold/, desc: "taskstate only reads for control"}]
         causes:
           list-mode: lax
           files: ["${base-path}/internal/causes/**", "!$test"]

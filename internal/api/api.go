@@ -138,7 +138,7 @@ type personKey struct{}
 const roleKey = "role"
 
 // submitterOperations are open to the role submitter, within its scope.
-var submitterOperations = []string{"create-task", "create-tasks", "signal-task", "signal-run", taskResultOperation, taskStreamOperation, "who-am-i"}
+var submitterOperations = []string{"create-task", "create-tasks", "signal-task", "signal-run", taskResultOperation, taskValueOperation, taskStreamOperation, "who-am-i"}
 
 // admit is middleware that checks the user's role for the operation. Package control checks the scope.
 func (a *API) admit(c huma.Context, next func(huma.Context)) {
@@ -161,7 +161,7 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 	}
 	timeout := callTimeout
 	switch c.Operation().OperationID {
-	case taskResultOperation:
+	case taskResultOperation, taskValueOperation:
 		timeout += control.MaxResultWait
 	case taskStreamOperation:
 		timeout = maxStreamAge

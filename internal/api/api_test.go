@@ -92,6 +92,8 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 		got, err := vera.TaskResult(ctx, "t/2", time.Millisecond)
 		want, err2 := s.Operator.TaskResult(ctx, "t/2", 0)
 		same("result", got, err, want, err2)
+		_, err = vera.TaskValue(ctx, "t/2", "quote", "", 0)
+		must("value", err)
 	}
 	{
 		got, err := vera.GetRun(ctx, run)

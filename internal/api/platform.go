@@ -55,7 +55,7 @@ type fleet struct {
 // me identifies the caller and the server's version.
 type me struct {
 	Name    string `json:"name"`
-	Role    string `json:"role"`
+	Role    string `json:"role" enum:"submitter,viewer,operator,admin"`
 	Version string `json:"version" doc:"of the server"`
 
 	Tenants   []string `json:"tenants,omitempty" doc:"absent if all are allowed, like the other limits"`

@@ -3,6 +3,7 @@ package api_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -136,6 +137,15 @@ func (s *scene) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	// The validator cannot decode events.
 	in.Options.ExcludeResponseBody = resp.Header.Get("Content-Type") == "text/event-stream"
+	for line := range bytes.Lines(answered) {
+		if data, ok := bytes.CutPrefix(line, []byte("data:")); ok {
+			var event map[string]any
+			_ = json.Unmarshal(data, &event)
+			if err := s.doc.Components.Schemas["TaskEvent"].Value.VisitJSON(event); err != nil {
+				s.t.Errorf("an event of %s does not fit the document: %v", r.URL, err)
+			}
+		}
+	}
 	out := &openapi3filter.ResponseValidationInput{RequestValidationInput: in, Status: resp.StatusCode, Header: resp.Header, Options: in.Options}
 	out.SetBodyBytes(answered)
 	if err := openapi3filter.ValidateResponse(r.Context(), out); err != nil {

@@ -28,6 +28,7 @@ const (
 type streamInput struct {
 	ID          string `path:"id"`
 	Cursor      string `query:"cursor" doc:"id of the last event received; omit to start at the task's first run"`
+	Progress    bool   `query:"progress" doc:"adds step and cause events"`
 	LastEventID string `header:"Last-Event-ID" doc:"takes the place of cursor"`
 }
 
@@ -38,7 +39,7 @@ func (a *API) taskStreamRoute() {
 	event := a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[store.TaskEvent](), true, "")
 	register(a, access.Viewer, huma.Operation{
 		OperationID: taskStreamOperation, Method: http.MethodGet, Path: "/tasks/{id}/stream", Tags: []string{"tasks"},
-		Summary: "Follow a task's turns, text and end as server-sent events", Errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		Summary: "Follow a task's steps, values, turns, text and end as server-sent events", Errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		Description: "The data of each event is a TaskEvent. If the response ends before the event end, send the request again with Last-Event-ID.",
 		Responses: map[string]*huma.Response{
 			"200": {Description: "The events", Content: map[string]*huma.MediaType{
@@ -60,7 +61,11 @@ func (a *API) openStream(ctx context.Context, in *streamInput) (*huma.StreamResp
 	context.AfterFunc(ctx, func() { a.streams.release(user) }) // admit ends ctx with the request
 	opening, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	stream, err := a.Control.OpenStream(opening, protocol.TaskID(in.ID), cmp.Or(in.LastEventID, in.Cursor))
+	open := a.Control.OpenStream
+	if in.Progress {
+		open = a.Control.OpenProgress
+	}
+	stream, err := open(opening, protocol.TaskID(in.ID), cmp.Or(in.LastEventID, in.Cursor))
 	if errors.Is(err, control.ErrStreamEnded) {
 		// A browser stops reconnecting at this status.
 		return &huma.StreamResponse{Body: func(c huma.Context) { c.SetStatus(http.StatusNoContent) }}, nil

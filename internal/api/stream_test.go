@@ -30,12 +30,19 @@ type reader struct {
 
 func (s *scene) follow(task protocol.TaskID, cursor string) *reader {
 	s.t.Helper()
+	return s.followWith((*client.Client).TaskEvents, task, cursor)
+}
+
+type eventSource func(*client.Client, context.Context, protocol.TaskID, string) iter.Seq2[client.TaskEvent, error]
+
+func (s *scene) followWith(events eventSource, task protocol.TaskID, cursor string) *reader {
+	s.t.Helper()
 	c, err := client.New(s.server.URL, client.WithToken("shop"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
-	next, stop := iter.Pull2(c.TaskEvents(ctx, task, cursor))
+	next, stop := iter.Pull2(events(c, ctx, task, cursor))
 	s.t.Cleanup(func() { cancel(); stop() })
 	return &reader{t: s.t, next: next}
 }
@@ -55,6 +62,12 @@ func (r *reader) expect(events ...string) {
 			got += fmt.Sprintf(" final=%v %s%s", e.Turn.Final, e.Turn.Text, e.Turn.Note)
 		case e.Message != nil:
 			got += fmt.Sprintf(" images=%d %s", e.Message.Images, e.Message.Text)
+		case e.Value != nil:
+			got += fmt.Sprintf(" %s=%s", e.Value.Name, e.Value.Data)
+		case e.Step != nil:
+			got += fmt.Sprintf(" %s %s", e.Step.Kind, e.Step.Status)
+		case e.Type == "cause":
+			got += fmt.Sprintf(" (%s)", e.Cause)
 		case e.Result != nil:
 			got += " " + string(e.Result.Status)
 		case e.Type == "run":

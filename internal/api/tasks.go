@@ -25,7 +25,7 @@ type createdTask struct {
 
 func (a *API) taskRoutes() {
 	a.taskCreateRoutes()
-	a.taskResultRoute()
+	a.longPollRoutes()
 	a.taskStreamRoute()
 	a.taskCancelRoute()
 	register(a, access.Viewer, huma.Operation{

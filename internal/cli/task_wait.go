@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // awaitedTask is the output of `task create --wait`. Status is empty if it was never read.
@@ -21,6 +22,9 @@ type awaitedTask struct {
 	Result  json.RawMessage    `json:"result,omitempty"`
 	Failure json.RawMessage    `json:"failure,omitempty"`
 	Purged  bool               `json:"purged,omitempty"`
+
+	FailureCode store.FailureCode `json:"failure_code,omitempty"`
+	Masked      string            `json:"masked,omitempty"`
 }
 
 // awaitTasks waits for tasks and prints their results. If the wait ends early, it prints what it knows.
@@ -42,6 +46,7 @@ func (e *env) awaitTasks(ctx context.Context, st ledger, created []createdTask, 
 		r, err := client.WaitFinished(ctx, st, t.TaskID)
 		if r.Status != "" {
 			t.RunID, t.Status, t.Result, t.Failure, t.Purged = r.RunID, r.Status, r.Result, r.Failure, r.Purged
+			t.FailureCode, t.Masked = r.FailureCode, r.Masked
 		}
 		if err != nil {
 			if ctx.Err() != nil {
@@ -63,6 +68,9 @@ func (e *env) awaitTasks(ctx context.Context, st ledger, created []createdTask, 
 
 func (e *env) printAwaited(tasks []awaitedTask) error {
 	if len(tasks) == 1 && e.output == "" {
+		if tasks[0].Masked != "" {
+			e.say("The outcome is masked: %s.", tasks[0].Masked)
+		}
 		if tasks[0].Status != protocol.RunSucceeded {
 			return nil
 		}

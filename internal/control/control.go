@@ -64,6 +64,7 @@ func New(st *store.Store, o Options) *Service {
 	}
 	s := &Service{plainQueries: st, store: st, options: o, workers: &workerCache{}, checked: &checkedInputs{}}
 	s.watcher, s.streamReads = newWatcher(s.readStates), make(chan struct{}, maxStreamReads)
+	s.watcher.readCauses = s.readCauses
 	if st != nil {
 		s.rules = rules.On(st.Pool())
 	}

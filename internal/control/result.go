@@ -1,16 +1,21 @@
 package control
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // MaxResultWait limits one call of TaskResult. It is below the HTTP server's write timeout.
 const MaxResultWait = 20 * time.Second
+
+// maskedReason explains a document that is withheld whole.
+const maskedReason = "a tool's data policy, such as omit-from-logs, hides a field of this task or a related one, and copies of that field cannot be detected"
 
 // TaskResult returns a task's state when the task has finished, or after wait or MaxResultWait.
 func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
@@ -30,6 +35,8 @@ func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.
 		r := store.TaskResult{TaskID: id, RunID: u.Run, Status: protocol.RunStatus(u.Status)}
 		if !task.isOpen(u.watchState) {
 			r, err = s.readResult(unlimited(ctx), id)
+		} else if u.cause != nil {
+			r.Cause = *u.cause
 		}
 		if err != nil || r.Status.Terminal() || !u.at.Before(until) {
 			return r, err
@@ -45,6 +52,41 @@ func (s *Service) readResult(ctx context.Context, id protocol.TaskID) (store.Tas
 		}
 		ctx = unlimited(ctx)
 	}
+	r, err := s.readMaskedResult(ctx, id)
+	if err != nil {
+		return r, err
+	}
+	if !r.Status.Terminal() {
+		kinds, err := s.readCauses(ctx, []protocol.RunID{r.RunID})
+		r.Cause = kinds[r.RunID]
+		return r, err
+	}
+	return s.explainEnd(ctx, r)
+}
+
+// explainEnd adds why a task has failed, and why its result is masked.
+func (s *Service) explainEnd(ctx context.Context, r store.TaskResult) (store.TaskResult, error) {
+	doc := r.Result
+	if r.Status == protocol.RunFailed {
+		code, operation, err := taskstate.ReadFailure(ctx, s.store.Pool(), r.RunID)
+		if err != nil {
+			return r, err
+		}
+		parts, _ := protocol.ParseOperationID(operation) // zero without an operation
+		doc, r.FailureCode, r.FailedStep = r.Failure, store.FailureCode(code), parts.StepID
+	}
+	// This only saves a query. A workflow can return a document that looks like a mask.
+	if !bytes.HasPrefix(doc, []byte(`{"$masked"`)) {
+		return r, nil
+	}
+	private, err := s.hiddenTasks(ctx, []protocol.TaskID{r.TaskID})
+	if len(private) > 0 {
+		r.Masked = maskedReason
+	}
+	return r, err
+}
+
+func (s *Service) readMaskedResult(ctx context.Context, id protocol.TaskID) (store.TaskResult, error) {
 	r, err := s.store.TaskResult(ctx, id, 0)
 	if err != nil || !r.Status.Terminal() || len(s.privateTools) == 0 {
 		return r, err

@@ -49,6 +49,8 @@ var accessCases = []accessCase{
 	{viewer, byID, "GET /api/v1/tasks/$TASK/retry"},
 	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/result"},
 	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/stream"},
+	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/stream?progress=true"},
+	{viewerOrSubmitter, byID, "GET /api/v1/tasks/$TASK/values/quote"},
 	{viewer, listing, "GET /api/v1/runs"},
 	{viewer, listing, "GET /api/v1/runs?before=2999-01-01T00:00:00Z"},
 	{viewer, byID, "GET /api/v1/runs?task_id=$TASK"},

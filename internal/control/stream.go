@@ -28,6 +28,7 @@ var ErrStreamEnded = errors.New("the stream has ended")
 type Stream struct {
 	service *Service
 	task    protocol.TaskID
+	kind    watchKind
 	at      streamCursor
 	// events are those of the last poll. more reports that further ones can be read at once.
 	events []store.TaskEvent
@@ -38,16 +39,28 @@ type Stream struct {
 	// input has been checked for that.
 	private   bool
 	inspected protocol.RunID
+	// stepsSeen is the state in which the steps were last read. stepsPause ends the pause after that read.
+	stepsSeen  watchState
+	stepsPause time.Time
 }
 
 // OpenStream checks that the caller may read a task's result, and reads the first events after the
 // event id cursor. With an empty cursor, the stream starts at the task's first run.
 func (s *Service) OpenStream(ctx context.Context, id protocol.TaskID, cursor string) (*Stream, error) {
+	return s.openStream(ctx, id, cursor, watchStream)
+}
+
+// OpenProgress is OpenStream with step and cause events.
+func (s *Service) OpenProgress(ctx context.Context, id protocol.TaskID, cursor string) (*Stream, error) {
+	return s.openStream(ctx, id, cursor, watchProgress)
+}
+
+func (s *Service) openStream(ctx context.Context, id protocol.TaskID, cursor string, kind watchKind) (*Stream, error) {
 	at, err := parseStreamCursor(id, cursor)
 	if err != nil {
 		return nil, err
 	}
-	st := &Stream{service: s, task: id, at: at}
+	st := &Stream{service: s, task: id, kind: kind, at: at}
 	if states, err := s.readStates(unlimited(ctx), []subject{st.subject()}); err == nil { // the reads below report an outage
 		st.seen = states[0]
 	}
@@ -63,7 +76,7 @@ func (s *Service) OpenStream(ctx context.Context, id protocol.TaskID, cursor str
 	return st, nil
 }
 
-func (st *Stream) subject() subject { return subject{watchStream, string(st.task)} }
+func (st *Stream) subject() subject { return subject{st.kind, string(st.task)} }
 
 // Polls yields the events of each poll, which may be none, until the end event or the end of ctx.
 // After an error it polls again, unless the task no longer exists.
@@ -75,9 +88,12 @@ func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error]
 		for u := range st.service.watcher.follow(ctx, st.subject(), time.Time{}) {
 			var err error
 			st.events = nil
-			if u.Status == "" || u.watchState != st.seen {
+			if u.Status == "" || u.watchState != st.seen || st.stepsAreDue() {
 				st.seen = u.watchState
 				err = st.pollInTurn(ctx)
+			}
+			if err == nil {
+				st.addCause(u)
 			}
 			if !st.drain(ctx, err, yield) {
 				return
@@ -104,14 +120,19 @@ func (st *Stream) drain(ctx context.Context, err error, yield func([]store.TaskE
 }
 
 func (st *Stream) pollInTurn(ctx context.Context) error {
+	st.events = nil
+	return st.service.readInTurn(ctx, st.poll)
+}
+
+// readInTurn makes one of at most maxStreamReads reads, for a caller that has been admitted.
+func (s *Service) readInTurn(ctx context.Context, read func(context.Context) error) error {
 	ctx, stop := context.WithTimeout(unlimited(ctx), streamReadTimeout)
 	defer stop()
 	select {
-	case st.service.streamReads <- struct{}{}:
-		defer func() { <-st.service.streamReads }()
-		return st.poll(ctx)
+	case s.streamReads <- struct{}{}:
+		defer func() { <-s.streamReads }()
+		return read(ctx)
 	case <-ctx.Done():
-		st.events = nil
 		return context.Cause(ctx)
 	}
 }
@@ -145,7 +166,7 @@ func (st *Stream) poll(ctx context.Context) error {
 	st.events, st.more = nil, false
 	err := st.read(ctx)
 	if err != nil {
-		st.at, st.events = before, nil
+		st.at, st.events, st.stepsSeen = before, nil, watchState{}
 	}
 	return err
 }
@@ -192,6 +213,9 @@ func (st *Stream) read(ctx context.Context) error {
 		}
 		break
 	}
+	if err := st.addSteps(ctx, run); err != nil {
+		return err
+	}
 	st.more = run.More || run.Next != nil
 	switch {
 	case run.More:
@@ -212,7 +236,8 @@ func (st *Stream) emit(e store.TaskEvent) {
 // enter moves to the start of a run.
 func (st *Stream) enter(run protocol.RunID, fresh bool) {
 	st.discard()
-	st.at = streamCursor{Task: st.at.Task, Run: run}
+	st.at = streamCursor{Task: st.at.Task, Run: run, Cause: st.at.Cause}
+	st.stepsSeen = watchState{}
 	st.emit(store.TaskEvent{Type: "run", Fresh: fresh})
 }
 
@@ -230,7 +255,7 @@ func (st *Stream) end(ctx context.Context, purged bool) error {
 	}
 	result, err := st.service.readResult(ctx, st.task)
 	if err == nil && result.Status.Terminal() && (purged || result.RunID == st.at.Run) {
-		st.at.Run, st.at.Ended = result.RunID, true
+		st.at.Run, st.at.Ended, st.at.Cause = result.RunID, true, ""
 		st.emit(store.TaskEvent{Type: "end", Result: &result})
 	}
 	return err
@@ -251,15 +276,18 @@ func (st *Stream) checkPrivacy(ctx context.Context, records []store.JournalEntry
 	return err
 }
 
-// addEntry adds the event of a reply or a message.
+// addEntry adds the event of a reply, a message or a value.
 func (st *Stream) addEntry(r store.JournalEntry) {
 	e := store.TaskEvent{StepID: r.StepID, Epoch: r.Epoch, At: r.CreatedAt}
 	replaces := false
-	if r.Kind == "message" {
+	switch r.Kind {
+	case "value":
+		e.Type, e.Value = "value", newValue(r, st.private)
+	case "message":
 		e.Type, e.Message = "message", &store.MessageView{Turn: agent.MessageTurn(r.StepID)}
 		_ = json.Unmarshal(r.Payload, e.Message) // the agent has decoded it
 		e.Message.Text = maskText(e.Message.Text, st.private)
-	} else {
+	default:
 		var reply agent.Reply
 		_ = json.Unmarshal(r.Payload, &reply) // the agent has encoded it
 		st.private = st.private || reply.Hidden

@@ -21,6 +21,9 @@ type streamCursor struct {
 	Draft draft `json:"d,omitzero"`
 	// Ended is set after the end event of Run.
 	Ended bool `json:"x,omitempty"`
+	// Steps and Cause are what the reader was last told.
+	Steps stepMarks       `json:"s,omitempty"`
+	Cause store.CauseKind `json:"c,omitempty"`
 }
 
 // draft is an attempt of which a reader has the first Bytes of text.

@@ -115,11 +115,16 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 	return nil
 }
 
-// diagnose masks facts in place, and reads the live workers if a run waits for one.
+// diagnose masks facts in place, and returns their diagnosis.
 func (s *Service) diagnose(ctx context.Context, facts []store.RunFacts) (d causes.Diagnosis, err error) {
 	if err := s.maskFacts(ctx, facts); err != nil {
 		return d, err
 	}
+	return s.newDiagnosis(ctx, facts)
+}
+
+// newDiagnosis reads the live workers if a run waits for one.
+func (s *Service) newDiagnosis(ctx context.Context, facts []store.RunFacts) (d causes.Diagnosis, err error) {
 	var workers store.LiveWorkers
 	if slices.ContainsFunc(facts, func(f store.RunFacts) bool { return !f.DueAt.IsZero() }) {
 		workers, err = s.store.LiveWorkers(ctx)

@@ -13,9 +13,11 @@ import (
 type watchKind string
 
 const (
-	watchResult watchKind = "result"
-	watchStream watchKind = "stream"
-	watchCall   watchKind = "call"
+	watchResult   watchKind = "result"
+	watchStream   watchKind = "stream"
+	watchProgress watchKind = "progress"
+	watchValue    watchKind = "value"
+	watchCall     watchKind = "call"
 )
 
 // subject is a task or call that a client waits for.

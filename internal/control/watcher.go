@@ -10,11 +10,12 @@ import (
 
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 const (
-	// pollGap follows a poll in which nothing has ended, so idle clients cost at most 40 statements a second.
+	// pollGap follows a poll in which nothing has ended, so idle clients cost at most 40 polls a second.
 	pollGap = 25 * time.Millisecond
 	// A stream is polled every busyPoll while a worker has its run, and otherwise every idlePoll. Other
 	// subjects back off from pollGap to idlePoll.
@@ -29,7 +30,9 @@ const (
 // then makes its own read, which has the error. A watcher without clients has no goroutine.
 type watcher struct {
 	read func(context.Context, []subject) ([]watchState, error)
-	wake chan struct{}
+	// readCauses may be nil.
+	readCauses func(context.Context, []protocol.RunID) (map[protocol.RunID]store.CauseKind, error)
+	wake       chan struct{}
 
 	mu      sync.Mutex // guards the fields below
 	watches map[*watch]bool
@@ -53,6 +56,9 @@ type watch struct {
 	polls int
 	state watchState
 	names []string
+	// cause is nil until it has been read. causeDue is when it is read again, if nothing changes.
+	cause    *store.CauseKind
+	causeDue time.Time
 }
 
 // update is the state that a poll has found, and when the poll began.
@@ -60,6 +66,8 @@ type update struct {
 	watchState
 
 	at time.Time
+	// cause is nil if it is not known, and empty if nothing holds the task up.
+	cause *store.CauseKind
 }
 
 func newWatcher(read func(context.Context, []subject) ([]watchState, error)) *watcher {
@@ -183,9 +191,10 @@ func (w *watcher) poll(due []*watch) (ended bool) {
 	if err != nil {
 		states = make([]watchState, len(due))
 	}
+	w.updateCauses(due, states, began)
 	for i, client := range due {
 		ended = ended || states[i] != client.state && !client.isOpen(states[i])
-		client.deliver(update{states[i], began})
+		client.deliver(update{states[i], began, client.cause})
 	}
 	return ended && err == nil
 }
@@ -212,7 +221,7 @@ func (c *watch) deliver(u update) {
 // notification would have to wait.
 func (c *watch) interval() time.Duration {
 	switch {
-	case c.kind != watchStream:
+	case c.kind != watchStream && c.kind != watchProgress:
 		return backoff.Delay(pollGap, idlePoll, c.polls)
 	case c.state.Executing:
 		return backoff.Spread(busyPoll)

@@ -19,12 +19,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// statements counts the watcher's polls, and the other statements on Leasehold's objects.
-type statements struct{ polls, others atomic.Int64 }
+// statements counts the watcher's polls, its reads of causes, and the other statements on Leasehold's objects.
+type statements struct{ polls, causes, others atomic.Int64 }
 
 func (s *statements) count(sql string) {
 	if strings.Contains(sql, "watch_tasks") {
 		s.polls.Add(1)
+	} else if strings.Contains(sql, "run_facts") || strings.Contains(sql, "live_workers") {
+		s.causes.Add(1)
 	} else if strings.Contains(sql, "leasehold.") {
 		s.others.Add(1)
 	}
@@ -96,12 +98,19 @@ func TestWatchingClientsMakeNoStatementsOfTheirOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	progress, err := s.service.OpenProgress(ctx, watchedTask, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Operator.PauseQueue(t.Context(), "default", store.Actor{Name: "ann", Reason: "a test"}); err != nil {
+		t.Fatal(err)
+	}
 	s.others.Store(0)
 	var clients errgroup.Group
 	for range 500 {
 		clients.Go(func() error {
 			r, err := s.service.TaskResult(ctx, watchedTask, time.Second)
-			if r.RunID != s.run || r.Status != protocol.RunPending {
+			if r.RunID != s.run || r.Status != protocol.RunPending || r.Cause != store.CausePaused {
 				t.Errorf("got %+v", r)
 			}
 			return err
@@ -111,15 +120,20 @@ func TestWatchingClientsMakeNoStatementsOfTheirOwn(t *testing.T) {
 		_, err := s.service.AwaitCall(ctx, "acme", watchedTask, time.Now().Add(time.Second))
 		return err
 	})
-	polls := 0
-	for range stream.Polls(ctx) {
-		if polls++; polls == 4 {
-			break
+	for _, stream := range []*control.Stream{stream, progress} {
+		polls := 0
+		for range stream.Polls(ctx) {
+			if polls++; polls == 4 {
+				break
+			}
 		}
 	}
 	// The call reads at its start and its end.
 	if err := clients.Wait(); err != nil || s.others.Load() > 2 {
 		t.Errorf("%d statements beside the watcher's: %v", s.others.Load(), err)
+	}
+	if s.causes.Load() > 2*s.polls.Load() {
+		t.Errorf("%d statements for the causes of %d polls", s.causes.Load(), s.polls.Load())
 	}
 }
 

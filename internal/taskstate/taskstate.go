@@ -1,6 +1,6 @@
-// Package taskstate reads the state of many tasks in one statement, for the console's watcher.
+// Package taskstate reads the state of tasks for the console's waiting clients.
 //
-// It applies no scope, and does not retry.
+// It applies no scope and no masking, and does not retry.
 package taskstate
 
 import (
@@ -20,11 +20,12 @@ type State struct {
 	Run              protocol.RunID
 	Tenant, Workflow string
 	Status, Version  string
+	Progress         string
 	Executing        bool
 }
 
 // -- name: WatchTasks
-const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, executing FROM leasehold.watch_tasks($1, $2)`
+const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, progress, executing FROM leasehold.watch_tasks($1, $2)`
 
 // Read returns a state for each id and its kind, in order.
 func Read(ctx context.Context, pool *pgxpool.Pool, ids, kinds []string) (states []State, err error) {
@@ -42,6 +43,6 @@ func Read(ctx context.Context, pool *pgxpool.Pool, ids, kinds []string) (states 
 }
 
 func scanState(row pgx.CollectableRow) (s State, err error) {
-	err = row.Scan((*uuid.UUID)(&s.Run), &s.Tenant, &s.Workflow, &s.Status, &s.Version, &s.Executing)
+	err = row.Scan((*uuid.UUID)(&s.Run), &s.Tenant, &s.Workflow, &s.Status, &s.Version, &s.Progress, &s.Executing)
 	return s, err
 }

@@ -18,14 +18,24 @@ import (
 // maxSilence is three of the server's keep-alive intervals.
 const maxSilence = 45 * time.Second
 
-// TaskEvents yields a task's turns, text and end as they happen. It starts after the event whose ID is
+// TaskEvents yields a task's values, turns, text and end as they happen. It starts after the event whose ID is
 // cursor, or at the task's first run if cursor is empty.
 //
 // The sequence ends with the event "end" or with an error. Once it has connected, it resumes through
 // outages until ctx ends, and neither loses nor repeats an event.
 func (c *Client) TaskEvents(ctx context.Context, id TaskID, cursor string) iter.Seq2[TaskEvent, error] {
+	return c.taskEvents(ctx, id, cursor, false)
+}
+
+// TaskProgress is [Client.TaskEvents] with the events "step" and "cause". They report the current state
+// when it has changed, and a step event can be repeated after an outage.
+func (c *Client) TaskProgress(ctx context.Context, id TaskID, cursor string) iter.Seq2[TaskEvent, error] {
+	return c.taskEvents(ctx, id, cursor, true)
+}
+
+func (c *Client) taskEvents(ctx context.Context, id TaskID, cursor string, progress bool) iter.Seq2[TaskEvent, error] {
 	return func(yield func(TaskEvent, error) bool) {
-		s := eventStream{client: c, task: id, cursor: cursor}
+		s := eventStream{client: c, task: id, cursor: cursor, progress: progress}
 		for {
 			done, err := s.read(ctx, func(e TaskEvent) bool { return yield(e, nil) })
 			if done {
@@ -50,6 +60,7 @@ type eventStream struct {
 	client    *Client
 	task      TaskID
 	cursor    string
+	progress  bool
 	connected bool
 	// failures counts the connections that have ended since the last one was accepted.
 	failures int
@@ -63,6 +74,9 @@ func (s *eventStream) read(ctx context.Context, each func(TaskEvent) bool) (done
 	defer silence.Stop()
 	ask := get("tasks", string(s.task), "stream")
 	ask.query = values("cursor", s.cursor)
+	if s.progress {
+		ask.query.Set("progress", "true")
+	}
 	resp, err := s.client.send(ctx, ask, nil, "text/event-stream")
 	if err != nil {
 		return false, err

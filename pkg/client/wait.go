@@ -34,6 +34,8 @@ type FailedError struct {
 	RunID  protocol.RunID
 	// Failure is the run's masked failure record. It is empty if the task is purged.
 	Failure json.RawMessage
+	// Code is [store.TaskResult.FailureCode]. It is empty for a [Database].
+	Code store.FailureCode
 }
 
 func (e *FailedError) Error() string {
@@ -51,6 +53,14 @@ func (c *Client) TaskResult(ctx context.Context, id TaskID, wait time.Duration) 
 	request := get("tasks", string(id), "result")
 	request.query = values("wait", min(max(wait, 0), longPoll).String())
 	return do[store.TaskResult](ctx, c, request)
+}
+
+// TaskValue returns a task's latest published value of a name, with one long poll. It waits for a
+// value whose version is not after, for the task's end, or for at most wait.
+func (c *Client) TaskValue(ctx context.Context, id TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
+	request := get("tasks", string(id), "values", name)
+	request.query = values("wait", min(max(wait, 0), longPoll).String(), "after", after)
+	return do[store.TaskValue](ctx, c, request)
 }
 
 // Database reads results through a pool whose login has the role leasehold_submitter.
@@ -73,7 +83,7 @@ func Wait[T any](ctx context.Context, from Results, id TaskID) (result T, err er
 	case err != nil:
 		return result, err
 	case r.Status == protocol.RunFailed:
-		return result, &FailedError{TaskID: id, RunID: r.RunID, Failure: r.Failure}
+		return result, &FailedError{TaskID: id, RunID: r.RunID, Failure: r.Failure, Code: r.FailureCode}
 	case r.Status == protocol.RunCancelled:
 		return result, fmt.Errorf("task %q: %w", id, ErrCancelled)
 	case r.Purged:
@@ -85,6 +95,9 @@ func Wait[T any](ctx context.Context, from Results, id TaskID) (result T, err er
 	// A mask decodes into a struct without an error, and would pass for zero values.
 	if bytes.Contains(r.Result, []byte(`{"$masked":`)) {
 		err = ErrMasked
+	}
+	if r.Masked != "" {
+		err = fmt.Errorf("%w: %s", ErrMasked, r.Masked)
 	}
 	if err != nil {
 		return result, fmt.Errorf("decode result of task %q: %w", id, err)

@@ -133,6 +133,8 @@ var withoutLease = map[string]string{
 	"decide_operation":          "operator; only an unknown operation at the revision that was seen, audited",
 	"decide_repeats":            "decides only operations that wait for their intent, by the ledger's own facts",
 	"allow_repeat":              "operator; only the succeeded holder of an intent, once, audited; sends nothing itself",
+	"failure_code":              "reads why one run has failed",
+	"published_value":           "reads one published value of a task",
 	"watch_tasks":               "reads the status of tasks and calls, and none of their documents",
 	"read_call":                 "reads the state of one call of the MCP endpoint",
 	"find_call_v2":              "reads which call answers a request",

@@ -27,7 +27,7 @@ const (
 
 // Contract is the database's report of its identity, its gate and its WAL position.
 type Contract struct {
-	State  string `json:"gate"` // open, no_dispatch or closed, as set by an operator
+	State  string `json:"gate" enum:"open,no_dispatch,closed"` // open, no_dispatch or closed, as set by an operator
 	Reason string `json:"gate_reason,omitempty"`
 	// Drained reports that [Store.CloseGate] closed the gate and that all earlier transactions have
 	// ended. A standby that has replayed this flag has all earlier writes.

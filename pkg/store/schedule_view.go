@@ -35,7 +35,7 @@ type ScheduleView struct {
 	ConcurrencyLimit int    `json:"concurrency_limit,omitempty"`
 
 	// State is active, paused or failing. Error says why a schedule is failing.
-	State string `json:"state"`
+	State string `json:"state" enum:"active,paused,failing"`
 	Error string `json:"error,omitempty"`
 	// Warning is set if Cron has another scheduler's syntax and may fire at unintended times.
 	Warning string `json:"warning,omitempty"`

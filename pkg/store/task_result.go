@@ -17,14 +17,43 @@ import (
 
 // TaskResult is the state of a task's active run. Result and Failure are masked.
 type TaskResult struct {
-	TaskID  protocol.TaskID    `json:"task_id"`
-	RunID   protocol.RunID     `json:"run_id"`
-	Status  protocol.RunStatus `json:"status"`
-	Result  json.RawMessage    `json:"result,omitempty"`
-	Failure json.RawMessage    `json:"failure,omitempty"`
+	TaskID protocol.TaskID    `json:"task_id"`
+	RunID  protocol.RunID     `json:"run_id"`
+	Status protocol.RunStatus `json:"status"`
+	// Result is what the workflow of a succeeded task has returned.
+	Result json.RawMessage `json:"result,omitempty"`
+	// Failure has the text of a failed task's error in its member "error", or else in "message".
+	Failure json.RawMessage `json:"failure,omitempty"`
 	// Purged reports that the task's result or failure has been deleted.
 	Purged bool `json:"purged,omitempty"`
+
+	// The store leaves the fields below empty. The HTTP API sets them.
+
+	// Cause is set while a live task, or a descendant that it waits for, is held up.
+	Cause CauseKind `json:"cause,omitempty"`
+	// FailureCode is set for a failed task, unless it is purged or a worker of an earlier release has failed it.
+	FailureCode FailureCode `json:"failure_code,omitempty"`
+	// FailedStep is the step of the call that has failed the task.
+	FailedStep protocol.StepID `json:"failed_step,omitempty"`
+	// Masked says why the result or failure is withheld whole. Its wording may change.
+	Masked string `json:"masked,omitempty"`
 }
+
+// FailureCode says why a task has failed. Its other steps may have had effects. Later releases may add codes.
+type FailureCode string
+
+// The failure codes.
+const (
+	FailureDenied   FailureCode = "denied"             // an operator has denied a call
+	FailureRejected FailureCode = "rejected"           // a tool has refused a call
+	FailureCall     FailureCode = "call_failed"        // a call has ended without an effect for another reason
+	FailureRepeat   FailureCode = "repeat"             // a call was not sent, because an earlier one has had its effect
+	FailureChild    FailureCode = "child_failed"       // a child task has failed or was cancelled
+	FailureTimeout  FailureCode = "timeout"            // a timeout of the workflow has passed
+	FailureDeadline FailureCode = "deadline_exceeded"  // the task's deadline has passed
+	FailureAttempts FailureCode = "attempts_exhausted" // the run has used up its attempts
+	FailureError    FailureCode = "error"              // the workflow has returned another error
+)
 
 // -- name: TaskResult
 const taskResultSQL = `SELECT run_id, status, result, failure FROM leasehold.task_result($1)`

@@ -36,7 +36,7 @@ type StepView struct {
 	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. An attempt stands
 	// for consecutive executions of the workflow that returned an error. The last two have no
 	// StepID, and a signal of an older release may have none until it is received.
-	Kind string `json:"kind"`
+	Kind string `json:"kind" enum:"do,call,sleep,signal,child,select,continue_as_new,attempt"`
 	// Target is the tool of a call, the name of a signal or the workflow of a child.
 	Target string     `json:"target,omitempty"`
 	Status StepStatus `json:"status"`

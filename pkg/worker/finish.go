@@ -22,6 +22,26 @@ const maxFailure = 8 << 10
 type failureRecord struct {
 	Error   string `json:"error"`
 	Attempt int    `json:"attempt"`
+	// The SQL function failure_code reads these. Only a failed run has them.
+	Kind        string               `json:"error_kind,omitempty"`
+	OperationID protocol.OperationID `json:"operation_id,omitempty"`
+}
+
+// classifyFailure returns the kind of the error that fails a run, and its operation if it has one.
+func classifyFailure(err error) (string, protocol.OperationID) {
+	if call, _ := errors.AsType[*workflow.CallError](err); call != nil {
+		return "call", call.OperationID
+	}
+	if repeat, _ := errors.AsType[*workflow.RepeatError](err); repeat != nil {
+		return "repeat", repeat.OperationID
+	}
+	if _, ok := errors.AsType[*workflow.ChildError](err); ok {
+		return "child", ""
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "timeout", ""
+	}
+	return "other", ""
 }
 
 // finish writes the outcome of an execution. If it writes none, it returns the reason.
@@ -99,7 +119,11 @@ func (s *session) writeFailure(kind store.WriteKind, cause error) error {
 	if len(text) > maxFailure {
 		text = strings.ToValidUTF8(text[:maxFailure], "") + "..."
 	}
-	raw, err := json.Marshal(failureRecord{Error: text, Attempt: s.acquired.Attempt})
+	record := failureRecord{Error: text, Attempt: s.acquired.Attempt}
+	if kind == store.WriteFail {
+		record.Kind, record.OperationID = classifyFailure(cause)
+	}
+	raw, err := json.Marshal(record)
 	if err == nil {
 		raw, _, err = protocol.ToStorable(raw)
 	}

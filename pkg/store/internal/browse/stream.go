@@ -1,7 +1,7 @@
 package browse
 
 // StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. It
-// returns the replies and messages among them, then one row of the kind "run" with the last revision
+// returns the replies, messages and values among them, then one row of the kind "run" with the last revision
 // that it has read, and then the current chunks if that is the run's last revision. For the attempt
 // with epoch $4 and step $5, chunks begin at byte $6.
 //
@@ -13,13 +13,16 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
       UNION ALL
       (SELECT x.*, 0 FROM ` + streamRuns + ` WHERE x.task_id = $1 AND NOT EXISTS (SELECT FROM named) ORDER BY x.created_at, x.run_id LIMIT 1)) x)
   SELECT r.run_id, e.kind, e.revision, e.step_id, e.epoch, e.payload, e.created_at FROM run r CROSS JOIN LATERAL (
-    SELECT 1 AS part, 0 AS start, CASE j.kind WHEN 'step' THEN 'reply' ELSE 'message' END AS kind, j.revision, j.step_id, j.epoch,
-      CASE j.kind WHEN 'step' THEN j.payload -> 'do' ELSE (` + streamMessage + `) END AS payload, j.created_at
+    SELECT 1 AS part, 0 AS start, CASE WHEN j.kind <> 'step' THEN 'message' WHEN j.payload ? 'publish' THEN 'value' ELSE 'reply' END AS kind,
+      j.revision, j.step_id, j.epoch,
+      CASE WHEN j.kind <> 'step' THEN (` + streamMessage + `) WHEN j.payload ? 'publish' THEN j.payload ELSE j.payload -> 'do' END AS payload,
+      j.created_at
     FROM (SELECT ` + streamEntry + ` FROM leasehold.run_journal x WHERE ` + streamWindow + `
           UNION ALL SELECT ` + streamEntry + ` FROM leasehold.archived_run_journal x WHERE ` + streamWindow + ` OFFSET 0) j
     -- Earlier releases did not mark an agent's replies with "model".
     WHERE CASE j.kind
       WHEN 'step' THEN (r.workflow = 'agent' AND j.step_id LIKE 'turn-%.reply' OR j.payload ? 'model') AND jsonb_typeof(j.payload -> 'do') = 'object'
+        OR j.payload ? 'publish' AND j.payload ? 'do'
       WHEN 'event' THEN r.workflow = 'agent' AND j.step_id LIKE 'turn-%.message' AND j.payload ? 'received' AND NOT j.payload -> 'received' ? 'invalid' END
     UNION ALL
     SELECT 2, 0, 'run', r.through, '', 0, jsonb_build_object(

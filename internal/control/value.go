@@ -1,0 +1,75 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// TaskValue returns a task's latest published value of a name. It waits until there is one whose version
+// is not after, until the task has finished, or for wait or MaxResultWait.
+func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
+	var (
+		seen  watchState
+		found taskstate.Search
+	)
+	until := time.Now().Add(min(wait, MaxResultWait))
+	for u := range s.watcher.follow(ctx, subject{watchValue, string(id)}, until) {
+		if found.Status == "" {
+			if err := s.admitWatched(ctx, id, u.watchState); err != nil {
+				return store.TaskValue{}, err
+			}
+		}
+		if u.Status == "" || u.watchState != seen {
+			seen = u.watchState
+			err := s.readInTurn(ctx, func(ctx context.Context) (err error) {
+				found, err = taskstate.FindValue(ctx, s.store.Pool(), id, name, found)
+				return err
+			})
+			if err != nil {
+				return store.TaskValue{}, err
+			}
+		}
+		isNew := found.Entry != nil && valueVersion(found.Entry.Run, found.Entry.Revision) != after
+		if isNew || found.Status.Terminal() || !u.at.Before(until) {
+			return s.maskValue(unlimited(ctx), id, found)
+		}
+	}
+	return store.TaskValue{}, context.Cause(ctx)
+}
+
+func (s *Service) maskValue(ctx context.Context, id protocol.TaskID, found taskstate.Search) (store.TaskValue, error) {
+	out, e := store.TaskValue{TaskID: id, Status: found.Status}, found.Entry
+	if e == nil {
+		return out, nil
+	}
+	private, err := s.hiddenTasks(ctx, []protocol.TaskID{id})
+	if err != nil {
+		return out, err
+	}
+	out.Value = newValue(store.JournalEntry{RunID: e.Run, Revision: e.Revision, Payload: e.Payload, CreatedAt: e.At}, len(private) > 0)
+	return out, nil
+}
+
+func valueVersion(run protocol.RunID, revision protocol.Revision) string {
+	return fmt.Sprintf("%s.%d", run, revision)
+}
+
+// newValue returns the masked value of a step of workflow.Publish.
+func newValue(e store.JournalEntry, private bool) *store.PublishedValue {
+	var step struct {
+		Publish string
+		Do      json.RawMessage
+	}
+	_ = json.Unmarshal(e.Payload, &step) // package workflow has encoded it
+	v := &store.PublishedValue{Name: step.Publish, Data: maskDocument(step.Do, private), Version: valueVersion(e.RunID, e.Revision), At: e.CreatedAt}
+	if private && string(v.Data) != "null" {
+		v.Masked = maskedReason
+	}
+	return v
+}
