@@ -79,6 +79,9 @@ func New(o Options) (*API, error) {
 	a.huma = humago.New(a.mux, cfg)
 	a.huma.UseMiddleware(a.admit)
 	a.routes()
+	if err := describeSchemas(a.huma.OpenAPI()); err != nil {
+		return nil, err
+	}
 	a.mux.HandleFunc("GET "+Prefix+"/openapi.json", a.openAPI)
 	a.mux.HandleFunc("/", a.unmatched)
 	return a, nil

@@ -1,0 +1,25 @@
+package api_test
+
+import "testing"
+
+func TestDocumentRefusesMisspeltValues(t *testing.T) {
+	t.Parallel()
+	schemas := setup(t, nil).doc.Components.Schemas
+	for _, c := range []struct{ schema, property, value string }{
+		{"TaskResult", "status", "succeeded"},
+		{"TaskResult", "cause", "approval"},
+		{"TaskResult", "failure_code", "denied"},
+		{"TaskEvent", "type", "value"},
+		{"StepState", "status", "waiting"},
+		{"InboxItem", "status", "unknown"},
+		{"ErrorModel", "type", "urn:leasehold:problem:task-conflict"},
+	} {
+		p := schemas[c.schema].Value.Properties[c.property]
+		if p.Ref == "" || p.Value.Description == "" || p.Value.VisitJSON(c.value) != nil || p.Value.VisitJSON(c.value[1:]) == nil {
+			t.Errorf("%s.%s is %q, with the values %v and the description %q", c.schema, c.property, p.Ref, p.Value.Enum, p.Value.Description)
+		}
+	}
+	if err := schemas["NewSchedule"].Value.Properties["overlap"].Value.VisitJSON(""); err != nil {
+		t.Errorf("a request has become stricter: %v", err)
+	}
+}
