@@ -116,7 +116,7 @@ var costCases = []string{
 	"GET /api/v1/tasks/h-500/runs => $ARCHIVED",
 	"GET /api/v1/tasks/h-501/result?wait=1s",
 	"GET /api/v1/tasks/h-501/values/quote",
-	"GET /api/v1/tasks/h-500/values/quote",
+	"GET /api/v1/tasks/h-500/values/quote?wait=1s&after=x",
 	"GET /api/v1/tasks/h-501/stream?progress=true => event: end",
 	"GET /api/v1/tasks/h-501/stream => event: end",
 	"GET /api/v1/tasks/h-500/stream => event: end",
