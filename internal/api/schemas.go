@@ -39,7 +39,7 @@ func describeSchemas(api *huma.OpenAPI) error {
 	registry := api.Components.Schemas
 	components, requests := registry.Map(), requestSchemas(api)
 	components["ErrorModel"].Properties["type"] = withEnum(&huma.Schema{
-		Type: huma.TypeString, Description: "What the error proves. Later releases may add types.",
+		Type: huma.TypeString, Format: "uri", Default: "about:blank", Description: "What the error proves. Later releases may add types.",
 	}, problemTypes())
 	for name, s := range maps.Clone(components) {
 		t := registry.TypeFromRef(schemaPrefix + name)
