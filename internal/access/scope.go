@@ -28,6 +28,8 @@ type Scope struct {
 	Tenants Names
 	// Workflows, Tools and Signals limit only a submitter.
 	Workflows, Tools, Signals Names
+	// CancelOwn lets a submitter cancel the tasks that it created.
+	CancelOwn bool
 }
 
 // parseScope reads the fields that follow a secret, such as tenants=acme,globex. An empty or
@@ -38,8 +40,12 @@ func parseScope(role Role, fields []string) (Scope, error) {
 	for _, field := range fields {
 		key, value, _ := strings.Cut(field, "=")
 		switch limit := limits[key]; {
+		case key == "cancel" && (value != "own" || role != Submitter):
+			return s, errors.New("cancel must be cancel=own, and is only for the role submitter")
+		case key == "cancel":
+			s.CancelOwn = true
 		case limit == nil:
-			return s, errors.New("a limit must begin with tenants=, workflows=, tools= or signals=")
+			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals= or cancel=")
 		case *limit != "":
 			return s, fmt.Errorf("%s is given twice", key)
 		case key == "tools" && slices.ContainsFunc(strings.Split(value, ","), isInexactTool):

@@ -30,6 +30,18 @@ func checkDigest(digest string) error {
 	return nil
 }
 
+// TokenHolder returns the user of r's token. given reports whether r has a token, and known whether it is one of tokens.
+func TokenHolder(r *http.Request, tokens []Token) (p Person, given, known bool) {
+	token, given := bearer(r)
+	digest := digestOf(token)
+	for _, t := range tokens {
+		if given && t.SHA256 == digest {
+			p, known = Person{t.Name, t.Role, t.Scope}, true
+		}
+	}
+	return p, given, known
+}
+
 // bearer returns the request's bearer token. given reports whether it has any Authorization header.
 func bearer(r *http.Request) (token string, given bool) {
 	h := r.Header.Get("Authorization")

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -141,7 +142,7 @@ type personKey struct{}
 const roleKey = "role"
 
 // submitterOperations are open to the role submitter, within its scope.
-var submitterOperations = []string{"create-task", "create-tasks", "signal-task", "signal-run", taskResultOperation, taskValueOperation, taskStreamOperation, "who-am-i"}
+var submitterOperations = []string{"create-task", "create-tasks", "cancel-task", "signal-task", "signal-run", taskResultOperation, taskValueOperation, taskStreamOperation, "who-am-i"}
 
 // admit is middleware that checks the user's role for the operation. Package control checks the scope.
 func (a *API) admit(c huma.Context, next func(huma.Context)) {
@@ -162,6 +163,12 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 		_ = huma.WriteErr(a.huma, c, http.StatusForbidden, "this server is read-only; nothing was done")
 		return
 	}
+	if problem := checkPath(c); problem != nil {
+		c.SetHeader("Content-Type", "application/problem+json")
+		c.SetStatus(http.StatusUnprocessableEntity)
+		_ = a.huma.Marshal(c.BodyWriter(), "application/json", problem) // an error means that the client has disconnected
+		return
+	}
 	timeout := callTimeout
 	switch c.Operation().OperationID {
 	case taskResultOperation, taskValueOperation:
@@ -172,6 +179,16 @@ func (a *API) admit(c huma.Context, next func(huma.Context)) {
 	ctx, stop := context.WithTimeout(control.WithCaller(c.Context(), person), timeout)
 	defer stop()
 	next(huma.WithValue(huma.WithContext(c, ctx), personKey{}, person))
+}
+
+// checkPath refuses a path parameter that PostgreSQL cannot take as text.
+func checkPath(c huma.Context) error {
+	for _, p := range c.Operation().Parameters {
+		if value := c.Param(p.Name); p.In == "path" && (!utf8.ValidString(value) || strings.ContainsRune(value, 0)) {
+			return invalidField("path."+p.Name, "must be UTF-8 text without NUL")
+		}
+	}
+	return nil
 }
 
 // by returns the current user and reason for the audit log.

@@ -246,6 +246,9 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 		if i == 0 {
 			must("approve", olga.ApproveOperation(ctx, a))
 		} else {
+			a.OperationID, err = olga.AmendOperation(ctx, store.Amendment{OperationID: id, Digest: o.Digest, Request: []byte(`{"n":7}`), Actor: why})
+			must("amend", err)
+			_, a.Digest, _ = protocol.DigestRequest([]byte(`{"n":7}`))
 			must("deny", olga.DenyOperation(ctx, a))
 		}
 	}

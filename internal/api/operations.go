@@ -214,6 +214,25 @@ func (a *API) decisionRoutes() {
 			OperationID: in.id(), Digest: in.Body.Digest, ValidFor: lasts, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
+	type amendedOperation struct {
+		OperationID protocol.OperationID `json:"operation_id" doc:"the operation that replaces it"`
+	}
+	register(a, access.Operator, huma.Operation{
+		OperationID: "amend-operation", Method: http.MethodPost, Path: "/operations/{id}/amend", Tags: tags, Errors: errs,
+		Summary: "Replace the request of an unsent operation", MaxBodyBytes: maxTaskBody,
+	}, func(ctx context.Context, in *struct {
+		OperationID
+		Body struct {
+			Judged
+			Request json.RawMessage `json:"request" doc:"the new request; masks that are left in place keep their stored values"`
+		}
+	},
+	) (*body[amendedOperation], error) {
+		id, err := a.Control.AmendOperation(ctx, store.Amendment{
+			OperationID: in.id(), Digest: in.Body.Digest, Request: in.Body.Request, Actor: by(ctx, in.Body.Reason),
+		})
+		return answer(amendedOperation{id}, err)
+	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "deny-operation", Method: http.MethodPost, Path: "/operations/{id}/deny", Tags: tags, Errors: errs,
 		Summary: "Deny and cancel a held operation",

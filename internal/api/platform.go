@@ -62,6 +62,7 @@ type me struct {
 	Workflows []string `json:"workflows,omitempty"`
 	Tools     []string `json:"tools,omitempty"`
 	Signals   []string `json:"signals,omitempty"`
+	CancelOwn bool     `json:"cancel_own,omitempty" doc:"this submitter can cancel the tasks that it created"`
 }
 
 func (a *API) routes() {
@@ -164,7 +165,7 @@ func (a *API) platformRoutes() {
 	}, func(ctx context.Context, _ *struct{}) (*body[me], error) {
 		person, _ := ctx.Value(personKey{}).(access.Person) // set by admit
 		s := person.Scope
-		return answer(me{person.Name, person.Role.String(), a.Version, s.Tenants.List(), s.Workflows.List(), s.Tools.List(), s.Signals.List()}, nil)
+		return answer(me{person.Name, person.Role.String(), a.Version, s.Tenants.List(), s.Workflows.List(), s.Tools.List(), s.Signals.List(), s.CancelOwn}, nil)
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-overview", Method: http.MethodGet, Path: "/overview", Summary: "Get queue, lease and operation counts", Tags: tags,

@@ -93,8 +93,9 @@ type cancelledTask struct {
 func (a *API) taskCancelRoute() {
 	register(a, access.Operator, huma.Operation{
 		OperationID: "cancel-task", Method: http.MethodPost, Path: "/tasks/{id}/cancel", Summary: "Cancel a task's active run", Tags: []string{"tasks"},
-		Errors:      []int{http.StatusNotFound},
-		Description: "Like cancel-run, but the task cannot escape by continuing as new.",
+		Errors: []int{http.StatusNotFound},
+		Description: "Like cancel-run, but the task cannot escape by continuing as new. A repeat changes nothing, and gets the problem terminal. " +
+			"A submitter needs cancel=own, and must have created the task.",
 	}, func(ctx context.Context, in *struct {
 		ID   string `path:"id"`
 		Body Because

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/console"
 	"github.com/leasehold/leasehold/internal/document"
 )
 
@@ -73,6 +74,30 @@ func (e *env) access(ctx context.Context, cfg *config.Config, log *slog.Logger) 
 	return a, nil
 }
 
+// localUsers returns the authentication of --alone for a role. A local request without a token has that
+// role. One with a token of console.tokens has the token's rights, as it will have in production.
+func (e *env) localUsers(ctx context.Context, cfg *config.Config, log *slog.Logger) func(access.Role) func(*http.Request) (access.Person, bool) {
+	var tokensOnly config.Config
+	tokensOnly.Console.Tokens, tokensOnly.Console.TokensFile = cfg.Console.Tokens, cfg.Console.TokensFile
+	c, err := accessConfig(&tokensOnly)
+	if err != nil { // the file may exist only in production
+		log.WarnContext(ctx, "cannot read the tokens; requests with a token are refused", "error", err)
+		c.Tokens = nil
+	}
+	// Released scripts send a made-up token, because --server needs one.
+	ignoreUnknown := cfg.Edition < 2 && err == nil
+	return func(role access.Role) func(*http.Request) (access.Person, bool) {
+		local := console.Alone(access.Person{Name: e.actor, Role: role})
+		return func(r *http.Request) (access.Person, bool) {
+			user, ok := local(r)
+			if holder, given, known := access.TokenHolder(r, c.Tokens); ok && (known || given && !ignoreUnknown) {
+				return holder, known
+			}
+			return user, ok
+		}
+	}
+}
+
 // guarded requires a login for the console's pages.
 func guarded(a *access.Access, pages http.Handler) http.Handler {
 	mux := http.NewServeMux()
@@ -125,13 +150,16 @@ func (e *env) readPassword() (string, error) {
 func (e *env) newTokenCommand() *cobra.Command {
 	limits := []string{"tenants", "workflows", "tools", "signals"}
 	names := make([][]string, len(limits))
+	var cancelOwn bool
 	cmd := &cobra.Command{
 		Use:   "new-token NAME ROLE",
 		Short: "Generate an API token and its console.tokens entry",
 		Long: `Generate an API token. The token is written to standard output and is not
 stored. Its console.tokens entry, which is not secret, is written to standard
 error. ROLE is submitter, viewer, operator or admin. Any role can be limited to
-tenants, and a submitter also to workflows, tools and signals.`,
+tenants, and a submitter also to workflows, tools and signals.
+
+With -o json, standard output has name, role, token and entry.`,
 		Example: `  leasehold console new-token deploys operator > deploys.token
   leasehold console new-token shop submitter --tenants acme --workflows plan --tools mail,charge`,
 		Args: exactArgs("NAME", "ROLE"),
@@ -143,10 +171,16 @@ tenants, and a submitter also to workflows, tools and signals.`,
 					line += " " + limit + "=" + strings.Join(names[i], ",")
 				}
 			}
+			if cancelOwn {
+				line += " cancel=own"
+			}
 			if _, err := access.ParseTokens(line); err != nil {
 				return usageError{err}
 			}
 			e.say("%s", line)
+			if e.output == "json" {
+				return e.printJSON(map[string]string{"name": args[0], "role": args[1], "token": token, "entry": line})
+			}
 			_, err := fmt.Fprintln(e.Out, token)
 			return err
 		},
@@ -154,6 +188,7 @@ tenants, and a submitter also to workflows, tools and signals.`,
 	for i, limit := range limits {
 		cmd.Flags().StringSliceVar(&names[i], limit, nil, "allow only these "+limit+", separated by commas")
 	}
+	cmd.Flags().BoolVar(&cancelOwn, "cancel-own", false, "let a submitter cancel the tasks that it created")
 	return cmd
 }
 

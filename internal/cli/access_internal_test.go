@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -56,5 +57,39 @@ func TestConsoleAcceptsOnlyConfiguredTokens(t *testing.T) {
 	}
 	if _, err := e.access(t.Context(), &config.Config{}, nil); err == nil {
 		t.Error("a console that nobody can come into was started")
+	}
+}
+
+func TestAloneHonoursConfiguredTokens(t *testing.T) {
+	t.Parallel()
+	token, digest := access.NewToken()
+	entry := "shop submitter " + digest + " tenants=acme"
+	admin := access.Person{Name: "local", Role: access.Admin}
+	shop := access.Person{Name: "shop", Role: access.Submitter, Scope: access.Scope{Tenants: "acme"}}
+	for _, c := range []struct {
+		name               string
+		edition            int
+		entry, host, token string
+		want               access.Person
+	}{
+		{"no token", 2, entry, "localhost", "", admin},
+		{"configured token", 1, entry, "localhost", token, shop},
+		{"other host name", 1, entry, "example.org", token, access.Person{}},
+		{"unknown token in edition 1", 1, entry, "localhost", "x", admin},
+		{"unknown token in edition 2", 2, entry, "localhost", "x", access.Person{}},
+		{"invalid entry", 1, entry + " typo", "localhost", token, access.Person{}},
+		{"invalid entry and no token", 1, entry + " typo", "localhost", "", admin},
+	} {
+		cfg := &config.Config{Edition: c.edition}
+		cfg.Console.Tokens = config.NewSecret(c.entry)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/me", nil)
+		r.Host, r.RemoteAddr = c.host, "127.0.0.1:1"
+		if c.token != "" {
+			r.Header.Set("Authorization", "Bearer "+c.token)
+		}
+		who := (&env{actor: "local"}).localUsers(t.Context(), cfg, slog.New(slog.DiscardHandler))(access.Admin)
+		if got, ok := who(r); got != c.want || ok != (c.want.Name != "") {
+			t.Errorf("%s: %+v, %v", c.name, got, ok)
+		}
 	}
 }

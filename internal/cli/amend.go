@@ -22,11 +22,13 @@ func (e *env) operationAmend() *cobra.Command {
 		Long: `Replace the request of a prepared operation. One transaction cancels it and
 creates the next effect version with the new request. The run waits for the new
 operation, which needs its own approval if the old one did. Operations that have
-been sent cannot be amended.`,
+been sent cannot be amended.
+
+A configured database takes precedence over LEASEHOLD_SERVER, but not --server.`,
 		Example: `  leasehold operation show default/0190…/charge/1 -o json | jq '.request | .amount = 1200' > charge.json
   leasehold operation amend default/0190…/charge/1 --request charge.json --reason "amount was in cents"`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
+		RunE: e.withDatabaseFirst(func(ctx context.Context, l ledger, args []string) error {
 			a.OperationID, a.Actor = protocol.OperationID(args[0]), e.by()
 			if file == "" {
 				return usageError{errors.New("--request must be given: a file with the new request, or - for standard input")}
@@ -35,8 +37,7 @@ been sent cannot be amended.`,
 			if err != nil {
 				return err
 			}
-			service := e.service(st)
-			op, err := service.GetOperation(ctx, a.OperationID)
+			op, err := l.GetOperation(ctx, a.OperationID)
 			if err != nil {
 				return err
 			}
@@ -44,7 +45,7 @@ been sent cannot be amended.`,
 				a.Digest = op.Digest
 			}
 			a.Request = bytes.TrimPrefix(raw, []byte("\ufeff"))
-			id, err := service.AmendOperation(ctx, a)
+			id, err := l.AmendOperation(ctx, a)
 			if err != nil {
 				return err
 			}

@@ -48,8 +48,8 @@ func (e *env) consoleCommand() *cobra.Command {
 database role. "leasehold dev" also starts it.
 
 The console section of the configuration defines users, tokens and an OpenID
-Connect provider. --alone skips the login and acts as --actor. It works only on
-loopback and with the database of "leasehold dev".`,
+Connect provider. --alone skips the login and acts as --actor, unless a request
+has a token. It works only on loopback and with the database of "leasehold dev".`,
 		Example: `  leasehold console
   leasehold console --alone   # beside leasehold dev
   leasehold console --alone --read-only --listen 127.0.0.1:9000`,
@@ -95,9 +95,11 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	}
 	wrap, note := func(h http.Handler) http.Handler { return h }, fmt.Sprintf("loopback, no login, as %s", e.actor)
 	sc := store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log}
+	agent := signedIn
 	if f.alone {
 		sc.ReloadDSN = func() (string, error) { return dsn.Reveal(), nil } // only this DSN was checked
-		o.Who = console.Alone(access.Person{Name: e.actor, Role: access.Admin})
+		local := e.localUsers(ctx, cfg, log)
+		o.Who, agent = local(access.Admin), local(access.Submitter)
 	} else {
 		a, err := e.access(ctx, cfg, log)
 		if err != nil {
@@ -136,10 +138,6 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	programs, err := api.New(api.Options{Control: o.Control, Who: o.Who, Prepare: e.prepare, ReadOnly: o.ReadOnly, Version: o.Version, Logger: log})
 	if err != nil {
 		return err
-	}
-	agent := o.Who
-	if f.alone {
-		agent = console.Alone(access.Person{Name: e.actor, Role: access.Submitter})
 	}
 	agents, err := mcpserver.New(mcpserver.Options{
 		Control: o.Control, Who: agent, Wait: cfg.Console.MCPWait, Rate: cfg.Console.MCPRate, ReadOnly: o.ReadOnly, Version: o.Version, Logger: log,

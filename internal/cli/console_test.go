@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"os"
@@ -32,6 +33,17 @@ func TestNewTokenPrintsAnEntryWithItsLimits(t *testing.T) {
 	}
 	if code, message := newToken("operator --tools mail"); code != 2 || !strings.Contains(message, "tools") {
 		t.Errorf("an operator with a tool limit: exit code %d, %q", code, message)
+	}
+}
+
+func TestNewTokenPrintsJSON(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	cli.Main(t.Context(), strings.Fields("console new-token shop submitter --cancel-own -o json"), cli.Streams{Out: &out, Err: io.Discard}, runner.Builtins())
+	var got struct{ Name, Role, Token, Entry string }
+	err := json.Unmarshal([]byte(out.String()), &got)
+	if err != nil || got.Name != "shop" || got.Role != "submitter" || !strings.HasPrefix(got.Token, "lsh_") || !strings.HasSuffix(got.Entry, " cancel=own") {
+		t.Errorf("%s: %v", &out, err)
 	}
 }
 

@@ -60,6 +60,7 @@ type ledger interface {
 	SettleOperation(ctx context.Context, s store.Settlement) error
 	ApproveOperation(ctx context.Context, a store.Approval) error
 	DenyOperation(ctx context.Context, a store.Approval) error
+	AmendOperation(ctx context.Context, a store.Amendment) (protocol.OperationID, error)
 	AcknowledgeContradiction(ctx context.Context, id protocol.OperationID, by store.Actor) (int, error)
 	AllowRepeat(ctx context.Context, id protocol.OperationID, by store.Actor) error
 	QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error)
@@ -114,7 +115,7 @@ func (e *env) remote() string {
 func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if e.remote() == "" {
-			return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })(cmd, args)
+			return e.withService(f)(cmd, args)
 		}
 		if cmd.Flags().Changed("actor") {
 			return usageError{errors.New("--actor cannot be used with --server: the token identifies you")}
@@ -125,6 +126,29 @@ func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) er
 		}
 		return f(cmd.Context(), c, args)
 	}
+}
+
+func (e *env) withService(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
+	return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })
+}
+
+// withDatabaseFirst is withLedger for a command whose releases ignored the server's variable. It still
+// does so if a database is configured.
+func (e *env) withDatabaseFirst(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if e.server == "" && e.remote() != "" && e.hasDatabase() {
+			return e.withService(f)(cmd, args)
+		}
+		return e.withLedger(f)(cmd, args)
+	}
+}
+
+func (e *env) hasDatabase() bool {
+	cfg, err := e.load(config.RoleOperator)
+	if err == nil {
+		_, err = cfg.Database.ResolveDSN(config.RoleOperator)
+	}
+	return err == nil
 }
 
 func (e *env) dialServer() (*client.Client, error) {

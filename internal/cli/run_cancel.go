@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// cancelledRun is the output of `run cancel`.
+// cancelledRun is the output of `run cancel` and `task cancel`.
 type cancelledRun struct {
 	RunID           protocol.RunID     `json:"run_id"`
 	Status          protocol.RunStatus `json:"status"`
@@ -37,17 +39,52 @@ of children and earlier runs that stay uncompensated are named on standard error
 			if err != nil {
 				return err
 			}
-			run, err := l.GetRun(ctx, id)
-			if err != nil {
-				e.say("the run is cancelled; cannot read which effects are not compensated: %v", err)
-			}
-			for _, effect := range run.StandingEffects {
-				e.say("not compensated: %s", describeEffect(effect))
-			}
-			return e.print(cancelledRun{id, protocol.RunCancelled, run.StandingEffects}, nil, [][]string{{id.String(), "cancelled"}})
+			return e.printCancelled(ctx, l, id)
 		}),
 	}
 	return e.withBulk(cmd, store.BulkCancel)
+}
+
+func (e *env) taskCancel() *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel TASK",
+		Short: "Cancel a task's active run",
+		Long: `Cancel a task's active run, as "run cancel" does. It is safe to repeat: a task
+that is already cancelled is no error. One that has succeeded or failed is a
+conflict (exit code 4).
+
+A submitter's token with cancel=own can cancel the tasks that it created.`,
+		Example: `  leasehold task cancel order-1 --reason "ordered twice"`,
+		Args:    exactArgs("TASK"),
+		RunE: e.withLedger(func(ctx context.Context, l ledger, args []string) error {
+			task := protocol.TaskID(args[0])
+			if task == "" {
+				return usageError{errors.New("the task id is empty")}
+			}
+			id, err := l.CancelTask(ctx, task, e.by())
+			if errors.Is(err, protocol.ErrTerminal) {
+				if ended, readErr := l.TaskResult(ctx, task, 0); readErr != nil || ended.Status == protocol.RunCancelled {
+					id, err = ended.RunID, readErr
+				}
+			}
+			if err != nil {
+				return err
+			}
+			return e.printCancelled(ctx, l, id)
+		}),
+	}
+}
+
+func (e *env) printCancelled(ctx context.Context, l ledger, id protocol.RunID) error {
+	run, err := l.GetRun(ctx, id)
+	problem, remote := errors.AsType[*client.Problem](err)
+	if err != nil && (!remote || problem.Status != http.StatusForbidden) { // a submitter cannot read runs
+		e.say("the run is cancelled; cannot read which effects are not compensated: %v", err)
+	}
+	for _, effect := range run.StandingEffects {
+		e.say("not compensated: %s", describeEffect(effect))
+	}
+	return e.print(cancelledRun{id, protocol.RunCancelled, run.StandingEffects}, nil, [][]string{{id.String(), "cancelled"}})
 }
 
 // cancelRunOrTask cancels the run with the given id, or else the active run of the task with that id.

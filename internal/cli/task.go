@@ -13,8 +13,8 @@ import (
 )
 
 func (e *env) taskCommand() *cobra.Command {
-	return group("task", "Create, inspect and retry tasks",
-		e.taskCreate(), e.taskRetry(), e.taskSay(), e.taskList(), e.taskShow())
+	return group("task", "Create, inspect, cancel and retry tasks",
+		e.taskCreate(), e.taskCancel(), e.taskRetry(), e.taskSay(), e.taskList(), e.taskShow())
 }
 
 // createdTask is the output of `task create` and `task retry`.

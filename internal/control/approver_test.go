@@ -65,21 +65,11 @@ func TestSeparateApproverRefusesWhoeverMadeTheRequest(t *testing.T) {
 	needsOtherThan(hold(batch[1].RunID), "ann")
 
 	parent := create("parent")
-	child := protocol.ChildTaskID(parent, "c")
-	s.commit(parent, store.Write{
-		Kind: store.WriteEvent, StepID: "c", Payload: fmt.Appendf(nil, `{"child": {"task_id": %q, "workflow": "w", "digest": "d", "input": 1}}`, child),
-	})
+	child := s.startChild(parent)
 	needsOtherThan(hold(activeRun(child)), "ann")
 
 	undone := create("undone")
-	call := store.NewOperation{StepID: "s", EffectVersion: 1, Tool: "charge", Capabilities: tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}.Snapshot()}
-	call.ID, _ = protocol.NewOperationID("default", undone, call.StepID, 1)
-	call.Body, call.Digest, _ = protocol.DigestRequest([]byte(`{}`))
-	s.commit(undone, store.Write{
-		Kind: store.WritePlan, StepID: "s", Operations: []store.NewOperation{call},
-		Payload: fmt.Appendf(nil, `{"calls": [{"operation_id": %q, "step_id": "s", "compensate": {"tool": "refund", "request": {}}}]}`, call.ID),
-	})
-	s.Succeed("charge")
+	s.chargeWithUndo(undone)
 	must(s.Operator.CancelRun(ctx, undone, by("bob")))
 	needsOtherThan(hold(activeRun(protocol.TaskID("compensate/"+undone.String()))), "ann")
 

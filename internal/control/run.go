@@ -169,7 +169,7 @@ func (s *Service) CancelRun(ctx context.Context, id protocol.RunID, by store.Act
 
 // CancelTask cancels a task's active run and returns its id.
 func (s *Service) CancelTask(ctx context.Context, task protocol.TaskID, by store.Actor) (protocol.RunID, error) {
-	ctx, err := s.admitTask(ctx, task)
+	ctx, err := s.admitCancel(ctx, task, by.Name)
 	if err != nil {
 		return protocol.RunID{}, err
 	}

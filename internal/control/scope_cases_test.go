@@ -126,6 +126,7 @@ var accessCases = []accessCase{
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/resolve {"reason":"r","revision":0,"happened":false}`},
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/resend {"reason":"r","revision":0}`},
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/settle {"reason":"r","revision":0,"external":"x"}`},
+	{operator, byID, `POST /api/v1/operations/$ESCAPED/amend {"reason":"r","request_digest":"x","request":{}}`},
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/approve {"reason":"r","request_digest":"x","valid_for":"1h"}`},
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/deny {"reason":"r","request_digest":"x"}`},
 	{operator, byID, `POST /api/v1/operations/$ESCAPED/acknowledge {"reason":"r"}`},

@@ -118,6 +118,28 @@ func (s *site) hold(tenant string, run protocol.RunID, c tools.Capabilities) sto
 	return op
 }
 
+func (s *site) startChild(parent protocol.RunID) protocol.TaskID {
+	s.t.Helper()
+	child := protocol.ChildTaskID(parent, "c")
+	s.commit(parent, store.Write{
+		Kind: store.WriteEvent, StepID: "c", Payload: fmt.Appendf(nil, `{"child": {"task_id": %q, "workflow": "w", "digest": "d", "input": 1}}`, child),
+	})
+	return child
+}
+
+// chargeWithUndo gives a run an effect that its cancellation undoes.
+func (s *site) chargeWithUndo(run protocol.RunID) {
+	s.t.Helper()
+	call := store.NewOperation{StepID: "s", EffectVersion: 1, Tool: "charge", Capabilities: tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}.Snapshot()}
+	call.ID, _ = protocol.NewOperationID("default", run, call.StepID, 1)
+	call.Body, call.Digest, _ = protocol.DigestRequest([]byte(`{}`))
+	s.commit(run, store.Write{
+		Kind: store.WritePlan, StepID: "s", Operations: []store.NewOperation{call},
+		Payload: fmt.Appendf(nil, `{"calls": [{"operation_id": %q, "step_id": "s", "compensate": {"tool": "refund", "request": {}}}]}`, call.ID),
+	})
+	s.Succeed("charge")
+}
+
 // ask parks a run on a question that the signal "answer" answers.
 func (s *site) ask(run protocol.RunID) {
 	s.t.Helper()

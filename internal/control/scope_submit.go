@@ -33,10 +33,35 @@ func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	case t.Workflow == compensation.Name:
 		return forbidden("the workflow %q is reserved", t.Workflow)
 	// Taking such an id would stop another tenant's child, scheduled task or call.
-	case strings.HasPrefix(string(t.TaskID), "child/"), strings.HasPrefix(string(t.TaskID), "schedule/"), strings.HasPrefix(string(t.TaskID), callPrefix):
+	case isReservedID(t.TaskID):
 		return forbidden("task ids that begin with child/, schedule/ or %s are reserved", callPrefix)
 	}
 	return c.checkTools(t.Workflow, t.Input)
+}
+
+func isReservedID(id protocol.TaskID) bool {
+	return strings.HasPrefix(string(id), "child/") || strings.HasPrefix(string(id), "schedule/") || strings.HasPrefix(string(id), callPrefix)
+}
+
+// admitCancel returns an unlimited context if the caller, whose name is actor, may cancel the task.
+// The facts that it reads never change, so it needs no lock.
+func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID, actor string) (context.Context, error) {
+	c := callerOf(ctx)
+	if !c.submitter {
+		return s.admitTask(ctx, id)
+	}
+	if !c.CancelOwn {
+		return ctx, forbidden("a submitter needs cancel=own in its entry of console.tokens to cancel a task")
+	}
+	task, err := s.findInScope(ctx, id, protocol.RunID{})
+	switch {
+	case err != nil:
+		return ctx, err
+	// A child or a compensation inherits its creator, who must not be able to stop an undo.
+	case task.Creator != actor, task.Workflow == compensation.Name, isReservedID(id):
+		return ctx, forbidden("%s can cancel only the tasks that it submitted", actor)
+	}
+	return unlimited(ctx), nil
 }
 
 // admitTenant returns the tenant that a request names, or else the caller's only one, or else "default".

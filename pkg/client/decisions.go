@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -54,6 +56,22 @@ func (c *Client) ApproveOperation(ctx context.Context, a store.Approval) error {
 // DenyOperation cancels an operation that awaits approval.
 func (c *Client) DenyOperation(ctx context.Context, a store.Approval) error {
 	return c.act(ctx, map[string]any{"reason": a.Actor.Reason, "request_digest": a.Digest}, "operations", string(a.OperationID), "deny")
+}
+
+// AmendOperation replaces the request of an unsent operation, and returns the new operation's id.
+func (c *Client) AmendOperation(ctx context.Context, a store.Amendment) (protocol.OperationID, error) {
+	if !json.Valid(a.Request) {
+		return "", &protocol.FieldError{Field: "request", Err: errors.New("must be JSON")}
+	}
+	body := struct {
+		Reason  string          `json:"reason"`
+		Digest  string          `json:"request_digest"`
+		Request json.RawMessage `json:"request"`
+	}{a.Actor.Reason, a.Digest, a.Request}
+	got, err := do[struct {
+		OperationID protocol.OperationID `json:"operation_id"`
+	}](ctx, c, post(body, "operations", string(a.OperationID), "amend"))
+	return got.OperationID, err
 }
 
 // AllowRepeat lets the next call with the intent of a succeeded operation through once_within. id is

@@ -18,12 +18,16 @@ type ScopeView struct {
 	Tenant, Workflow string
 	// CreatedAt is when the task was created.
 	CreatedAt time.Time
+	// Creator is the actor who created the task, or the task that caused it. It never changes, and is
+	// empty for a task from a release that did not record it.
+	Creator string
 	// Questions are the signals that answer the run's open questions.
 	Questions []string
 }
 
 // -- name: ReadScopes
 const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.tenant_id, t.workflow, t.created_at,
+    coalesce(split_part(t.creators, chr(10), 1), ''), -- later lines name operators who retried it
     ARRAY(SELECT q ->> 'signal' FROM leasehold.run_waits w, jsonb_array_elements(w.questions) q
           WHERE w.run_id = coalesce(k.run_id, t.active_run_id))
   FROM (SELECT i.id AS task_id, NULL::uuid AS run_id FROM unnest($1::text[]) i(id)
@@ -36,7 +40,7 @@ const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.
 // ReadScopes returns a row for each of the tasks and runs that exists, in no order.
 func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
 	return query(ctx, s, retried("read scopes", readScopesSQL, textArray(tasks), uuidArray(runs)).byKey(), func(row pgx.CollectableRow) (v ScopeView, err error) {
-		err = row.Scan((*string)(&v.TaskID), (*uuid.UUID)(&v.RunID), &v.Tenant, &v.Workflow, &v.CreatedAt, &v.Questions)
+		err = row.Scan((*string)(&v.TaskID), (*uuid.UUID)(&v.RunID), &v.Tenant, &v.Workflow, &v.CreatedAt, &v.Creator, &v.Questions)
 		return v, err
 	})
 }

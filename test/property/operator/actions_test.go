@@ -38,7 +38,7 @@ var jobActions = map[string]jobAction{
 	"deny-by-filter":   {5, unlessSucceeded(onOperation(unsentCall, (*activeJob).denyByFilter))},
 	"resend-by-filter": {15, onOperation(operation.needsReview, (*activeJob).resendByFilter)},
 
-	"cancel":           {8, unlessSucceeded(onRun("cancel", run.isRoot, run.live))},
+	"cancel":           {8, unlessSucceeded(onRun("cancel-own", run.isRoot, run.live))},
 	"cancel-child":     {8, unlessSucceeded(onRun("cancel", run.isChild, run.live))},
 	"cancel-unknown":   {35, unlessSucceeded(onOperation(operation.unknown, (*activeJob).cancelCaller))},
 	"cancel-by-filter": {3, unlessSucceeded(onRun("cancel-by-filter", run.isRoot, run.live))},
@@ -152,6 +152,8 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 	switch verb {
 	case "cancel":
 		return j.do(e, "run cancel", task)
+	case "cancel-own":
+		return j.cancelOwn(task)
 	case "cancel-by-filter":
 		// A parent could react to the cancellation of its child, so the guide advises against selecting both.
 		return j.Kind != familyJob && len(j.runs) == 1 && j.do(e, "run cancel", "--tenant", j.name)

@@ -73,6 +73,18 @@ func (j *activeJob) submit() bool {
 	return j.do(event{verb: "submit", task: task}, "task create", "-f", file)
 }
 
+// cancelOwn lets the client cancel its task twice, as after a lost response. Where it has no such right, the operator cancels.
+func (j *activeJob) cancelOwn(task string) bool {
+	if j.Kind == mcpJob || j.programs.Prebuilt {
+		return j.actOnTask("cancel", task)
+	}
+	cancelled := j.do(event{verb: "cancel", task: task}, "task cancel", task)
+	if cancelled {
+		j.must("task cancel", task)
+	}
+	return cancelled
+}
+
 // mcpReply is a reply of /mcp.
 type mcpReply struct {
 	Status, Call, Receipt string

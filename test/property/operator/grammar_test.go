@@ -32,7 +32,8 @@ const (
 var changes = []change{
 	{command: "task create", methods: "CreateTasks"},
 	{command: "task retry", methods: "RetryTask PlanRetry ApplyBulk"},
-	{command: "run cancel", methods: "CancelRun CancelTask"},
+	{command: "run cancel", methods: "CancelRun"},
+	{command: "task cancel", methods: "CancelTask"},
 	{command: "run signal", methods: "SendSignal"},
 	{command: "operation approve", methods: "ApproveOperation"},
 	{command: "operation deny", methods: "DenyOperation"},

@@ -40,10 +40,11 @@ type site struct {
 	// processes names the roles' processes, and rolled those that have newConfig.
 	processes []string
 	rolled    map[string]bool
-	// tokenFile holds operatorToken.
-	operatorToken, tokenFile, clientToken string
-	client                                *http.Client
-	roles                                 map[string]*lab.Process
+	// tokenFile holds operatorToken, and clientTokenFile holds clientToken.
+	operatorToken, tokenFile     string
+	clientToken, clientTokenFile string
+	client                       *http.Client
+	roles                        map[string]*lab.Process
 	// accepted counts the commands that succeeded, by name.
 	accepted map[string]int
 }
@@ -58,6 +59,9 @@ func newSite(t *testing.T, serviceURL, modelURL string, rollout bool) *site {
 	var operatorDigest, clientDigest string
 	s.operatorToken, operatorDigest = access.NewToken()
 	s.clientToken, clientDigest = access.NewToken()
+	if !r.programs.Prebuilt {
+		clientDigest += " cancel=own"
+	}
 	config := fmt.Sprintf(settings, s.DB.DSN("operator"), filepath.Join(s.dir, "witness.json"), operatorDigest, clientDigest, modelURL)
 	newConfig := config
 	for name, tool := range tools {
@@ -71,7 +75,7 @@ func newSite(t *testing.T, serviceURL, modelURL string, rollout bool) *site {
 		config += fmt.Sprintf(retention, r.edition, "")
 		s.newConfig = s.File(newConfig + fmt.Sprintf(retention, r.edition, "tenant="+keptJob+" after=never, "))
 	}
-	s.config, s.tokenFile = s.File(config), s.File(s.operatorToken)
+	s.config, s.tokenFile, s.clientTokenFile = s.File(config), s.File(s.operatorToken), s.File(s.clientToken)
 	s.consoleURL = s.StartOther("node", "console", "--config", s.config).AwaitLog(`http://127\.0\.0\.1:[0-9]+`)
 	s.startRoles()
 	return s
@@ -100,12 +104,16 @@ func (s *site) killRoles() {
 // console, which saves starting a process and a database session.
 func (s *site) command(name string, args ...string) (result lab.CommandResult) {
 	args = slices.Concat(strings.Fields(name), args, []string{"--reason", "generated", "-o", "json"})
-	if args[0] == "failover" || args[0] == "archive" || slices.Contains([]string{"operation amend", "tool list", "tool dismiss"}, name) {
+	if args[0] == "failover" || args[0] == "archive" || name == "tool list" || name == "tool dismiss" || name == "operation amend" && s.programs.Prebuilt {
 		result = s.programs.Run(s.T, s.dir, nil, "node", append(args, "--config", s.config, "--actor", "ann")...)
 	} else {
+		tokenFile := s.tokenFile
+		if name == "task create" || name == "task cancel" {
+			tokenFile = s.clientTokenFile
+		}
 		var out, errs strings.Builder
 		streams := cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}
-		result.Code = cli.Main(s.Ctx, append(args, "--server", s.consoleURL, "--token-file", s.tokenFile), streams, runner.Program{})
+		result.Code = cli.Main(s.Ctx, append(args, "--server", s.consoleURL, "--token-file", tokenFile), streams, runner.Program{})
 		result.Out, result.Errors = out.String(), errs.String()
 	}
 	const notFound, conflict = 3, 4
