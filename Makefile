@@ -49,11 +49,16 @@ test-all: test test-slow ## Run test and test-slow
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run every check: those of CI, and the rest
-	@$(MAKE) -j1 --keep-going test-all lint vuln lint-k8s upgraded compat programs operators accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
+	@$(MAKE) -j1 --keep-going test-all test-clients lint lint-clients vuln lint-k8s upgraded compat programs operators accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: upgraded
 upgraded: ## Build an example with the newest versions of the direct dependencies
 	@.ci/upgraded.sh
+
+.PHONY: test-clients
+test-clients: ## Install the Python and TypeScript clients and test them against real processes
+	@.ci/setup.sh clients
+	go test -tags full -count=1 -parallel 4 -vet=off -timeout 15m ./test/clients
 
 .PHONY: test-k8s
 test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
@@ -110,6 +115,16 @@ fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
 .PHONY: lint
 lint: ## Run go vet and golangci-lint
 	@.ci/lint.sh
+
+.PHONY: lint-clients
+lint-clients: ## Run ruff, mypy, ESLint and tsc, and check that the clients' types are current
+	@.ci/setup.sh clients
+	@.ci/clients.sh lint
+
+.PHONY: client-types
+client-types: ## Generate the clients' types from the OpenAPI document
+	@.ci/setup.sh clients
+	@.ci/clients.sh types
 
 .PHONY: lint-k8s
 lint-k8s: ## Run kube-linter on the manifests; compiling it takes several minutes

@@ -4,6 +4,9 @@ go 1.26.8
 
 toolchain go1.26.10
 
+// An npm package that ESLint needs contains Go files.
+ignore node_modules
+
 require (
 	github.com/IBM/pgxpoolprometheus v1.1.3
 	github.com/anishathalye/porcupine v1.3.1

@@ -4,6 +4,7 @@
 #   .ci/setup.sh demo    a PostgreSQL server
 #   .ci/setup.sh k8s     PostgreSQL and openssl
 #   .ci/setup.sh bench   a PostgreSQL server
+#   .ci/setup.sh clients PostgreSQL, git, npm (with Node 20) and Python 3.11 with venv
 #   .ci/setup.sh test    all of those, and:
 #                          redis-server  to test the prefilter
 #                          a C compiler  for the race detector
@@ -32,12 +33,15 @@ have_server() {
 missing=()
 have_server || missing+=(postgresql)
 [[ $goal != k8s ]] || have openssl || missing+=(openssl)
+if [[ $goal == test || $goal == clients ]]; then
+	have git || missing+=(git)
+	have npm || missing+=(npm)
+	python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+fi
 if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
 	have redis-server || missing+=(redis-server)
-	have git || missing+=(git)
 	have ps || missing+=(procps)
-	have npm || missing+=(npm)
 	have curl || missing+=(curl ca-certificates)
 	have openssl || missing+=(openssl)
 	have promtool || missing+=(prometheus)

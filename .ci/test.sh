@@ -63,7 +63,7 @@ more() {
 		$({ echo "$scenarios" && grep -rl --include='*_test.go' '^//go:build full' pkg internal migrations; } | grep -E "^($sequential)/")
 	step "other product tests" testcluster -- go test "${flags[@]}" -skip "$(tests_in "${concurrent[@]}")" "${selected[@]}"
 
-	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|docs/repo|e2e/(conformance|install|observability)|property/mutants)'
+	local elsewhere='(pkg|internal|cmd|migrations)(/.*)?|test/(acceptance|clients|docs/repo|e2e/(conformance|install|observability)|property/mutants)'
 	# The skipped tests are `make programs` and `make operators`.
 	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip '^TestGenerated(Programs|Operators)$' $(packages "$elsewhere" ./test/{e2e/fieldcases,e2e/failover,docs} ./...)
 }

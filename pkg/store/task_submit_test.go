@@ -202,7 +202,7 @@ func TestSubmitterRunsTheGuidesSQLAndNoOtherFunction(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	app := b.db.Conn(t, "submitter")
-	blocks := doctest.Blocks(doctest.Read(t, "../../docs/guides/applications.md"), "sql")
+	blocks := doctest.Blocks(doctest.Read(t, "../../docs/guides/transactions.md"), "sql")
 	_, err := app.Exec(b.ctx, `CREATE TEMPORARY TABLE orders (id text, paid boolean);`+blocks[1]+blocks[2])
 	b.noError(err)
 	task, err := b.operator.GetTask(b.ctx, "order-4711")

@@ -1,4 +1,4 @@
--- The functions that applications call (docs/guides/applications.md). Their parameter names are public.
+-- The functions that applications call (docs/guides/transactions.md). Their parameter names are public.
 --
 -- submit_task and signal_task run in the application's transaction, which may stay open for any
 -- time. So they only insert, keep no lock on an existing row, and send no notification, which

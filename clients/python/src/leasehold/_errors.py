@@ -1,0 +1,50 @@
+from .types import ErrorModel, ErrorModelType, FailureCode, TaskResult
+
+
+class LeaseholdError(Exception):
+    """The base of this package's errors. An invalid argument is a ValueError."""
+
+
+class ApiError(LeaseholdError):
+    """The server refused the request. Decide by `type` or `status`, not by the message."""
+
+    def __init__(self, status: int, problem: ErrorModel) -> None:
+        super().__init__(status, problem)
+        self.status = status
+        self.problem = problem
+        self.type: ErrorModelType = problem.get("type", "about:blank")
+
+    def __str__(self) -> str:
+        fields = "".join(f"; {e.get('location')}: {e.get('message')}" for e in self.problem.get("errors") or [])
+        return f"HTTP {self.status}: {self.problem.get('detail', 'not a response of the API')}{fields}"
+
+
+class UnavailableError(LeaseholdError):
+    """Every attempt failed for `retry_for`. A write may have been applied, and is safe to repeat."""
+
+
+class TimedOutError(LeaseholdError, TimeoutError):
+    """`timeout` has passed. The task continues. A write may have been applied, and is safe to repeat."""
+
+
+class TaskFailedError(LeaseholdError):
+    """The task has failed."""
+
+    def __init__(self, result: TaskResult) -> None:
+        super().__init__(result)
+        self.result = result
+        self.code: FailureCode | None = result.get("failure_code")
+
+    def __str__(self) -> str:
+        return f"task {self.result['task_id']} failed: {self.result.get('failure')}"
+
+
+class TaskCancelledError(LeaseholdError):
+    """The task was cancelled."""
+
+    def __init__(self, result: TaskResult) -> None:
+        super().__init__(result)
+        self.result = result
+
+    def __str__(self) -> str:
+        return f"task {self.result['task_id']} was cancelled"

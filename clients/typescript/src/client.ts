@@ -1,0 +1,190 @@
+import { Call, type CallOptions } from "./call.js";
+import { ApiError, LeaseholdError, TaskCancelledError, TaskFailedError } from "./errors.js";
+import type * as api from "./types.js";
+
+export type { CallOptions };
+
+export interface ClientOptions {
+  /** How long to retry while the server is unavailable. The default is a minute. */
+  retryForMs?: number | undefined;
+}
+
+/** A client of one Leasehold console. It sends only requests that are safe to repeat. */
+export class Client {
+  readonly #tasks: string;
+  readonly #token: string;
+  readonly #retryForMs: number;
+
+  constructor(server: string, token: string, { retryForMs = 60_000 }: ClientOptions = {}) {
+    const url = URL.canParse(server) ? new URL(server) : undefined;
+    const local = url?.protocol === "http:" && /^(localhost|127(\.\d+){3}|\[::1])$/.test(url.hostname);
+    if (!url || (url.protocol !== "https:" && !local) || url.href !== url.origin + url.pathname) {
+      throw new TypeError("server must be a URL such as https://console.example.org; http is only for loopback");
+    }
+    // The error of fetch for an invalid header would quote the token.
+    if (!token || !/^[!-~]+$/.test(token.trim())) throw new TypeError("token must be an API token");
+    if (!(retryForMs >= 0)) throw new TypeError("retryForMs must be zero or more");
+    this.#tasks = `${url.href.replace(/\/$/, "")}/api/v1/tasks`;
+    this.#token = token.trim();
+    this.#retryForMs = retryForMs;
+  }
+
+  /** Creates a task, unless one with the same id and definition exists. */
+  async submit(task: api.NewTask, options: CallOptions = {}): Promise<api.CreatedTask> {
+    segment("task_id", task.task_id);
+    return this.#json(this.#call(options), "", task);
+  }
+
+  /** Returns a task's state without waiting. `cause` says what holds it up. */
+  async status(taskId: string, options: CallOptions = {}): Promise<api.TaskResult> {
+    return this.#json(this.#call(options), route(taskId, "result"));
+  }
+
+  /** Waits until a task has succeeded. Throws TaskFailedError or TaskCancelledError if it ends otherwise. */
+  async wait(taskId: string, options: CallOptions = {}): Promise<api.TaskResult> {
+    const call = this.#call(options);
+    for (;;) {
+      const result = await this.#json<api.TaskResult>(call, route(taskId, "result?wait=20s"));
+      if (result.status === "succeeded") return result;
+      if (result.status === "failed") throw new TaskFailedError(result);
+      if (result.status === "cancelled") throw new TaskCancelledError(result);
+      if (!isLive(result.status)) throw new LeaseholdError(`unknown status ${result.status}`);
+    }
+  }
+
+  /** Waits for a published value whose version is not `after`. Returns undefined if the task ends without one. */
+  async value(
+    taskId: string,
+    name: string,
+    options: CallOptions & { after?: string | undefined } = {},
+  ): Promise<api.PublishedValue | undefined> {
+    const call = this.#call(options);
+    const after = encodeURIComponent(options.after ?? "");
+    const path = route(taskId, `values/${segment("name", name)}?wait=20s&after=${after}`);
+    for (;;) {
+      const { value, status } = await this.#json<api.TaskValue>(call, path);
+      if (value && value.version !== options.after) return value;
+      if (!isLive(status)) return undefined;
+    }
+  }
+
+  /** Yields a task's events up to `end`, and reconnects by itself. `after` is the id of the last event that you have. */
+  async *events(
+    taskId: string,
+    options: CallOptions & { after?: string | undefined } = {},
+  ): AsyncGenerator<api.TaskEvent, void> {
+    const call = this.#call(options);
+    const path = route(taskId, "stream?progress=true&cursor=");
+    let cursor = options.after ?? "";
+    for (;;) {
+      const attempt = new AbortController();
+      let failure: unknown = new LeaseholdError("the stream ended early");
+      try {
+        const url = path + encodeURIComponent(cursor);
+        const { body } = await call.limit(attempt, () => this.#send(attempt, url, "text/event-stream"));
+        if (!body) return; // 204: the cursor is that of `end`
+        call.succeeded();
+        const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+        for await (const event of parseEvents(() => call.limit(attempt, () => reader.read()))) {
+          cursor = event.id;
+          yield event;
+          if (event.type === "end") return;
+        }
+      } catch (error) {
+        failure = error;
+      } finally {
+        attempt.abort();
+      }
+      await call.failed(failure);
+    }
+  }
+
+  /** Sends a signal. Signals with the same name and key are delivered once. */
+  async signal(
+    taskId: string,
+    signal: api.NewSignal & { key: string },
+    options: CallOptions = {},
+  ): Promise<api.SentSignal> {
+    if (!signal.key) throw new TypeError("key must be given: it makes the signal safe to repeat");
+    return this.#json(this.#call(options), route(taskId, "signals"), signal);
+  }
+
+  /** Cancels a task, unless it is cancelled already. One that has succeeded or failed gives an ApiError. */
+  async cancel(taskId: string, reason: string, options: CallOptions = {}): Promise<api.CancelledTask> {
+    const call = this.#call(options);
+    try {
+      return await this.#json(call, route(taskId, "cancel"), { reason } satisfies api.Because);
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.type !== "urn:leasehold:problem:terminal") throw error;
+      const { status, run_id } = await this.#json<api.TaskResult>(call, route(taskId, "result"));
+      if (status !== "cancelled") throw error;
+      return { run_id };
+    }
+  }
+
+  #call(options: CallOptions): Call {
+    return new Call(this.#retryForMs, options);
+  }
+
+  async #json<T>(call: Call, path: string, request?: object): Promise<T> {
+    const body = request && JSON.stringify(request, finite);
+    for (;;) {
+      const attempt = new AbortController();
+      try {
+        const response = await call.limit(attempt, () => this.#send(attempt, path, "application/json", body));
+        const result = (await call.limit(attempt, () => response.json())) as T;
+        call.succeeded();
+        return result;
+      } catch (error) {
+        await call.failed(error);
+      }
+    }
+  }
+
+  async #send({ signal }: AbortController, path: string, accept: string, body?: string): Promise<Response> {
+    const response = await fetch(this.#tasks + path, {
+      method: body ? "POST" : "GET",
+      headers: { Authorization: `Bearer ${this.#token}`, Accept: accept, "Content-Type": "application/json" },
+      redirect: "manual",
+      body,
+      signal,
+    });
+    const type = response.headers.get("Content-Type") ?? "";
+    if (response.status === 204 || (response.ok && type.startsWith(accept))) return response;
+    const text = await response.text();
+    const problem = type.startsWith("application/problem+json") ? (JSON.parse(text) as api.ErrorModel) : {};
+    throw new ApiError(response.status, problem);
+  }
+}
+
+/** The server writes each event, with its id, on one data line. A line that was cut off is dropped. */
+async function* parseEvents(read: () => Promise<ReadableStreamReadResult<string>>): AsyncGenerator<api.TaskEvent> {
+  let partial = "";
+  for (let chunk = await read(); !chunk.done; chunk = await read()) {
+    const lines = chunk.value.split("\n");
+    lines[0] = partial + (lines[0] ?? "");
+    partial = lines.pop() ?? "";
+    for (const line of lines) {
+      if (line.startsWith("data:")) yield JSON.parse(line.slice(5)) as api.TaskEvent;
+    }
+  }
+}
+
+function isLive(status: api.RunStatus): boolean {
+  return status === "pending" || status === "running";
+}
+
+function route(taskId: string, rest: string): string {
+  return `/${segment("taskId", taskId)}/${rest}`;
+}
+
+function segment(field: string, text: string): string {
+  if (!text || text === "." || text === "..") throw new TypeError(`${field} must not be empty, "." or ".."`);
+  return encodeURIComponent(text);
+}
+
+/** JSON.stringify would send an amount of NaN as null. */
+function finite(key: string, value: unknown): unknown {
+  if (typeof value === "number" && !Number.isFinite(value)) throw new TypeError(`${key} must be a finite number`);
+  return value;
+}

@@ -1,0 +1,42 @@
+// Command refunds is the leasehold command with a workflow that offers a refund, and pays it if the offer is accepted.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+
+	"github.com/leasehold/leasehold/pkg/command"
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+const fee = 100
+
+var (
+	accept = workflow.Signal[bool]("accept")
+	pay    = workflow.Tool[map[string]int, json.RawMessage]{Name: "refund"}
+)
+
+func refund(ctx context.Context, run *workflow.Run, price int) (int, error) {
+	amount := price - fee
+	if err := workflow.Publish(ctx, run, "offer", "quote", amount); err != nil {
+		return 0, err
+	}
+	accepted, err := accept.Receive(ctx, run, "accept")
+	if err != nil {
+		return 0, err
+	}
+	if !accepted {
+		return 0, workflow.Fail(errors.New("the offer was declined"))
+	}
+	_, err = pay.Call(ctx, run, "refund", map[string]int{"amount": amount})
+	return amount, err
+}
+
+func main() {
+	p := runner.Builtins()
+	p.Workflows = append(p.Workflows, workflow.Define("refund", refund))
+	os.Exit(command.Main(p))
+}
