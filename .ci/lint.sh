@@ -7,6 +7,10 @@ root=$PWD
 
 linter=$(go tool -n -modfile=tools/go.mod golangci-lint)
 failed=0
+if git ls-files --cached --ignored --exclude-per-directory=.gitignore 2>/dev/null | grep .; then
+	echo "the files above are ignored, but committed" >&2
+	failed=1
+fi
 for module in $(.ci/modules.sh); do
 	echo "== $module"
 	go vet -C "$module" -tags full,compat,k8s ./... || failed=1

@@ -21,7 +21,7 @@ import (
 )
 
 func (e *env) toolCommand() *cobra.Command {
-	return group("tool", "List, pause and resume tools",
+	return group("tool", "Import, preview, list and pause tools",
 		e.toolList(), e.toolImport(), e.toolPreview(), e.toolPause(), e.toolResume(), e.toolDismiss())
 }
 
