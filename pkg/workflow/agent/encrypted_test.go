@@ -39,7 +39,8 @@ func TestReplyKeepsNoValueOfARefusedCall(t *testing.T) {
 			}
 			_, err := s.try(in)
 			// The history and the error are built from the stored reply.
-			stored := fmt.Sprintf("%s %v", s.requests[len(s.requests)-1].Messages, err)
+			sent, _ := json.Marshal(s.requests[len(s.requests)-1].Messages)
+			stored := fmt.Sprintf("%s %v", sent, err)
 			if strings.Contains(stored, "4242") || strings.Contains(stored, "2222") || !strings.Contains(stored, "[redacted]") || len(s.Calls()) > 0 {
 				t.Errorf("%d calls, stored: %s", len(s.Calls()), stored)
 			}
