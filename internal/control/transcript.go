@@ -91,10 +91,11 @@ func newTurn(number int, reply agent.Reply, private bool) *store.TurnView {
 		turn.Note = fmt.Sprintf("Compaction: this summary replaces %d earlier turn(s) for the model.", reply.Compacts)
 	case reply.Problem != "":
 		turn.Note = "Not accepted: " + maskText(reply.Problem, private)
-	case reply.Adapted != "":
-		turn.Note = "The model did not accept the whole request, so " + reply.Adapted + "."
 	default:
 		turn.Final = len(reply.Calls) == 0
+	}
+	if reply.Adapted != "" {
+		turn.Note = strings.TrimSpace(turn.Note + " The model did not accept the whole request, so " + reply.Adapted + ".")
 	}
 	for i, c := range reply.Calls {
 		call := store.TurnCallView{Name: cmp.Or(c.Target, maskText(c.Function, private)), Arguments: c.Arguments, Status: store.StepNotStarted}

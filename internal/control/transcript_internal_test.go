@@ -21,3 +21,10 @@ func TestTurnAndCauseNameTheFallback(t *testing.T) {
 		t.Errorf("the cause says %q", cause.Summary)
 	}
 }
+
+func TestAnswerToAnAdaptedRequestIsFinal(t *testing.T) {
+	t.Parallel()
+	if turn := newTurn(1, agent.Reply{Text: "done", Adapted: "images were left out"}, false); !turn.Final || turn.Note == "" {
+		t.Errorf("%+v", turn)
+	}
+}

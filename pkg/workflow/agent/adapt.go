@@ -13,6 +13,9 @@ import (
 // minViewBytes leaves enough of a result to tell its outcome.
 const minViewBytes = 400
 
+// maxSingleTrials earlier exchanges are set aside one at a time, before several are together.
+const maxSingleTrials = 16
+
 // probe sends one request to one model, and adapts it until the model accepts it. What was wrong is
 // learnt from the request that succeeds, never from an error's wording.
 type probe struct {
@@ -22,7 +25,7 @@ type probe struct {
 	req  request
 	// lastResort is set if no fallback could take the whole request instead.
 	lastResort bool
-	// refusal is the first response that was one, and spent is the usage of all of them.
+	// refusal is the first response that was one, and spent is the usage of all that were discarded.
 	refusal *Response
 	spent   Usage
 	// failed counts the trials that have not helped, in earlier attempts too. A rate limit would otherwise
@@ -47,7 +50,7 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 		switch {
 		case failure == nil && endingOf(resp) != filtered:
 			p.accepted = changes
-			return resp, nil
+			return p.confirm(ctx, resp, trial, shortened), nil
 		case failure == nil:
 			p.refusal, p.spent = cmp.Or(p.refusal, &resp), p.spent.Add(resp.Usage)
 		case failure.Kind == ContextFull && !p.compactsInstead():
@@ -68,6 +71,22 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 		}
 		trial = trials[p.failed]
 	}
+}
+
+// confirm repeats the rejected request before content is given up, because the rejection may have been a
+// passing fault of the server. It returns the response to use.
+func (p *probe) confirm(ctx context.Context, adapted Response, trial, shortened []adaptation) Response {
+	loses := func(c adaptation) bool { return c.Part == partText || c.Part == partImages || c.Part == partTools }
+	if p.refusal != nil || !slices.ContainsFunc(trial, loses) {
+		return adapted
+	}
+	whole, failure := p.send(ctx, shortened, nil)
+	if failure != nil || endingOf(whole) == filtered {
+		p.spent = p.spent.Add(whole.Usage)
+		return adapted
+	}
+	p.accepted, p.spent = shortened, p.spent.Add(adapted.Usage)
+	return whole
 }
 
 // compactsInstead reports whether a compaction answers an overflow. A fallback's window must not shrink the history.
@@ -143,6 +162,13 @@ func (p *probe) trials() (list [][]adaptation) {
 	add(last)
 	add(slices.Concat(suspects, last))
 	add(slices.Concat(combined, last))
+	add(slices.Concat(suspects, last, p.change(partReply, newest, newest)))
+	for at := newest - 1; at >= max(0, newest-maxSingleTrials); at-- {
+		add(p.change(partText, at, at))
+		if p.refusal == nil {
+			add(slices.Concat(p.change(partText, at, at), p.change(partReply, at, at)))
+		}
+	}
 	for back := 2; back <= 2*newest; back *= 2 {
 		add(p.change(partText, newest-back, newest-1))
 	}

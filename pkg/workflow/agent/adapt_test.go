@@ -113,7 +113,7 @@ func TestMessageStaysSetAsideInTheNextRun(t *testing.T) {
 	})
 	s.say(slices.Repeat([]agent.UserMessage{{Text: "more"}}, 52)...)
 	s.run(agent.Input{Conversation: true, Prompt: "BAD"})
-	if requests != 2+52 || strings.Count(s.said(), "more") != 52 {
+	if requests != 3+52 || strings.Count(s.said(), "more") != 52 {
 		t.Errorf("%d requests, the last with %.200q", requests, s.said())
 	}
 }
@@ -158,6 +158,34 @@ func TestNothingIsSetAsideUnlessThatHelps(t *testing.T) {
 	}
 }
 
+func TestPassingRejectionSetsNothingAside(t *testing.T) {
+	t.Parallel()
+	s := setup(t, fails(agent.Rejected), says("a guess"), says("Hello"))
+	s.say(agent.UserMessage{Text: "Hi"})
+	if out := s.run(agent.Input{Conversation: true}); string(out.Answer) != `"Hello"` || out.Usage.OutputTokens != 20 {
+		t.Errorf("%s, %+v", out.Answer, out.Usage)
+	}
+}
+
+func TestOnlyTheRejectedExchangeIsSetAside(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	s.respond = func(req agent.Request) outcome {
+		switch {
+		case strings.Contains(fmt.Sprint(req.Messages), "BAD"):
+			return fails(agent.Rejected)
+		case len(s.messages(agent.RoleTool)) == 0:
+			return calls(call("pay_refund", `{"note":"BAD"}`))
+		}
+		return says("done")
+	}
+	s.say(agent.UserMessage{})
+	s.run(agent.Input{Conversation: true, Prompt: "Go", Messages: []agent.EarlierMessage{{Role: "user", Content: "BAD"}, {Role: "user", Content: "Never pay Bob"}}})
+	if s.expectResults("Do not repeat it"); !strings.Contains(s.said(), "Never pay Bob") || len(s.Calls()) != 1 {
+		t.Errorf("%d effects after\n%s", len(s.Calls()), s.said())
+	}
+}
+
 func TestExpiredImageIsLeftOutAndANewOneKept(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
@@ -194,8 +222,8 @@ func TestToolsAreAdaptedForAModelThatRejectsThem(t *testing.T) {
 	}
 	s.run(agent.Input{Tools: names})
 	s.expectResults("missing property", "ids")
-	if got := s.messages(agent.RoleTool); len(s.requests) != 1 || !got[0].IsError || got[1].IsError {
-		t.Errorf("the second turn took %d requests, with %+v", len(s.requests), got)
+	if got := s.messages(agent.RoleTool); len(s.requests) != 2 || !got[0].IsError || got[1].IsError {
+		t.Errorf("%d requests, want a confirmation and the second turn, with %+v", len(s.requests), got)
 	}
 }
 

@@ -3,6 +3,7 @@ package agent_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,8 @@ type scene struct {
 	// fallback is the optional model that "main" falls back on.
 	fallback *scene
 	requests []agent.Request
+	// latest is the request in progress, or else the last one that was not rejected.
+	latest agent.Request
 }
 
 func setup(t *testing.T, script ...outcome) *scene {
@@ -65,11 +68,16 @@ func (s *scene) Info() agent.ModelInfo { return agent.ModelInfo{ContextTokens: s
 
 func (s *scene) Complete(_ context.Context, req agent.Request) (agent.Response, error) {
 	s.requests = append(s.requests, req)
+	previous := s.latest
+	s.latest = req
 	o := fails(agent.Rejected)
 	if s.respond != nil {
 		o = s.respond(req)
 	} else if len(s.requests) <= len(s.script) {
 		o = s.script[len(s.requests)-1]
+	}
+	if failure, ok := errors.AsType[*agent.ModelError](o.err); ok && failure.Kind == agent.Rejected {
+		s.latest = previous
 	}
 	return o.resp, o.err
 }
@@ -94,10 +102,10 @@ func (s *scene) config() agent.Config {
 	return cfg
 }
 
-// said returns the last request as lines of role and content.
+// said returns the latest request as lines of role and content.
 func (s *scene) said() string {
 	var lines []string
-	for _, m := range s.requests[len(s.requests)-1].Messages {
+	for _, m := range s.latest.Messages {
 		lines = append(lines, string(m.Role)+": "+m.Content)
 	}
 	return strings.Join(lines, "\n")
@@ -112,12 +120,12 @@ func (s *scene) run(in agent.Input) agent.Output {
 	return out
 }
 
-// messages returns those of the last request that have this role.
+// messages returns those of the latest request that have this role.
 func (s *scene) messages(role agent.Role) []agent.Message {
-	return slices.DeleteFunc(slices.Clone(s.requests[len(s.requests)-1].Messages), func(m agent.Message) bool { return m.Role != role })
+	return slices.DeleteFunc(slices.Clone(s.latest.Messages), func(m agent.Message) bool { return m.Role != role })
 }
 
-// expectResults checks that each tool message of the last request contains its text.
+// expectResults checks that each tool message of the latest request contains its text.
 func (s *scene) expectResults(want ...string) {
 	s.t.Helper()
 	got := s.messages(agent.RoleTool)

@@ -15,6 +15,8 @@ const (
 	partForeign part = "foreign"
 	partImages  part = "images"
 	partText    part = "text"
+	// partReply is what the model itself wrote: its text, its reasoning and the arguments of its calls.
+	partReply   part = "reply"
 	partSize    part = "size"
 	partSchemas part = "schemas"
 	partTools   part = "tools"
@@ -91,6 +93,12 @@ func (a *agent) adaptMessage(m Message, c adaptation) Message {
 	switch {
 	case c.Part == partReasoning:
 		return m.withoutExtra()
+	case c.Part == partReply && m.Role == RoleAssistant:
+		m = m.withoutExtra()
+		m.Content = "[The text of this reply and the arguments of its calls cannot be shown.]"
+		for i := range m.Calls {
+			m.Calls[i].Arguments = "{}"
+		}
 	case m.Role != RoleTool && (m.Role != RoleUser || !a.in.Conversation):
 		// A task is better failed than done from a part of its prompt.
 	case c.Part == partImages:
@@ -137,7 +145,7 @@ func (a *agent) describeAdaptations(list []adaptation) string {
 		text := map[part]string{
 			partReasoning: "earlier reasoning was left out", partForeign: "the replies of another model were sent as text",
 			partImages: "images were left out", partText: "messages or results were set aside", partSize: "long texts were shortened",
-			partSchemas: "tool schemas were simplified", partTools: "these tools were left out:",
+			partReply: "messages or results were set aside", partSchemas: "tool schemas were simplified", partTools: "these tools were left out:",
 		}[c.Part]
 		if c.Part == partTools {
 			words := []string{text}
