@@ -113,10 +113,17 @@ func (p param) pairs(v values, known *secret.Redactor) ([]pair, error) {
 		}
 		err = errors.New("is not an object")
 	}
+	var pairs []pair
+	if err == nil {
+		pairs, err = p.serialize(p.name, token)
+	}
+	if err == nil && len(pairs) == 0 && p.name != "" && !p.value.hasOptional() {
+		err = errors.New("is null or empty, but not optional")
+	}
 	if err != nil {
 		return nil, unfit("${"+expr+"}", err)
 	}
-	return p.serialize(p.name, token), nil
+	return pairs, nil
 }
 
 func (p param) escape(text string) string {
@@ -126,36 +133,36 @@ func (p param) escape(text string) string {
 	return url.QueryEscape(text)
 }
 
-// serialize encodes a value in p's style. As in RFC 6570, null and an empty array or object add nothing.
-func (p param) serialize(name string, token json.RawMessage) []pair {
+// serialize encodes a value in p's style. As in RFC 6570, null and an empty object add nothing. An empty
+// array is refused: left out, a filter that matches nothing would match everything.
+func (p param) serialize(name string, token json.RawMessage) (out []pair, err error) {
 	list, object := members(token), token[0] == '{'
-	var out []pair
 	switch {
-	case token[0] == 'n':
-	case !object && token[0] != '[':
-		out = []pair{{name, p.text(token)}}
-	case p.style == styleDeep:
-		for _, m := range list {
-			if name != "" {
-				m.name = name + "[" + m.name + "]"
-			}
-			out = append(out, p.serialize(m.name, m.value)...)
-		}
-	case name == "" || p.explode && !p.header:
-		for _, m := range list {
-			switch {
-			case !object:
-				out = append(out, pair{name, p.text(m.value)})
-			case m.value[0] == '[':
-				out = append(out, p.serialize(m.name, m.value)...)
-			default:
-				out = append(out, pair{m.name, p.text(m.value)})
-			}
-		}
-	case len(list) > 0:
-		out = []pair{{name, p.join(list, object)}}
+	case token[0] == '[' && len(list) == 0:
+		return nil, fmt.Errorf("%s is an empty array, which a parameter cannot express", name)
+	case token[0] == 'n', object && len(list) == 0:
+		return nil, nil
+	case len(list) == 0:
+		return []pair{{name, p.text(token)}}, nil
+	case name != "" && p.style != styleDeep && (!p.explode || p.header):
+		return []pair{{name, p.join(list, object)}}, nil
 	}
-	return out
+	for _, m := range list {
+		pairs := []pair{{m.name, p.text(m.value)}}
+		switch {
+		case p.style == styleDeep && name != "":
+			pairs, err = p.serialize(name+"["+m.name+"]", m.value)
+		case !object:
+			pairs[0].name = name
+		case p.style == styleDeep, m.value[0] == '[':
+			pairs, err = p.serialize(m.name, m.value)
+		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, pairs...)
+	}
+	return out, nil
 }
 
 // join encodes an array or object as one delimited value.

@@ -24,7 +24,7 @@ func TestParametersAndFormsFollowTheirStyle(t *testing.T) {
 		{"name: p, style: form", object, "a=1&b=x%26y"},
 		{"name: p, style: form, explode: false", array, "p=a%2Cb,9007199254740993"},
 		{"name: p, style: form, explode: false", object, "p=a,1,b,x%26y"},
-		{"name: p, style: form, explode: false", `{"p":[]}`, ""},
+		{"name: p, style: form, explode: false", `{"p":{}}`, ""},
 		{"name: p, style: spaceDelimited", array, "p=a%2Cb%209007199254740993"},
 		{"name: p, style: pipeDelimited", object, "p=a%7C1%7Cb%7Cx%26y"},
 		{"name: p, style: deepObject", object, "p%5Ba%5D=1&p%5Bb%5D=x%26y"},
@@ -88,6 +88,15 @@ func TestRequestCannotSetAParameterOfTheTool(t *testing.T) {
 	}
 	if got := r.seen(); len(got) > 0 {
 		t.Errorf("sent %+v", got)
+	}
+}
+
+func TestEmptyFilterIsNotLeftOut(t *testing.T) {
+	t.Parallel()
+	r := serve(t, says(200, `{}`))
+	made := tool(t, yamlf(`{url: "%s", params: [{name: ids, value: "${request/ids}", style: form}, {value: "${?request/more}", style: form}]}`, r.URL))
+	for _, body := range []string{`{"ids":[]}`, `{"ids":null}`, `{"ids":{}}`, `{"ids":[1],"more":{"tags":[]}}`} {
+		mustBe(t, call(t, made, request(body)), tools.Rejected)
 	}
 }
 

@@ -190,6 +190,9 @@ func (e endpoint) render(v values, known *secret.Redactor) ([]byte, error) {
 	case e.bodyless():
 		return nil, nil
 	case e.body == nil:
+		if v.preview {
+			return lookupMasked(v.request, "")
+		}
 		return v.request, nil
 	}
 	text, err := e.body.withoutOmitted(v).render(v)
