@@ -145,6 +145,7 @@ linters:
             - github.com/leasehold/leasehold/internal/document
             - github.com/leasehold/leasehold/internal/intentkey
             - github.com/leasehold/leasehold/internal/rules
+            - github.com/leasehold/leasehold/internal/schemas
             - github.com/leasehold/leasehold/internal/spelling
             - github.com/leasehold/leasehold/pkg/protocol
             - github.com/leasehold/leasehold/pkg/tools

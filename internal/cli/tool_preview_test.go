@@ -44,6 +44,24 @@ func TestToolPreviewPrintsTheMaskedCall(t *testing.T) {
 	}
 }
 
+func TestEdition2ChecksAPlanWhenItIsSubmitted(t *testing.T) {
+	t.Parallel()
+	s := serve(t, "edition: 2", previewedTool)
+	for step, want := range map[string]string{
+		`request: {amont: 1}`:                                       "steps[1].request",
+		`request: {id: {$ref: "input#/number"}}`:                    "at '/id'",
+		`request: {}, compensate: {tool: refund, request: {id: 1}}`: "steps[1].compensate.request",
+		`request: {id: {$ref: "steps.a#/id"}}`:                      "",
+	} {
+		file := s.file("task.yaml", `{task_id: t, workflow: plan, input: {number: 1, steps: [{id: a, tool: refund, request: {}}, {id: b, tool: refund, `+step+`}]}}`)
+		for _, via := range []string{"cli", "remote-cli"} {
+			if status, output := s.through(via, "task create -f "+file); (status == 200) != (want == "") || !strings.Contains(output, want) {
+				t.Errorf("%s, %s: %d %s", via, step, status, output)
+			}
+		}
+	}
+}
+
 func TestApproverSeesWhatWillBeSent(t *testing.T) {
 	t.Parallel()
 	s := serve(t, strings.Replace(previewedTool, "data:", "# data:", 1))
@@ -66,6 +84,13 @@ func TestApproverSeesWhatWillBeSent(t *testing.T) {
 	}
 	if !shows("console", "/inbox", unsent) || shows("console", page, differs) {
 		t.Error("the inbox lacks the warning, or the page warns of a dispatcher that does not exist")
+	}
+	released := s.DB.Conn(t, "dispatcher")
+	for _, name := range []string{"leasehold dispatcher v0", "other"} {
+		_, err := released.Exec(t.Context(), `SELECT set_config('application_name', $1, false)`, name)
+		if err != nil || shows("console", page, differs) == (name == "other") {
+			t.Errorf("wrong warning beside the program %q: %v", name, err)
+		}
 	}
 	report := rules.Report{Role: "dispatcher", Edition: 1, Tools: map[string]rules.Tool{"refund": {Mapping: "other"}}}
 	if _, err := rules.On(s.Dispatcher.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {

@@ -9,11 +9,11 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/card"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
-	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 // Tool is one entry of the tools list.
@@ -62,6 +62,16 @@ type Tool struct {
 	// pattern is the name of the entry that t is an override of, or "".
 	pattern     string
 	sharesSlots bool
+	// schema is InputSchema, compiled.
+	schema *schemas.Schema
+}
+
+// CheckDraft applies the entry's input_schema to a request in which masks stand for unknown values.
+func (t Tool) CheckDraft(request []byte) error {
+	if t.schema == nil {
+		return nil
+	}
+	return schemas.CheckRequest(t.schema, request, true)
 }
 
 // Printable returns the adapter's settings with likely secrets masked, or nil if there are none.
@@ -133,7 +143,7 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 			t.Description, _ = v.(string)
 		case "input_schema":
 			if t.InputSchema, err = readDocument(value); err == nil {
-				err = agent.CheckSchema(t.InputSchema.JSON())
+				t.schema, err = schemas.Compile(t.InputSchema.JSON())
 			}
 		case "expose":
 			v, err = leaf{value: false}.parseNode(value)

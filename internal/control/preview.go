@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -66,14 +65,7 @@ func PreviewCall(t config.Tool, op store.OperationView) Preview {
 
 // CheckSchema adds a problem if the request does not fit the entry's input_schema.
 func (p *Preview) CheckSchema(t config.Tool, request []byte) {
-	if t.InputSchema == "" {
-		return
-	}
-	schema, err := schemas.Compile(t.InputSchema.JSON())
-	if err == nil {
-		err = schemas.CheckRequest(schema, request, true)
-	}
-	if err != nil {
+	if err := t.CheckDraft(request); err != nil {
 		p.Problems = append(p.Problems, err.Error())
 	}
 }
@@ -111,7 +103,7 @@ func (s *Service) PreviewOperation(ctx context.Context, op store.OperationView) 
 	p.CheckSchema(t, op.Request)
 	differs, err := s.rules.MappingDiffers(ctx, op.Tool, t.Mapping([]tools.Factory{httptool.Factory()}))
 	if differs {
-		p.Problems = append(p.Problems, "a dispatcher has other settings for this tool, and may send something else")
+		p.Problems = append(p.Problems, "a dispatcher has other settings for this tool or does not report them, and may send something else")
 	}
 	return p, err
 }

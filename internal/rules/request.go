@@ -3,7 +3,6 @@ package rules
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,17 +10,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ReportedValues
-const reportedValuesSQL = `SELECT leasehold.reported_values(@tool, @member)`
+// -- name: ReportedSchemas
+const reportedSchemasSQL = `SELECT leasehold.reported_values(@tool, 'input_schema')`
 
-func (d *Database) reported(ctx context.Context, tool, member string) ([]string, error) {
-	return queryValue[[]string](ctx, d, "read the reported "+member, reportedValuesSQL, pgx.NamedArgs{"tool": tool, "member": member})
-}
+// -- name: MappingDiffers
+const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
+  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND s.program ~ '^leasehold dispatcher( |$)'
+    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
 
-// MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own.
+// MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or
+// is of a release that does not report them.
 func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
-	list, err := d.reported(ctx, tool, "mapping")
-	return slices.ContainsFunc(list, func(m string) bool { return m != own }), err
+	return queryValue[bool](ctx, d, "compare the mappings", mappingDiffersSQL, pgx.NamedArgs{"tool": tool, "own": own})
 }
 
 // CheckRequest refuses a request that fits none of the tool's reported input schemas. One is enough, so
@@ -39,7 +39,7 @@ func (d *Database) CheckRequest(ctx context.Context, tool, own string, request j
 	} else if !inForce.For(tool).ChecksInput {
 		return nil
 	}
-	list, err := d.reported(ctx, tool, "input_schema")
+	list, err := queryValue[[]string](ctx, d, "read the reported schemas", reportedSchemasSQL, pgx.NamedArgs{"tool": tool})
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -20,6 +21,8 @@ type Preparer struct {
 	// CheckAgents is set if the configuration has models. Otherwise a workflow named agent may be the user's own.
 	CheckAgents bool
 	Sealer      *datapolicy.Requests
+	// CheckRequest, if set, checks each request of a plan. Masks stand for the results that it refers to.
+	CheckRequest func(tool string, draft []byte) error
 	// Labels are added by Read to each task, and replace its labels of the same keys.
 	Labels protocol.Labels
 }
@@ -39,6 +42,9 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 	if err == nil {
 		err = plan.Validate(t.Input, p.Tools...)
 	}
+	if err == nil && p.CheckRequest != nil {
+		err = p.checkRequests(t.Input)
+	}
 	if err == nil && p.Sealer != nil {
 		t.Input, err = p.Sealer.SealPlan(t.TaskID, cmp.Or(t.Tenant, "default"), t.Input)
 	}
@@ -47,6 +53,38 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 		errs = append(errs, &protocol.FieldError{Field: strings.TrimSuffix("input."+problem.Field, "."), Err: errors.New(problem.Cause)})
 	}
 	return errors.Join(errs...)
+}
+
+// checkRequests finds a mistake before the plan's first effect, and before its value is encrypted.
+// The worker checks each call again.
+func (p Preparer) checkRequests(input json.RawMessage) error {
+	type call struct {
+		Tool       string
+		Request    json.RawMessage
+		Compensate *call
+	}
+	var steps []call
+	index := protocol.NewIndex(input)
+	list, _ := index.Lookup("/steps")
+	_ = json.Unmarshal(list, &steps) // plan.Validate has read them
+	resolve := func(ref string) (json.RawMessage, error) {
+		if source, pointer, _ := strings.Cut(ref, "#"); source == "input" {
+			return index.Lookup(pointer)
+		}
+		return json.RawMessage(`{"$masked":"result"}`), nil
+	}
+	for i := range steps {
+		for c, field := &steps[i], "request"; c != nil; c, field = c.Compensate, "compensate.request" {
+			draft, err := protocol.Substitute(c.Request, resolve)
+			if err != nil {
+				continue // the step has no request, or the worker reports its reference
+			}
+			if err := p.CheckRequest(c.Tool, draft); err != nil {
+				return &protocol.FieldError{Field: fmt.Sprintf("steps[%d].%s", i, field), Err: err}
+			}
+		}
+	}
+	return nil
 }
 
 // checkAgent accepts any model name, because a worker's program can add models.
