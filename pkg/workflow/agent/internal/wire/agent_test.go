@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,6 +47,53 @@ func TestAgentRecoversThroughEveryAPI(t *testing.T) {
 				agent.Input{Model: "main", Prompt: "Refund", Tools: []string{"refund"}, AnswerSchema: json.RawMessage(`{"type":"object"}`)})
 			if err != nil || string(out.Answer) != answer.Text || out.Turns != tt.turns || len(env.Calls()) != tt.calls || int(requests.Load()) != len(tt.script) {
 				t.Errorf("%s: %s after %d turns, %d requests and %d calls: %v", name, out.Answer, out.Turns, requests.Load(), len(env.Calls()), err)
+			}
+		}
+	})
+}
+
+// runAgent runs an agent with the tool "refund", which rejects the charge "bad". The last reply repeats.
+func runAgent(t *testing.T, env *workflowtest.Env, api, params string, script ...modeltest.Reply) (c *client, answer string) {
+	t.Helper()
+	c = setup(t, api, openai.Config{Params: fields(params)}, func(r modeltest.Request) modeltest.Reply { return script[min(r.Turn(), len(script))-1] })
+	workflowtest.Stub(env, "refund", func(req struct{ Charge string }) (string, error) {
+		if req.Charge == "bad" {
+			return "", errors.New("no such charge")
+		}
+		return "done", nil
+	})
+	out, err := workflowtest.Run(env, agent.New(agent.Config{Models: map[string]agent.Model{"main": c.Model}, Tools: map[string]agent.Tool{"refund": {}}}),
+		agent.Input{Model: "main", Prompt: "Refund", Tools: []string{"refund"}})
+	if err == nil {
+		err = json.Unmarshal(out.Answer, &answer)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, answer
+}
+
+func TestAnthropicGetsIsErrorOnFailedResults(t *testing.T) {
+	t.Parallel()
+	calls := modeltest.Calls(modeltest.Call("refund", `{"Charge":"bad"}`), modeltest.Call("refund", `{"Charge":"good"}`), modeltest.Call("invented", `{}`))
+	c, _ := runAgent(t, workflowtest.New(t), messages, `{}`, calls, modeltest.Reply{Text: "Done"})
+	body := c.last().Body
+	expectJSON(t, body, "/messages/2/content/0/is_error", "true")
+	expectJSON(t, body, "/messages/2/content/2/is_error", "true")
+	if n := strings.Count(string(body), "is_error"); n != 2 {
+		t.Errorf("%d results have is_error: %s", n, body)
+	}
+}
+
+func TestEdition2KeepsTextBeforeAnUnopenedThinkTag(t *testing.T) {
+	t.Parallel()
+	const unopened = "End it with:\n</think>\n\nThen answer."
+	eachAPI(t, func(t *testing.T, api string) {
+		for text, want := range map[string]string{unopened: unopened, "</think>\n\nYes": "</think>\n\nYes", "<think>" + unopened: "Then answer."} {
+			env := workflowtest.New(t)
+			env.Edition = 2
+			if _, answer := runAgent(t, env, api, `{}`, modeltest.Reply{Text: text}); answer != want {
+				t.Errorf("%q became %q", text, answer)
 			}
 		}
 	})
