@@ -9,9 +9,11 @@ package openai
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
@@ -81,7 +83,18 @@ func (m *Model) Complete(ctx context.Context, req agent.Request) (agent.Response
 	if m.cfg.Responses {
 		api = wire.API{URL: base + "/responses", Encode: m.encodeResponses, NewReader: newResponsesReader}
 	}
-	return m.endpoint.Complete(ctx, api, req)
+	resp, err := m.endpoint.Complete(ctx, api, req)
+	if m.cfg.Responses && stepctx.Edition(ctx) >= 2 && m.endsAtLimit(resp) {
+		resp.FinishReason = "length"
+	}
+	return resp, err
+}
+
+// endsAtLimit reports whether a completed response has exactly max_output_tokens. llama.cpp gives no other
+// sign that it has cut one off. A higher count means that the server does not apply the limit to it.
+func (m *Model) endsAtLimit(resp agent.Response) bool {
+	limit, _ := strconv.Atoi(wire.Text(m.cfg.Params["max_output_tokens"]))
+	return limit > 0 && resp.Usage.OutputTokens == limit && (resp.FinishReason == "stop" || resp.FinishReason == "tool_calls")
 }
 
 func imageURL(image agent.Image) string {
