@@ -33,6 +33,8 @@ type probe struct {
 	failed int
 	// accepted has the adaptations of the request that succeeded.
 	accepted []adaptation
+	// summaryWords limits a summary, unless it is 0.
+	summaryWords int
 }
 
 // search returns the first response that is no refusal. If there is none, it returns the first rejection or
@@ -96,7 +98,7 @@ func (p *probe) compactsInstead() bool {
 
 func (p *probe) question(v view) Request {
 	if p.req.Compacts > 0 {
-		return v.summaryRequest(p.req)
+		return v.summaryRequest(p.req, p.summaryWords)
 	}
 	return Request{Messages: v.messages(p.issuer(p.name)), Tools: v.functions}
 }

@@ -40,6 +40,8 @@ type retries struct {
 	rounds, lost int
 	// failedTrials has adaptedReply.FailedTrials by model.
 	failedTrials map[string]int
+	// summaryWords is the latest adaptedReply.SummaryWords.
+	summaryWords int
 }
 
 // prepareRetry does what a failed reply has decided.
@@ -48,12 +50,13 @@ func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, r
 		tried.failedTrials = map[string]int{}
 	}
 	tried.failedTrials[a.orOwn(reply.Fallback)] = reply.FailedTrials
+	tried.summaryWords = cmp.Or(reply.SummaryWords, tried.summaryWords)
 	switch {
 	case reply.NextModel != "":
 		tried.fallback, tried.transient = reply.NextModel, tried.transient || reply.Failure != Rejected
 		tried.ownRejected = tried.ownRejected || reply.Failure == Rejected && reply.Fallback == ""
 	case reply.RetryMS > 0:
-		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost, failedTrials: tried.failedTrials}
+		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost, failedTrials: tried.failedTrials, summaryWords: tried.summaryWords}
 	default:
 		return nil // a worker has stopped during the call, or a released one has dropped images or reasoning
 	}
@@ -111,7 +114,7 @@ func (a *agent) issuer(name string) string {
 
 // callModel asks one model for a reply. It returns an error only if the attempt must end.
 func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (reply adaptedReply, err error) {
-	p := &probe{agent: a, name: a.modelName(tried), req: req}
+	p := &probe{agent: a, name: a.modelName(tried), req: req, summaryWords: tried.summaryWords}
 	p.failed = tried.failedTrials[p.name]
 	own := p.name == a.in.Model
 	p.lastResort = own && a.nextModel(tried) == ""
@@ -128,6 +131,10 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 		reply.Reply, err = a.failedReply(req, a.reclassify(ctx, *failure, own), tried), context.Cause(ctx)
 		reply.Usage, reply.FailedTrials = reply.Usage.Add(p.spent), p.failed
 	} else {
+		if req.Compacts > 0 && endingOf(resp) == truncated {
+			written := cmp.Or(resp.Usage.OutputTokens, estimateTokens(resp.Message.size()))
+			reply.SummaryWords = max(cmp.Or(tried.summaryWords, written)/2, minSummaryWords)
+		}
 		if endingOf(resp) == filtered {
 			resp.Usage = Usage{} // it is a part of spent
 		}

@@ -12,6 +12,8 @@ const (
 	compactAt = 80
 	// minSummaryBytes is the shortest text that is worth a summary.
 	minSummaryBytes = 1000
+	// minSummaryWords is the shortest summary that is requested.
+	minSummaryWords = 20
 )
 
 const summaryInstruction = `You summarize the earlier part of an agent's work, so that the agent can continue without it.
@@ -51,13 +53,17 @@ func (h *history) canShrink(req request) bool {
 	return len(h.exchanges) > 0 && (req.Compacts == 0 || req.MaxBytes > minSummaryBytes)
 }
 
-func (h *history) summaryRequest(req request) Request {
+func (h *history) summaryRequest(req request, maxWords int) Request {
+	instruction := summaryInstruction
+	if maxWords > 0 {
+		instruction += fmt.Sprintf(" Use at most %d words.", maxWords)
+	}
 	// Long texts are shortened first, so that every call stays in view as long as possible.
 	text := h.render(req.Compacts, math.MaxInt)
 	for limit := req.MaxBytes; len(text) > req.MaxBytes && limit >= minResultBytes; limit /= 2 {
 		text = h.render(req.Compacts, limit)
 	}
-	return Request{Messages: []Message{{Role: RoleSystem, Content: summaryInstruction}, {Role: RoleUser, Content: shorten(text, req.MaxBytes)}}}
+	return Request{Messages: []Message{{Role: RoleSystem, Content: instruction}, {Role: RoleUser, Content: shorten(text, req.MaxBytes)}}}
 }
 
 // render writes the task, the summary and the first n exchanges as text. limit bounds each

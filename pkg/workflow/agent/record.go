@@ -100,6 +100,8 @@ type adaptedReply struct {
 	Adaptations []adaptation `json:"adaptations,omitempty"`
 	// FailedTrials is where the next attempt with this model resumes its search.
 	FailedTrials int `json:"failed_trials,omitempty"`
+	// SummaryWords is the length to request after this summary, which was cut off.
+	SummaryWords int `json:"summary_words,omitempty"`
 }
 
 // CallKind says what a [Call] starts.

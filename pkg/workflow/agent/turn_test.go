@@ -236,3 +236,16 @@ func TestTakeoverCountsARequestWithoutAReply(t *testing.T) {
 		t.Errorf("%d turns for %d requests", out.Turns, len(s.requests))
 	}
 }
+
+func TestCutSummaryIsRequestedWithFewerWords(t *testing.T) {
+	t.Parallel()
+	cut := says("I have refun")
+	cut.resp.FinishReason, cut.resp.Usage.OutputTokens = "length", 96
+	s := setup(t, calls(call("pay_refund", "")), fails(agent.ContextFull), says(""), cut, fails(agent.Unavailable), cut, cut, says("Refunded."), says("done"))
+	s.run(agent.Input{})
+	for i, want := range []string{"short.", "short.", " 48 words.", " 48 words.", " 24 words.", " 20 words."} {
+		if got := s.requests[2+i].Messages[0].Content; !strings.HasSuffix(got, want) {
+			t.Errorf("the instruction of summary %d does not end with %q: %s", i+1, want, got)
+		}
+	}
+}
