@@ -48,7 +48,7 @@ test-all: test test-slow ## Run test and test-slow
 
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
-check-release: ## Run every check: those of CI, and the rest
+check-release: ## Run every check except test-model
 	@$(MAKE) -j1 --keep-going test-all test-clients lint lint-clients vuln lint-k8s upgraded compat programs operators accept chaos test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: upgraded
@@ -64,6 +64,11 @@ test-clients: ## Install the Python and TypeScript clients and test them against
 test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
 	@.ci/setup.sh k8s
 	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
+
+.PHONY: test-model
+test-model: ## Run 30 refund tasks on the trained model in the file GGUF; needs llama-server (ONLY=regexp: some APIs)
+	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see docs/design/testing.md))')" \
+		go test -tags trained -count=1 -vet=off -timeout 60m -v -run '/$(ONLY)' ./test/e2e/trained
 
 .PHONY: compat
 compat: ## Check API, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one)
