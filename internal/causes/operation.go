@@ -28,7 +28,7 @@ func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
 		c.AskedBy = strings.Join(f.Creators, " and ")
 		return c
 	case unknown && o.Attention != "":
-		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention,
+		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention+reportedError(o.Evidence),
 			"Find out at the remote service whether the call took effect, and resolve the operation.")
 	case o.Pause.ByOperator && o.Pause.Until.After(f.Now):
 		return cause(store.CausePaused, "tool "+o.Tool+" is paused by "+o.Pause.Reason, "Resume the tool, or wait for the end of its pause.")

@@ -36,6 +36,23 @@ func OneLine(text string) string {
 	return string(line)
 }
 
+// ToolError returns the error text with which a tool left an outcome unknown, or "". Senders store none
+// for a tool with a data policy.
+func ToolError(evidence json.RawMessage) string {
+	var e struct {
+		Text string `json:"error_text"`
+	}
+	_ = json.Unmarshal(evidence, &e) // a masked text stays empty
+	return e.Text
+}
+
+func reportedError(evidence json.RawMessage) string {
+	if text := ToolError(evidence); text != "" {
+		return "; the tool reported: " + text
+	}
+	return ""
+}
+
 // DescribeEvidence says in one line why an operation has not succeeded.
 func DescribeEvidence(basis string, evidence json.RawMessage) string {
 	var e struct {

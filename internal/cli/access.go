@@ -105,6 +105,8 @@ func guarded(a *access.Access, pages http.Handler) http.Handler {
 		mux.Handle(path, a.Handler())
 	}
 	mux.Handle("/static/", pages)
+	// After a 401, MCP clients look here for OAuth metadata. They would parse the login page as that.
+	mux.Handle("/.well-known/", http.NotFoundHandler())
 	mux.Handle("/", a.Guard(access.Viewer, pages))
 	return a.Headers(mux)
 }

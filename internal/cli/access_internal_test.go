@@ -55,6 +55,13 @@ func TestConsoleAcceptsOnlyConfiguredTokens(t *testing.T) {
 	if code := ask(""); code != http.StatusSeeOther || got.Name != "" {
 		t.Errorf("nobody: %d, %+v", code, got)
 	}
+	for _, name := range []string{"oauth-protected-resource/mcp", "oauth-authorization-server", "openid-configuration"} {
+		w := httptest.NewRecorder()
+		pages.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/.well-known/"+name, nil))
+		if w.Code != http.StatusNotFound {
+			t.Errorf("%s: %d", name, w.Code)
+		}
+	}
 	if _, err := e.access(t.Context(), &config.Config{}, nil); err == nil {
 		t.Error("a console that nobody can come into was started")
 	}

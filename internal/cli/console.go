@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,7 +141,8 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		return err
 	}
 	agents, err := mcpserver.New(mcpserver.Options{
-		Control: o.Control, Who: agent, Wait: cfg.Console.MCPWait, Rate: cfg.Console.MCPRate, ReadOnly: o.ReadOnly, Version: o.Version, Logger: log,
+		Control: o.Control, Who: agent, Wait: cfg.Console.MCPWait, Rate: cfg.Console.MCPRate, ReadOnly: o.ReadOnly,
+		Version: app.Build(devConsole).Version, Logger: log,
 	})
 	if err != nil {
 		return usageError{err}
@@ -205,6 +207,7 @@ func (e *env) consoleTools(cfg *config.Config) ([]control.Tool, error) {
 		tool := control.NewTool(t, promises[t.Name])
 		tool.Rules = cfg.ReportedRules(t, tool.Capabilities)
 		tool.Recovery = recoveryOf(tool.Capabilities).String()
+		tool.SelfDescribing = slices.ContainsFunc(e.program.Tools, func(f tools.Factory) bool { return f.Kind == t.Kind && f.Describer })
 		list = append(list, tool)
 	}
 	return list, nil

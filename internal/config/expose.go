@@ -60,15 +60,13 @@ func (c *Config) validateExposed(p *problems) {
 }
 
 // checkExposure refuses to expose a tool whose retried calls could repeat an effect.
-func (t Tool) checkExposure(c tools.Capabilities, f tools.Factory) error {
+func (t Tool) checkExposure(c tools.Capabilities) error {
 	switch {
 	case !t.Expose:
 	case !c.ReadOnly && c.OnceWithinMS == 0:
 		return errors.New("expose: needs once_within or read_only in the tool's capabilities, or a retried call would repeat its effect")
 	case c.ReadOnly && t.Repeat != "":
 		return errors.New("repeat: a read-only tool always runs; remove this key")
-	case f.Describer && t.InputSchema == "":
-		return errors.New("expose: needs input_schema, because the console cannot ask the tool's server for it")
 	}
 	return nil
 }

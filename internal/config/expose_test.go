@@ -22,14 +22,13 @@ func TestExposingAnUnsafeToolIsAnError(t *testing.T) {
 		"{name: " + strings.Repeat("a", 65) + ", expose: true, " + once + "}":                                            "at most 64",
 		"{name: a, expose: true, input_schema: {type: array}, " + once + "}":                                             "must have the type object",
 		"{name: a, expose: true, input_schema: {properties: {repeat_after: {}}}, " + once + "}":                          "repeat_after is reserved",
-		"{name: a, expose: true, " + server + "}":                                                                        "needs input_schema",
 		"{name: fs.*, expose: true, " + server + "}":                                                                     "put it in overrides",
 	} {
 		if _, _, err := loadServer(t, "tools: ["+entries+"]"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", entries, err, want)
 		}
 	}
-	cfg, _, err := loadServer(t, "tools: [{name: fs.*, "+server+", overrides: {write: {expose: true, repeat: approve, input_schema: {type: object}}}}, "+
+	cfg, _, err := loadServer(t, "tools: [{name: fs.*, "+server+", overrides: {write: {expose: true, repeat: approve}}}, "+
 		"{name: a, expose: true, repeat: allow, "+once+"}]")
 	if err != nil {
 		t.Fatal(err)

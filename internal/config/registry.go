@@ -57,7 +57,7 @@ func Promises(c *Config, factories []tools.Factory, deps tools.Deps) (map[string
 			err = promise.Validate()
 		}
 		if err == nil {
-			err = errors.Join(t.applyPolicy(&promise), t.checkExposure(promise, byKind[t.Kind]))
+			err = errors.Join(t.applyPolicy(&promise), t.checkExposure(promise))
 		}
 		if err != nil {
 			p.addTool(t, err)
@@ -103,7 +103,7 @@ func build(c *Config, t Tool, byKind map[string]tools.Factory, deps tools.Deps) 
 		return tools.Tool{}, err
 	}
 	promise.CallsBack = t.Callback != nil
-	if err := errors.Join(t.applyPolicy(&promise), t.checkExposure(promise, f)); err != nil {
+	if err := errors.Join(t.applyPolicy(&promise), t.checkExposure(promise)); err != nil {
 		closeAdapters([]tools.Tool{{Adapter: adapter}})
 		return tools.Tool{}, err
 	}

@@ -53,6 +53,8 @@ type Call struct {
 	Replayed bool
 	// Result is masked. AmendedRequest is masked too, and nil unless an operator has changed the arguments.
 	Result, AmendedRequest json.RawMessage
+	// ToolError is the error text with which the tool left the outcome unknown.
+	ToolError string
 }
 
 // IsOpen reports whether the call may still have its effect, or may have had it.
@@ -69,6 +71,8 @@ type CallRequest struct {
 	Arguments    json.RawMessage
 	// RepeatAfter is the receipt of the call to repeat, or "".
 	RepeatAfter string
+	// TraceParent is the caller's W3C traceparent, or "".
+	TraceParent string
 }
 
 // mayCall reports whether the caller may submit a plan with the tool.
@@ -128,6 +132,7 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 			return Call{}, invalidField("repeat_after", "is not the receipt of a succeeded call with this intent")
 		}
 		task := newCallTask(tool, q, found)
+		task.TraceParent = r.TraceParent
 		created, err := s.store.CreateTasks(ctx, by, []store.NewTask{task})
 		switch {
 		case err != nil:
@@ -256,7 +261,10 @@ func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.T
 		return Call{}, err
 	}
 	c := Call{CallView: v, Replayed: v.Stopped}
-	err = s.addDocuments(unlimited(ctx), &c)
+	if err := s.addDocuments(unlimited(ctx), &c); err != nil {
+		return c, err
+	}
+	c.ToolError, err = s.toolError(unlimited(ctx), v)
 	return c, err
 }
 
@@ -299,6 +307,21 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 		return err
 	}
 	return nil
+}
+
+// toolError returns the last error text of an unknown or failed call. That of another task's operation is
+// withheld, because it may quote a value which that task hides.
+func (s *Service) toolError(ctx context.Context, v store.CallView) (string, error) {
+	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
+		return "", nil
+	}
+	events, err := s.OperationEvents(ctx, v.OperationID)
+	for _, e := range slices.Backward(events) {
+		if text := causes.ToolError(e.Evidence); e.Trusted && text != "" {
+			return text, nil
+		}
+	}
+	return "", ignoreAbsent(err)
 }
 
 // CancelCall withdraws a call if it is unsent, and reports whether it was. A dispatcher may still win

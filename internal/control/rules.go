@@ -60,6 +60,6 @@ func (s *Service) requireCallRules(ctx context.Context, tool Tool) error {
 
 // Edition returns the fleet's edition, or 0 if it has never been read.
 func (s *Service) Edition(ctx context.Context) int {
-	inForce, _ := s.rules.Recent(ctx)
+	inForce, _ := s.rules.Recent(unlimited(ctx))
 	return inForce.Edition
 }

@@ -32,9 +32,11 @@ type Tool struct {
 	Repeat      string          `json:"-"`
 	Description string          `json:"-"`
 	InputSchema json.RawMessage `json:"-"`
+	// SelfDescribing reports that the tool's server can be asked for those two.
+	SelfDescribing bool `json:"-"`
 }
 
-// NewTool describes a tool's entry, except for Recovery.
+// NewTool describes a tool's entry, except for Recovery and SelfDescribing.
 func NewTool(t config.Tool, c tools.Capabilities) Tool {
 	tool := Tool{
 		Name: t.Name, Kind: t.Kind, Slots: t.Slots, Capabilities: c, Card: t.Card, Rules: t.Rules(c),

@@ -34,6 +34,7 @@ func (s *Server) handle(limiter *rate.Limiter, act action) mcp.ToolHandler {
 			return reply{Status: statusRateLimited}.encode(), nil
 		}
 		v := visitOf(ctx)
+		v.traceParent = traceParent(req)
 		limited, stop := context.WithDeadline(ctx, v.began.Add(max(s.options.Wait, minTimeout)))
 		defer stop()
 		r, err := act(limited, v, req.Params.Arguments)
@@ -53,20 +54,36 @@ func (s *Server) handle(limiter *rate.Limiter, act action) mcp.ToolHandler {
 	}
 }
 
+// traceParent prefers _meta to the header. It ignores an invalid value, as W3C Trace Context requires.
+func traceParent(req *mcp.CallToolRequest) string {
+	inMeta, _ := req.Params.Meta["traceparent"].(string)
+	for _, parent := range []string{inMeta, req.Extra.Header.Get("Traceparent")} {
+		if protocol.ValidateTraceParent(parent) == nil {
+			return parent
+		}
+	}
+	return ""
+}
+
+// waitEnd returns the time at which a request stops waiting.
+func (s *Server) waitEnd(v visit) time.Time {
+	return v.began.Add(max(s.options.Wait-lastRead, s.options.Wait/2))
+}
+
 func (s *Server) callTool(t *tool) action {
 	return func(ctx context.Context, v visit, arguments json.RawMessage) (reply, error) {
-		r, err := t.parse(arguments)
+		r, err := cmp.Or(s.described(ctx, t, v.began.Add(s.options.Wait/2)), t).parse(arguments)
 		if err != nil {
 			return reply{}, err
 		}
-		r.Tenant = v.tenant
+		r.Tenant, r.TraceParent = v.tenant, v.traceParent
 		// A disconnect ends only the wait.
 		deadline, _ := ctx.Deadline()
 		creating, stop := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 		defer stop()
 		started, err := s.options.Control.StartCall(creating, r, store.Actor{Name: v.user.Name})
 		if err != nil || started.Status == control.CallConflict {
-			return s.describe(started), err
+			return s.newReply(ctx, started), err
 		}
 		got, err := s.await(ctx, v, started.ID, started.Replayed)
 		got.Arguments = cmp.Or(got.Arguments, started.Request)
@@ -75,9 +92,9 @@ func (s *Server) callTool(t *tool) action {
 }
 
 func (s *Server) await(ctx context.Context, v visit, id string, replayed bool) (reply, error) {
-	c, err := s.options.Control.AwaitCall(ctx, v.tenant, id, v.began.Add(max(s.options.Wait-lastRead, s.options.Wait/2)))
+	c, err := s.options.Control.AwaitCall(ctx, v.tenant, id, s.waitEnd(v))
 	c.ID, c.Replayed = cmp.Or(c.ID, id), c.Replayed || replayed
-	return s.describe(c), err
+	return s.newReply(ctx, c), err
 }
 
 func (s *Server) wait(ctx context.Context, v visit, arguments json.RawMessage) (reply, error) {

@@ -1,6 +1,7 @@
 package mcpserver
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -23,7 +24,7 @@ const (
 	statusUnavailable = "unavailable"
 )
 
-// reply is the JSON of the one text block of a result. Clients show their model nothing else.
+// reply is the JSON of the first content block of a result. Clients show their model only such blocks.
 type reply struct {
 	Status           string              `json:"status"`
 	Call             string              `json:"call,omitempty"`
@@ -35,18 +36,25 @@ type reply struct {
 	Arguments        protocol.Comparison `json:"arguments,omitempty"`
 	ChangedBy        string              `json:"changed_by,omitempty"`
 	Reason           string              `json:"reason,omitempty"`
+	ToolError        string              `json:"tool_error,omitempty"`
 	Next             string              `json:"next"`
 
-	tool control.Tool
+	tool  control.Tool
+	media []mcp.Content
 	// expected marks a reply that is no error.
 	expected bool
 }
 
-func (s *Server) describe(c control.Call) reply {
+func (s *Server) newReply(ctx context.Context, c control.Call) reply {
+	rest, media := detachMedia(c.Result)
+	// A caller of edition 1 may read the media from a result that is not shortened.
+	if media != nil && (len(c.Result) > maxResultBytes || s.options.Control.Edition(ctx) >= 2) {
+		c.Result = rest
+	}
 	r := reply{
 		Status: c.Status, Call: c.ID, Replayed: c.Replayed, TimesDone: c.TimesDone, Result: shorten(c.Result), Receipt: c.Receipt,
 		AmendedArguments: shorten(c.AmendedRequest), Reason: c.Reason, expected: c.IsOpen() || c.Status == control.CallSucceeded,
-		Arguments: c.Request, ChangedBy: c.ChangedBy,
+		Arguments: c.Request, ChangedBy: c.ChangedBy, ToolError: c.ToolError, media: media,
 	}
 	if t := s.tools[c.Tool]; t != nil {
 		r.tool = t.Tool
@@ -68,7 +76,7 @@ func (r reply) encode() *mcp.CallToolResult {
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	_ = enc.Encode(r) // its documents are JSON from the database
-	return &mcp.CallToolResult{IsError: !r.expected, Content: []mcp.Content{&mcp.TextContent{Text: strings.TrimSpace(text.String())}}}
+	return &mcp.CallToolResult{IsError: !r.expected, Content: append([]mcp.Content{&mcp.TextContent{Text: strings.TrimSpace(text.String())}}, r.media...)}
 }
 
 // advice tells the model in one sentence what to do next.

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"golang.org/x/time/rate"
 
@@ -62,6 +63,8 @@ type visit struct {
 	user   access.Person
 	tenant string
 	began  time.Time
+	// traceParent is the caller's trace context, or "".
+	traceParent string
 }
 
 type visitKey struct{}
@@ -106,7 +109,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case s.options.ReadOnly:
 		access.Problem{Status: http.StatusForbidden, Detail: "this server is read-only"}.Write(w)
 	default:
-		ctx := context.WithValue(control.WithCaller(r.Context(), user), visitKey{}, visit{user, r.URL.Query().Get("tenant"), time.Now()})
+		ctx := context.WithValue(control.WithCaller(r.Context(), user), visitKey{}, visit{user: user, tenant: r.URL.Query().Get("tenant"), began: time.Now()})
 		s.handler.ServeHTTP(w, r.WithContext(ctx))
 	}
 }
@@ -121,6 +124,8 @@ func (s *Server) serverFor(r *http.Request) *mcp.Server {
 	}
 	server := mcp.NewServer(&mcp.Implementation{Name: "leasehold", Version: s.options.Version}, &mcp.ServerOptions{
 		Instructions: instructions, Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}},
+		// The list depends on the token, so a gateway must not share it.
+		SetCacheable: func(_ context.Context, _ mcp.Request, c *mcp.Cacheable) { c.CacheScope = "private" },
 	})
 	limiter := rate.NewLimiter(rate.Limit(s.options.Rate), burstSeconds*s.options.Rate)
 	for _, t := range s.options.Control.ExposedTools(r.Context()) {
@@ -128,9 +133,19 @@ func (s *Server) serverFor(r *http.Request) *mcp.Server {
 	}
 	server.AddTool(waitTool(), s.handle(limiter, s.wait))
 	server.AddTool(cancelTool(), s.handle(limiter, s.cancel))
-	server.AddReceivingMiddleware(acceptDottedNames)
+	server.AddReceivingMiddleware(acceptDottedNames, s.refuseUndeclared, s.listDescriptions)
 	s.byUser[user] = server
 	return server
+}
+
+// refuseUndeclared keeps the SDK from answering for features that the server does not declare.
+func (s *Server) refuseUndeclared(next mcp.MethodHandler) mcp.MethodHandler {
+	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
+		if feature, _, _ := strings.Cut(method, "/"); (feature == "prompts" || feature == "resources") && s.options.Control.Edition(ctx) >= 2 {
+			return nil, &jsonrpc.Error{Code: jsonrpc.CodeMethodNotFound, Message: "this server has no " + feature}
+		}
+		return next(ctx, method, req)
+	}
 }
 
 // acceptDottedNames lets a client call a tool by its configured name too.

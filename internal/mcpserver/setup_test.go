@@ -95,6 +95,11 @@ func setup(t *testing.T) *scene {
 
 func setupIdle(t *testing.T, change func(*mcpserver.Options)) *scene {
 	t.Helper()
+	return setupWith(t, settings, change)
+}
+
+func setupWith(t *testing.T, settings string, change func(*mcpserver.Options)) *scene {
+	t.Helper()
 	s := &scene{Scene: ledgertest.New(t), t: t}
 	receiver := httptest.NewServer(http.HandlerFunc(s.receive))
 	t.Cleanup(receiver.Close)
@@ -107,7 +112,9 @@ func setupIdle(t *testing.T, change func(*mcpserver.Options)) *scene {
 	o := control.Options{Config: func() (*config.Config, error) { return s.cfg, nil }}
 	for name, c := range s.capabilities() {
 		entry, _ := s.cfg.Tool(name)
-		o.Tools = append(o.Tools, control.NewTool(entry, c))
+		tool := control.NewTool(entry, c)
+		tool.SelfDescribing = entry.Kind == "mcp"
+		o.Tools = append(o.Tools, tool)
 	}
 	options := mcpserver.Options{
 		Control: control.New(s.Operator, o), Wait: 100 * time.Millisecond, Rate: 10_000, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -149,6 +156,7 @@ func (s *scene) startWorker() (stop func() error) {
 	cfg := worker.DefaultConfig()
 	cfg.PollInterval, cfg.ParkAfter = 50*time.Millisecond, 50*time.Millisecond
 	cfg.Tools, cfg.Seal = s.capabilities(), must(s.cfg.Sealer(s.t.Context()))(s.t).Seal
+	cfg.Tools[protocol.DescribeTool] = tools.DescribeCapabilities()
 	return ledgertest.Run(s.t, must(worker.New(cfg, s.Worker, runner.Builtins().Workflows, slog.New(slog.DiscardHandler), worker.Metrics{}))(s.t))
 }
 
@@ -157,7 +165,7 @@ func (s *scene) startDispatcher() {
 	cfg.Poll = 50 * time.Millisecond
 	registry := must(config.BuildRegistry(s.cfg, runner.Builtins().Tools, tools.Deps{Logger: log}))(s.t)
 	s.t.Cleanup(func() { _ = registry.Close() })
-	guarded := registry.Guarded(must(s.cfg.Guards(s.t.Context()))(s.t))
+	guarded := registry.Guarded(must(s.cfg.Guards(s.t.Context()))(s.t)).WithDescribeTool()
 	ledgertest.Run(s.t, must(dispatcher.New(cfg, s.Dispatcher, guarded, log, dispatcher.Hooks{}))(s.t))
 }
 

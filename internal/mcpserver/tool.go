@@ -1,9 +1,13 @@
 package mcpserver
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -22,33 +26,65 @@ const callSchema = `{"type":"object","properties":{"call":{"type":"string","desc
 
 type object map[string]json.RawMessage
 
+// encode writes the named members first, and then the others by name.
+func (o object) encode(first []string) json.RawMessage {
+	encoded, left := json.RawMessage("{}"), maps.Clone(o)
+	for _, name := range slices.Concat(first, slices.Sorted(maps.Keys(o))) {
+		if left[name] != nil {
+			encoded = appendMember(encoded, name, left[name])
+			delete(left, name)
+		}
+	}
+	return encoded
+}
+
+// appendMember adds a member to the end of an encoded object, and may overwrite that.
+func appendMember(encoded json.RawMessage, name string, value json.RawMessage) json.RawMessage {
+	encoded = bytes.TrimSpace(encoded[:len(encoded)-1])
+	if len(encoded) > 1 {
+		encoded = append(encoded, ',')
+	}
+	quoted, _ := json.Marshal(name) // a string
+	return fmt.Appendf(encoded, "%s:%s}", quoted, value)
+}
+
 // tool is an exposed tool.
 type tool struct {
 	control.Tool
 
 	listed *mcp.Tool
+	// schema is nil if the arguments are not checked here.
 	schema *schemas.Schema
+	// remote is nil unless the schema comes from the tool's server.
+	remote *description
 }
 
-func newTool(t control.Tool) (*tool, error) {
-	configured := json.RawMessage(cmp.Or(string(t.InputSchema), `{"additionalProperties":true}`))
-	schema, err := schemas.Compile(configured)
-	if err != nil {
-		return nil, err
+func newTool(t control.Tool) (_ *tool, err error) {
+	exposed := &tool{Tool: t, listed: listing(t)}
+	if t.InputSchema != nil {
+		exposed.schema, err = schemas.Compile(t.InputSchema)
+	} else if t.SelfDescribing {
+		exposed.remote = &description{}
 	}
-	listed, properties := object{}, object{}
-	_ = json.Unmarshal(configured, &listed) // it has compiled
-	_ = json.Unmarshal(listed["properties"], &properties)
-	if mayRepeat(t) {
-		properties[config.RepeatArgument] = json.RawMessage(repeatSchema)
-	}
+	return exposed, err
+}
+
+// listing keeps the order of the schema's properties, in which a model writes its values.
+func listing(t control.Tool) *mcp.Tool {
+	schema := object{}
+	_ = json.Unmarshal([]byte(cmp.Or(string(t.InputSchema), `{"additionalProperties":true}`)), &schema) // the callers check it
 	// Clients refuse a whole list if one schema lacks these two.
-	listed["type"] = json.RawMessage(`"object"`)
-	listed["properties"], err = json.Marshal(properties)
-	return &tool{Tool: t, schema: schema, listed: &mcp.Tool{
-		Name: config.ExposedName(t.Name), Description: t.Description, InputSchema: listed,
+	schema["type"] = json.RawMessage(`"object"`)
+	if !bytes.HasPrefix(schema["properties"], []byte("{")) {
+		schema["properties"] = json.RawMessage("{}")
+	}
+	if mayRepeat(t) {
+		schema["properties"] = appendMember(schema["properties"], config.RepeatArgument, json.RawMessage(repeatSchema))
+	}
+	return &mcp.Tool{
+		Name: config.ExposedName(t.Name), Description: t.Description, InputSchema: schema,
 		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: t.Capabilities.ReadOnly, IdempotentHint: true},
-	}}, err
+	}
 }
 
 func mayRepeat(t control.Tool) bool {
@@ -82,6 +118,9 @@ func (t *tool) parse(raw json.RawMessage) (control.CallRequest, error) {
 	r.RepeatAfter = strings.TrimSpace(r.RepeatAfter)
 	delete(arguments, config.RepeatArgument)
 	r.Arguments, _ = json.Marshal(arguments) // its members are JSON
+	if t.schema == nil {
+		return r, nil
+	}
 	if err := schemas.Check(t.schema, r.Arguments); err != nil {
 		return r, invalid("arguments", err.Error())
 	}

@@ -84,7 +84,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (
     WITH operation AS NOT MATERIALIZED (
-      SELECT x.run_id, x.operation_id, x.tool_name, x.status, x.hold, x.attention, x.resource_key, coalesce(x.unknown_since, x.updated_at) AS since,
+      SELECT x.run_id, x.operation_id, x.revision, x.tool_name, x.status, x.hold, x.attention, x.resource_key, coalesce(x.unknown_since, x.updated_at) AS since,
              CASE WHEN x.status = 'prepared' THEN needs_approval(x, now()) END AS needs_approval,
              CASE x.tool_name WHEN 'leasehold.describe' THEN left(x.request_body ->> 'tool', 100) END AS describes,
              CASE WHEN x.status = 'dispatching' THEN x.dispatch_until
@@ -95,7 +95,10 @@ BEGIN
       -- A call that has queued for an hour has not waited that long for a pause that began a moment ago, or since its end.
       'since', greatest(o.since, CASE WHEN o.status = 'prepared' AND o.hold IS NULL AND NOT o.needs_approval THEN
                  CASE WHEN p.resumed OR p.until + interval '5 seconds' < now() THEN p.until ELSE p.since END END),
-      'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis, 'evidence', v.evidence - 'answer',
+      'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis,
+      -- The newest entry may be a reconciler's, which lacks the tool's error.
+      'evidence', (v.evidence - 'answer') || jsonb_strip_nulls(jsonb_build_object('error_text',
+        CASE WHEN o.attention IS NOT NULL THEN decision_detail(o.operation_id, o.revision + 1) -> 'tool_error' END)),
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
         SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
       'limited_by', (SELECT b.limited_by FROM tool_bottlenecks b

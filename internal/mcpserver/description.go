@@ -1,0 +1,159 @@
+package mcpserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const (
+	// describeInterval is the least time between two tasks that describe a tool.
+	describeInterval = 10 * time.Minute
+	// describePatience is how long requests wait for a tool's first description, so that a server that is
+	// down does not slow every list. It is also the interval while there is none.
+	describePatience = time.Minute
+)
+
+// description is what the server of a tool without input_schema says about it.
+type description struct {
+	// latest is nil until the server has described the tool.
+	latest atomic.Pointer[tool]
+
+	mu sync.Mutex // guards all below
+	// call is the open call that asks the server, or "".
+	call    string
+	askedAt time.Time
+}
+
+// described returns t with its server's description if it needs one, or nil if none has arrived by until.
+func (s *Server) described(ctx context.Context, t *tool, until time.Time) *tool {
+	if t.remote == nil {
+		return t
+	}
+	limited, stop := context.WithDeadline(ctx, until.Add(lastRead))
+	defer stop()
+	if err := s.refresh(limited, t, until); err != nil && ctx.Err() == nil {
+		s.options.Logger.WarnContext(ctx, "cannot get a tool's description from its server", "tool", t.Name, "error", err)
+	}
+	return t.remote.latest.Load()
+}
+
+func (s *Server) refresh(ctx context.Context, t *tool, until time.Time) error {
+	d := t.remote
+	call, wait, err := d.open(ctx, s.options.Control, t.Name)
+	if call == "" {
+		return err
+	}
+	if !wait {
+		until = time.Time{}
+	}
+	c, err := s.options.Control.AwaitDescription(ctx, call, until)
+	_, purged := errors.AsType[*protocol.FieldError](err)
+	switch {
+	case err != nil && !purged:
+		return err
+	case c.IsOpen() && wait:
+		return fmt.Errorf("the task %s has not ended", call)
+	case c.IsOpen():
+		return nil
+	}
+	defer d.close(call)
+	if c.Status != control.CallSucceeded {
+		return cmp.Or(err, fmt.Errorf("the task %s has the status %s: %s", call, c.Status, c.Reason))
+	}
+	latest, err := withDescription(t.Tool, c.Result)
+	if err == nil {
+		d.latest.Store(latest)
+	}
+	return err
+}
+
+// open starts a call if one is due. It returns the open call, if any, and whether to wait for it.
+func (d *description) open(ctx context.Context, service *control.Service, tool string) (call string, wait bool, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	age, missing := time.Since(d.askedAt), d.latest.Load() == nil
+	if d.call == "" && (age > describeInterval || missing && age > describePatience) {
+		if d.call, err = service.RequestDescription(ctx, tool); err != nil {
+			return "", false, err
+		}
+		d.askedAt, age = time.Now(), 0
+	}
+	return d.call, missing && age < describePatience, nil
+}
+
+func (d *description) close(call string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.call == call {
+		d.call = ""
+	}
+}
+
+func withDescription(t control.Tool, result json.RawMessage) (*tool, error) {
+	var found protocol.ToolDescription
+	if err := json.Unmarshal(result, &found); err != nil {
+		return nil, err
+	}
+	var shape *struct {
+		Properties object   `json:"properties"`
+		Required   []string `json:"required"`
+	}
+	if json.Unmarshal(found.InputSchema, &shape) != nil || shape == nil {
+		return nil, errors.New("inputSchema: is not the schema of an object")
+	}
+	if shape.Properties[config.RepeatArgument] != nil {
+		return nil, errors.New("inputSchema: the property " + config.RepeatArgument + " is reserved")
+	}
+	t.Description, t.InputSchema = cmp.Or(t.Description, found.Description), found.InputSchema
+	// The ledger loses the order of properties. Only the list "required" still has it.
+	if len(shape.Properties) > 0 {
+		t.InputSchema, _ = protocol.Replace(t.InputSchema, "/properties", func(json.RawMessage) (json.RawMessage, error) {
+			return shape.Properties.encode(shape.Required), nil
+		})
+	}
+	// A server's schema may not compile, for example because of its regular expressions. The server then
+	// checks the arguments alone.
+	schema, _ := schemas.Compile(t.InputSchema)
+	return &tool{Tool: t, schema: schema, listed: listing(t)}, nil
+}
+
+// listDescriptions completes a list of tools. It leaves out a tool whose schema is not known yet, because a
+// model would guess the arguments.
+func (s *Server) listDescriptions(next mcp.MethodHandler) mcp.MethodHandler {
+	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
+		result, err := next(ctx, method, req)
+		list, ok := result.(*mcp.ListToolsResult)
+		if err != nil || !ok {
+			return result, err
+		}
+		configured := slices.Clone(list.Tools)
+		var waiting sync.WaitGroup
+		for _, t := range s.tools {
+			if i := slices.Index(configured, t.listed); i >= 0 && t.remote != nil {
+				waiting.Go(func() {
+					list.Tools[i] = nil
+					if found := s.described(ctx, t, s.waitEnd(visitOf(ctx))); found != nil {
+						list.Tools[i] = found.listed
+					}
+				})
+			}
+		}
+		waiting.Wait()
+		list.Tools = slices.DeleteFunc(list.Tools, func(t *mcp.Tool) bool { return t == nil })
+		return list, nil
+	}
+}

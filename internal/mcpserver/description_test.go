@@ -1,0 +1,68 @@
+package mcpserver_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/leasehold/leasehold/internal/mcpserver"
+)
+
+func TestSchemaComesFromTheToolsServer(t *testing.T) {
+	t.Parallel()
+	server := mcp.NewServer(&mcp.Implementation{Name: "remote"}, nil)
+	offer := func(name, members string) {
+		server.AddTool(&mcp.Tool{Name: name, Description: "Theirs.", InputSchema: json.RawMessage(`{"type":"object",` + members + "}")},
+			func(context.Context, *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+				return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: "ok"}}}, nil
+			})
+	}
+	remote := httptest.NewServer(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{Stateless: true}))
+	t.Cleanup(remote.Close)
+	s := setupWith(t, strings.Replace(settings, "tools:", fmt.Sprintf(`tools:
+  - {name: ask, kind: mcp, expose: true, config: &remote {server: {url: %q}, timeout: 15s, capabilities: {read_only: true}}}
+  - {name: reserved, kind: mcp, expose: true, config: *remote}`, remote.URL), 1), nil)
+	lists := func(token, part string) bool {
+		_, list := s.post(token, "tools/list", "{}")
+		return strings.Contains(list, part)
+	}
+
+	const properties = `"properties":{"reasoning":{"type":"string"},"answer":{"type":"integer"}}`
+	offer("ask", properties + `,"required":["reasoning","answer"]`)
+	if lists("acme", `"ask"`) || !lists("acme", `"lookup"`) {
+		t.Error("without a dispatcher, the list must have only the other tools")
+	}
+	s.startWorker()
+	s.startDispatcher()
+	s.Until("the schema", func() bool { return lists("acme", properties) })
+	if !lists("globex", "Theirs.") || lists("reader", "Theirs.") {
+		t.Error("the description must be shown to exactly the tokens that may call the tool")
+	}
+	s.expect(s.call("ask", `{"reasoning":"","answer":"yes"}`), "invalid", "/answer")
+	if s.untilEnded(); lists("acme", `"reserved"`) {
+		t.Error("a tool that its server lacks is listed")
+	}
+	s.expectLedger(2)
+
+	refresh := func(tool string) {
+		s.server.Config.Handler.(*mcpserver.Server).ExpireDescription(tool)
+		lists("acme", "")
+		s.untilEnded()
+	}
+	// The adapter lists the server again for the tool that it has not found before.
+	offer("reserved", `"properties":{"repeat_after":{}}`)
+	offer("ask", `"properties":{"a":{"pattern":"(?!x)"}}`)
+	if refresh("reserved"); lists("acme", `"reserved"`) {
+		t.Error("a schema with a reserved property is listed")
+	}
+	if refresh("ask"); !lists("acme", "(?!x)") {
+		t.Error("a new schema that does not compile is not listed")
+	}
+	s.until(s.call("ask", `{"a":"b"}`), "succeeded")
+}

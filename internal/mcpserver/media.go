@@ -1,0 +1,55 @@
+package mcpserver
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// maxBlocks is the number of content blocks that may follow a reply's text.
+const maxBlocks = 10
+
+// detachMedia returns the images, audio and embedded resources of a masked result, and the result with
+// a note in place of each. One whose content is masked does not decode, and stays where it is.
+func detachMedia(result json.RawMessage) (json.RawMessage, []mcp.Content) {
+	if !bytes.Contains(result, []byte(`"mimeType"`)) && !bytes.Contains(result, []byte(`"uri"`)) {
+		return result, nil
+	}
+	var blocks []mcp.Content
+	textLeft := maxResultBytes
+	rest, err := protocol.ReplaceEach(result, func(_ string, value json.RawMessage) (json.RawMessage, error) {
+		var item struct {
+			Type, MIMEType string
+			Data           []byte
+			Resource       mcp.ResourceContents
+		}
+		if value[0] != '{' || json.Unmarshal(value, &item) != nil {
+			return nil, nil
+		}
+		var block mcp.Content
+		switch hasData, r := item.MIMEType != "" && len(item.Data) > 0, &item.Resource; {
+		case item.Type == "image" && hasData:
+			block = &mcp.ImageContent{MIMEType: item.MIMEType, Data: item.Data}
+		case item.Type == "audio" && hasData:
+			block = &mcp.AudioContent{MIMEType: item.MIMEType, Data: item.Data}
+		case item.Type == "resource" && r.URI != "" && (r.Text == "") != (len(r.Blob) == 0) && len(r.Text) <= textLeft:
+			block = &mcp.EmbeddedResource{Resource: r}
+			textLeft -= len(r.Text)
+		default:
+			return nil, nil
+		}
+		if len(blocks) == maxBlocks {
+			return json.Marshal(fmt.Sprintf("[%s, not shown]", item.Type))
+		}
+		blocks = append(blocks, block)
+		return json.Marshal(fmt.Sprintf("[%s, attachment %d]", item.Type, len(blocks)))
+	})
+	if err != nil {
+		return result, nil
+	}
+	return rest, blocks
+}
