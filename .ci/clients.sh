@@ -7,12 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../clients"
 [[ ${1:-} == types || ${1:-} == lint ]] || { echo "usage: $0 types|lint" >&2 && exit 2; }
 
-venv=$(dirname "$PWD")/bin/clients-venv
-if ! cmp -s python/requirements-dev.txt "$venv/installed"; then
-	python3 -m venv --clear "$venv"
-	"$venv/bin/pip" install -q --disable-pip-version-check --no-compile -r python/requirements-dev.txt
-	cp python/requirements-dev.txt "$venv/installed"
-fi
+venv=$(../.ci/venv.sh python/requirements-dev.txt)
 if ! cmp -s typescript/package-lock.json typescript/node_modules/.installed; then
 	npm ci --prefix typescript --no-audit --no-fund
 	cp typescript/package-lock.json typescript/node_modules/.installed
@@ -39,6 +34,12 @@ for file in python/src/leasehold/types.py typescript/src/types.ts; do
 done
 if [[ $1 == lint ]]; then
 	(cd python && ruff check && ruff format --diff && mypy) || failed=1
+	# The example and test clients of the MCP endpoint have the same rules, and the packages of their tests.
+	mcp=(../examples/mcp-agent/agent.py ../test/e2e/mcpendpoint/testdata/client.py)
+	frameworks=$(../.ci/venv.sh ../test/e2e/mcpendpoint/testdata/requirements.txt --no-deps)
+	ruff check --config python/pyproject.toml "${mcp[@]}" || failed=1
+	ruff format --diff --config python/pyproject.toml "${mcp[@]}" || failed=1
+	mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" "${mcp[@]}" || failed=1
 	(cd typescript && tsc && eslint --max-warnings 0) || failed=1
 fi
 exit "$failed"

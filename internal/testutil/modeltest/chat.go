@@ -31,8 +31,8 @@ func readChat(r *Request) error {
 }
 
 func chatUsage(r Reply) string {
-	return fmt.Sprintf(`"usage":{"prompt_tokens":%d,"completion_tokens":%d,"prompt_tokens_details":{"cached_tokens":%d},`+
-		`"completion_tokens_details":{"reasoning_tokens":%d}}`, InputTokens, OutputTokens, r.CachedTokens, r.ReasoningTokens)
+	return fmt.Sprintf(`"usage":{"prompt_tokens":%d,"completion_tokens":%d,"total_tokens":%d,"prompt_tokens_details":{"cached_tokens":%d},`+
+		`"completion_tokens_details":{"reasoning_tokens":%d}}`, InputTokens, OutputTokens, InputTokens+OutputTokens, r.CachedTokens, r.ReasoningTokens)
 }
 
 func chatBody(r Reply) string {

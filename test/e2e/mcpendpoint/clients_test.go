@@ -1,6 +1,7 @@
 package mcpendpoint_test
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -12,18 +13,30 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-func TestRealClientsCauseOneEffect(t *testing.T) {
+func TestNodeClientsCauseOneEffect(t *testing.T) {
 	t.Parallel()
-	clients := []client{
+	runScenarios(t, "node", install(t, "testdata/client.mjs"), []client{
 		{name: "sdk-2", protocol: "2026-07-28"},
 		{name: "sdk-1", protocol: "2025-11-25"},
 		{name: "openai-agents", protocol: "2026-07-28"},
 		{name: "vercel-ai", protocol: "2025-11-25"},
-	}
-	script := install(t, "testdata/client.mjs")
+	})
+}
+
+func TestPythonClientsCauseOneEffect(t *testing.T) {
+	t.Parallel()
+	const refusal = "Server returned an error response"
+	runScenarios(t, python(t), "testdata/client.py", []client{
+		{name: "python-sdk", protocol: "2026-07-28", refusal: refusal},
+		{name: "python-openai-agents", protocol: "2026-07-28", refusal: refusal, endsRun: true},
+		{name: "pydantic-ai", protocol: "2026-07-28", refusal: refusal, endsRun: true},
+	})
+}
+
+func runScenarios(t *testing.T, interpreter, script string, clients []client) {
 	s := startSite(t, clients)
 	for i, c := range clients {
-		clients[i].address = startClient(t, script, c.name, s.model.BaseURL)
+		clients[i].address = startClient(t, interpreter, script, c.name, s.model.BaseURL)
 	}
 
 	// Scenarios mostly wait, so more of them run at once than t.Parallel would allow.
@@ -59,8 +72,8 @@ func TestRealClientsCauseOneEffect(t *testing.T) {
 	s.Until("all runs have ended", func() bool {
 		return s.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE finished_at IS NULL`) == 0
 	})
-	// For each client, seven scenarios have one effect and repeat_after has two. The guide has two.
-	want := 9*len(clients) + 2
+	// For each client, seven scenarios have one effect and repeat_after has two. The guide has three.
+	want := 9*len(clients) + 3
 	if effects, tasks := len(s.receiver.All()), s.Number(`SELECT count(*) FROM leasehold.agent_tasks`); effects != want || tasks != int64(want) {
 		t.Errorf("%d effects of %d tasks, want %d of each", effects, tasks, want)
 	}
@@ -77,10 +90,7 @@ func describesRefund(tool modeltest.Tool) bool {
 }
 
 func droppedReply(s *scene) {
-	s.connect(dropFirstReply)
-	replies := s.converse(s.refund, s.refund)
-	s.expectLost(replies[0])
-	s.expectReplay(s.settle(s.refund, replies[1]), 1)
+	s.expectReplay(s.callAfterDroppedReply(s.refund), 1)
 }
 
 // clientRetry times out at the gateway while the receiver is working. The model sees only the retry's reply.
@@ -170,20 +180,17 @@ func retriedRepeatAfter(s *scene) {
 	first := s.expectDone(s.call(s.refund), 1)
 	repeat := s.refund
 	repeat.Arguments.RepeatAfter = first.Receipt
-	s.connect(dropFirstReply)
-	replies := s.converse(repeat, repeat)
-	s.expectLost(replies[0])
-	second := s.expectReplay(s.settle(repeat, replies[1]), 2)
+	second := s.expectReplay(s.callAfterDroppedReply(repeat), 2)
 	if third := s.expectReplay(s.call(repeat), 2); second.Call == first.Call || third.Call != second.Call {
 		s.t.Errorf("the calls are %s, %s and %s, want one successor", first.Call, second.Call, third.Call)
 	}
 }
 
 func noToken(s *scene) {
-	s.connect(noFault)
+	g := s.connect(noFault)
 	s.token = ""
 	_, failure := s.try(s.refund)
-	if !strings.Contains(failure, "401") {
+	if !g.refused.Load() || !strings.Contains(failure, cmp.Or(s.client.refusal, "401")) {
 		s.t.Errorf("the client reports %q, want the status 401", failure)
 	}
 	s.expectEffects(0)

@@ -17,6 +17,8 @@ import (
 type gateway struct {
 	url   string
 	calls atomic.Int64
+	// refused is set once a replica has responded with 401.
+	refused atomic.Bool
 	// protocol is the version of the last tool call.
 	protocol atomic.Pointer[string]
 }
@@ -51,6 +53,7 @@ func dropFirstReply(n int64, w http.ResponseWriter, r *http.Request, replica htt
 
 func startGateway(t *testing.T, replicas []string, handle fault) *gateway {
 	t.Helper()
+	g := &gateway{}
 	var proxies []http.Handler
 	for _, replica := range replicas {
 		target, err := url.Parse(replica)
@@ -58,12 +61,15 @@ func startGateway(t *testing.T, replicas []string, handle fault) *gateway {
 		proxies = append(proxies, &httputil.ReverseProxy{
 			Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(target) },
 			Transport: &http.Transport{DisableKeepAlives: true},
+			ModifyResponse: func(r *http.Response) error {
+				g.refused.CompareAndSwap(false, r.StatusCode == http.StatusUnauthorized)
+				return nil
+			},
 			ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 				http.Error(w, err.Error(), http.StatusBadGateway)
 			},
 		})
 	}
-	g := &gateway{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +19,7 @@ const guide = "../../../docs/guides/mcp-endpoint.md"
 func TestGuideNamesTheTestedVersions(t *testing.T) {
 	t.Parallel()
 	text := doctest.Read(t, guide)
-	for _, name := range packages(t) {
+	for _, name := range slices.Concat(packages(t), pythonPackages(t), []string{suite}) {
 		isClient := !strings.HasPrefix(name, "zod@") && !strings.HasPrefix(name, "@ai-sdk/openai-compatible@")
 		if isClient && !strings.Contains(text, "`"+name+"`") {
 			t.Errorf("the guide does not name %s", name)
@@ -28,19 +29,29 @@ func TestGuideNamesTheTestedVersions(t *testing.T) {
 
 func TestDevServesTheGuideWithoutToken(t *testing.T) {
 	t.Parallel()
-	w, receiver := labtest.New(t, &programs), startReceiver(t)
+	receiver := startReceiver(t)
 	settings := doctest.Blocks(doctest.Read(t, guide), "yaml file=leasehold.yaml")[0]
-	w.Leasehold(nil, "config", "validate", "--config", w.File(settings)).Must(t)
-
 	const service = "https://payments.example.com/refunds"
 	if !strings.Contains(settings, service) {
 		t.Fatalf("the guide's tool does not call %s", service)
 	}
+	w, dir, url := startDev(t, strings.ReplaceAll(settings, service, receiver.URL+"/effects"), "--set", "log.format=text")
+	w.Leasehold(nil, "config", "validate", "--config", w.File(settings)).Must(t)
+	followGuide(t, receiver, url, "")
+	if log := doctest.Read(t, filepath.Join(dir, "worker.log")); !strings.Contains(log, " level=INFO ") {
+		t.Errorf("the worker has not got --set log.format=text:\n%s", log)
+	}
+}
+
+// startDev starts leasehold dev, and returns its folder and the endpoint that it prints.
+func startDev(t *testing.T, settings string, args ...string) (w *lab.World, dir, url string) {
+	t.Helper()
+	w = labtest.New(t, &programs)
 	free := httptest.NewServer(nil)
 	free.Close()
-	file := w.File(strings.ReplaceAll(settings, service, receiver.URL+"/effects") + fmt.Sprintf("console: {listen: %q}\n", free.Listener.Addr()))
-	dir := t.TempDir()
-	dev := w.StartOther("leasehold", "dev", "--ephemeral", "--dir", dir, "--config", file, "--set", "log.format=text", "--set", "database.dsn=postgres://127.0.0.1:1/none")
+	file := w.File(settings + fmt.Sprintf("console: {listen: %q}\n", free.Listener.Addr()))
+	dir = t.TempDir()
+	dev := w.StartOther("leasehold", append([]string{"dev", "--ephemeral", "--dir", dir, "--config", file, "--set", "database.dsn=postgres://127.0.0.1:1/none"}, args...)...)
 	t.Cleanup(func() {
 		dev.Terminate() // SIGKILL would leave its PostgreSQL behind
 		dev.Wait()
@@ -55,21 +66,24 @@ func TestDevServesTheGuideWithoutToken(t *testing.T) {
 	if server.Type != "http" || dev.Count("MCP  ", server.URL+" ") != 1 {
 		t.Fatalf("the snippet %+v does not match the printed URL", server)
 	}
-	followGuide(t, receiver, server.URL, "")
-	if log := doctest.Read(t, filepath.Join(dir, "worker.log")); !strings.Contains(log, " level=INFO ") {
-		t.Errorf("the worker has not got --set log.format=text:\n%s", log)
-	}
+	return w, dir, server.URL
 }
 
-// followGuide makes one refund with the guide's curl command and one with the example, each more than once.
+// followGuide makes one refund with the guide's curl command and one with each example, each more than once.
 func followGuide(t *testing.T, receiver *receiver, url, token string) {
 	_, recipe, _ := strings.Cut(doctest.Read(t, guide), "## Plain HTTP")
-	script := install(t, example+"agent.mjs")
 	environ := []string{
 		"MCP_URL=" + url, "LEASEHOLD_TOKEN=" + token,
 		"OPENAI_BASE_URL=" + startModel(t).BaseURL, "OPENAI_API_KEY=none", "OPENAI_DEFAULT_MODEL=scripted",
 	}
-	refund := call{"payments_refund", arguments{Charge: "ch_2", Amount: 900}}
+	refundTwice := func(charge, interpreter, script string) func() string {
+		refund := call{"payments_refund", arguments{Charge: charge, Amount: 900}}
+		return func() string {
+			var shown [2]string
+			check(t, json.Unmarshal(output(t, environ, interpreter, script, encode([]call{refund, refund})), &shown))
+			return shown[1]
+		}
+	}
 	for charge, request := range map[string]func() string{
 		"ch_1": func() string {
 			var response struct {
@@ -78,11 +92,8 @@ func followGuide(t *testing.T, receiver *receiver, url, token string) {
 			check(t, json.Unmarshal(output(t, environ, "sh", "-c", doctest.Blocks(recipe, "sh")[0]), &response))
 			return string(response.Result.Content)
 		},
-		"ch_2": func() string {
-			var shown [2]string
-			check(t, json.Unmarshal(output(t, environ, "node", script, encode([]call{refund, refund})), &shown))
-			return shown[1]
-		},
+		"ch_2": refundTwice("ch_2", "node", install(t, example+"agent.mjs")),
+		"ch_3": refundTwice("ch_3", python(t), example+"agent.py"),
 	} {
 		var r reply
 		lab.Until(t, "the refund of "+charge+" is repeated", func() bool {

@@ -1,6 +1,7 @@
 package mcpendpoint_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -64,12 +65,12 @@ type reply struct {
 	shown string
 }
 
-// parseReply accepts the text, its block or a list of one block, because frameworks pass on any of them.
+// parseReply accepts the text, its block, a list of one block or an error object, because frameworks pass on any of them.
 func parseReply(shown string) reply {
 	text := strings.TrimSuffix(strings.TrimPrefix(shown, "["), "]")
-	var block struct{ Text string }
-	if json.Unmarshal([]byte(text), &block) == nil && block.Text != "" {
-		text = block.Text
+	var block struct{ Text, Error string }
+	if json.Unmarshal([]byte(text), &block) == nil {
+		text = cmp.Or(block.Text, block.Error, text)
 	}
 	r := reply{shown: shown}
 	json.Unmarshal([]byte(text), &r)

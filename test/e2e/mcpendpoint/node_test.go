@@ -57,7 +57,7 @@ func install(t *testing.T, script string) string {
 // command passes on only PATH, so that no key or proxy of the developer's is used.
 func command(ctx context.Context, t *testing.T, environ []string, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env, cmd.Stderr = append(environ, "PATH="+os.Getenv("PATH")), t.Output()
+	cmd.Env, cmd.Stderr = slices.Concat(environ, noTelemetry, []string{"PATH=" + os.Getenv("PATH")}), t.Output()
 	return cmd
 }
 
@@ -73,10 +73,10 @@ func output(t *testing.T, environ []string, name string, args ...string) []byte 
 	return out
 }
 
-// startClient starts testdata/client.mjs, and returns its address.
-func startClient(t *testing.T, script, name, modelURL string) string {
+// startClient starts a script of testdata, and returns its address.
+func startClient(t *testing.T, interpreter, script, name, modelURL string) string {
 	t.Helper()
-	cmd := command(t.Context(), t, nil, "node", script, name, modelURL)
+	cmd := command(t.Context(), t, nil, interpreter, script, name, modelURL)
 	_, err := cmd.StdinPipe() // it ends the client if the test binary dies
 	check(t, err)
 	out, err := cmd.StdoutPipe()

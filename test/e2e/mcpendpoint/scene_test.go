@@ -10,9 +10,13 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// client is a client of testdata/client.mjs.
+// client is a client of testdata/client.mjs or testdata/client.py.
 type client struct {
 	name, protocol string
+	// refusal is what it reports for the status 401, if that is not the number.
+	refusal string
+	// endsRun is set if a broken connection ends its run instead of being shown to the model.
+	endsRun bool
 	// address is where its process takes requests.
 	address string
 }
@@ -86,6 +90,21 @@ func (s *scene) settle(c call, r reply) reply {
 func (s *scene) call(c call) reply {
 	s.t.Helper()
 	return s.settle(c, s.converse(c)[0])
+}
+
+// callAfterDroppedReply makes a call twice, and loses the first reply.
+func (s *scene) callAfterDroppedReply(c call) reply {
+	s.t.Helper()
+	g := s.connect(dropFirstReply)
+	if !s.client.endsRun {
+		replies := s.converse(c, c)
+		s.expectLost(replies[0])
+		return s.settle(c, replies[1])
+	}
+	if _, failure := s.try(c, c); failure == "" || g.calls.Load() != 1 {
+		s.t.Errorf("the run ends with %q after %d calls, want an error after one", failure, g.calls.Load())
+	}
+	return s.call(c)
 }
 
 // awaitChange calls leasehold_wait until the call of r has another status.
