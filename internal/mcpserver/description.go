@@ -109,8 +109,7 @@ func withDescription(t control.Tool, result json.RawMessage) (*tool, error) {
 		return nil, err
 	}
 	var shape *struct {
-		Properties object   `json:"properties"`
-		Required   []string `json:"required"`
+		Properties object `json:"properties"`
 	}
 	if json.Unmarshal(found.InputSchema, &shape) != nil || shape == nil {
 		return nil, errors.New("inputSchema: is not the schema of an object")
@@ -118,13 +117,7 @@ func withDescription(t control.Tool, result json.RawMessage) (*tool, error) {
 	if shape.Properties[config.RepeatArgument] != nil {
 		return nil, errors.New("inputSchema: the property " + config.RepeatArgument + " is reserved")
 	}
-	t.Description, t.InputSchema = cmp.Or(t.Description, found.Description), found.InputSchema
-	// The ledger loses the order of properties. Only the list "required" still has it.
-	if len(shape.Properties) > 0 {
-		t.InputSchema, _ = protocol.Replace(t.InputSchema, "/properties", func(json.RawMessage) (json.RawMessage, error) {
-			return shape.Properties.encode(shape.Required), nil
-		})
-	}
+	t.Description, t.InputSchema = cmp.Or(t.Description, found.Description), schemas.RequiredFirst(found.InputSchema)
 	// A server's schema may not compile, for example because of its regular expressions. The server then
 	// checks the arguments alone.
 	schema, _ := schemas.Compile(t.InputSchema)

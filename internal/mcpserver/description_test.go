@@ -34,7 +34,7 @@ func TestSchemaComesFromTheToolsServer(t *testing.T) {
 	}
 
 	const properties = `"properties":{"reasoning":{"type":"string"},"answer":{"type":"integer"}}`
-	offer("ask", properties + `,"required":["reasoning","answer"]`)
+	offer("ask", properties+`,"required":["reasoning","answer"]`)
 	if lists("acme", `"ask"`) || !lists("acme", `"lookup"`) {
 		t.Error("without a dispatcher, the list must have only the other tools")
 	}

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -25,18 +23,6 @@ const repeatSchema = `{"type":["string","null"],"description":"Omit this normall
 const callSchema = `{"type":"object","properties":{"call":{"type":"string","description":"The member call of an earlier reply."}},"required":["call"]}`
 
 type object map[string]json.RawMessage
-
-// encode writes the named members first, and then the others by name.
-func (o object) encode(first []string) json.RawMessage {
-	encoded, left := json.RawMessage("{}"), maps.Clone(o)
-	for _, name := range slices.Concat(first, slices.Sorted(maps.Keys(o))) {
-		if left[name] != nil {
-			encoded = appendMember(encoded, name, left[name])
-			delete(left, name)
-		}
-	}
-	return encoded
-}
 
 // appendMember adds a member to the end of an encoded object, and may overwrite that.
 func appendMember(encoded json.RawMessage, name string, value json.RawMessage) json.RawMessage {

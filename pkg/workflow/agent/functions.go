@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -16,57 +17,14 @@ func object(value json.RawMessage) (members Fields) {
 	return members
 }
 
-// encodeObject writes the named members first, and then the others by name.
-func encodeObject(members Fields, first ...string) json.RawMessage {
-	var list []string
-	written := map[string]bool{}
-	for _, name := range slices.Concat(first, slices.Sorted(maps.Keys(members))) {
-		if members[name] != nil && !written[name] {
-			quoted, _ := json.Marshal(name) // a string
-			list, written[name] = append(list, string(quoted)+":"+string(members[name])), true
-		}
-	}
-	return json.RawMessage("{" + strings.Join(list, ",") + "}")
-}
-
-// rewriteSchemas calls change for each object of a schema, from the inside out. A nil result keeps the object.
-func rewriteSchemas(schema json.RawMessage, change func(json.RawMessage) json.RawMessage) json.RawMessage {
-	inner, err := protocol.ReplaceEach(schema, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
-		if pointer == "" || value[0] != '{' {
-			return nil, nil
-		}
-		return rewriteSchemas(value, change), nil
-	})
-	if err != nil {
-		return schema
-	}
-	if changed := change(inner); changed != nil {
-		return changed
-	}
-	return inner
-}
-
 // inAuthorsOrder restores the order of properties, which jsonb loses and in which a model writes its values.
-// Without an equal configured schema, only the list "required" still has it.
 func inAuthorsOrder(stored, configured json.RawMessage) json.RawMessage {
 	if want, err := protocol.Canonical(configured); err == nil {
 		if got, _ := protocol.Canonical(stored); bytes.Equal(got, want) {
 			return configured
 		}
 	}
-	return rewriteSchemas(stored, func(schema json.RawMessage) json.RawMessage {
-		var s struct {
-			Required   []string `json:"required"`
-			Properties Fields   `json:"properties"`
-		}
-		if json.Unmarshal(schema, &s) != nil || len(s.Required) < 2 {
-			return nil
-		}
-		ordered, _ := protocol.Replace(schema, "/properties", func(json.RawMessage) (json.RawMessage, error) {
-			return encodeObject(s.Properties, s.Required...), nil
-		})
-		return ordered
-	})
+	return schemas.RequiredFirst(stored)
 }
 
 // plainFunctions removes the forms that OpenAI and Anthropic refuse: an array without items, and
@@ -90,11 +48,11 @@ func plainFunctions(list []Function) []Function {
 		}
 		if len(removed) > 0 {
 			maps.Copy(properties, object(top["properties"]))
-			top["properties"] = encodeObject(properties)
-			f.Parameters = encodeObject(top)
-			f.Description = strings.TrimSpace(f.Description + "\nThe arguments must also fit this JSON Schema: " + compactJSON(encodeObject(removed)))
+			top["properties"] = schemas.Encode(properties)
+			f.Parameters = schemas.Encode(top)
+			f.Description = strings.TrimSpace(f.Description + "\nThe arguments must also fit this JSON Schema: " + compactJSON(schemas.Encode(removed)))
 		}
-		f.Parameters = rewriteSchemas(f.Parameters, withItems)
+		f.Parameters = schemas.Rewrite(f.Parameters, withItems)
 	}
 	return list
 }
@@ -115,5 +73,5 @@ func withItems(schema json.RawMessage) json.RawMessage {
 		return nil
 	}
 	members["items"] = json.RawMessage("{}")
-	return encodeObject(members)
+	return schemas.Encode(members)
 }
