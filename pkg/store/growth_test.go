@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -13,6 +14,13 @@ func (b *bundle) buffers(sql string) int {
 	const count = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid))::integer FROM pg_class WHERE relnamespace = 'leasehold'::regnamespace`
 	var before, after int
 	conn := b.db.Conn(b.t, "")
+	// An older transaction, even in another test's database, keeps the index entries of dead rows readable.
+	var newest string
+	b.noError(conn.QueryRow(b.ctx, `SELECT pg_current_xact_id()::text`).Scan(&newest))
+	b.within(3*time.Minute, "the end of older transactions", func() (ended bool) {
+		b.noError(conn.QueryRow(b.ctx, `SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8`, newest).Scan(&ended))
+		return ended
+	})
 	for range 2 {
 		tx, err := conn.Begin(b.ctx)
 		b.noError(err)

@@ -299,16 +299,21 @@ func (b *bundle) status(op protocol.OperationID) string {
 // until polls f for up to 20 seconds.
 func (b *bundle) until(what string, f func() bool) {
 	b.t.Helper()
+	b.within(20*time.Second, what, f)
+}
+
+func (b *bundle) within(d time.Duration, what string, f func() bool) {
+	b.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.After(20 * time.Second); ; {
+	for limit := time.After(d); ; {
 		if f() {
 			return
 		}
 		select {
 		case <-tick.C:
 		case <-limit:
-			b.t.Fatalf("%s did not happen in 20 s", what)
+			b.t.Fatalf("%s did not happen in %s", what, d)
 		}
 	}
 }
