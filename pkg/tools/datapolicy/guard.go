@@ -80,7 +80,7 @@ func (g *guard) Keep(id protocol.OperationID, o tools.Outcome) tools.Outcome {
 func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o tools.Outcome) tools.Outcome {
 	// The placeholder holds no data. Sealed, a workflow would pass it on as the result.
 	if protocol.CheckResultSize(o.Result) == nil {
-		o.Result = g.apply(g.policy.Result, id, tenant, "result", o.Result, known)
+		o.Result = g.apply(g.policy.Result, id, tenant, "result", liftText(o.Result, g.policy.Result, known), known)
 		o.Result = known.hidden.document(o.Result)
 	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
