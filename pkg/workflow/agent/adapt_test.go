@@ -30,7 +30,7 @@ func (q quirks) reject(req agent.Request, text string) (outcome, bool) {
 	case slices.ContainsFunc(req.Messages, unfit), strings.Contains(text, "BAD") && !q.sorry:
 		return fails(agent.Rejected), true
 	}
-	return says("").ending("refusal"), strings.Contains(text, "BAD")
+	return says("I cannot help with BAD").ending("refusal"), strings.Contains(text, "BAD")
 }
 
 var orderName = regexp.MustCompile(`order-\d+\.`)

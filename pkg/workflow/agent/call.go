@@ -146,6 +146,11 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 	}
 	if reply.Failure == "" {
 		reply.Adaptations, reply.Adapted = p.accepted, a.describeAdaptations(p.accepted)
+		if endingOf(resp) == filtered && resp.Message.Content != "" {
+			// The refusal becomes the answer, and may quote what was refused.
+			at := a.history.position(len(a.history.exchanges))
+			reply.Adaptations = append(reply.Adaptations, adaptation{Part: partReply, From: at, To: at})
+		}
 	}
 	if !own {
 		reply.Fallback = p.name
