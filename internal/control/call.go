@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/taskstate"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -294,8 +295,12 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	case c.OperationID != "":
 		op, err := s.GetOperation(ctx, c.OperationID)
 		if errors.Is(err, protocol.ErrNotFound) {
-			op.Result, c.Reason = json.RawMessage(`{"$purged":true}`), "the call's result has been purged"
-		} else if err != nil {
+			op.Result, err = taskstate.ReadListedResult(ctx, s.store.Pool(), c.OperationID)
+			if op.Result == nil {
+				op.Result, c.Reason = json.RawMessage(`{"$purged":true}`), "the call's result has been purged"
+			}
+		}
+		if err != nil {
 			return err
 		}
 		if c.Result = op.Result; op.EffectVersion > 1 {

@@ -239,6 +239,9 @@ func TestCallOutlivesItsPurge(t *testing.T) {
 	purged := s.expect(s.call("pay_refund", refund), "succeeded", `"result":{"$purged":true}`, first.Receipt, `"times_done":1`, `"arguments":"same"`)
 	s.expect(s.call("pay_refund", `{"amount":1,"charge":"ch_1"}`), "conflict", `"arguments":"different"`)
 	s.until(purged, "succeeded")
+	// A restore leaves the same, with the result that the audit has listed.
+	s.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica; UPDATE leasehold.operation_intents SET lost_result = '{"id":7}'; END $$`)
+	s.expect(s.call("pay_refund", refund), "succeeded", `"result":{"id":7}`)
 	s.expect(s.until(s.call("pay_refund", after(first.Receipt, refund)), "succeeded"), "succeeded", `"times_done":2`)
 	s.expectLedger(2, refund, refund)
 }

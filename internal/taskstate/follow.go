@@ -29,6 +29,20 @@ func ReadFailure(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID) (c
 	return code, operation, nil
 }
 
+// -- name: ListedResult
+const listedResultSQL = `SELECT (SELECT i.lost_result FROM leasehold.operation_intents i WHERE i.operation_id = $1)`
+
+// ReadListedResult returns the result that an audit has recovered for a lost operation, or nil. A tool with a
+// data policy has none.
+func ReadListedResult(ctx context.Context, pool *pgxpool.Pool, id protocol.OperationID) (json.RawMessage, error) {
+	var stored []byte
+	err := dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error { return conn.QueryRow(ctx, listedResultSQL, string(id)).Scan(&stored) })
+	if err != nil || stored == nil {
+		return nil, err
+	}
+	return protocol.FromStorable(stored)
+}
+
 // Search is the result of a search for a published value, as of a revision of the task's active run.
 type Search struct {
 	Run      protocol.RunID
