@@ -87,7 +87,7 @@ linters:
 
     depguard:
       rules:
-        # The layers of docs/design/architecture.md, from the top. An entry is a prefix unless it ends in $.
+        # The layers of ARCHITECTURE.md, from the top. An entry is a prefix unless it ends in $.
         cmd:
           list-mode: lax
           files: ["${base-path}/cmd/**"]

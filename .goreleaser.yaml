@@ -1,4 +1,4 @@
-# Run with `make release`, which checks the tree first. See docs/design/release.md.
+# Run with `make release`, which checks the tree first. See RELEASING.md.
 version: 2
 project_name: leasehold
 dist: dist/goreleaser

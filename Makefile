@@ -67,7 +67,7 @@ test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, wit
 
 .PHONY: test-model
 test-model: ## Run 30 refund tasks on the trained model in the file GGUF; needs llama-server (ONLY=regexp: some APIs)
-	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see docs/design/testing.md))')" \
+	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see test/README.md))')" \
 		go test -tags trained -count=1 -vet=off -timeout 60m -v -run '/$(ONLY)' ./test/e2e/trained
 
 .PHONY: compat

@@ -148,14 +148,14 @@ func TestPlansAreDeduplicatedSortedAndTruncated(t *testing.T) {
 
 func TestDocsListEveryFigure(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../docs/reference/benchmarks.md")
+	doc, err := os.ReadFile("../bench/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want strings.Builder
 	printFigures(&want)
 	if !strings.Contains(string(doc), strings.TrimSpace(want.String())) {
-		t.Error("docs/reference/benchmarks.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
+		t.Error("bench/README.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
 	}
 	if doc, err = os.ReadFile("../docs/reference/performance.md"); err != nil {
 		t.Fatal(err)

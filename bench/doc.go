@@ -12,6 +12,6 @@
 // A run measures every figure except the comparison with Temporal, which -all and -report add.
 //
 // Standard output has one JSON object per line: a header (machine, versions, settings) and then one
-// for each figure. Standard error has readable tables. docs/reference/benchmarks.md explains the
+// for each figure. Standard error has readable tables. bench/README.md explains the
 // figures.
 package main

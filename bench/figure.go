@@ -15,7 +15,7 @@ type figure struct {
 	// Baseline describes what the value is compared with, or is empty.
 	Baseline string
 	Goal     goal
-	// What describes the figure in one sentence, for docs/reference/benchmarks.md.
+	// What describes the figure in one sentence, for bench/README.md.
 	What string
 }
 

@@ -97,7 +97,7 @@ func number(x *float64) string {
 	return strconv.FormatFloat(roundTo(*x, 3), 'f', -1, 64)
 }
 
-// printFigures writes the table of figures as Markdown, for docs/reference/benchmarks.md.
+// printFigures writes the table of figures as Markdown, for bench/README.md.
 func printFigures(out io.Writer) {
 	fmt.Fprint(out, "| Experiment | Figure | Measures | Baseline | Goal |\n|---|---|---|---|---|\n")
 	for _, e := range experiments() {

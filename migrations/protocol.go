@@ -9,7 +9,7 @@ import (
 )
 
 // SQL functions and the programs that call them are upgraded at different times, so both declare a
-// protocol version. docs/design/release.md says when to raise these constants.
+// protocol version. RELEASING.md says when to raise these constants.
 const (
 	// Protocol is the version that this program and its embedded functions use.
 	Protocol = 4

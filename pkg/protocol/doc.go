@@ -1,6 +1,6 @@
 // Package protocol defines the identifiers, states, errors and encodings shared by
 // all Leasehold components. It uses neither SQL nor the network. See
-// docs/design/protocol.md for the design.
+// pkg/protocol/README.md for the design.
 //
 // # Guarantees
 //

@@ -13,7 +13,7 @@ import (
 
 func designPage(t *testing.T, name string) string {
 	t.Helper()
-	raw, err := os.ReadFile("../../docs/design/" + name)
+	raw, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func tables(doc, head string) [][][]string {
 
 func TestDocumentedTransitionsMatchTheCode(t *testing.T) {
 	t.Parallel()
-	found := tables(designPage(t, "protocol.md"), `from \ to`)
+	found := tables(designPage(t, "README.md"), `from \ to`)
 	if len(found) != 2 {
 		t.Fatalf("%d transition tables", len(found))
 	}
@@ -86,7 +86,7 @@ func TestEverySentinelErrorIsDocumented(t *testing.T) {
 		}
 		return true
 	})
-	for _, table := range tables(designPage(t, "protocol.md"), "Error") {
+	for _, table := range tables(designPage(t, "README.md"), "Error") {
 		for _, row := range table[1:] {
 			explained = append(explained, row[0])
 			if len(row) != 4 || row[1] == "" {
@@ -103,7 +103,7 @@ func TestEverySentinelErrorIsDocumented(t *testing.T) {
 
 func TestDocumentedJSONExamplesMatchTheCode(t *testing.T) {
 	t.Parallel()
-	doc := designPage(t, "protocol.md") + designPage(t, "json.md")
+	doc := designPage(t, "README.md") + designPage(t, "../../docs/reference/json.md")
 	text := func(cell string) string { return strings.Trim(cell, "`") }
 	numbers := tables(doc, "Input")[0][1:]
 	for _, row := range numbers {

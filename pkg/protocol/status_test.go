@@ -2,7 +2,7 @@ package protocol
 
 import "testing"
 
-// The two tables below are copied from docs/design/protocol.md, not derived from the code. Rows are
+// The two tables below are copied from pkg/protocol/README.md, not derived from the code. Rows are
 // the old state, columns the new one, and x means allowed.
 
 func TestRunTransitionsMatchTheTable(t *testing.T) {

@@ -17,7 +17,7 @@
 // A nil error does not guarantee that a write survives a failover under asynchronous replication.
 // Notifications may be lost, so a caller of [Store.Listen] must also poll.
 //
-// The database role of the DSN decides which methods work; see docs/design/protocol.md.
+// The database role of the DSN decides which methods work; see pkg/protocol/README.md.
 //
 // # Files
 //

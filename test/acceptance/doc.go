@@ -3,5 +3,5 @@
 // ledger. They pause processes with SIGSTOP, and every wait has a limit.
 //
 // `make accept` runs them and prints what was injected, asserted and observed. See
-// docs/design/testing.md.
+// test/README.md.
 package acceptance

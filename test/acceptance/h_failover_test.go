@@ -156,7 +156,7 @@ func (s *failover) checkLedgers(t *testing.T, after *lab.World) {
 // Experiment H: a failover under synchronous replication loses no acknowledged transition. Under
 // asynchronous replication it loses the newest ones. Runs then repeat those steps with the same
 // operation ids, so a tool that deduplicates has no second effect, and the ledgers agree in the
-// end. Other tools have no such guarantee; see docs/design/guarantees.md.
+// end. Other tools have no such guarantee; see docs/guarantees.md.
 func TestH_SynchronousFailoverLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	e := experiment(t, "H", "crash of the primary under load, promotion of a synchronous standby",

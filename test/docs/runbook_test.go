@@ -163,7 +163,7 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
-	r.run(doctest.Read(t, "../../docs/operations/rollout.md"))
+	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
 	r.run(doctest.Read(t, "../../docs/operations/pausing.md"))
 	r.follow("Planned switchover")
 	r.runTask("after")

@@ -10,7 +10,7 @@ import (
 
 func architecturePage(t *testing.T) string {
 	t.Helper()
-	return files(t, "docs/design/architecture.md")["docs/design/architecture.md"]
+	return files(t, "ARCHITECTURE.md")["ARCHITECTURE.md"]
 }
 
 func TestArchitecturePageLinksFunctionsToTheirFiles(t *testing.T) {
@@ -20,7 +20,7 @@ func TestArchitecturePageLinksFunctionsToTheirFiles(t *testing.T) {
 		t.Fatal("the page links no function")
 	}
 	for _, link := range links {
-		source, err := os.ReadFile(filepath.Join("docs/design", link[2]))
+		source, err := os.ReadFile(link[2])
 		if err != nil || !regexp.MustCompile(`(?m)^(func (\(.*\) )?|CREATE OR REPLACE FUNCTION leasehold\.)`+link[1]+`[\[(]`).Match(source) {
 			t.Errorf("%s does not define %s: %v", link[2], link[1], err)
 		}

@@ -1,6 +1,6 @@
 // Package model tests the store against a model of the protocol.
 //
-// The model implements docs/design/protocol.md in memory, without clocks or locks. The model and
+// The model implements pkg/protocol/README.md in memory, without clocks or locks. The model and
 // the store on PostgreSQL get the same random commands, including stale, repeated and forged ones.
 // They must agree on the outcome and the state after each command, and the doctor must find no
 // error after each sequence. A failing sequence is shrunk.

@@ -1,5 +1,5 @@
 // Package operator tests Leasehold with generated work and generated operators, who also restore
-// backups and follow the recovery runbook. docs/design/testing.md describes it.
+// backups and follow the recovery runbook. test/README.md describes it.
 //
 // A trial is judged by its history: what the remote service saw, what the operator allowed, and what
 // callers were told. The judge never reads the ledger.

@@ -9,7 +9,7 @@ type exception struct {
 	matches func(violation) bool
 }
 
-// exclusions are what no design can prevent after a loss. docs/design/guarantees.md states them.
+// exclusions are what no design can prevent after a loss. docs/guarantees.md states them.
 var exclusions = []exception{
 	// A rejection or a timeout leaves no effect for an audit to find, so its call can still be sent.
 	{"lost-failure-is-sent", func(v violation) bool {
