@@ -148,7 +148,7 @@ func TestPlansAreDeduplicatedSortedAndTruncated(t *testing.T) {
 
 func TestDocsListEveryFigure(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../bench/README.md")
+	doc, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

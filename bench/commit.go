@@ -71,7 +71,8 @@ func contendedLoop(ctx context.Context, st *store.Store, runs []*heldRun, length
 		for {
 			out, err := st.RenewLeases(ctx, leases, leaseTTL)
 			for _, o := range out {
-				if renewals++; o.Err != nil {
+				renewals++
+				if o.Err != nil {
 					skipped++
 				}
 			}

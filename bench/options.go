@@ -98,7 +98,8 @@ func (o options) selected() ([]experiment, error) {
 	}
 	var patterns []*regexp.Regexp
 	for pattern := range strings.SplitSeq(o.only, ",") {
-		if pattern = strings.TrimSpace(pattern); pattern == "" {
+		pattern = strings.TrimSpace(pattern)
+		if pattern == "" {
 			continue
 		}
 		// An exact name selects only itself, so steps does not select network_call_steps.

@@ -114,7 +114,8 @@ func (p *plans) list(out *strings.Builder, room int) error {
 	all := slices.SortedFunc(maps.Values(p.slowest), func(a, b plan) int { return cmp.Compare(b.ms, a.ms) })
 	for i, s := range all {
 		text := fmt.Sprintf("%.3f ms  %s\n\n", s.ms, s.text)
-		if room -= len(text); room < 0 {
+		room -= len(text)
+		if room < 0 {
 			fmt.Fprintf(out, "and %d faster statements\n", len(all)-i)
 			break
 		}

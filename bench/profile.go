@@ -35,7 +35,8 @@ func (b *bench) startProfiled(ctx context.Context) error {
 	srv, err := startServer(ctx, b.opts.pgbin, profileSettings(b.opts))
 	if err != nil && ctx.Err() == nil {
 		var again error
-		if srv, again = startServer(ctx, b.opts.pgbin, nil); again != nil {
+		srv, again = startServer(ctx, b.opts.pgbin, nil)
+		if again != nil {
 			return errors.Join(err, again)
 		}
 		b.note("no pg_stat_statements on this machine: missed goals are explained without statements (%v)", err)

@@ -34,7 +34,8 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 			r.opts.Log.WarnContext(ctx, "migration step waits for an application's transaction", "error", last)
 			return again(last)
 		}
-		if last = step(); !isContention(last) {
+		last = step()
+		if !isContention(last) {
 			return last
 		}
 		if holder, found := r.oldestLockHolder(ctx); found {

@@ -27,11 +27,13 @@ func TestUpRequestsLocksOnlyOnceDuringASlowSubmission(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(logLines(func(line string) {
 		switch {
 		case strings.Contains(line, "waits for an application"):
-			if waits++; waits == 2 {
+			waits++
+			if waits == 2 {
 				mustExec(t, app, "COMMIT")
 			}
 		case strings.Contains(line, "is blocked") && strings.Contains(line, "9999_more") && waits < 2:
-			if attempts++; attempts > 1 {
+			attempts++
+			if attempts > 1 {
 				stop()
 			}
 		}

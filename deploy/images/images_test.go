@@ -78,7 +78,8 @@ func TestImagesAreReproducibleAndContainOnlyProgramAndCertificates(t *testing.T)
 			t.Error("the image has no root certificate")
 		}
 	}
-	if slices.Sort(files); !slices.Equal(files, []string{rootsPath, "/leasehold"}) {
+	slices.Sort(files)
+	if !slices.Equal(files, []string{rootsPath, "/leasehold"}) {
 		t.Errorf("the image holds %q", files)
 	}
 }

@@ -80,7 +80,8 @@ func TestAutoscalersFitTheirDeployments(t *testing.T) {
 			}
 			slots := cfg.Worker.Slots
 			if w.role() == config.RoleDispatcher {
-				if slots = cfg.Dispatcher.Slots; slots == 0 {
+				slots = cfg.Dispatcher.Slots
+				if slots == 0 {
 					for _, tool := range cfg.Tools {
 						slots += tool.Slots
 					}

@@ -43,7 +43,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := run(ctx, os.Stdout)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "agent:", err)
 		os.Exit(1)
 	}
@@ -127,7 +128,8 @@ func (s *scene) play(ctx context.Context, out io.Writer, service payments) error
 		return fmt.Errorf("the run did not succeed: %w", err)
 	}
 	n, err := service.refunds(ctx)
-	if fmt.Fprintln(out, "Refunds in the payments service's ledger:", n); err == nil && n != 1 {
+	fmt.Fprintln(out, "Refunds in the payments service's ledger:", n)
+	if err == nil && n != 1 {
 		err = errors.New("there must be exactly one refund")
 	}
 	return err

@@ -59,7 +59,8 @@ func (d *demo) frozenWorker() {
 	// On a busy machine, the worker may stop by itself before it calls the database. That is safe
 	// too, but it does not show the fence.
 	for _, order := range []string{"order-frozen", "order-frozen-again", "order-frozen-thrice"} {
-		if d.staleWrites = d.freezeWorker(order); d.staleWrites > 0 {
+		d.staleWrites = d.freezeWorker(order)
+		if d.staleWrites > 0 {
 			return
 		}
 		d.say("demo", plain, "the worker detected its expired lease before writing; repeating the scenario")

@@ -27,7 +27,8 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := run(ctx, os.Stdin, os.Stdout)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -88,7 +89,8 @@ func answer(ctx context.Context, operator *store.Store, in io.Reader, out io.Wri
 	for lines, tick := bufio.NewScanner(in), time.Tick(200*time.Millisecond); ctx.Err() == nil; <-tick {
 		questions, err := operator.ListQuestions(ctx, store.Page{})
 		for _, q := range questions {
-			if fmt.Fprintf(out, "%s [y/n, within %s]\n", q.Text, answerWithin); !lines.Scan() {
+			fmt.Fprintf(out, "%s [y/n, within %s]\n", q.Text, answerWithin)
+			if !lines.Scan() {
 				return
 			}
 			data := fmt.Appendf(nil, `{"approved": %t}`, strings.HasPrefix(strings.ToLower(lines.Text()), "y"))

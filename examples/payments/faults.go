@@ -90,7 +90,8 @@ func (f *faults) take(endpoint string, body map[string]any) (Fault, <-chan struc
 		if !fault.matches(endpoint, body) {
 			continue
 		}
-		if f.armed[i].Times--; f.armed[i].Times == 0 {
+		f.armed[i].Times--
+		if f.armed[i].Times == 0 {
 			f.armed = slices.Delete(f.armed, i, i+1)
 		}
 		return fault, f.released

@@ -66,7 +66,8 @@ func (p *provider) identify(ctx context.Context, found *oidc.Provider, id *oidc.
 	if len(groups) == 0 {
 		groups = info.texts(p.cfg.RoleClaim)
 	}
-	if name = strings.TrimSpace(name); name == "" {
+	name = strings.TrimSpace(name)
+	if name == "" {
 		return Person{}, fmt.Errorf("the provider did not send the name claim %q", p.cfg.NameClaim)
 	}
 	if p.cfg.NameClaim == "email" && (signed.unverified() || info.unverified()) {

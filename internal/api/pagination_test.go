@@ -34,7 +34,8 @@ func TestPaginationReturnsEachRowOnce(t *testing.T) {
 		for _, r := range p.Items {
 			found[r.RunID.String()]++
 		}
-		if next = p.Next; next == "" {
+		next = p.Next
+		if next == "" {
 			break
 		}
 	}

@@ -73,7 +73,8 @@ func (r *reader) expect(events ...string) {
 		case e.Type == "run":
 			got += fmt.Sprint(" fresh=", e.Fresh)
 		}
-		if r.last = e; err != nil || !strings.HasPrefix(got, want) {
+		r.last = e
+		if err != nil || !strings.HasPrefix(got, want) {
 			r.t.Fatalf("got %q, %v; want %q", got, err, want)
 		}
 	}

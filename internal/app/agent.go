@@ -40,7 +40,8 @@ func agentConfig(cfg *config.Config, factories []tools.Factory, linked map[strin
 		if err != nil {
 			return agent.Config{}, fmt.Errorf("models[%d].%w", i, err)
 		}
-		if models[m.Name] = model; m.Fallback != "" {
+		models[m.Name] = model
+		if m.Fallback != "" {
 			fallbacks[m.Name] = m.Fallback
 		}
 	}

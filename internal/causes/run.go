@@ -59,7 +59,8 @@ func (d Diagnosis) CauseOf(f store.RunFacts) *store.Cause {
 }
 
 func mostUrgent(causes []*store.Cause) *store.Cause {
-	if causes = slices.DeleteFunc(causes, func(c *store.Cause) bool { return c == nil }); len(causes) == 0 {
+	causes = slices.DeleteFunc(causes, func(c *store.Cause) bool { return c == nil })
+	if len(causes) == 0 {
 		return nil
 	}
 	kinds := Kinds()

@@ -48,7 +48,8 @@ func shortageOf(workers []store.WorkerReport, d Demand) shortage {
 				served = append(served, names...)
 			}
 		}
-		if workers = left; len(left) == 0 {
+		workers = left
+		if len(left) == 0 {
 			slices.Sort(served)
 			return shortage{need.phrase, slices.Compact(served)}
 		}

@@ -84,7 +84,8 @@ func (e *env) archivePass(ctx context.Context, st *store.Store, pace config.Rete
 			return fmt.Errorf("after %d tasks: %w", moved.Tasks, err)
 		}
 		moved.Add(step)
-		if from = next; from.IsZero() {
+		from = next
+		if from.IsZero() {
 			break
 		}
 		status.show("Archived %d tasks and %d runs", moved.Tasks, moved.Runs)

@@ -73,7 +73,8 @@ func (e *env) exportInto(ctx context.Context, st *store.Store, folder *archivefi
 	for {
 		left := perFile
 		entry, err := folder.Write(func() (archivefile.Task, bool, error) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return archivefile.Task{}, false, nil
 			}
 			return r.next(ctx)

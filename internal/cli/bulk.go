@@ -90,7 +90,8 @@ func (e *env) bulk(ctx context.Context, l ledger, r store.BulkRequest) error {
 			skipped++
 		}
 	}
-	switch err = errors.Join(err, e.print(items, []string{"run", "task", "workflow", "outcome", "detail"}, rows)); {
+	err = errors.Join(err, e.print(items, []string{"run", "task", "workflow", "outcome", "detail"}, rows))
+	switch {
 	case err != nil:
 		return fmt.Errorf("stopped after %d run(s): %w", len(items), err)
 	case skipped > 0:

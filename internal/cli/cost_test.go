@@ -131,7 +131,8 @@ func (m *meter) flushIdle(ctx context.Context) []uint32 {
 		for _, conn := range pool.AcquireAllIdle(ctx) {
 			pids = append(pids, conn.Conn().PgConn().PID())
 			_, err := conn.Exec(ctx, `SELECT pg_stat_force_next_flush()`)
-			if conn.Release(); err != nil {
+			conn.Release()
+			if err != nil {
 				m.t.Fatal(err)
 			}
 		}

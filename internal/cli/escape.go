@@ -12,7 +12,8 @@ var formula = regexp.MustCompile(`^[ "]*(=|[-+@].*[(|!])`)
 
 // tsvCell keeps text inside one cell, and puts an apostrophe before a formula.
 func tsvCell(text string) string {
-	if text = visible.Escape(text, ""); formula.MatchString(text) {
+	text = visible.Escape(text, "")
+	if formula.MatchString(text) {
 		return "'" + text
 	}
 	return text

@@ -181,7 +181,8 @@ func auditTool(ctx context.Context, st *store.Store, name string, l tools.Lister
 	}
 	err = l.List(ctx, name, since, func(e tools.Effect) error {
 		listed[e.OperationID] = true
-		if batch = append(batch, e); len(batch) < auditBatch {
+		batch = append(batch, e)
+		if len(batch) < auditBatch {
 			return nil
 		}
 		return flush()

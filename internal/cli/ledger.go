@@ -160,7 +160,8 @@ func (e *env) dialServer() (*client.Client, error) {
 		}
 		token = strings.TrimPrefix(string(b), "\ufeff")
 	}
-	if token = strings.TrimSpace(token); token == "" {
+	token = strings.TrimSpace(token)
+	if token == "" {
 		return nil, fmt.Errorf("--server needs a token: set %s, or give --token-file", tokenVariable)
 	}
 	return client.New(e.remote(), client.WithToken(token), client.WithUserAgent("leasehold/"+app.Version))

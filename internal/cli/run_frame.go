@@ -68,12 +68,14 @@ func (w *runWatch) readFrame(ctx context.Context) error {
 		if err != nil && !errors.Is(err, protocol.ErrNotFound) { // an older server has no steps
 			return err
 		}
-		if w.steps = page; w.window() == after {
+		w.steps = page
+		if w.window() == after {
 			break
 		}
 	}
 	var err error
-	if w.review = nil; w.steps.Counts[store.StepUnknown] > 0 {
+	w.review = nil
+	if w.steps.Counts[store.StepUnknown] > 0 {
 		w.review, err = w.st.ListOperations(ctx, store.OperationFilter{RunID: w.id, NeedsPerson: true}, store.Page{Limit: frameReviews})
 	}
 	return err

@@ -55,7 +55,8 @@ func (e *env) listStuck(ctx context.Context, l ledger, flags stuckFlags, filter 
 	}
 	runs := []store.RunView{}
 	for _, g := range stuck.Groups {
-		if runs = append(runs, g.Runs...); g.Count > len(g.Runs) {
+		runs = append(runs, g.Runs...)
+		if g.Count > len(g.Runs) {
 			e.say("%s: %d of %d runs are listed; --all lists up to 1,000", causes.Title(g.Cause), len(g.Runs), g.Count)
 		}
 	}

@@ -79,12 +79,14 @@ func (e *env) sendSignal(ctx context.Context, l ledger, id string, signal store.
 		return usageError{err}
 	}
 	var example json.RawMessage
-	if signal.TaskID = protocol.TaskID(id); signal.Start == nil {
+	signal.TaskID = protocol.TaskID(id)
+	if signal.Start == nil {
 		run, byTask, err := findRun(ctx, l, id)
 		if err != nil {
 			return err
 		}
-		if signal.TaskID = run.TaskID; !byTask {
+		signal.TaskID = run.TaskID
+		if !byTask {
 			signal.RunID = run.RunID
 		}
 		if !json.Valid(signal.Data) {

@@ -18,7 +18,8 @@ func readSteps(ctx context.Context, l ledger, id protocol.RunID, q store.StepQue
 	steps := []store.StepView{}
 	for q.Limit = control.All; ; q.After = steps[len(steps)-1].Number {
 		page, err := l.RunSteps(ctx, id, q)
-		if steps = append(steps, page.Steps...); err != nil || !page.More {
+		steps = append(steps, page.Steps...)
+		if err != nil || !page.More {
 			return steps, err
 		}
 	}

@@ -40,7 +40,8 @@ func (s *served) expectSteps(task, want string) []store.StepView {
 	}
 	got := make([]string, len(run.Steps))
 	for i, st := range run.Steps {
-		if got[i] = strings.TrimSpace(fmt.Sprintf("%s %s %s", st.StepID, st.Kind, st.Status)); st.FromRun != nil {
+		got[i] = strings.TrimSpace(fmt.Sprintf("%s %s %s", st.StepID, st.Kind, st.Status))
+		if st.FromRun != nil {
 			got[i] += "*"
 		}
 	}

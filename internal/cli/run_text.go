@@ -48,7 +48,8 @@ func (e *env) showText(ctx context.Context, w *runWatch, s *screen, events <-cha
 				}
 				return nil
 			}
-			if w.fresh = w.applyText(event); len(w.fresh) > 0 {
+			w.fresh = w.applyText(event)
+			if len(w.fresh) > 0 {
 				if err := e.showWatch(w, s); err != nil {
 					return err
 				}

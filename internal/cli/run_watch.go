@@ -85,7 +85,8 @@ func (e *env) watch(ctx context.Context, w *runWatch, interval time.Duration) er
 			err = e.showWatch(w, s)
 		}
 		if err == nil {
-			if trouble = ""; w.run.ContinuedAs != nil {
+			trouble = ""
+			if w.run.ContinuedAs != nil {
 				continue
 			}
 			switch w.run.Status {
@@ -240,7 +241,8 @@ func (w *runWatch) readHistory(ctx context.Context) error {
 		w.stored = map[protocol.StepID]bool{}
 	}
 	for _, j := range entries {
-		if w.fresh = append(w.fresh, ofEntry(j)); j.StepID != "" && (j.Kind == string(store.WriteStep) || j.Kind == string(store.WriteEvent)) {
+		w.fresh = append(w.fresh, ofEntry(j))
+		if j.StepID != "" && (j.Kind == string(store.WriteStep) || j.Kind == string(store.WriteEvent)) {
 			w.stored[j.StepID] = true
 		}
 	}
@@ -249,7 +251,8 @@ func (w *runWatch) readHistory(ctx context.Context) error {
 	}
 	seen := map[protocol.OperationID]int{}
 	for _, ev := range events {
-		if seen[ev.OperationID]++; seen[ev.OperationID] > w.events[ev.OperationID] {
+		seen[ev.OperationID]++
+		if seen[ev.OperationID] > w.events[ev.OperationID] {
 			w.fresh = append(w.fresh, ofEvent(ev))
 		}
 	}

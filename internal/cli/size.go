@@ -95,7 +95,8 @@ func (e *env) printPlan(p sizing.Plan) error {
 func decimalBytes(n float64) string {
 	text := fmt.Sprintf("%.0f B", n)
 	for _, unit := range []string{"kB", "MB", "GB", "TB", "PB"} {
-		if n /= 1000; n >= 1 {
+		n /= 1000
+		if n >= 1 {
 			text = fmt.Sprintf("%.1f %s", n, unit)
 		}
 	}

@@ -114,7 +114,8 @@ func TestWatchPrintsTextAsItArrives(t *testing.T) {
 			await("\ttext\tturn-1.reply, epoch 2\tHello")
 			chat.Finish(nil)
 			await("\tturn\t1\t120 tokens in (100 cached), 15 out (5 reasoning); Hello")
-			if _, _ = io.Copy(io.Discard, out); <-code != cli.ExitOK {
+			_, _ = io.Copy(io.Discard, out)
+			if <-code != cli.ExitOK {
 				t.Error("the command failed")
 			}
 		})

@@ -135,7 +135,8 @@ func (o *offering) ask(ctx context.Context) error {
 		o.Tools = append(o.Tools, tool)
 		unlisted = slices.DeleteFunc(unlisted, func(name string) bool { return name == offer.Name })
 	}
-	if slices.Sort(unlisted); len(unlisted) > 0 {
+	slices.Sort(unlisted)
+	if len(unlisted) > 0 {
 		return fmt.Errorf("mcp server %s: overrides or exclude name tools that it does not list: %s", o.Server, strings.Join(unlisted, ", "))
 	}
 	return nil

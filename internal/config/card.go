@@ -26,7 +26,8 @@ func readCard(n *yaml.Node) (card.Card, error) {
 	}
 	var late error
 	if c.DecideWithin != nil {
-		if c.Card.DecideWithin = *c.DecideWithin; c.Card.DecideWithin <= 0 {
+		c.Card.DecideWithin = *c.DecideWithin
+		if c.Card.DecideWithin <= 0 {
 			late = fmt.Errorf("decide_within: must be above zero, not %s", c.Card.DecideWithin)
 		}
 	}

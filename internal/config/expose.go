@@ -41,7 +41,8 @@ func (c *Config) validateExposed(p *problems) {
 			}
 		}
 		require(slices.Contains([]string{"", RepeatNever, RepeatApprove, RepeatAllow}, t.Repeat), "repeat", fmt.Sprintf("must be never, approve or allow, not %q", t.Repeat))
-		if require(t.Expose || t.Repeat == "", "repeat", "needs expose: true"); !t.Expose {
+		require(t.Expose || t.Repeat == "", "repeat", "needs expose: true")
+		if !t.Expose {
 			continue
 		}
 		name := ExposedName(t.Name)

@@ -35,7 +35,8 @@ func readFleet(n *yaml.Node) (f tools.Fleet, err error) {
 		return f, err
 	}
 	if written.Slots != nil {
-		if f.Slots = *written.Slots; f.Slots < 1 {
+		f.Slots = *written.Slots
+		if f.Slots < 1 {
 			return f, fmt.Errorf("slots: must be at least 1, not %d", f.Slots)
 		}
 	}
@@ -61,7 +62,8 @@ func (written writtenRate) rate() (tools.Rate, error) {
 		return r, fmt.Errorf("per_second: must be above zero, not %v", r.PerSecond)
 	}
 	if written.Burst != nil {
-		if r.Burst = *written.Burst; r.Burst < 1 {
+		r.Burst = *written.Burst
+		if r.Burst < 1 {
 			return r, fmt.Errorf("burst: must be at least 1, not %d", r.Burst)
 		}
 	}

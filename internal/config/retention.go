@@ -56,7 +56,8 @@ func parseRetentionRule(text string) (rule RetentionRule, err error) {
 		case "purge_after":
 			rule.PurgeAfter, err = parseAge(name, value)
 		case "require_export":
-			if rule.RequireExport = value == "true"; value != "true" && value != "false" {
+			rule.RequireExport = value == "true"
+			if value != "true" && value != "false" {
 				err = fmt.Errorf("require_export must be true or false, not %s", value)
 			}
 		default:

@@ -41,7 +41,8 @@ func newAnswerForm(example json.RawMessage) answerForm {
 		f := answerField{Name: "answer-" + strconv.Itoa(i), Member: member, Label: capitalize(word(member))}
 		switch value := string(members[member]); {
 		case value == "true", value == "false":
-			if f.Kind = "boolean"; !form.Object {
+			f.Kind = "boolean"
+			if !form.Object {
 				f.Label = "Yes"
 			}
 		case jsonNumber.MatchString(value):

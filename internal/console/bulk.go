@@ -105,7 +105,10 @@ func (c *Console) applyBulk(q *request) error {
 	for _, item := range batch.Items {
 		if item.Error == "" {
 			p.Changed++
-		} else if p.Skipped++; len(p.Errors) < maxSkippedShown {
+			continue
+		}
+		p.Skipped++
+		if len(p.Errors) < maxSkippedShown {
 			p.Errors = append(p.Errors, item.Error)
 		}
 	}

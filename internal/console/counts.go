@@ -32,7 +32,8 @@ func addInboxCounts(tabs []tab, items []store.InboxItem, all, questions int, use
 	partial := map[string]bool{}
 	for _, i := range items {
 		kind := word(i.Waiting)
-		if counts[kind]++; counts[kind] == maxInboxItems {
+		counts[kind]++
+		if counts[kind] == maxInboxItems {
 			partial[kind], partial["all"], partial["mine"], partial["unassigned"] = true, true, true, true
 		}
 		switch i.AssignedTo {

@@ -73,7 +73,8 @@ func (s *scene) runShop() {
 		}
 	}
 	for i := range 40 {
-		if create("order", 1001+i); i%3 == 0 {
+		create("order", 1001+i)
+		if i%3 == 0 {
 			create("invoice", 501+i)
 		}
 	}

@@ -57,7 +57,8 @@ func (c *Console) revealQuestion(q *request) error {
 // addQuestions counts the open questions, and adds a page of them if the view includes them.
 func (c *Console) addQuestions(q *request, p *inboxPage, view string) (int, error) {
 	count, err := c.Control.CountQuestions(q.Context())
-	if p.Inbox += count; err != nil || view != "" && view != "question" {
+	p.Inbox += count
+	if err != nil || view != "" && view != "question" {
 		return count, err
 	}
 	after, err := q.cursor()

@@ -53,7 +53,8 @@ func (c *Console) stepTable(q *request, run store.RunView, latest bool) (t stepT
 	axis := control.NewWaterfall(page.Steps)
 	for _, st := range page.Steps {
 		row := stepRow{StepView: st, Name: control.StepName(st), Expanded: query.StepID != ""}
-		if row.Offset, row.Width = axis.Bar(st, waterfallCells); !st.StartedAt.IsZero() {
+		row.Offset, row.Width = axis.Bar(st, waterfallCells)
+		if !st.StartedAt.IsZero() {
 			row.Duration = preciseSpan(control.StepDuration(st))
 		}
 		t.Rows = append(t.Rows, row)
@@ -77,12 +78,14 @@ func (t *stepTable) addLinks(path string, q store.StepQuery, page store.StepPage
 	}
 	// Step numbers give the position of a page only in the unfiltered list.
 	if q.After > 0 {
-		if t.First = link(q.Status, 0); q.Status == "" {
+		t.First = link(q.Status, 0)
+		if q.Status == "" {
 			t.Previous = link("", q.After-control.DefaultStepPage)
 		}
 	}
 	if page.More {
-		if t.Next = link(q.Status, page.Steps[len(page.Steps)-1].Number); q.Status == "" {
+		t.Next = link(q.Status, page.Steps[len(page.Steps)-1].Number)
+		if q.Status == "" {
 			t.Last = link("", t.Total-control.DefaultStepPage)
 		}
 	}

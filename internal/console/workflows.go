@@ -43,7 +43,8 @@ func (c *Console) workflowTable(q *request) (t workflowTable, err error) {
 	}
 	t.Window = span(window)
 	for _, w := range windows {
-		if t.Windows = append(t.Windows, tab{Name: w.name, Href: "/overview?since=" + w.value, On: w.value == since}); w.value == since {
+		t.Windows = append(t.Windows, tab{Name: w.name, Href: "/overview?since=" + w.value, On: w.value == since})
+		if w.value == since {
 			t.Window = w.name
 		}
 	}

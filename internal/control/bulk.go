@@ -227,7 +227,8 @@ func PreviewBulk(
 		p.Count += len(batch.Items)
 		p.Sample = append(p.Sample, batch.Items[:min(len(batch.Items), sampleSize-len(p.Sample))]...)
 		p.Start, r.Filter.After = batch.Next, batch.Next
-		if p.Partial = !batch.Next.IsZero(); !p.Partial {
+		p.Partial = !batch.Next.IsZero()
+		if !p.Partial {
 			break
 		}
 	}

@@ -303,7 +303,8 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 		if err != nil {
 			return err
 		}
-		if c.Result = op.Result; op.EffectVersion > 1 {
+		c.Result = op.Result
+		if op.EffectVersion > 1 {
 			c.AmendedRequest = op.Request
 		}
 	case c.Status == CallFailed: // a worker has refused to register it

@@ -37,10 +37,12 @@ func (s *Service) scopedAudit(ctx context.Context, q store.AuditQuery) (store.Au
 		if err != nil {
 			return store.AuditPage{}, err
 		}
-		if kept = append(kept, page.Entries...); len(kept) > limit {
+		kept = append(kept, page.Entries...)
+		if len(kept) > limit {
 			return store.AuditPage{Entries: kept[:limit], Next: kept[limit-1].ID}, nil
 		}
-		if q.Before = page.Next; page.Next == 0 || page.Partial || reads == maxScopedReads {
+		q.Before = page.Next
+		if page.Next == 0 || page.Partial || reads == maxScopedReads {
 			return store.AuditPage{Entries: kept, Next: page.Next, Partial: page.Next != 0}, nil
 		}
 	}
@@ -55,7 +57,8 @@ func (s *Service) keepEntries(ctx context.Context, tenants access.Names, entries
 	)
 	schedules := map[string]store.ScheduleView{"": {}}
 	for _, e := range entries {
-		if tasks = append(tasks, e.TaskID); e.RunID != nil {
+		tasks = append(tasks, e.TaskID)
+		if e.RunID != nil {
 			runs = append(runs, *e.RunID)
 		}
 		name := scheduleOf(e)

@@ -41,10 +41,12 @@ func (l scopedList[T]) page(p store.Page) (Page[T], error) {
 		if err != nil {
 			return Page[T]{}, err
 		}
-		if kept = append(kept, page.Items...); len(kept) > limit {
+		kept = append(kept, page.Items...)
+		if len(kept) > limit {
 			return Page[T]{Items: kept[:limit], Next: l.position(kept[limit-1])}, nil
 		}
-		if p.After = page.Next; p.After.IsZero() {
+		p.After = page.Next
+		if p.After.IsZero() {
 			return Page[T]{Items: kept}, nil
 		}
 		if reads < maxScopedReads && !page.Partial {
@@ -72,7 +74,8 @@ func fill[T any](p store.Page, read func(store.Page) (Page[T], error)) ([]T, err
 		if err != nil {
 			return nil, err
 		}
-		if list = append(list, page.Items...); page.Next.IsZero() {
+		list = append(list, page.Items...)
+		if page.Next.IsZero() {
 			break
 		}
 		p.After, p.Limit = page.Next, p.Limit-len(page.Items)

@@ -69,7 +69,8 @@ func (c caller) admitTenant(tenant string) (string, error) {
 	if tenants := c.Tenants.List(); len(tenants) == 1 {
 		tenant = cmp.Or(tenant, tenants[0])
 	}
-	if tenant = cmp.Or(tenant, "default"); !c.Tenants.Allows(tenant) {
+	tenant = cmp.Or(tenant, "default")
+	if !c.Tenants.Allows(tenant) {
 		return "", forbidden("the tenant %q is not one of %s", tenant, c.Tenants)
 	}
 	return tenant, nil

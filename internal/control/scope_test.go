@@ -200,7 +200,8 @@ func TestLimitedListsAreCompleteAndTheirCursorsNameNoOtherTenant(t *testing.T) {
 		for _, task := range page.Items {
 			got = append(got, task.TaskID)
 		}
-		if p.After = page.Next; p.After.IsZero() {
+		p.After = page.Next
+		if p.After.IsZero() {
 			break
 		}
 	}

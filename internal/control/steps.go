@@ -51,7 +51,8 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	}
 	maxBytes := maxListedOutput
 	if q.StepID != "" {
-		if maxBytes = All; len(sources) == 0 {
+		maxBytes = All
+		if len(sources) == 0 {
 			return page, fmt.Errorf("step %q: %w", q.StepID, protocol.ErrNotFound)
 		}
 	}

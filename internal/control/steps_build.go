@@ -229,7 +229,8 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 	case protocol.OperationDispatching:
 		st.Status = store.StepRunning
 	case protocol.OperationUnknown:
-		if st.Status, st.Detail = store.StepUnknown, op.Attention; op.NextAttemptAt != nil {
+		st.Status, st.Detail = store.StepUnknown, op.Attention
+		if op.NextAttemptAt != nil {
 			st.NextRetryAt = *op.NextAttemptAt
 		}
 	case protocol.OperationSucceeded:
@@ -249,7 +250,8 @@ func (b *stepBuilder) addError(e store.JournalEntry, failure stepError) {
 	st := cmp.Or(b.byID[e.StepID], b.unnamedWait())
 	switch {
 	case st == nil || st.Kind == "do":
-		if st = b.beginLocal(e, b.estimateStart(e)); !failure.permanent() {
+		st = b.beginLocal(e, b.estimateStart(e))
+		if !failure.permanent() {
 			b.retryable = append(b.retryable, st)
 		}
 	case st.Kind == "signal":
@@ -257,7 +259,8 @@ func (b *stepBuilder) addError(e store.JournalEntry, failure stepError) {
 		delete(b.waiting, st.Target)
 	}
 	// A call or child that timed out keeps its own status, because it may still take effect.
-	if st.Error = failure.Message; !st.outlivesRun() {
+	st.Error = failure.Message
+	if !st.outlivesRun() {
 		st.end(store.StepFailed, e.CreatedAt)
 	}
 }
@@ -265,10 +268,12 @@ func (b *stepBuilder) addError(e store.JournalEntry, failure stepError) {
 // addEnd records the end of a run. Steps that still wait for a signal get the given status.
 func (b *stepBuilder) addEnd(e store.JournalEntry, status store.StepStatus) {
 	b.endWaits(e, status, true)
-	if b.attempt, b.progressAt = nil, (time.Time{}); e.RunID != b.run.RunID {
+	b.attempt, b.progressAt = nil, (time.Time{})
+	if e.RunID != b.run.RunID {
 		return
 	}
-	if b.ended = e.CreatedAt; e.StepID == store.ContinueAsNew {
+	b.ended = e.CreatedAt
+	if e.StepID == store.ContinueAsNew {
 		st := b.append(store.StepView{Kind: "continue_as_new", StartedAt: e.CreatedAt, RunID: b.run.ContinuedAs})
 		st.run = e.RunID
 		st.end(store.StepSucceeded, e.CreatedAt)

@@ -46,7 +46,8 @@ func (b *stepBuilder) addSelect(e store.JournalEntry, winner protocol.StepID, se
 	b.endWaits(e, store.StepCancelled, true)
 	st := b.begin(e, "select", cmp.Or(b.progressAt, b.idleSince))
 	st.end(store.StepSucceeded, e.CreatedAt)
-	if st.Detail = fmt.Sprintf("%s was first", winner); len(sent) > 0 {
+	st.Detail = fmt.Sprintf("%s was first", winner)
+	if len(sent) > 0 {
 		st.Detail += fmt.Sprintf("; already sent and not cancelled: %v", sent)
 	}
 }
@@ -82,7 +83,8 @@ func (b *stepBuilder) notedWait(name string) protocol.StepID {
 	for len(waits) > 1 && waits[0].Status != store.StepWaiting {
 		waits = waits[1:]
 	}
-	if b.noted[name] = waits; len(waits) > 0 && (waits[0].Status == store.StepWaiting || waits[0].Status == store.StepCancelled) {
+	b.noted[name] = waits
+	if len(waits) > 0 && (waits[0].Status == store.StepWaiting || waits[0].Status == store.StepCancelled) {
 		return waits[0].StepID
 	}
 	return ""

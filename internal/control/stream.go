@@ -206,7 +206,8 @@ func (st *Stream) read(ctx context.Context) error {
 			return err
 		}
 		// The draft's turn may be among the entries that are still to be read.
-		if st.at.Revision = r.Revision; !run.More {
+		st.at.Revision = r.Revision
+		if !run.More {
 			if err := st.addText(records[i+1:]); err != nil {
 				return err
 			}

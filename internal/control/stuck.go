@@ -60,7 +60,8 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	for _, kind := range causes.Kinds() {
 		group := store.StuckGroup{Cause: kind, Count: len(byKind[kind])}
 		for _, r := range runs {
-			if r.Cause = byRun[r.RunID]; r.Cause.Kind == kind {
+			r.Cause = byRun[r.RunID]
+			if r.Cause.Kind == kind {
 				group.Runs = append(group.Runs, r)
 			}
 		}
@@ -191,7 +192,8 @@ func hidePauseReasons(f store.RunFacts) {
 	}
 	for i := range f.Operations {
 		pause := &f.Operations[i].Pause
-		if pause.Reason = ""; pause.ByOperator {
+		pause.Reason = ""
+		if pause.ByOperator {
 			pause.Reason = "an operator"
 		}
 	}

@@ -41,7 +41,8 @@ func (s *Service) addTurns(ctx context.Context, page []store.StepView, all []*st
 		statuses[st.StepID] = st.Status
 	}
 	for i, view := range views {
-		if view.Turn = newTurn(agent.ReplyTurn(view.StepID), replies[i], private); outputs[i].Omitted {
+		view.Turn = newTurn(agent.ReplyTurn(view.StepID), replies[i], private)
+		if outputs[i].Omitted {
 			view.Turn.Note, view.Turn.Final = "The reply is too large for the transcript. The step's output has it.", false
 		}
 		for j, call := range view.Turn.Calls {

@@ -123,7 +123,8 @@ func TestWatchingClientsMakeNoStatementsOfTheirOwn(t *testing.T) {
 	for _, stream := range []*control.Stream{stream, progress} {
 		polls := 0
 		for range stream.Polls(ctx) {
-			if polls++; polls == 4 {
+			polls++
+			if polls == 4 {
 				break
 			}
 		}

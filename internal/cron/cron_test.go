@@ -62,7 +62,8 @@ func TestDailyExpressionFiresOnceOnEveryDay(t *testing.T) {
 			e, location := parse(t, text, zone)
 			tick := time.Date(2026, 12, 31, 23, 59, 59, 0, location)
 			for day := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC); day.Year() < 2042; day = day.AddDate(0, 0, 1) {
-				if tick = e.Next(tick).In(location); tick.Format(time.DateOnly) != day.Format(time.DateOnly) {
+				tick = e.Next(tick).In(location)
+				if tick.Format(time.DateOnly) != day.Format(time.DateOnly) {
 					t.Fatalf("%s in %s: the tick for %s is %s", text, zone, day, tick)
 				}
 			}

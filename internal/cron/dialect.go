@@ -105,7 +105,8 @@ func reduceSteps(text string) (string, error) {
 			if step > fieldRanges[place].size {
 				return "", errors.New("has a step that is larger than its field, in " + strconv.Quote(item) + `. Write an interval, such as "@every 90m"`)
 			}
-			if items[j], _, _ = strings.Cut(values, "-"); items[j] == "*" || items[j] == "?" {
+			items[j], _, _ = strings.Cut(values, "-")
+			if items[j] == "*" || items[j] == "?" {
 				items[j] = strconv.Itoa(fieldRanges[place].first)
 			}
 		}

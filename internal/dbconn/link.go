@@ -81,7 +81,8 @@ func (l *link) established(closed func()) endpoint {
 func (l *link) begin() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending++; l.pending == 1 {
+	l.pending++
+	if l.pending == 1 {
 		l.since = time.Now()
 	}
 }

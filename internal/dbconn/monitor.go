@@ -126,7 +126,8 @@ func (m *Monitor) identify(ctx context.Context, conn *pgconn.PgConn, l *link) er
 func (m *Monitor) remove(l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if delete(m.links, l); len(m.links) == 0 && m.stop != nil {
+	delete(m.links, l)
+	if len(m.links) == 0 && m.stop != nil {
 		m.stop()
 		m.stop = nil
 	}

@@ -79,7 +79,8 @@ func (r *utf16Reader) Read(p []byte) (int, error) {
 	for r.out.Len() < len(p) && r.err == nil {
 		c := r.next()
 		if r.err == nil && utf16.IsSurrogate(c) {
-			if c = utf16.DecodeRune(c, r.next()); c == utf8.RuneError {
+			c = utf16.DecodeRune(c, r.next())
+			if c == utf8.RuneError {
 				r.err = io.ErrUnexpectedEOF
 			}
 		}

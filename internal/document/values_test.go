@@ -129,7 +129,8 @@ func TestValuesStreamsLongListsAndKeepsLines(t *testing.T) {
 	} {
 		in, count := strings.NewReader(text), 0
 		for v, err := range Values(name, in) {
-			if count++; err != nil {
+			count++
+			if err != nil {
 				t.Fatal(err)
 			}
 			if count == 1 && in.Len() == 0 {

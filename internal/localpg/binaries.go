@@ -107,7 +107,8 @@ func candidateDirs() []string {
 		if err != nil {
 			return
 		}
-		if dir = filepath.Dir(real); !slices.Contains(dirs, dir) {
+		dir = filepath.Dir(real)
+		if !slices.Contains(dirs, dir) {
 			dirs = append(dirs, dir)
 		}
 	}

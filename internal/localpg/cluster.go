@@ -185,7 +185,8 @@ func (c *Cluster) start(ctx context.Context) error {
 			}
 			c.port = port
 		}
-		if last = c.startOnce(ctx); last == nil {
+		last = c.startOnce(ctx)
+		if last == nil {
 			c.opts.Log.InfoContext(ctx, "local PostgreSQL started",
 				"version", c.bin.Version, "port", c.port, "dir", c.layout.root)
 			return nil

@@ -267,7 +267,8 @@ func TestLargeResultIsShortened(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	r := s.until(s.call("lookup", `{"text":"`+strings.Repeat("é", 100_000)+`"}`), "succeeded")
-	if s.expect(r, "succeeded", "[shortened from 2000"); len(r.text) > 101_000 {
+	s.expect(r, "succeeded", "[shortened from 2000")
+	if len(r.text) > 101_000 {
 		t.Errorf("the reply has %d bytes", len(r.text))
 	}
 }

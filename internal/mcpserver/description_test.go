@@ -45,7 +45,8 @@ func TestSchemaComesFromTheToolsServer(t *testing.T) {
 		t.Error("the description must be shown to exactly the tokens that may call the tool")
 	}
 	s.expect(s.call("ask", `{"reasoning":"","answer":"yes"}`), "invalid", "/answer")
-	if s.untilEnded(); lists("acme", `"reserved"`) {
+	s.untilEnded()
+	if lists("acme", `"reserved"`) {
 		t.Error("a tool that its server lacks is listed")
 	}
 	s.expectLedger(2)
@@ -58,10 +59,12 @@ func TestSchemaComesFromTheToolsServer(t *testing.T) {
 	// The adapter lists the server again for the tool that it has not found before.
 	offer("reserved", `"properties":{"repeat_after":{}}`)
 	offer("ask", `"properties":{"a":{"pattern":"(?!x)"}}`)
-	if refresh("reserved"); lists("acme", `"reserved"`) {
+	refresh("reserved")
+	if lists("acme", `"reserved"`) {
 		t.Error("a schema with a reserved property is listed")
 	}
-	if refresh("ask"); !lists("acme", "(?!x)") {
+	refresh("ask")
+	if !lists("acme", "(?!x)") {
 		t.Error("a new schema that does not compile is not listed")
 	}
 	s.until(s.call("ask", `{"a":"b"}`), "succeeded")

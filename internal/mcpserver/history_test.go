@@ -52,7 +52,8 @@ func TestCompensatedEffectIsReportedAsUndone(t *testing.T) {
 	s.untilOperations("1")
 	r := s.until(s.call("pay_refund", refund), "succeeded")
 	must(s.Operator.CancelTask(t.Context(), "own", operator))(t)
-	if r = s.expect(s.until(r, "undone"), "undone", `"times_done":0`); r.Receipt != "" {
+	r = s.expect(s.until(r, "undone"), "undone", `"times_done":0`)
+	if r.Receipt != "" {
 		t.Errorf("an undone call has a receipt: %s", r.text)
 	}
 	s.until(s.call("pay_refund", refund), "succeeded")

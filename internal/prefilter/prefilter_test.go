@@ -38,7 +38,8 @@ func TestLogHasTheCauseButNoPartOfTheURL(t *testing.T) {
 	} {
 		var log strings.Builder
 		f, _ := filter(t, url, func(c *prefilter.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-		if f.Enter(t.Context()); strings.Contains(log.String(), "hunter2") || !strings.Contains(log.String(), want) {
+		f.Enter(t.Context())
+		if strings.Contains(log.String(), "hunter2") || !strings.Contains(log.String(), want) {
 			t.Errorf("%s: logged %q", url, &log)
 		}
 	}

@@ -38,7 +38,8 @@ func TestLockIsExclusivePerQueueUntilReleased(t *testing.T) {
 		done(false)
 	}
 	done(false)
-	if turn, done = b.Enter(t.Context()); turn != worker.TurnTaken {
+	turn, done = b.Enter(t.Context())
+	if turn != worker.TurnTaken {
 		t.Errorf("after it was given back, the second got %v", turn)
 	}
 	done(true)

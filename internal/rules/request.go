@@ -31,7 +31,8 @@ func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, 
 func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
 	var refusal error
 	if own != "" {
-		if refusal = d.checkAgainst(own, request, draft); refusal == nil {
+		refusal = d.checkAgainst(own, request, draft)
+		if refusal == nil {
 			return nil
 		}
 	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
@@ -44,7 +45,8 @@ func (d *Database) CheckRequest(ctx context.Context, tool, own string, request j
 		return err
 	}
 	for _, schema := range list {
-		if refusal = d.checkAgainst(schema, request, draft); refusal == nil {
+		refusal = d.checkAgainst(schema, request, draft)
+		if refusal == nil {
 			break
 		}
 	}

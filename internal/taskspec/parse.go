@@ -55,14 +55,16 @@ func parseFields(raw []byte, required []string, set func(string, jsontext.Value)
 		if name == "tenant" {
 			name = "tenant_id"
 		}
-		if err = set(name, value); seen[name] {
+		err = set(name, value)
+		if seen[name] {
 			err = fmt.Errorf("%.40q is defined twice", name)
 		}
 		seen[name] = true
 		if err == nil {
 			continue
 		}
-		if errs = append(errs, &protocol.FieldError{Field: written, Err: err}); len(errs) == maxProblems {
+		errs = append(errs, &protocol.FieldError{Field: written, Err: err})
+		if len(errs) == maxProblems {
 			return errors.Join(errs...)
 		}
 	}

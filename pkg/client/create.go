@@ -63,7 +63,8 @@ func encodeBatch(tasks []store.NewTask) ([]json.RawMessage, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: task %q: %w", protocol.ErrInvalid, t.TaskID, err)
 		}
-		if size += len(text); size > batchBytes && len(batch) > 0 {
+		size += len(text)
+		if size > batchBytes && len(batch) > 0 {
 			break
 		}
 		batch = append(batch, text)

@@ -43,7 +43,8 @@ func ExampleClient_ApplyBulk() {
 		for _, item := range batch.Items {
 			fmt.Println(item.TaskID, item.Outcome, item.Error)
 		}
-		if r.Filter.After = batch.Next; batch.Next.IsZero() {
+		r.Filter.After = batch.Next
+		if batch.Next.IsZero() {
 			return
 		}
 	}

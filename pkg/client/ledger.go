@@ -52,7 +52,8 @@ func collect[T any](ctx context.Context, c *Client, one call, limit int) ([]T, e
 		if err != nil {
 			return nil, err
 		}
-		if out = append(out, item); len(out) == limit {
+		out = append(out, item)
+		if len(out) == limit {
 			break
 		}
 	}
@@ -186,7 +187,8 @@ func (c *Client) RunJournal(ctx context.Context, id protocol.RunID, after protoc
 		if e.Owner != nil {
 			j.Owner = *e.Owner
 		}
-		if out = append(out, j); len(out) == limit {
+		out = append(out, j)
+		if len(out) == limit {
 			break
 		}
 	}
@@ -207,7 +209,8 @@ func (c *Client) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPag
 		if err != nil {
 			return out, err
 		}
-		if out.Runs = append(out.Runs, r); len(out.Runs) == q.Limit {
+		out.Runs = append(out.Runs, r)
+		if len(out.Runs) == q.Limit {
 			break
 		}
 	}

@@ -35,7 +35,8 @@ func (c *Client) SendSignal(ctx context.Context, signal Signal, by Actor) (SentS
 		if err := cmp.Or(err, protocol.CheckSize(len(start), maxStartBytes)); err != nil {
 			return SentSignal{}, &FieldError{Field: "start", Err: err}
 		}
-		if signal.TaskID = cmp.Or(signal.TaskID, signal.Start.TaskID); signal.TaskID == "" {
+		signal.TaskID = cmp.Or(signal.TaskID, signal.Start.TaskID)
+		if signal.TaskID == "" {
 			return SentSignal{}, &FieldError{Field: "start.task_id", Err: errors.New("must be given")}
 		}
 		body["start"] = json.RawMessage(start)

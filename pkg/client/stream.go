@@ -41,7 +41,8 @@ func (c *Client) taskEvents(ctx context.Context, id TaskID, cursor string, progr
 			if done {
 				return
 			}
-			if s.failures++; !s.connected && s.failures >= attempts || errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrDenied) {
+			s.failures++
+			if !s.connected && s.failures >= attempts || errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrDenied) {
 				yield(TaskEvent{}, err)
 				return
 			}
@@ -99,7 +100,8 @@ func (s *eventStream) read(ctx context.Context, each func(TaskEvent) bool) (done
 			if err := json.Unmarshal(data, &e); err != nil { // the connection ended inside the line
 				return false, fmt.Errorf("read an event of task %q: %w", s.task, err)
 			}
-			if s.cursor = e.ID; !each(e) || e.Type == "end" {
+			s.cursor = e.ID
+			if !each(e) || e.Type == "end" {
 				return true, nil
 			}
 		}

@@ -63,13 +63,16 @@ type adaptedStore struct {
 func adaptStore(st Store) adaptedStore {
 	s := adaptedStore{Store: st, missing: map[string]string{}}
 	s.unwrapped, _ = st.(*store.Store)
-	if s.finder, _ = st.(ToolFinder); s.finder == nil {
+	s.finder, _ = st.(ToolFinder)
+	if s.finder == nil {
 		s.missing["PreparedTools"] = "polling only tools with work"
 	}
-	if s.reporter, _ = st.(BottleneckReporter); s.reporter == nil {
+	s.reporter, _ = st.(BottleneckReporter)
+	if s.reporter == nil {
 		s.missing["ReportBottlenecks"] = "bottleneck reports"
 	}
-	if s.annotations, _ = st.(annotationStore); s.annotations == nil {
+	s.annotations, _ = st.(annotationStore)
+	if s.annotations == nil {
 		s.missing["RecordReadOnlyTools"] = "trust_annotations"
 	}
 	s.tenants, _ = st.(sending.TenantPauser)

@@ -48,13 +48,15 @@ func (r *Reconciler) archive(ctx context.Context) error {
 	}()
 	for from, began := (protocol.RunID{}), time.Now(); ; {
 		moved, next, err := r.store.ArchiveTasks(ctx, from, r.cfg.ArchiveBatch, dueSince(r.cfg.Retention, began), retentionActor)
-		if total.Add(moved); moved.Runs > 0 {
+		total.Add(moved)
+		if moved.Runs > 0 {
 			r.hooks.Archived(moved)
 		}
 		if err != nil {
 			return fmt.Errorf("archive tasks: %w", err)
 		}
-		if from = next; from.IsZero() {
+		from = next
+		if from.IsZero() {
 			return nil
 		}
 		if err := r.pauseRetention(ctx); err != nil {

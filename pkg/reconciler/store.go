@@ -90,16 +90,20 @@ type adaptedStore struct {
 
 func adaptStore(st Store) adaptedStore {
 	s := adaptedStore{Store: st, missing: map[string]string{}}
-	if s.schedules, _ = st.(ScheduleStore); s.schedules == nil {
+	s.schedules, _ = st.(ScheduleStore)
+	if s.schedules == nil {
 		s.missing["DueSchedules, AdvanceSchedule"] = "schedules"
 	}
-	if s.finder, _ = st.(ToolFinder); s.finder == nil {
+	s.finder, _ = st.(ToolFinder)
+	if s.finder == nil {
 		s.missing["DueTools"] = "polling only tools with work"
 	}
-	if s.limiter, _ = st.(FleetLimiter); s.limiter == nil {
+	s.limiter, _ = st.(FleetLimiter)
+	if s.limiter == nil {
 		s.missing["GrantLimitedResend"] = "fleet limits"
 	}
-	if s.purger, _ = st.(PurgeStore); s.purger == nil {
+	s.purger, _ = st.(PurgeStore)
+	if s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
 	}
 	s.tenants, _ = st.(sending.TenantPauser)

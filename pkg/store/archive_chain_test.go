@@ -66,7 +66,8 @@ func TestLiveChainIsArchivedRunByRun(t *testing.T) {
 	rows := 0
 	for _, e := range entries {
 		list, err := b.operator.ArchiveEntryRows(b.ctx, e)
-		if rows += len(list); err != nil || !strings.HasPrefix(e.Digest, fmt.Sprint(len(list), ":")) {
+		rows += len(list)
+		if err != nil || !strings.HasPrefix(e.Digest, fmt.Sprint(len(list), ":")) {
 			t.Errorf("%+v has %d rows: %v", e, len(list), err)
 		}
 	}

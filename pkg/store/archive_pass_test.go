@@ -13,7 +13,8 @@ func TestPurgeEndsWhileMoreTasksBecomeDue(t *testing.T) {
 	b := setup(t)
 	steps := 0
 	finishTasks := func(store.Purged) error {
-		if steps++; steps > 30 {
+		steps++
+		if steps > 30 {
 			return errors.New("the pass follows new tasks")
 		}
 		for range 3 {

@@ -124,7 +124,8 @@ func (p *purgePass) scan(ctx context.Context) (deferred int, err error) {
 		} else {
 			failed, err = p.store.isolating(ctx, "purge", found.Runs, purge)
 		}
-		if p.done.Failed += failed; err != nil || found.Next == nil {
+		p.done.Failed += failed
+		if err != nil || found.Next == nil {
 			return deferred, err
 		}
 		if err := p.step(); err != nil {
@@ -146,7 +147,8 @@ func (p *purgePass) trimAudit(ctx context.Context) error {
 	for after := int64(0); len(ages) > 0; {
 		got, err := queryRow(ctx, p.store, retried("purge the audit log", purgeAuditSQL, after, slices.Min(ages), slices.Max(ages)).limitedTo(retentionTaskLimit),
 			pgx.RowToStructByPos[row])
-		if p.done.AuditEntries += got.Deleted; err != nil || got.Next == nil {
+		p.done.AuditEntries += got.Deleted
+		if err != nil || got.Next == nil {
 			return err
 		}
 		if err := p.step(); err != nil {
@@ -168,7 +170,8 @@ func (p *purgePass) expireRecords(ctx context.Context) error {
 	for {
 		got, err := queryRow(ctx, p.store, retried("expire the records of purged tasks", expireRecordsSQL,
 			p.ForgetAfter.Milliseconds(), p.Actor.Name).limitedTo(retentionTaskLimit), pgx.RowToStructByPos[row])
-		if p.done.Forgotten += got.Forgotten; err != nil || !got.More {
+		p.done.Forgotten += got.Forgotten
+		if err != nil || !got.More {
 			return err
 		}
 		if err := p.step(); err != nil {

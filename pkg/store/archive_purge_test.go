@@ -409,7 +409,8 @@ func TestRequireExportPurgesOnlyWhatIsRecorded(t *testing.T) {
 	rules := store.Retention{{After: time.Hour, PurgeAfter: time.Hour, RequireExport: true}}
 	for _, task := range []protocol.TaskID{"exported", "archived", "live"} {
 		b.runningAs(task).must(store.WriteComplete, nil)
-		if b.age("3 hours"); task != "live" {
+		b.age("3 hours")
+		if task != "live" {
 			b.archive(rules)
 		}
 	}

@@ -202,7 +202,8 @@ func TestUndoOfARecordedEffectFreesOnlyItsOwnTurn(t *testing.T) {
 			b.releaseTool("")
 			h.refund(h.operation("refund.undo", "undo", keyed, `{}`), `"undoes": "refund"`).send(protocol.OperationSucceeded)
 			repeat := b.refund("")
-			if b.decideRepeats(); order == "own" {
+			b.decideRepeats()
+			if order == "own" {
 				b.wantClaimed("refund", repeat.ID)
 			} else if o := b.shown(repeat.ID); !strings.Contains(string(o.Repeats), "other") {
 				t.Errorf("the repeat is %s, and repeats %q", o.Status, o.Repeats)

@@ -85,7 +85,8 @@ func (s *Store) subscribe(sub *subscription) {
 func (l *listener) remove(sub *subscription) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.subs = slices.DeleteFunc(l.subs, func(other *subscription) bool { return other == sub }); len(l.subs) == 0 {
+	l.subs = slices.DeleteFunc(l.subs, func(other *subscription) bool { return other == sub })
+	if len(l.subs) == 0 {
 		l.stop()
 	}
 }

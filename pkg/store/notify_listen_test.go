@@ -146,7 +146,8 @@ func TestListenersShareOneConnection(t *testing.T) {
 		before := ready.Load()
 		calls.Go(func() {
 			b.noError(st.Listen(ctx, channel, func(h store.Hint) {
-				if ready.Add(1); !h.Any() {
+				ready.Add(1)
+				if !h.Any() {
 					named.Add(1)
 				}
 			}))

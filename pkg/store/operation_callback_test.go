@@ -270,7 +270,8 @@ func TestCallbackDoesNotRevokeAReconcilersClaim(t *testing.T) {
 		t.Fatalf("the operation was\n%s\nand is\n%s", before, after)
 	}
 	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "unknown")
-	if d = b.take(c.Tool); d.Late == nil || !d.Late.CalledBack {
+	d = b.take(c.Tool)
+	if d.Late == nil || !d.Late.CalledBack {
 		t.Errorf("late evidence %+v", d.Late)
 	}
 }

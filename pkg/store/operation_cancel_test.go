@@ -148,7 +148,8 @@ func TestCancelRequestInvalidatesEarlierEvidenceOfSuccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.awaitLastSender(id)
-	if d = b.take(sent.Tool); !d.Cancelling || d.Late == nil {
+	d = b.take(sent.Tool)
+	if !d.Cancelling || d.Late == nil {
 		t.Fatalf("unknown operation %+v", d)
 	}
 	if err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationSucceeded, "late_response", "succeeded")); !errors.Is(err, protocol.ErrNotAllowed) {

@@ -119,7 +119,8 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 		remote   pgtype.Text
 		waitedMS int64
 	)
-	if r.limited = row.RawValues()[0] == nil; r.limited {
+	r.limited = row.RawValues()[0] == nil
+	if r.limited {
 		err := row.Scan(nil, nil, nil, nil, nil, &op.Tool, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, &r.limit, &r.retryMS)
 		return r, err
 	}

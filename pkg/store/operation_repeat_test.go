@@ -150,7 +150,8 @@ func TestIntentIsPerTenantToolAndValue(t *testing.T) {
 		h := b.acquire(b.task(func(nt *store.NewTask) { nt.Tenant = c.tenant }), ttl)
 		op := h.operation("s", c.tool, c.capabilities, c.body)
 		op.ID = protocol.OperationID(c.tenant + strings.TrimPrefix(string(op.ID), "default"))
-		if h.refund(op, ""); b.holdOf(op) != c.hold {
+		h.refund(op, "")
+		if b.holdOf(op) != c.hold {
 			t.Errorf("%d: %+v is %s", i, c, b.holdOf(op))
 		}
 	}
@@ -272,7 +273,8 @@ func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
 				first := b.refunded(undoable)
 				reuser := b.refund(undoable)
 				reuser.wantStopped(first)
-				if b.cancel(reuser.lease.RunID); b.undoing(reuser.lease.RunID) != "" {
+				b.cancel(reuser.lease.RunID)
+				if b.undoing(reuser.lease.RunID) != "" {
 					t.Fatal("a stopped repeat is compensated")
 				}
 				var undo refund
@@ -285,7 +287,8 @@ func TestCompensationFreesTheIntentOnlyIfItSucceeds(t *testing.T) {
 				}
 				second := b.refund("")
 				second.wantWaiting(first)
-				if undo.send(status); status == protocol.OperationSucceeded {
+				undo.send(status)
+				if status == protocol.OperationSucceeded {
 					second.send(status)
 				} else {
 					undo.must(map[bool]store.WriteKind{true: store.WriteComplete, false: store.WriteFail}[by == "workflow"], nil)
@@ -337,7 +340,8 @@ func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {
 	b.noError(err)
 	second.wantWaiting(first)
 	first.send(protocol.OperationFailedFinal)
-	if b.decideRepeats(); b.holdOf(second.NewOperation) != "approval" {
+	b.decideRepeats()
+	if b.holdOf(second.NewOperation) != "approval" {
 		t.Errorf("in its turn it is %s", b.holdOf(second.NewOperation))
 	}
 	b.requireHealthy()

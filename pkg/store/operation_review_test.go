@@ -79,7 +79,8 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if d = b.take(sent.Tool); !d.Authorized {
+			d = b.take(sent.Tool)
+			if !d.Authorized {
 				t.Fatalf("unknown operation %+v", d)
 			}
 			claim := b.grantResend(d, 10*time.Millisecond)
@@ -87,7 +88,8 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.awaitLastSender(id)
-			if d = b.take(sent.Tool); d.Authorized {
+			d = b.take(sent.Tool)
+			if d.Authorized {
 				t.Error("the authorization allows a second resend")
 			}
 			if !c.live || c.duplicate {

@@ -124,7 +124,8 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	d := b.take("pay")
 	b.resolve(d, b.grantResend(d, 20*time.Millisecond), protocol.OperationUnknown, "", "not_executed") // the second gets a 429
 	b.cancel(h.lease.RunID)
-	if d = b.take("pay"); d.NoneExecuted || d.LastBasis != "not_executed" {
+	d = b.take("pay")
+	if d.NoneExecuted || d.LastBasis != "not_executed" {
 		t.Fatalf("unknown operation: %+v", d)
 	}
 	err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationFailedFinal, "retry", "not_executed"))
@@ -141,11 +142,13 @@ func TestUnexecutedResendDoesNotResolveTheFirstAttempt(t *testing.T) {
 	}
 	b.resolve(d, b.grantResend(d, 20*time.Millisecond), protocol.OperationUnknown, "", "not_executed")
 	// A throttled query in a later round is not an attempt and changes nothing.
-	if d = b.take("mail"); !d.NoneExecuted {
+	d = b.take("mail")
+	if !d.NoneExecuted {
 		t.Fatalf("unknown operation: %+v", d)
 	}
 	b.resolve(d, d.Claim, protocol.OperationUnknown, "", "unknown")
-	if d = b.take("mail"); !d.NoneExecuted {
+	d = b.take("mail")
+	if !d.NoneExecuted {
 		t.Fatalf("unknown operation: %+v", d)
 	}
 	b.cancel(h.lease.RunID)

@@ -72,7 +72,8 @@ func TestOutdatedChunksAreHiddenAndSwept(t *testing.T) {
 		if due, err := b.reconciler.LookForWork(b.ctx, nil); err != nil || !due.Leases || shown() {
 			t.Errorf("%s: shown %v, a sweep is due %v, %v", name, shown(), due.Leases, err)
 		}
-		if b.requeue(); b.text(chunksSQL) != "kept" {
+		b.requeue()
+		if b.text(chunksSQL) != "kept" {
 			t.Errorf("%s: the sweep left %q", name, b.text(chunksSQL))
 		}
 	}

@@ -83,7 +83,8 @@ func (s *Store) retryWriteAlone(ctx context.Context, p *pendingWrite) {
 		return
 	}
 	rows, err := s.commitAndNotify(ctx, []*Write{&p.Write}, lockTimeout(p.TTL), &p.unconfirmed)
-	if p.err = err; err == nil {
+	p.err = err
+	if err == nil {
 		p.row = rows[0]
 	}
 }

@@ -251,7 +251,8 @@ func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	if o := <-answered; o.Err != nil {
 		t.Error(o.Err)
 	}
-	if got = append(got, b.taken("default")...); len(got) != 1 || got[0].Lease.RunID != h.lease.RunID {
+	got = append(got, b.taken("default")...)
+	if len(got) != 1 || got[0].Lease.RunID != h.lease.RunID {
 		t.Errorf("the run was taken %d times", len(got))
 	}
 	r.mu.Lock()

@@ -101,7 +101,8 @@ func TestWokenRunIsBrieflyReservedForTheWorkerThatCachedIt(t *testing.T) {
 	if got := b.takeAs("a", 1); !slices.Contains(got, run) {
 		t.Fatal("the caching worker did not get its run")
 	}
-	if run = woken("2 seconds"); !slices.Contains(b.takeAs("b", 1), run) {
+	run = woken("2 seconds")
+	if !slices.Contains(b.takeAs("b", 1), run) {
 		t.Fatal("the reservation did not end")
 	}
 }

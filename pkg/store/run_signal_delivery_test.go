@@ -70,11 +70,13 @@ func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
 				h = b.acquire(b.activeRun("t"), ttl)
 			}
 			b.noError(h.parkForGo().Err)
-			if b.pollQueue(b.worker); b.queued(h.lease.RunID) {
+			b.pollQueue(b.worker)
+			if b.queued(h.lease.RunID) {
 				t.Fatal("an uncommitted signal woke the run")
 			}
 			b.noError(errors.Join(slow.Commit(b.ctx), other.Commit(b.ctx)))
-			if b.pollQueue(b.worker); !b.queued(h.lease.RunID) {
+			b.pollQueue(b.worker)
+			if !b.queued(h.lease.RunID) {
 				t.Error("the committed signal did not wake the run")
 			}
 			b.expectUnreceived(h.lease.RunID, "go=1 go=2")
@@ -107,7 +109,8 @@ func TestSignalOfAnEndedRunStaysWithIt(t *testing.T) {
 		"retried":   func(b *bundle, h *held) { b.failAndRetry(h, "t", false) },
 		"archived": func(b *bundle, h *held) {
 			h.must(store.WriteComplete, nil)
-			if b.age("2 days"); b.archive(afterAnHour).Runs != 2 {
+			b.age("2 days")
+			if b.archive(afterAnHour).Runs != 2 {
 				b.t.Fatal("the task was not archived")
 			}
 		},
@@ -259,7 +262,8 @@ func TestConcurrentSendersLoseNoWakeUpAndKeepTheirOrder(t *testing.T) {
 	var next [senders]int
 	for received := 1; received <= senders*each; received++ {
 		parked := h.parkForGo()
-		if b.noError(parked.Err); !parked.Ready {
+		b.noError(parked.Err)
+		if !parked.Ready {
 			b.until("the wake-up", func() bool { return b.queued(h.lease.RunID) })
 			h = b.acquire(h.lease.RunID, ttl)
 		}
@@ -269,7 +273,8 @@ func TestConcurrentSendersLoseNoWakeUpAndKeepTheirOrder(t *testing.T) {
 			t.Fatalf("sender %d: got signal %d, want %d", n/each, n%each, next[n/each])
 		}
 		next[n/each]++
-		if h.must(store.WriteEvent, receiving(e)); received%7 == 0 {
+		h.must(store.WriteEvent, receiving(e))
+		if received%7 == 0 {
 			h.must(store.WriteComplete, continuing)
 			h = b.acquire(b.activeRun("t"), ttl)
 		}
@@ -294,7 +299,8 @@ func TestEveryDeliveryNamesItsRunInANotification(t *testing.T) {
 		deliver(h)
 		ctx, stop := context.WithTimeout(b.ctx, 20*time.Second)
 		got, err := listener.WaitForNotification(ctx)
-		if stop(); err != nil || got.Payload != store.HintName(protocol.OperationID(h.lease.RunID.String())) {
+		stop()
+		if err != nil || got.Payload != store.HintName(protocol.OperationID(h.lease.RunID.String())) {
 			t.Fatalf("%s: %+v, %v", name, got, err)
 		}
 	}

@@ -98,7 +98,8 @@ func TestSignalKeyDeduplicatesAfterRetryOnlyIfReceivedAndResumed(t *testing.T) {
 	h := b.runningAs("t")
 	send("first", false)
 	send("second", true)
-	if h = b.failAndRetry(h, "t", false); len(b.events(h, "go")) > 0 {
+	h = b.failAndRetry(h, "t", false)
+	if len(b.events(h, "go")) > 0 {
 		t.Fatal("a signal for the old run reached the new one")
 	}
 	send("never received", false)
@@ -161,12 +162,14 @@ func TestParkNeverMissesAnEvent(t *testing.T) {
 			name, arrive = string(task), b.relay
 		}
 		var arriving sync.WaitGroup
-		if arriving.Go(arrive); i < 2 {
+		arriving.Go(arrive)
+		if i < 2 {
 			arriving.Wait()
 		}
 		parked := h.write(store.WritePark, withPayload(fmt.Sprintf(`{"events": [%q, "other"], "any": true}`, name)))
 		arriving.Wait()
-		if b.relay(); parked.Err != nil || parked.Ready == b.queued(h.lease.RunID) {
+		b.relay()
+		if parked.Err != nil || parked.Ready == b.queued(h.lease.RunID) {
 			t.Fatalf("%s: park returned %+v; it must be ready, or the run queued", name, parked)
 		}
 	}

@@ -353,7 +353,8 @@ func TestSettledOperationIsArchived(t *testing.T) {
 	s := b.settled()
 	b.cancel(parse(t, s.run))
 	b.age("100 hours")
-	if b.archive(afterAnHour); b.shown(protocol.OperationID(s.op)).ArchivedAt == nil {
+	b.archive(afterAnHour)
+	if b.shown(protocol.OperationID(s.op)).ArchivedAt == nil {
 		t.Error("the operation is not archived")
 	}
 }

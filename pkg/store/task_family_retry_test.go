@@ -106,7 +106,8 @@ func TestRetryOfAChildIsRefusedIfItsParentMayHaveActed(t *testing.T) {
 			for action := range strings.FieldsSeq(script) {
 				h = b.act(h, task, action)
 			}
-			if b.relay(); b.view(child.lease.RunID).FinishedAt == nil {
+			b.relay()
+			if b.view(child.lease.RunID).FinishedAt == nil {
 				child.must(store.WriteFail, nil)
 			}
 			// The grandchild's parent never saw its cancellation, so the top-level task's actions

@@ -88,7 +88,8 @@ func (b *bundle) wantEffects(parent *held, child protocol.TaskID, want ...string
 			got = append(got, strings.Split(string(e.OperationID), "/")[2]+" "+string(e.Status))
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		b.t.Errorf("effects are %q, want %q", got, want)
 	}
 }
@@ -203,7 +204,8 @@ func TestParentWaitsForEveryCompensationBelowItsChild(t *testing.T) {
 	for _, ended := range []*held{child, grandchild} {
 		b.requireHealthy()
 		b.compensation(ended).must(store.WriteComplete, nil)
-		if b.relay(); b.queued(parent.lease.RunID) != (ended == grandchild) {
+		b.relay()
+		if b.queued(parent.lease.RunID) != (ended == grandchild) {
 			t.Fatalf("the last compensation: %t, but the parent is %q", ended == grandchild, b.view(parent.lease.RunID).Why)
 		}
 	}
@@ -227,7 +229,8 @@ func TestParentAwaitingCompensationWakesWhenChildEndsWithoutOne(t *testing.T) {
 	task, child := b.child(parent, "c")
 	parent.must(store.WritePark, withPayload(fmt.Sprintf(`{"events": ["compensated/%s"]}`, task)))
 	child.must(store.WriteFail, nil)
-	if b.relay(); !b.queued(parent.lease.RunID) {
+	b.relay()
+	if !b.queued(parent.lease.RunID) {
 		t.Error("the parent is still parked")
 	}
 }
@@ -297,7 +300,8 @@ func TestCancelTaskFollowsAContinuationThatCommitsFirst(t *testing.T) {
 		return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'`) == "1"
 	})
 	b.noError(tx.Commit(b.ctx))
-	if work.Wait(); err != nil || cancelled == h.lease.RunID || b.view(cancelled).Status != protocol.RunCancelled {
+	work.Wait()
+	if err != nil || cancelled == h.lease.RunID || b.view(cancelled).Status != protocol.RunCancelled {
 		t.Fatalf("cancelled %s: %v", cancelled, err)
 	}
 	for task, want := range map[protocol.TaskID]error{"t": protocol.ErrTerminal, "other": protocol.ErrNotFound} {

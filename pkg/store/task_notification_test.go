@@ -195,7 +195,8 @@ func TestNotificationShowsNoMarkupAndNoHiddenValue(t *testing.T) {
 	b.failAs("plain", "card 4242")
 	brief := chatRoute()
 	brief.Brief = true
-	if got = append(got, b.notify(brief)...); len(got) != 2 || strings.Contains(fmt.Sprint(got), "card") {
+	got = append(got, b.notify(brief)...)
+	if len(got) != 2 || strings.Contains(fmt.Sprint(got), "card") {
 		t.Errorf("announced %+v", got)
 	}
 }

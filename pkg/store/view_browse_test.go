@@ -42,7 +42,8 @@ func TestBrowseRunsPagesWithoutGapsOrDuplicates(t *testing.T) {
 		for _, r := range page.Runs {
 			got = append(got, r.RunID.String())
 		}
-		if q.After = page.Next; page.Next.IsZero() {
+		q.After = page.Next
+		if page.Next.IsZero() {
 			break
 		}
 	}
@@ -92,7 +93,8 @@ func TestBrowseOperationsPagesByWholeRuns(t *testing.T) {
 				}
 				got[string(o.OperationID)] = true
 			}
-			if q.After = page.Next; page.Next.IsZero() {
+			q.After = page.Next
+			if page.Next.IsZero() {
 				break
 			}
 		}

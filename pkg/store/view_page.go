@@ -52,7 +52,8 @@ func fillPage[F, T any](ctx context.Context, f F, p Page, scan func(context.Cont
 		if err != nil {
 			return nil, err
 		}
-		if list, p.After = append(list, rows...), stop; stop.IsZero() {
+		list, p.After = append(list, rows...), stop
+		if stop.IsZero() {
 			return list, nil
 		}
 	}

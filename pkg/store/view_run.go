@@ -141,7 +141,8 @@ func (s *Store) readRuns(ctx context.Context, c call) (runs []RunView, edge Curs
 	rows, err := query(ctx, s, c, scanRun)
 	runs = make([]RunView, 0, len(rows))
 	for _, r := range rows {
-		if edge = r.edge; !r.view.RunID.IsZero() {
+		edge = r.edge
+		if !r.view.RunID.IsZero() {
 			runs = append(runs, r.view)
 		}
 	}
@@ -170,7 +171,8 @@ func scanRun(row pgx.CollectableRow) (out runAndEdge, err error) {
 	if row.RawValues()[0] == nil { // the row of an empty page
 		clear(targets)
 	}
-	if err = row.Scan(append(targets, &edgeAt, &edgeID)...); edgeAt != nil && edgeID != nil {
+	err = row.Scan(append(targets, &edgeAt, &edgeID)...)
+	if edgeAt != nil && edgeID != nil {
 		out.edge = Cursor{*edgeAt, edgeID.String()}
 	}
 	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)

@@ -39,7 +39,8 @@ func TestBrowseOperationsContinuesAfterTheScanLimit(t *testing.T) {
 		for _, o := range page.Operations {
 			got = append(got, string(o.OperationID))
 		}
-		if partial, q.After = append(partial, page.Partial), page.Next; page.Next.IsZero() {
+		partial, q.After = append(partial, page.Partial), page.Next
+		if page.Next.IsZero() {
 			break
 		}
 	}

@@ -53,11 +53,13 @@ func (s *session) writeOf(rec workflow.Record) store.Write {
 	w := store.Write{StepID: rec.Step, Payload: rec.Payload}
 	switch rec.Kind {
 	case workflow.RecordStep:
-		if w.Kind = store.WriteStep; rec.Note {
+		w.Kind = store.WriteStep
+		if rec.Note {
 			w.Kind = store.WriteNote
 		}
 	case workflow.RecordCheckpoint:
-		if w.Kind = store.WriteCheckpoint; rec.Repeated {
+		w.Kind = store.WriteCheckpoint
+		if rec.Repeated {
 			w.StepID = store.RepeatedCheckpoint
 		}
 	case workflow.RecordEvent:

@@ -133,7 +133,8 @@ func (w *chunkWriter) flush(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range sent {
-		if t.next.Start, t.next.Text = t.next.Start+len(t.next.Text), ""; !slices.Contains(accepted, t.next.Lease.RunID) {
+		t.next.Start, t.next.Text = t.next.Start+len(t.next.Text), ""
+		if !slices.Contains(accepted, t.next.Lease.RunID) {
 			t.stop()
 		}
 	}
@@ -152,14 +153,18 @@ func (w *chunkWriter) collect() (sent []*textStream, chunks []store.Chunk, ended
 		if t.outdated() {
 			t.stop()
 			ended = append(ended, t.next.Lease.RunID)
-		} else if t.fill(); t.next.Text != "" && size+len(t.next.Text) <= batch.MaxBytes {
+			continue
+		}
+		t.fill()
+		if t.next.Text != "" && size+len(t.next.Text) <= batch.MaxBytes {
 			sent, chunks, size = append(sent, t), append(chunks, t.next), size+len(t.next.Text)
 		} else {
 			waiting = append(waiting, t)
 		}
 	}
 	// A stream that did not fit comes first in the next write.
-	if w.streams = append(waiting, sent...); len(w.streams) > 0 {
+	w.streams = append(waiting, sent...)
+	if len(w.streams) > 0 {
 		signal(w.wake)
 	}
 	return sent, chunks, ended

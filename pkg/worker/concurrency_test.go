@@ -46,7 +46,8 @@ func TestWorkersRespectConcurrencyLimitWithoutPolling(t *testing.T) {
 		if n := count(succeeded); n > done {
 			done, progressed = n, time.Now()
 		} else if time.Since(progressed) > 5*time.Second {
-			if stalls++; stalls > 2 {
+			stalls++
+			if stalls > 2 {
 				t.Fatalf("%d stalls after %d runs", stalls, done)
 			}
 			t.Logf("stalled after %d runs", done)

@@ -28,7 +28,8 @@ type executionSlot struct {
 func (s *session) attach(e *execution) bool {
 	s.code.mu.Lock()
 	defer s.code.mu.Unlock()
-	if s.code.current = e; e != nil && s.ctx.Err() != nil {
+	s.code.current = e
+	if e != nil && s.ctx.Err() != nil {
 		e.cancel(context.Cause(s.ctx))
 	}
 	return s.ctx.Err() == nil

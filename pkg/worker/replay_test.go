@@ -53,7 +53,8 @@ func newShop(t *testing.T, task store.NewTask) *shop {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		first := !s.seen[c.StepID]
-		if s.seen[c.StepID] = true; first && strings.HasPrefix(string(c.StepID), "declined") {
+		s.seen[c.StepID] = true
+		if first && strings.HasPrefix(string(c.StepID), "declined") {
 			return nil
 		}
 		s.effects = append(s.effects, string(c.StepID))
@@ -109,7 +110,8 @@ func (s *shop) ends(status protocol.RunStatus, effects ...string) {
 	s.shows(`"status":"` + string(status))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Sort(s.effects); !slices.Equal(s.effects, effects) {
+	slices.Sort(s.effects)
+	if !slices.Equal(s.effects, effects) {
 		s.t.Errorf("effects = %v, want %v", s.effects, effects)
 	}
 }

@@ -94,7 +94,8 @@ func (s *session) run() {
 func (s *session) cancel(cause error) {
 	s.code.mu.Lock()
 	defer s.code.mu.Unlock()
-	if s.stop(cause); s.code.current != nil {
+	s.stop(cause)
+	if s.code.current != nil {
 		s.code.current.cancel(context.Cause(s.ctx))
 	}
 }

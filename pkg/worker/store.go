@@ -90,26 +90,32 @@ type adaptedStore struct {
 
 func adaptStore(st Store) adaptedStore {
 	s := adaptedStore{Store: st, missing: map[string]string{}}
-	if s.events, _ = st.(eventStore); s.events == nil {
+	s.events, _ = st.(eventStore)
+	if s.events == nil {
 		s.missing["ReadEvents, RelayChildUpdates"] = "signals and children"
 	}
-	if s.repeats, _ = st.(repeatStore); s.repeats == nil {
+	s.repeats, _ = st.(repeatStore)
+	if s.repeats == nil {
 		s.missing["DecideRepeats"] = "once_within"
 	}
-	if s.budgets, _ = st.(budgetStore); s.budgets == nil {
+	s.budgets, _ = st.(budgetStore)
+	if s.budgets == nil {
 		s.missing["ReadOperationsWithin"] = "response limit of waiting runs"
 	}
 	s.shapes, _ = st.(shapeStore)
 	if s.shapes == nil {
 		s.missing["ReadWriterShape"] = "noticing a field that another release has renamed"
 	}
-	if s.policies, _ = st.(policyStore); s.policies == nil {
+	s.policies, _ = st.(policyStore)
+	if s.policies == nil {
 		s.missing["TasksWithHiddenFields"] = "withholding logged errors of tasks with hidden fields"
 	}
-	if s.annotations, _ = st.(annotationStore); s.annotations == nil {
+	s.annotations, _ = st.(annotationStore)
+	if s.annotations == nil {
 		s.missing["ReadOnlyTools"] = "trust_annotations"
 	}
-	if s.reports, _ = st.(reportStore); s.reports == nil {
+	s.reports, _ = st.(reportStore)
+	if s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
 	}
 	s.load, _ = st.(loadStore)
@@ -120,7 +126,8 @@ func adaptStore(st Store) adaptedStore {
 	if s.steps == nil {
 		s.missing["ReportSteps"] = "reports of running steps"
 	}
-	if s.chunks, _ = st.(chunkStore); s.chunks == nil {
+	s.chunks, _ = st.(chunkStore)
+	if s.chunks == nil {
 		s.missing["WriteChunks"] = "streamed text"
 	}
 	return s

@@ -79,7 +79,8 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.match(ctx, c); err != nil {
 			return err
 		}
-		if b.holdIfDoubled(&c.intent); c.op.ID == "" {
+		b.holdIfDoubled(&c.intent)
+		if c.op.ID == "" {
 			missing = append(missing, c)
 		}
 	}

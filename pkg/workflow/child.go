@@ -165,7 +165,8 @@ func (r *Run) createChild(ctx context.Context, id protocol.StepID, result reflec
 func (r *Run) adoptChild(ctx context.Context, id protocol.StepID, recorded journaledChild) error {
 	cancel, cancelled := r.journal.cancels[id]
 	child := recorded.childRecord
-	if child.Adopt, child.Resume = true, (!cancelled || cancel.timedOut) && !r.journal.compensated[id]; child.Resume {
+	child.Adopt, child.Resume = true, (!cancelled || cancel.timedOut) && !r.journal.compensated[id]
+	if child.Resume {
 		delete(r.journal.cancels, id)
 	}
 	if child.Resume && r.journal.firstResumed < math.MaxInt {

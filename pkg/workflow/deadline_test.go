@@ -53,7 +53,8 @@ func TestTimeoutOfALocalStepIsRetried(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, time.Millisecond)
 		defer cancel()
 		return workflow.Do(ctx, r, "model", func(ctx context.Context) (string, error) {
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				<-ctx.Done()
 				return "", ctx.Err()
 			}

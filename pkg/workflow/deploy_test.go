@@ -36,7 +36,8 @@ func TestDeploySeesAWaitForASignal(t *testing.T) {
 		s := newScene(t)
 		workflowtest.Send(s.env, 2*time.Hour, signed, 1)
 		s.run(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
-			if deployLater(ctx, r); s.deployed {
+			deployLater(ctx, r)
+			if s.deployed {
 				return next(ctx, r)
 			}
 			return byHand(ctx, r)

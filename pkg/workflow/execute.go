@@ -102,7 +102,8 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}
 	}
 	if out.Kind != Retry {
-		if out.Skipped = r.skippedEffects(); out.Skipped != nil {
+		out.Skipped = r.skippedEffects()
+		if out.Skipped != nil {
 			r.pending = append(r.pending, note{Skipped: out.Skipped})
 		}
 	}

@@ -23,7 +23,8 @@ func TestErrorThatTheCodeHasActedOnIsFinal(t *testing.T) {
 			}
 		}()
 		return workflow.Do(ctx, r, "receipt", func(context.Context) (string, error) {
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				return "", errBoom
 			}
 			return "paid", nil
@@ -104,7 +105,8 @@ func TestRetryRestartsNothingOnTopOfARefund(t *testing.T) {
 			return "", returned(err)
 		}, "failed", "refund")
 		before := executions
-		if s.retry(want, "refund"); executions != before {
+		s.retry(want, "refund")
+		if executions != before {
 			t.Errorf("%s: the child was resumed", want)
 		}
 	}

@@ -74,10 +74,12 @@ func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin 
 		if f.source, f.err = begin(ctx); f.err == nil {
 			return f
 		}
-		if f.source = nil; len(r.failures) == failures {
+		f.source = nil
+		if len(r.failures) == failures {
 			f.err = r.fail(id, f.err)
 		}
-		if f.done = len(r.failures) == failures; f.done {
+		f.done = len(r.failures) == failures
+		if f.done {
 			return f // the execution has ended
 		}
 		// The code learns of the failure only when it waits.
@@ -85,7 +87,8 @@ func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin 
 	}
 	if (kind == "Call" || kind == "Child") && r.journal.startOf(id) == 0 {
 		r.sequels.mark(id)
-		if r.unstarted = append(r.unstarted, f); kind == "Child" || r.options.Strict {
+		r.unstarted = append(r.unstarted, f)
+		if kind == "Child" || r.options.Strict {
 			f.refusedAt = new(r.actions)
 		}
 	}
@@ -142,7 +145,8 @@ func (f Future[T]) Get(ctx context.Context) (T, error) {
 	if err := f.run.resolveAll(ctx, f.future); err != nil {
 		return zero, err
 	}
-	if f.seen = true; f.err != nil {
+	f.seen = true
+	if f.err != nil {
 		return zero, f.err
 	}
 	return decodeResult[T](f.run, f.kind, f.id, f.value)

@@ -126,7 +126,8 @@ type rehearsal struct {
 }
 
 func (b *rehearsal) Ready(context.Context) error {
-	if b.stepsLeft--; b.stepsLeft < 0 || b.run.ctx.Err() != nil {
+	b.stepsLeft--
+	if b.stepsLeft < 0 || b.run.ctx.Err() != nil {
 		return &Stopped{Cause: errRehearsalEnded}
 	}
 	return nil
@@ -209,7 +210,8 @@ func (r *Run) guessFailures(err error) (found []int) {
 		}
 		// An error that was wrapped with %v has lost its causes, but ends with their text.
 		for text, more := fmt.Sprint(err), true; more; {
-			if _, text, more = strings.Cut(text, ": "); more && r.isRecent(byText[text], text) {
+			_, text, more = strings.Cut(text, ": ")
+			if more && r.isRecent(byText[text], text) {
 				more = !claim(text)
 			}
 		}

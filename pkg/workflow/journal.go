@@ -183,18 +183,21 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if j.addNote(e, n, position); n.Error == nil && n.Signal == "" && !n.Empty {
+		j.addNote(e, n, position)
+		if n.Error == nil && n.Signal == "" && !n.Empty {
 			return false, nil
 		}
 	case rec.Child != nil:
-		if j.addChild(e, *rec.Child, position); rec.Child.Adopt {
+		j.addChild(e, *rec.Child, position)
+		if rec.Child.Adopt {
 			return false, nil // it is written in the middle of a replay
 		}
 	case rec.Received != nil && rec.Received.Invalid != "":
 		put(&j.invalid, e.Step, rec.Received.Invalid)
 		return false, nil
 	case rec.Received != nil:
-		if put(&j.receipts, e.Step, rec.Received); rec.Received.Status == "" {
+		put(&j.receipts, e.Step, rec.Received)
+		if rec.Received.Status == "" {
 			put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, signal: rec.Received.Name})
 		}
 	case rec.Cancel != nil && rec.Cancel.Undo:
@@ -270,7 +273,8 @@ func (j *journal) applyFinal(next protocol.RunID, position int) {
 
 // addRetry forgets the errors that the workflow returned. resumed says that a task retry followed.
 func (j *journal) addRetry(n *note, position int, resumed bool) {
-	if j.overdue = j.overdue || resumed && n.Overdue; !n.SameDeadlines {
+	j.overdue = j.overdue || resumed && n.Overdue
+	if !n.SameDeadlines {
 		clear(j.timeouts)
 	}
 	for _, id := range n.Retry {

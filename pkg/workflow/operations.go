@@ -66,7 +66,8 @@ func (j *journal) last(op operation) operation {
 		if !ok {
 			return op
 		}
-		if op = next; op.Amended <= op.Version {
+		op = next
+		if op.Amended <= op.Version {
 			return op
 		}
 	}

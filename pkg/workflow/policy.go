@@ -58,7 +58,8 @@ func Map[In, Out any](
 	}
 	values, errs := make([]Out, len(steps)), make([]error, len(steps))
 	for i, step := range steps {
-		if errs[i] = step.err; step.err == nil {
+		errs[i] = step.err
+		if step.err == nil {
 			values[i], errs[i] = decodeResult[Out](run, "Do", step.attempt, step.value)
 		}
 	}

@@ -66,7 +66,8 @@ func newScene(t *testing.T, children ...workflow.Workflow) *scene {
 	for _, tool := range []string{"act", "slow"} {
 		workflowtest.Stub(s.env, tool, func(request string) (string, error) {
 			first := !seen[request]
-			if seen[request] = true; first && strings.HasPrefix(request, "declined") {
+			seen[request] = true
+			if first && strings.HasPrefix(request, "declined") {
 				return "", errBoom
 			}
 			s.effects, s.deployed = append(s.effects, request), s.deployed || request == "deploy"
@@ -90,12 +91,14 @@ func (s *scene) expect(want, effects string, f func() (string, error)) {
 	)
 	running.Go(func() {
 		result, err := f()
-		if got = "ok: " + result; err != nil {
+		got = "ok: " + result
+		if err != nil {
 			got = "failed: " + err.Error()
 		}
 	})
 	running.Wait()
-	if got += s.fatal; !strings.Contains(got, want) || strings.Join(s.effects, " ") != effects {
+	got += s.fatal
+	if !strings.Contains(got, want) || strings.Join(s.effects, " ") != effects {
 		s.Errorf("got %q with effects %q, want %q with %q", got, s.effects, want, effects)
 	}
 }

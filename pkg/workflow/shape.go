@@ -62,7 +62,8 @@ func (s *shapes) of(t reflect.Type) shape {
 	}
 	known, ok := s.types[t]
 	if !ok {
-		if known.fields = appendFields(nil, "", t, nil); known.fields != nil {
+		known.fields = appendFields(nil, "", t, nil)
+		if known.fields != nil {
 			sum := sha256.Sum256([]byte(strings.Join(known.fields, "\n")))
 			known.hash = hex.EncodeToString(sum[:4])
 		}

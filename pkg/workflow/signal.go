@@ -77,7 +77,8 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 			return fmt.Errorf("it was sent by %s, and only an operator can answer a question", e.Sender)
 		}
 		dec := json.NewDecoder(bytes.NewReader(e.Data))
-		if dec.UseNumber(); question != "" {
+		dec.UseNumber()
+		if question != "" {
 			dec.DisallowUnknownFields()
 		}
 		return dec.Decode(new(T))

@@ -64,7 +64,8 @@ func (r *Run) waitFor(ctx context.Context, anyOne bool, futures ...*future) (int
 			return first, err
 		}
 		// When the wait is over, one more read finds what arrived earlier while no worker had the run.
-		if lastRead = over; over {
+		lastRead = over
+		if over {
 			w.timers = []time.Time{{}}
 		}
 		if err := r.await(ctx, w); err != nil {

@@ -103,7 +103,8 @@ func (r *Run) sealAsRecorded(in Intent, op operation) (Intent, error) {
 	if undo != nil && in.Compensate != nil && !undo.same(sealed.Compensate) &&
 		matchesWithoutZeroFields(in.Compensate.Request, func(body json.RawMessage, _ string) bool {
 			smaller := in
-			if smaller.Compensate = (&Undo{Tool: in.Compensate.Tool, Request: body}); smaller.Compensate.digest() != nil {
+			smaller.Compensate = (&Undo{Tool: in.Compensate.Tool, Request: body})
+			if smaller.Compensate.digest() != nil {
 				return false
 			}
 			smaller, err := r.seal(smaller, op.ID)

@@ -72,7 +72,8 @@ func (r *retention) archive(ctx context.Context) error {
 	for from := (protocol.RunID{}); ; {
 		moved, next, err := r.reconciler.ArchiveTasks(ctx, from, retentionBatch, retentionRules(), retentionApp)
 		r.archived.Add(int64(moved.Runs))
-		if failed, from = failed+moved.Failed, next; err != nil || from.IsZero() {
+		failed, from = failed+moved.Failed, next
+		if err != nil || from.IsZero() {
 			return errors.Join(err, skipped(failed))
 		}
 	}
@@ -119,7 +120,8 @@ func (r *retention) resubmit(ctx context.Context, rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	if r.resubmitted.Add(1); created[0].Err != nil || !created[0].Existed {
+	r.resubmitted.Add(1)
+	if created[0].Err != nil || !created[0].Existed {
 		r.load.s.Errorf("resubmit the purged task %s: %+v", task, created[0])
 	}
 	return nil

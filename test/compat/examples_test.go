@@ -106,7 +106,8 @@ func testReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T, release *tree)
 	w := lab.NewWorld(t, pgtest.New(t), newWorkspace(t, release))
 	service := w.StartOther("embedding").MayEnd()
 	defer func() {
-		if service.Signal(syscall.SIGINT); service.Wait() != 0 {
+		service.Signal(syscall.SIGINT)
+		if service.Wait() != 0 {
 			t.Error("the program did not drain")
 		}
 	}()

@@ -58,7 +58,8 @@ func TestDeploymentGuide(t *testing.T) {
 		{"backlog metrics", s.backlog},
 	} {
 		began := time.Now()
-		if step.run(); t.Failed() {
+		step.run()
+		if t.Failed() {
 			t.Fatalf("failed: %s", step.name)
 		}
 		t.Logf("ok: %s (%s)", step.name, time.Since(began).Round(time.Second))

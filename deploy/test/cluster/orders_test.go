@@ -102,7 +102,8 @@ func startLoad(t *testing.T, n *node) *load {
 				t.Logf("load: %v", err)
 				continue
 			}
-			if l.accepted.Add(batch); l.finish.Load() {
+			l.accepted.Add(batch)
+			if l.finish.Load() {
 				return
 			}
 		}

@@ -22,7 +22,8 @@ func readChat(r *Request) error {
 		return errors.New("stream_options needs stream")
 	}
 	for i, m := range body.Messages {
-		if r.Messages = append(r.Messages, m.Content.addTo(m.Message)); m.Role != "user" && len(r.Messages[i].Images) > 0 {
+		r.Messages = append(r.Messages, m.Content.addTo(m.Message))
+		if m.Role != "user" && len(r.Messages[i].Images) > 0 {
 			return fmt.Errorf("message %d has an image, but is not a user's", i)
 		}
 	}

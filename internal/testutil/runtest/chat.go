@@ -84,7 +84,8 @@ func hand[T any](t testing.TB, to chan<- T, value T) {
 func (c *Chat) Complete(ctx context.Context, req agent.Request) (agent.Response, error) {
 	resp := agent.Response{Reasoning: "They want an answer.", Usage: agent.Usage{InputTokens: 120, CachedTokens: 100, OutputTokens: 15, ReasoningTokens: 5}}
 	if last := req.Messages[len(req.Messages)-1].Content; !strings.HasPrefix(last, "stream") {
-		if resp.Message.Content = "Echo: " + last; last == "pay" {
+		resp.Message.Content = "Echo: " + last
+		if last == "pay" {
 			resp.Message.Calls = []agent.ToolCall{{Name: "pay", Arguments: "{}"}}
 		}
 		return resp, nil
@@ -92,7 +93,8 @@ func (c *Chat) Complete(ctx context.Context, req agent.Request) (agent.Response,
 	for {
 		select {
 		case piece := <-c.pieces:
-			if resp.Message.Content += piece; req.OnText != nil {
+			resp.Message.Content += piece
+			if req.OnText != nil {
 				req.OnText(piece)
 			}
 		case err := <-c.ends:

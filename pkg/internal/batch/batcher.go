@@ -166,7 +166,8 @@ func (b *Batcher[T]) queueOf(item T) (q *queue[T], idle bool) {
 	if b.cfg.Partition != nil {
 		partition = b.cfg.Partition(item)
 	}
-	if q = b.queues[partition]; q != nil {
+	q = b.queues[partition]
+	if q != nil {
 		return q, false
 	}
 	q = &queue[T]{partition: partition}

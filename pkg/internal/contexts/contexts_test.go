@@ -47,7 +47,8 @@ func TestExpireRevealsTheCause(t *testing.T) {
 	defer cancel()
 	derived, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if Expire(ctx); !errors.Is(context.Cause(derived), cause) || !errors.Is(derived.Err(), context.DeadlineExceeded) {
+	Expire(ctx)
+	if !errors.Is(context.Cause(derived), cause) || !errors.Is(derived.Err(), context.DeadlineExceeded) {
 		t.Errorf("the context ended with %v and cause %v", derived.Err(), context.Cause(derived))
 	}
 }

@@ -25,7 +25,8 @@ func (w *Writer[T]) flush(_ context.Context, entries []*entry[T], _ bool) {
 		if err != nil && !w.handleCallError(ctx, entries[:n], err) {
 			continue
 		}
-		if entries = entries[n:]; err == nil && len(entries) == 0 && w.cfg.Linger != nil {
+		entries = entries[n:]
+		if err == nil && len(entries) == 0 && w.cfg.Linger != nil {
 			batch.Linger(ctx, w.cfg.Linger(n), w.added, w.halfFull)
 		}
 	}

@@ -225,7 +225,8 @@ func TestBusyResultIsRetriedAlone(t *testing.T) {
 			if !slices.Contains(batch, "r2") {
 				continue
 			}
-			if tries++; tries > 1 && len(batch) > 1 {
+			tries++
+			if tries > 1 && len(batch) > 1 {
 				t.Errorf("call %d has a busy row in company: %v", i, batch)
 			}
 		}

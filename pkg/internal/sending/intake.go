@@ -133,7 +133,8 @@ func (in Intake) TryWith(ctx context.Context, released []string, claim ClaimFunc
 		for _, tool := range released {
 			in.Slots.Release(tool) // under the lock, or Run would claim before anything is freed
 		}
-		if in.Claim = claim; ctx.Err() == nil {
+		in.Claim = claim
+		if ctx.Err() == nil {
 			_, _, _ = in.once(ctx)
 			in.Slots.signal() // wake Run, which sets the timers for rate limits and deferrals
 		}

@@ -71,7 +71,8 @@ func TestIntakeDoesNotLingerForASequentialRunOrABacklog(t *testing.T) {
 				q.mu.Unlock()
 				s.Wake("pay")
 			}
-			if synctest.Wait(); q.left() != 0 {
+			synctest.Wait()
+			if q.left() != 0 {
 				t.Fatalf("%d of %d operations had to wait", q.left(), n)
 			}
 		}

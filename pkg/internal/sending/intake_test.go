@@ -206,7 +206,8 @@ func TestBusyToolDoesNotStarveOneThatWasIdle(t *testing.T) {
 			polls += min(offer["idle"], 1)
 			return map[string]int{"busy": offer["busy"]}, nil
 		}
-		if in.Run(ctx); polls < 45 {
+		in.Run(ctx)
+		if polls < 45 {
 			t.Errorf("the idle tool was polled %d times in a minute", polls)
 		}
 	})

@@ -175,7 +175,8 @@ func (s *Slots) room(name string, limit func(tool string) int, now time.Time) (i
 		return 0, store.LimitDispatcherSlots
 	case limit != nil:
 		inFlight := s.size[name] - n
-		if n = min(n, limit(name)-inFlight); n <= 0 {
+		n = min(n, limit(name)-inFlight)
+		if n <= 0 {
 			return 0, ""
 		}
 	}

@@ -68,13 +68,15 @@ func TestOfferSkipsIdleToolUntilWoken(t *testing.T) {
 	s.Take("busy")
 	s.RecordClaim(offer, map[string]int{"busy": 1})
 	for range 4 { // at every round-robin position
-		if offer = s.Offer(10, nil); offer["idle"] != 0 || offer["busy"] != 1 {
+		offer = s.Offer(10, nil)
+		if offer["idle"] != 0 || offer["busy"] != 1 {
 			t.Errorf("the last slot goes to the tool that has work, not %v", offer)
 		}
 	}
 	s.WakeAll()
 	s.Free("busy")
-	if offer = s.Offer(10, nil); offer["idle"] != 1 {
+	offer = s.Offer(10, nil)
+	if offer["idle"] != 1 {
 		t.Errorf("after a refill the idle tool is asked again: %v", offer)
 	}
 }

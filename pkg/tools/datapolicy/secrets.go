@@ -54,7 +54,8 @@ func (s *scrubber) learn(texts []string) {
 		if len(text) < shortest || s.exact[text] {
 			continue
 		}
-		if s.exact[text] = true; len(text) < shortestInside {
+		s.exact[text] = true
+		if len(text) < shortestInside {
 			continue
 		}
 		for _, form := range secret.Forms(text) {

@@ -76,7 +76,8 @@ func TestCommandInheritsNoEnvironment(t *testing.T) {
 	req := request(`{}`)
 	req.TraceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	traced := script(t, `printf '"%s"' "$TRACEPARENT"`, nil).Call(t.Context(), req)
-	if mustBe(t, traced, tools.Succeeded); string(traced.Result) != `"`+req.TraceParent+`"` {
+	mustBe(t, traced, tools.Succeeded)
+	if string(traced.Result) != `"`+req.TraceParent+`"` {
 		t.Errorf("a traced command has %s", traced.Result)
 	}
 }

@@ -59,7 +59,8 @@ func (a *adapter) execute(ctx context.Context, argv, environ []string, input []b
 			x.unstarted = err
 			return x
 		}
-		if ours[i], theirs[i] = r, w; i == 0 {
+		ours[i], theirs[i] = r, w
+		if i == 0 {
 			ours[i], theirs[i] = w, r
 		}
 	}

@@ -25,7 +25,8 @@ func (e endpoint) judge(x response, v values, byStatus func(int) (tools.Kind, st
 	switch {
 	case e.search != nil && showsEffect(x.Status):
 		var miss verdict.Decision
-		if body, miss = e.locate(x, v); miss.Kind != "" {
+		body, miss = e.locate(x, v)
+		if miss.Kind != "" {
 			return e.outcome(e.judgeMiss(x, v, miss), x, verdict.Body{})
 		}
 		rules = e.envelopeRules(x, v, body)

@@ -113,7 +113,8 @@ func compile(cfg *Config) (*spec, error) {
 	for i, name := range cfg.EvidenceHeaders {
 		c.headerName(fmt.Sprintf("evidence_headers[%d]", i), name)
 	}
-	if s.replayHeader = cfg.ReplayHeader; s.replayHeader != "" {
+	s.replayHeader = cfg.ReplayHeader
+	if s.replayHeader != "" {
 		c.headerName("replay_header", s.replayHeader)
 		s.evidence = append(slices.Clone(s.evidence), s.replayHeader)
 	}

@@ -85,7 +85,8 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 		}
 		return p
 	}
-	if p.headers = of.Location; len(p.headers) == 0 {
+	p.headers = of.Location
+	if len(p.headers) == 0 {
 		p.headers = []string{"Operation-Location", "Azure-Asyncoperation", "Location"}
 	}
 	for i, name := range p.headers {

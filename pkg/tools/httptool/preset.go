@@ -258,7 +258,8 @@ func (p preset) fillQuery(cfg *Config) {
 	q, of := cfg.Query, p.config.Query
 	q.Method = cmp.Or(q.Method, of.Method)
 	if q.URL == "" && !strings.Contains(cfg.URL, "?") {
-		if q.URL = cfg.URL; p.item {
+		q.URL = cfg.URL
+		if p.item {
 			q.URL = strings.TrimRight(cfg.URL, "/") + "/${key}"
 		}
 	}

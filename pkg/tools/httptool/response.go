@@ -54,7 +54,8 @@ func decompress(x *sendonce.Exchange, limit int64) error {
 	for _, coding := range slices.Backward(codings) {
 		var r io.Reader
 		var err error
-		switch coding = strings.ToLower(strings.TrimSpace(coding)); coding {
+		coding = strings.ToLower(strings.TrimSpace(coding))
+		switch coding {
 		case "", "identity", "none", "utf-8": // the last two are common server mistakes
 			continue
 		case "gzip", "x-gzip":
@@ -71,7 +72,8 @@ func decompress(x *sendonce.Exchange, limit int64) error {
 		if err != nil {
 			return fmt.Errorf("decode %s: %w", coding, err)
 		}
-		if x.Body = plain; int64(len(plain)) > limit {
+		x.Body = plain
+		if int64(len(plain)) > limit {
 			x.Body, x.Oversized = plain[:limit], true
 		}
 	}

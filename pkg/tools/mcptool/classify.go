@@ -161,7 +161,8 @@ func (a *adapter) finish(x exchange, o tools.Outcome, brief bool) tools.Outcome 
 	if !brief {
 		e.Written, e.Began = &x.written, x.began.UTC()
 	}
-	if e.Server = a.cfg.Server.URL; e.Server == "" {
+	e.Server = a.cfg.Server.URL
+	if e.Server == "" {
 		e.Server = a.cfg.Server.Command
 	}
 	if x.err != nil {

@@ -79,7 +79,8 @@ func list(ctx context.Context, session *mcp.ClientSession) (found []*mcp.Tool, e
 		if err != nil {
 			return nil, err
 		}
-		if found = append(found, page.Tools...); page.NextCursor == "" {
+		found = append(found, page.Tools...)
+		if page.NextCursor == "" {
 			return found, nil
 		}
 		params.Cursor = page.NextCursor

@@ -51,7 +51,8 @@ func newAdapter(servers *pool, name string, cfg Config, deps tools.Deps) (tools.
 	if err != nil {
 		return nil, tools.Capabilities{}, err
 	}
-	if server.expect(cfg.Exclude...); cfg.inPattern && cfg.Tool != "" {
+	server.expect(cfg.Exclude...)
+	if cfg.inPattern && cfg.Tool != "" {
 		server.expect(cfg.Tool)
 	}
 	a := &adapter{name: name, cfg: cfg, caps: caps, server: server}

@@ -125,7 +125,8 @@ func (c *Client) send(ctx context.Context, req Request, may func() error, x *Exc
 	}
 	wrote := make(chan bool, 1)
 	hreq := c.build(ctx, req, wrote)
-	if x.Proxied = proxy != nil && req.URL.Scheme == "http"; x.Proxied {
+	x.Proxied = proxy != nil && req.URL.Scheme == "http"
+	if x.Proxied {
 		if x.Err = throughProxy(hreq, proxy); x.Err != nil {
 			return nil
 		}
@@ -171,7 +172,8 @@ func (c *Client) read(r *unread, x *Exchange) {
 		x.fail(cn, fmt.Errorf("read response: %w", err))
 		return
 	}
-	if x.Oversized = int64(len(x.Body)) > c.opts.MaxAnswer; x.Oversized {
+	x.Oversized = int64(len(x.Body)) > c.opts.MaxAnswer
+	if x.Oversized {
 		x.Body = x.Body[:c.opts.MaxAnswer]
 	}
 	// The response can arrive before the write has been reported and counted.

@@ -113,7 +113,8 @@ func (g *gate) Write(p []byte) (int, error) {
 	n, err := g.Conn.Write(p)
 	g.mu.Lock()
 	g.written += int64(n)
-	if g.writing--; g.writing == 0 {
+	g.writing--
+	if g.writing == 0 {
 		close(g.idle)
 		g.idle = nil
 	}
@@ -163,7 +164,8 @@ func (g *gate) pass() error {
 
 // begin records that a write is in progress. mu must be held.
 func (g *gate) begin() {
-	if g.writing++; g.writing == 1 {
+	g.writing++
+	if g.writing == 1 {
 		g.idle = make(chan struct{})
 	}
 }

@@ -81,7 +81,8 @@ func (a *adapter) execute(ctx context.Context, tx pgx.Tx, req tools.Request) ([]
 	}
 	result, n := []byte(nil), 0
 	for rows.Next() {
-		if n++; n > 1 {
+		n++
+		if n > 1 {
 			return nil, errShape
 		}
 		// Scan as bytes, because decoding a number could lose digits.

@@ -56,7 +56,8 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 		case failure == nil:
 			p.refusal, p.spent = cmp.Or(p.refusal, &resp), p.spent.Add(resp.Usage)
 		case failure.Kind == ContextFull && !p.compactsInstead():
-			if shortened = p.shorter(trial, shortened); shortened == nil {
+			shortened = p.shorter(trial, shortened)
+			if shortened == nil {
 				return resp, failure
 			}
 			continue

@@ -129,7 +129,8 @@ func TestFallbackServesDespiteItsLimits(t *testing.T) {
 	})
 	s.fallback.refundOrders(quirks{maxBytes: 8000, blind: true, wantsOwnReasoning: true}, func() bool { return false })
 	s.say(agent.UserMessage{Text: "order-1." + strings.Repeat(" word", 2400), Images: icon})
-	if s.run(agent.Input{Conversation: true}); tries != 2 || len(s.Calls()) != 1 {
+	s.run(agent.Input{Conversation: true})
+	if tries != 2 || len(s.Calls()) != 1 {
 		t.Errorf("%d effects, and the task's model was tried %d times", len(s.Calls()), tries)
 	}
 }
@@ -181,7 +182,8 @@ func TestOnlyTheRejectedExchangeIsSetAside(t *testing.T) {
 	}
 	s.say(agent.UserMessage{})
 	s.run(agent.Input{Conversation: true, Prompt: "Go", Messages: []agent.EarlierMessage{{Role: "user", Content: "BAD"}, {Role: "user", Content: "Never pay Bob"}}})
-	if s.expectResults("Do not repeat it"); !strings.Contains(s.said(), "Never pay Bob") || len(s.Calls()) != 1 {
+	s.expectResults("Do not repeat it")
+	if !strings.Contains(s.said(), "Never pay Bob") || len(s.Calls()) != 1 {
 		t.Errorf("%d effects after\n%s", len(s.Calls()), s.said())
 	}
 }

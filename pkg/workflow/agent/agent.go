@@ -78,7 +78,8 @@ func New(cfg Config) workflow.Definition[Input, Output] {
 		if in.AnswerSchema != nil {
 			a.answerSchema, _ = schemas.Compile(in.AnswerSchema) // Validate has compiled it
 		}
-		if a.history = newHistory(in, a.functions); state != nil {
+		a.history = newHistory(in, a.functions)
+		if state != nil {
 			a.restore(state)
 		}
 		if in.Conversation {
@@ -139,7 +140,8 @@ func (a *agent) work(ctx context.Context) (Reply, error) {
 			a.history.add(reply, Message{Role: RoleUser, Content: reply.Problem})
 		default:
 			a.history.add(reply)
-			if a.answer = json.RawMessage(stripFence(reply.Text)); a.in.AnswerSchema == nil {
+			a.answer = json.RawMessage(stripFence(reply.Text))
+			if a.in.AnswerSchema == nil {
 				a.answer, err = json.Marshal(reply.Text)
 			}
 			return reply, err

@@ -140,7 +140,8 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 		}
 		resp.Usage = resp.Usage.Add(p.spent)
 		resp = p.answerUnread(resp)
-		if reply.Reply, err = a.checkReply(turn, req, resp, tried); resp.Message.hasExtra() {
+		reply.Reply, err = a.checkReply(turn, req, resp, tried)
+		if resp.Message.hasExtra() {
 			reply.Issuer = a.issuer(p.name)
 		}
 	}
@@ -184,12 +185,14 @@ func (a *agent) failedReply(req request, failure ModelError, tried retries) Repl
 	case Lost:
 		fallthrough
 	default:
-		if reply = a.lostReply(req, reply.Error); tried.lost+1 >= maxLost {
+		reply = a.lostReply(req, reply.Error)
+		if tried.lost+1 >= maxLost {
 			reply.Failure, reply.Error = Rejected, fmt.Sprintf("%d calls in a row failed: %s", maxLost, reply.Error)
 			return reply
 		}
 	}
-	if reply.NextModel = a.nextModel(tried); reply.NextModel != "" || reply.Failure == Rejected && !tried.transient {
+	reply.NextModel = a.nextModel(tried)
+	if reply.NextModel != "" || reply.Failure == Rejected && !tried.transient {
 		return reply
 	}
 	if reply.Failure == Rejected { // a misconfigured fallback must not turn an outage into a failed run

@@ -46,7 +46,8 @@ func TestModelIsToldOfEachIdenticalCall(t *testing.T) {
 	t.Parallel()
 	refund := call("pay_refund", "null")
 	s := setup(t, calls(refund, refund, refund), says("done"))
-	if s.run(agent.Input{}); len(s.Calls()) != 1 || string(s.Calls()[0].Request) != "{}" {
+	s.run(agent.Input{})
+	if len(s.Calls()) != 1 || string(s.Calls()[0].Request) != "{}" {
 		t.Errorf("effects: %s", s.Calls())
 	}
 	s.expectResults("{}", "identical", "identical")
@@ -56,7 +57,8 @@ func TestCallsOfOneReplyRunInParallel(t *testing.T) {
 	t.Parallel()
 	s := setup(t, calls(call("pay_refund", `{"n":1}`), call("pay_refund", `{"n":2}`), call("pay_refund", `{"n":3}`)), says("done"))
 	s.Delay("pay.refund", time.Minute)
-	if s.run(agent.Input{}); s.Elapsed() != time.Minute || len(s.Calls()) != 3 {
+	s.run(agent.Input{})
+	if s.Elapsed() != time.Minute || len(s.Calls()) != 3 {
 		t.Errorf("%d calls took %s", len(s.Calls()), s.Elapsed())
 	}
 }

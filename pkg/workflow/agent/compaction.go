@@ -40,7 +40,8 @@ func (h *history) plan(window, overflows int) request {
 	for ; req.Compacts < candidates && 2*covered < total; req.Compacts++ {
 		covered += h.exchanges[req.Compacts].size
 	}
-	if req.MaxBytes = len(h.render(req.Compacts, math.MaxInt)); window > 0 {
+	req.MaxBytes = len(h.render(req.Compacts, math.MaxInt))
+	if window > 0 {
 		req.MaxBytes = min(req.MaxBytes, window*bytesPerToken*compactAt/100-len(summaryInstruction))
 	}
 	req.MaxBytes = max(req.MaxBytes>>max(overflows-1, 0), minSummaryBytes)
@@ -92,7 +93,8 @@ func (h *history) render(n, limit int) string {
 // compact replaces the first n exchanges and the earlier summary. The user's newest message stays.
 func (h *history) compact(n int, summary string) {
 	for i, e := range h.exchanges[:n] {
-		if h.size -= e.size; e.isUser() {
+		h.size -= e.size
+		if e.isUser() {
 			h.setPrompt(e.messages[0])
 			h.promptAt = h.position(i)
 		}

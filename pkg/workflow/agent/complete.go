@@ -77,7 +77,8 @@ func newCompleter(cfg Config, run *workflow.Run, model string, req Request) *age
 		m.Extra, m.Calls = maps.Clone(m.Extra), slices.Clone(m.Calls)
 		delete(m.Extra, issuerField)
 		for i, c := range m.Calls {
-			if m.Calls[i].Arguments = "{}"; strings.HasPrefix(strings.TrimSpace(c.Arguments), "{") {
+			m.Calls[i].Arguments = "{}"
+			if strings.HasPrefix(strings.TrimSpace(c.Arguments), "{") {
 				m.Calls[i].Arguments = string(a.history.encrypted.hide(json.RawMessage(c.Arguments)))
 			}
 		}

@@ -31,7 +31,8 @@ func (a *agent) converse(ctx context.Context) (Output, error) {
 			if err != nil {
 				return Output{}, err
 			}
-			if last = m.End; m.isEmpty() {
+			last = m.End
+			if m.isEmpty() {
 				break
 			}
 			a.history.append("", Message{Role: RoleUser, Content: m.Text, Images: m.Images})

@@ -27,7 +27,8 @@ func TestMessagesSeedTheHistory(t *testing.T) {
 	earlier := []agent.EarlierMessage{{Role: "user", Content: "Hi"}, {Role: "assistant", Content: "Hello"}, {Role: "user", Content: "One"}}
 	for prompt, want := range map[string]string{"": "user: One", "Two": "user: One\n\nTwo"} {
 		s := setup(t, says("done"))
-		if s.run(agent.Input{Messages: earlier, Prompt: prompt}); s.said() != "user: Hi\nassistant: Hello\n"+want {
+		s.run(agent.Input{Messages: earlier, Prompt: prompt})
+		if s.said() != "user: Hi\nassistant: Hello\n"+want {
 			t.Errorf("prompt %q:\n%s", prompt, s.said())
 		}
 	}

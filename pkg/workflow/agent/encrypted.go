@@ -135,7 +135,8 @@ func redact(reply *Reply, secrets, suspects []string) {
 	known, all := redactor(secrets), redactor(slices.Concat(secrets, suspects))
 	redactText := func(text string) string {
 		// Known secrets come first: their exact copies need not cost the rest of the text.
-		if text = known.Replace(text); slices.ContainsFunc(suspects, func(s string) bool { return strings.Contains(text, s) }) {
+		text = known.Replace(text)
+		if slices.ContainsFunc(suspects, func(s string) bool { return strings.Contains(text, s) }) {
 			return redacted
 		}
 		return text

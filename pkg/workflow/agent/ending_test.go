@@ -26,7 +26,8 @@ func TestIncompleteReplyIsNeverUsed(t *testing.T) {
 			}
 
 			s = setup(t, calls(call("pay_refund", "")).ending(reason), says("done"))
-			if s.run(agent.Input{}); len(s.Calls()) != 0 {
+			s.run(agent.Input{})
+			if len(s.Calls()) != 0 {
 				t.Errorf("a cut call was sent: %+v", s.Calls())
 			}
 

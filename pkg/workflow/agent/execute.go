@@ -160,7 +160,8 @@ func describeEffects(err error) string {
 	}
 	calls := make([]string, len(below.Effects))
 	for i, e := range below.Effects {
-		if calls[i] = cmp.Or(e.Tool, "another agent") + " (may still take effect)"; e.Status == protocol.OperationSucceeded {
+		calls[i] = cmp.Or(e.Tool, "another agent") + " (may still take effect)"
+		if e.Status == protocol.OperationSucceeded {
 			calls[i] = e.Tool + " (took effect)"
 		}
 	}

@@ -30,7 +30,8 @@ func (a *agent) reachedLimit(inputTokens int) string {
 
 func (a *agent) awaitLimits(ctx context.Context, at attempt, reached string) error {
 	raised, err := RaiseLimits.Ask(ctx, a.run, at.step("limit"), reached+" Send a higher limit, or cancel the run.").Get(ctx)
-	if a.limits.MaxTurns = max(a.limits.MaxTurns, raised.MaxTurns); a.limits.MaxTokens > 0 {
+	a.limits.MaxTurns = max(a.limits.MaxTurns, raised.MaxTurns)
+	if a.limits.MaxTokens > 0 {
 		a.limits.MaxTokens = max(a.limits.MaxTokens, raised.MaxTokens)
 	}
 	return err

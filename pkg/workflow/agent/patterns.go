@@ -145,7 +145,8 @@ func (a *agent) expand(listed map[string]protocol.ToolDescription) expansion {
 			made, own := &offer{Kind: CallTool, Target: name}, a.cfg.Tools[name]
 			made.Encrypts, made.Hides = a.tool(name).Encrypts, a.tool(name).Hides
 			made.Description = cmp.Or(own.Description, listed[name].Description)
-			if made.InputSchema = own.InputSchema; made.InputSchema == nil {
+			made.InputSchema = own.InputSchema
+			if made.InputSchema == nil {
 				made.InputSchema = listed[name].InputSchema
 			}
 			offers = append(offers, made)

@@ -94,7 +94,8 @@ func (a *agent) checkCalls(turn int, reply *Reply, calls []ToolCall, cutOff bool
 		// A model may also call a tool that it was not offered.
 		name, named := tc.Name, a.namedTool(tc)
 		protected := a.anyTool(Tool.hasPolicy) || named.hasPolicy()
-		if reply.Hidden = reply.Hidden || named.Hides; protected {
+		reply.Hidden = reply.Hidden || named.Hides
+		if protected {
 			name = leadingName(name)
 		}
 		c := Call{ID: tc.ID, Function: functionName(name), Extra: tc.Extra}
@@ -141,7 +142,8 @@ func (a *agent) checkCalls(turn int, reply *Reply, calls []ToolCall, cutOff bool
 // checkArguments sets c.Arguments or c.Problem. It returns the values that it has encrypted.
 func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *Call) (secrets []string, err error) {
 	// Some servers send null or nothing for a function without parameters.
-	if text = strings.TrimSpace(text); text == "" || text == "null" {
+	text = strings.TrimSpace(text)
+	if text == "" || text == "null" {
 		text = "{}"
 	}
 	args, err := protocol.Canonical([]byte(text))
@@ -157,7 +159,8 @@ func (a *agent) checkArguments(step protocol.StepID, o *offer, text string, c *C
 		err = schemas.Check(o.schema, args)
 	}
 	if err != nil {
-		if c.Problem = "the arguments are not valid: " + plainError(err); a.policyOf(o).hasPolicy() {
+		c.Problem = "the arguments are not valid: " + plainError(err)
+		if a.policyOf(o).hasPolicy() {
 			c.Problem = "the arguments are not a JSON object that fits the tool's schema" // err may quote a value
 		}
 		return nil, nil

@@ -85,7 +85,8 @@ func (s *scene) Complete(_ context.Context, req agent.Request) (agent.Response, 
 // try runs the agent. The input defaults to the tool "pay.refund".
 func (s *scene) try(in agent.Input) (agent.Output, error) {
 	s.t.Helper()
-	if in.Model = "main"; in.Tools == nil {
+	in.Model = "main"
+	if in.Tools == nil {
 		in.Tools = []string{"pay.refund"}
 	}
 	if in.Messages == nil && !in.Conversation {

@@ -72,7 +72,8 @@ func (a *agent) loadTools(ctx context.Context) (err error) {
 		return err
 	}
 	for i, o := range asked {
-		if o.Description = cmp.Or(o.Description, found[i].Description); o.InputSchema == nil {
+		o.Description = cmp.Or(o.Description, found[i].Description)
+		if o.InputSchema == nil {
 			o.InputSchema = found[i].InputSchema
 		}
 	}

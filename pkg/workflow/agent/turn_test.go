@@ -125,7 +125,8 @@ func TestFullContextIsCompacted(t *testing.T) {
 					overflows++
 					return fails(agent.ContextFull)
 				case req.Tools == nil:
-					if summaries++; !strings.Contains(req.Messages[1].Content, "pay_refund") {
+					summaries++
+					if !strings.Contains(req.Messages[1].Content, "pay_refund") {
 						t.Errorf("asked to summarize %.200q", req.Messages[1].Content)
 					}
 					return says(fmt.Sprint("summary ", summaries))

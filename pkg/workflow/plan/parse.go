@@ -101,7 +101,8 @@ func parse(input []byte) (spec, error) {
 	index := map[protocol.StepID]int{}
 	for i, raw := range doc.Steps {
 		st, errs := parseStep(i, raw, s.input)
-		if problems = append(problems, errs...); len(problems) >= maxProblems {
+		problems = append(problems, errs...)
+		if len(problems) >= maxProblems {
 			return spec{}, errors.Join(problems[:maxProblems]...)
 		}
 		if first, dup := index[st.id]; dup && st.id != "" {
@@ -144,7 +145,8 @@ func parseStep(i int, raw json.RawMessage, input *protocol.Index) (step, []error
 	for _, need := range in.Needs {
 		st.needs[protocol.StepID(need)] = struct{}{}
 	}
-	if problems = append(problems, st.parseSignal(i, in)...); st.signal != nil {
+	problems = append(problems, st.parseSignal(i, in)...)
+	if st.signal != nil {
 		return st, problems
 	}
 	if in.Tool == "" {

@@ -59,7 +59,8 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 		wave := ready(s.steps, done)
 		// A signal may take days, so every call that does not need it goes first.
 		first := wave[0]
-		if wave = slices.DeleteFunc(wave, func(st step) bool { return st.signal != nil }); len(wave) == 0 {
+		wave = slices.DeleteFunc(wave, func(st step) bool { return st.signal != nil })
+		if len(wave) == 0 {
 			if results[first.id], err = first.signal.receive(ctx, r, first.id); err != nil {
 				return nil, err
 			}

@@ -37,7 +37,8 @@ func (b backend) Commit(_ context.Context, rec workflow.Record) error {
 		s.Attempt = 1
 	}
 	if rec.Kind == workflow.RecordCheckpoint {
-		if s.Checkpoint = rec.Payload; !rec.Repeated {
+		s.Checkpoint = rec.Payload
+		if !rec.Repeated {
 			s.Checkpoints = append(s.Checkpoints, workflow.CheckpointEntry{Payload: rec.Payload, After: len(s.Journal)})
 		}
 		return nil

@@ -212,7 +212,8 @@ func (e *Env) runTasks() (json.RawMessage, error) {
 		switch {
 		case len(e.agenda) > 0 && (next < 0 || !e.agenda[0].at.After(e.now)):
 			a := e.agenda[0]
-			if e.agenda = e.agenda[1:]; a.task != nil && a.task.wait != a.wait {
+			e.agenda = e.agenda[1:]
+			if a.task != nil && a.task.wait != a.wait {
 				continue
 			}
 			if a.at.After(e.now) {

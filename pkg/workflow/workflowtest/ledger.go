@@ -62,7 +62,8 @@ func (l *line) register(in workflow.Intent, call callRecord) {
 	}}
 	op.held = in.Hold != "" && !e.approved[in.Step]
 	l.operations = append(l.operations, op)
-	if op.intent, _ = e.intentOf(in); op.intent == "" { // Commit has checked it
+	op.intent, _ = e.intentOf(in)
+	if op.intent == "" { // Commit has checked it
 		e.release(op)
 	} else if len(e.turns[op.intent]) > 0 || !e.decideRepeat(op) {
 		e.repeats = append(e.repeats, op)
@@ -111,7 +112,8 @@ func (e *Env) respond(t *tool, op *operation) {
 		e.finish(op, result, err)
 		return
 	}
-	if op.Status = protocol.OperationUnknown; t.reconcile != nil {
+	op.Status = protocol.OperationUnknown
+	if t.reconcile != nil {
 		e.at(e.now.Add(t.reconcileAfter), func() {
 			result, err := e.record(op.Tool, op.body, t.reconcile)
 			e.finish(op, result, err)
@@ -120,7 +122,8 @@ func (e *Env) respond(t *tool, op *operation) {
 }
 
 func (e *Env) finish(op *operation, result json.RawMessage, err error) {
-	if op.Status, op.Result, op.UpdatedAt = protocol.OperationSucceeded, result, e.tick(); err != nil {
+	op.Status, op.Result, op.UpdatedAt = protocol.OperationSucceeded, result, e.tick()
+	if err != nil {
 		op.Status, op.Reason = protocol.OperationFailedFinal, err.Error()
 		if e.FuncTools {
 			op.Result = encode(e.t, map[string]string{"error": err.Error()})

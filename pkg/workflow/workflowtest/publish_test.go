@@ -23,7 +23,8 @@ func TestPublishHappensOnceAcrossAttemptsAndRuns(t *testing.T) {
 			return 0, workflow.ContinueAsNew(n + 1)
 		}
 		return workflow.Do(ctx, run, "flaky", func(context.Context) (int, error) {
-			if tries++; tries == 1 {
+			tries++
+			if tries == 1 {
 				return 0, errors.New("down")
 			}
 			return 0, nil

@@ -81,6 +81,33 @@ func TestQueriesAreConstants(t *testing.T) {
 	})
 }
 
+// A header may declare variables, or assign the error or flag that it tests. Any other effect is
+// easy to miss there.
+func TestHeadersHideNoAssignment(t *testing.T) {
+	t.Parallel()
+	status := regexp.MustCompile(`(^|\.)(err|ok|found)$|Err$`)
+	inspectProduct(t, func(at token.Position, n ast.Node) bool {
+		var header ast.Stmt
+		var condition string
+		switch n := n.(type) {
+		case *ast.IfStmt:
+			header, condition = n.Init, types.ExprString(n.Cond)
+		case *ast.SwitchStmt:
+			header = n.Init
+		}
+		if assign, ok := header.(*ast.AssignStmt); ok {
+			last := types.ExprString(assign.Lhs[len(assign.Lhs)-1])
+			if assign.Tok == token.DEFINE || (status.MatchString(last) && strings.Contains(condition, last)) {
+				return true
+			}
+		}
+		if header != nil {
+			t.Errorf("%s: put the header's statement on its own line", at)
+		}
+		return true
+	})
+}
+
 // forbidigo cannot tell a real sleep from one that advances the fake clock of synctest.
 func TestOnlySynctestFilesSleep(t *testing.T) {
 	t.Parallel()

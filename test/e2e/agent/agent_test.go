@@ -181,7 +181,8 @@ func TestDeniedCallGoesBackToTheModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.UntilRun(run, protocol.RunSucceeded)
-	if expectContains(t, s.model.Requests()[1].Last(), "denied", "too late"); s.tool.Arrivals(id) != 0 {
+	expectContains(t, s.model.Requests()[1].Last(), "denied", "too late")
+	if s.tool.Arrivals(id) != 0 {
 		t.Error("the denied call was sent")
 	}
 }
@@ -267,7 +268,8 @@ func TestEncryptedArgumentsAreNeverStoredInPlainText(t *testing.T) {
 	})
 	s.UntilRun(s.submit("tools: [pay.refund]"), protocol.RunSucceeded)
 	stored := s.Text(`SELECT (SELECT string_agg(j::text, '') FROM leasehold.run_journal j) || (SELECT string_agg(o::text, '') FROM leasehold.tool_operations o)`)
-	if expectContains(t, stored, "I have [redacted]", "$sealed"); strings.Contains(stored, card) {
+	expectContains(t, stored, "I have [redacted]", "$sealed")
+	if strings.Contains(stored, card) {
 		t.Errorf("the database has the card number:\n%s", stored)
 	}
 	expectContains(t, s.model.Requests()[1].Messages[1].Calls[0].Function.Arguments, "[encrypted ")

@@ -58,7 +58,8 @@ func TestSecondCallOfAnIntentInOneReplyNeedsApproval(t *testing.T) {
 	})
 	s.cli("operation", "deny", string(last), "--reason", "twice").Must(t)
 	s.UntilRun(run, protocol.RunSucceeded)
-	if expectContains(t, s.model.Requests()[1].Last(), "the field /order is missing"); len(s.tool.All()) != 40 {
+	expectContains(t, s.model.Requests()[1].Last(), "the field /order is missing")
+	if len(s.tool.All()) != 40 {
 		t.Errorf("%d effects", len(s.tool.All()))
 	}
 }

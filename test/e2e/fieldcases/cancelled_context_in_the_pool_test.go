@@ -52,7 +52,8 @@ func TestTimedOutWriteLeavesNoOpenTransactionInPool(t *testing.T) {
 			t.Fatalf("round %d: the lock did not hold: %v, %v", i, r.Err, taken)
 		}
 		// The worker learns the outcome only by repeating the write under its lease.
-		if h.Revision = w.readBack(st, h.Lease, wr, r); h.Revision > protocol.Revision(accepted) {
+		h.Revision = w.readBack(st, h.Lease, wr, r)
+		if h.Revision > protocol.Revision(accepted) {
 			accepted++
 		}
 	}

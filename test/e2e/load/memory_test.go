@@ -83,7 +83,8 @@ func TestWidePlanFailsWithinTheMemoryCap(t *testing.T) {
 				t.Errorf("failure = %s", failure)
 			}
 			unsent := w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'cancelled'`)
-			if t.Logf("%d of %d calls were not sent", unsent, calls); !c.parks && unsent == 0 {
+			t.Logf("%d of %d calls were not sent", unsent, calls)
+			if !c.parks && unsent == 0 {
 				t.Error("the run failed only after its last call")
 			}
 		})

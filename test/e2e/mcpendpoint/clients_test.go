@@ -219,7 +219,8 @@ func concurrentCalls(s *scene) {
 	conversations.Wait()
 	creators := 0
 	for _, r := range replies {
-		if s.expectDone(r, 1); r.Call != replies[0].Call {
+		s.expectDone(r, 1)
+		if r.Call != replies[0].Call {
 			s.t.Errorf("the calls are %s and %s, want one", replies[0].Call, r.Call)
 		}
 		if !r.Replayed {

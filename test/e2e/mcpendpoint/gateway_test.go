@@ -36,7 +36,8 @@ func deliver(r *http.Request, replica http.Handler) {
 	for range 10 {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		discarded := httptest.NewRecorder()
-		if replica.ServeHTTP(discarded, r); !strings.Contains(discarded.Body.String(), "unavailable") {
+		replica.ServeHTTP(discarded, r)
+		if !strings.Contains(discarded.Body.String(), "unavailable") {
 			return
 		}
 	}
@@ -74,7 +75,8 @@ func startGateway(t *testing.T, replicas []string, handle fault) *gateway {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		var message struct{ Method string }
-		if json.Unmarshal(body, &message); message.Method != "tools/call" {
+		json.Unmarshal(body, &message)
+		if message.Method != "tools/call" {
 			proxies[0].ServeHTTP(w, r)
 			return
 		}

@@ -44,7 +44,8 @@ func install(t *testing.T, script string) string {
 	t.Helper()
 	version, err := exec.CommandContext(t.Context(), "node", "--version").Output()
 	var major int
-	if fmt.Sscanf(string(version), "v%d", &major); major < oldestNode {
+	fmt.Sscanf(string(version), "v%d", &major)
+	if major < oldestNode {
 		t.Fatalf("the MCP clients need Node.js %d or later, but node --version gives %q (%v)", oldestNode, version, err)
 	}
 	dir := t.TempDir()

@@ -141,7 +141,8 @@ func (s *scene) expect(r reply, status, advice string) reply {
 func (s *scene) expectDone(r reply, times int) reply {
 	s.t.Helper()
 	s.expectEffects(times)
-	if s.expect(r, "succeeded", "done"); r.TimesDone != times || r.Result.State != "done" {
+	s.expect(r, "succeeded", "done")
+	if r.TimesDone != times || r.Result.State != "done" {
 		s.t.Errorf("the model is shown %s\nwant the receiver's result and times_done %d", r.shown, times)
 	}
 	return r
@@ -150,7 +151,8 @@ func (s *scene) expectDone(r reply, times int) reply {
 // expectReplay is expectDone for a request that has found an earlier call.
 func (s *scene) expectReplay(r reply, times int) reply {
 	s.t.Helper()
-	if s.expectDone(r, times); !r.Replayed || !strings.Contains(r.Next, "not done again") {
+	s.expectDone(r, times)
+	if !r.Replayed || !strings.Contains(r.Next, "not done again") {
 		s.t.Errorf("the model is shown %s\nwant a replay", r.shown)
 	}
 	return r

@@ -31,7 +31,8 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.texts = append(h.texts, message.Text); strings.Contains(message.Text, "`refused`") {
+	h.texts = append(h.texts, message.Text)
+	if strings.Contains(message.Text, "`refused`") {
 		http.Error(w, "invalid_payload", http.StatusBadRequest)
 		return
 	}

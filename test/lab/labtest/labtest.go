@@ -81,7 +81,8 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 			return 1
 		}
 	}
-	if code = m.Run(); code != 0 {
+	code = m.Run()
+	if code != 0 {
 		return code
 	}
 	// The goroutine that waits for the server runs until the deferred Stop.

@@ -129,7 +129,8 @@ func (c *client) begin(verb string, l protocol.Lease, ttl time.Duration) recorde
 func (c *client) end(r recorded, err error) (outcome string) {
 	r.ended = micros()
 	r.out.from, r.out.to = r.began, r.ended
-	switch outcome = outcomeOf(err); {
+	outcome = outcomeOf(err)
+	switch {
 	case errors.Is(err, protocol.ErrBusy):
 		return outcome
 	case outcome != ok && outcome != held && outcome != leaseLost && outcome != conflict:

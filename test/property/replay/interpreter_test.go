@@ -339,7 +339,8 @@ func (e *execution) do(ctx context.Context, path string, s statement) error {
 		e.use("Do")
 		result, err = workflow.Do(ctx, e.run, id, fn)
 	}
-	if e.trace(path, string(result)); errors.Is(err, errFlaky) {
+	e.trace(path, string(result))
+	if errors.Is(err, errFlaky) {
 		e.flaked = append(e.flaked, path)
 	}
 	return err

@@ -178,7 +178,8 @@ func (p *platform) ends(want, effects string) {
 
 func checkEnd(t *testing.T, got, want string, effects []string, wantEffects string) {
 	t.Helper()
-	if slices.Sort(effects); got != want || strings.Join(effects, " ") != wantEffects {
+	slices.Sort(effects)
+	if got != want || strings.Join(effects, " ") != wantEffects {
 		t.Fatalf("got %q with effects %q, want %q with %q", got, effects, want, wantEffects)
 	}
 }

@@ -106,7 +106,8 @@ func (g *generator) block(depth int) []statement {
 
 func (g *generator) statement(depth int) statement {
 	kinds := []string{"call", "call", "call", "do", "do", "sleep", "signal", "local", "patch", "typed", "cards"}
-	if g.left--; depth > 0 && g.left > 0 {
+	g.left--
+	if depth > 0 && g.left > 0 {
 		kinds = append(kinds, "child", "child", "scope", "scope", "scope", "defer", "defer", "group", "group", "group", "group")
 	}
 	s := g.of(g.pick(kinds...), depth)
@@ -122,7 +123,8 @@ func (g *generator) of(kind string, depth int) statement {
 		if s.Variant == "once" {
 			break
 		}
-		if s.Undo = g.pick("", "", "", "", "plain", "inherited"); s.Undo != "" {
+		s.Undo = g.pick("", "", "", "", "plain", "inherited")
+		if s.Undo != "" {
 			s.After = g.pick("", "", "compensate", "discharge")
 		}
 	case "do":
@@ -165,7 +167,8 @@ func (p program) smaller() (programs []program) {
 func smallerBlocks(list []statement) (blocks [][]statement) {
 	for i, s := range list {
 		replace := func(with ...statement) { blocks = append(blocks, slices.Concat(list[:i], with, list[i+1:])) }
-		if replace(); len(s.Body) > 0 && !has(s.Body, func(s statement) bool { return s.Kind == "continue" }) {
+		replace()
+		if len(s.Body) > 0 && !has(s.Body, func(s statement) bool { return s.Kind == "continue" }) {
 			replace(s.Body...)
 		}
 		for _, body := range smallerBlocks(s.Body) {

@@ -130,7 +130,8 @@ func (t *trial) begin(run protocol.RunID) (release int) {
 		t.onBegin(run)
 	}
 	t.locked(func() {
-		if release = t.release; t.mode == mixed {
+		release = t.release
+		if t.mode == mixed {
 			t.turns[run] = cmp.Or(t.turns[run], 1+t.choice(len(t.turns)+100))
 			release = 1 + t.turns[run]%2
 		}
@@ -161,7 +162,8 @@ func (t *trial) heal(paths []string) {
 
 // returned heals the flaky steps of a run once its error is stored.
 func (t *trial) returned(run protocol.RunID, flaked []string) {
-	if t.locked(func() { t.toCure[run] = flaked }); t.mode == inMemory {
+	t.locked(func() { t.toCure[run] = flaked })
+	if t.mode == inMemory {
 		t.attemptEnded(run)
 	}
 }
@@ -182,7 +184,8 @@ func (t *trial) timeInFlight(tool string) time.Duration {
 // serve is the remote service. It reports whether the request has taken effect.
 func (t *trial) serve(tool string, req request) (accepted bool) {
 	t.locked(func() {
-		if accepted = t.repaired.Load() || tool != "refused" && (tool != "flaky" || t.declined[req.Intent]); accepted {
+		accepted = t.repaired.Load() || tool != "refused" && (tool != "flaky" || t.declined[req.Intent])
+		if accepted {
 			t.effects = append(t.effects, req)
 		}
 		t.declined[req.Intent] = true
@@ -251,7 +254,8 @@ func runInMemory(tb testing.TB, p program, edition int, perturbation uint64) (t 
 			}
 			return req, nil
 		}
-		if workflowtest.Stub(env, tool, serve); tool == "lost" {
+		workflowtest.Stub(env, tool, serve)
+		if tool == "lost" {
 			workflowtest.Stub(env, tool, func(req request) (request, error) { return req, errors.New("connection reset") })
 			workflowtest.Reconcile(env, tool, lostUnits*t.unit, serve)
 		}

@@ -226,10 +226,12 @@ func (w *world) respond(t *trial, c store.ClaimedOperation, req request) {
 		result.Status, result.Basis = protocol.OperationFailedFinal, "rejected"
 	}
 	outcomes, err := w.scene.Dispatcher.CompleteOperations(w.ctx, []store.OperationResult{result})
-	if w.check(err); err != nil {
+	w.check(err)
+	if err != nil {
 		return
 	}
-	if w.check(outcomes[0].Err); c.Tool == "lost" && w.pause(lostUnits*t.unit) {
+	w.check(outcomes[0].Err)
+	if c.Tool == "lost" && w.pause(lostUnits*t.unit) {
 		t.serve(c.Tool, req)
 		_, err := w.scene.Operator.DecideOperation(w.ctx, store.Decision{
 			OperationID: c.Claim.OperationID, Revision: c.Claim.Revision + 1, Status: protocol.OperationSucceeded, Result: c.Body, Actor: tester,
@@ -353,7 +355,8 @@ func (w *world) end(t *trial) ending {
 func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []ending, accepted int) {
 	t = newTrial(p, fmt.Sprintf("%s-%d:%d", m, w.count.Add(1), unit.Milliseconds()), m, unit)
 	t.onBegin = func(run protocol.RunID) {
-		if w.byRun.Store(run, t); m == archived || m == purged {
+		w.byRun.Store(run, t)
+		if m == archived || m == purged {
 			w.retire(t, run)
 		}
 	}
@@ -364,7 +367,8 @@ func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []
 		TaskID: protocol.TaskID(t.name), Tenant: t.name, Queue: string(m), Workflow: t.workflow(), Input: mustJSON(t.input()),
 		MaxAttempts: 50, AvailableAt: start,
 	}})
-	if w.check(err); err == nil {
+	w.check(err)
+	if err == nil {
 		w.check(created[0].Err)
 	}
 	for _, at := range slices.Compact(slices.Sorted(slices.Values(signalTimes(p)))) {
@@ -377,7 +381,8 @@ func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []
 			}
 		}
 	}
-	if endings = []ending{w.end(t)}; m == members {
+	endings = []ending{w.end(t)}
+	if m == members {
 		if trouble := w.retryMembers(t); trouble != "" {
 			return t, append(endings, t.ending(trouble, report{})), accepted
 		}

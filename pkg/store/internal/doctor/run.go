@@ -43,7 +43,8 @@ func Run(p *pgconn.Pipeline, checks []Check, o Options) (found []Finding, err er
 		rows, err := readSegment(p)
 		if err == nil {
 			var f Finding
-			if f, err = findingOf(c, rows); f.Total > 0 {
+			f, err = findingOf(c, rows)
+			if f.Total > 0 {
 				found = append(found, f)
 			}
 		}

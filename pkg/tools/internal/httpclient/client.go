@@ -32,7 +32,8 @@ const maxTokenResponse = 64 << 10
 func New(s Settings, known *secret.Redactor, o sendonce.Options) (*Client, error) {
 	check := &checker{}
 	identify, route := check.auth(s), check.proxy(s.Proxy)
-	if check.tls(s); len(check.errs) > 0 {
+	check.tls(s)
+	if len(check.errs) > 0 {
 		return nil, errors.Join(check.errs...)
 	}
 	c := &Client{link: &link{tls: s.TLS, proxyCA: s.Proxy.CAFile, choose: route(known), options: o}}

@@ -87,7 +87,8 @@ func (r *reader) Event(data []byte) (bool, error) {
 		for name, value := range e.Block {
 			block.Set(name, value)
 		}
-		if r.blocks, r.byIndex[e.Index] = append(r.blocks, block), block; block.Text("type") == "text" {
+		r.blocks, r.byIndex[e.Index] = append(r.blocks, block), block
+		if block.Text("type") == "text" {
 			r.onText(block.Text("text"))
 		}
 	case "content_block_delta":
@@ -156,7 +157,8 @@ func (m message) response() (agent.Response, error) {
 			parts = append(parts, wire.Part{Item: wire.JSON(block)})
 		}
 	}
-	if resp.Message = layout().Join(parts); m.StopReason == "refusal" {
+	resp.Message = layout().Join(parts)
+	if m.StopReason == "refusal" {
 		resp.Message.Content = cmp.Or(wire.Text(wire.Object(m.StopDetails)["explanation"]), resp.Message.Content)
 	}
 	return resp, nil

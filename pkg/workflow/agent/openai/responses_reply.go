@@ -140,7 +140,8 @@ func (r response) read(midway bool) (agent.Response, error) {
 		}
 	}
 	resp.Message = responsesLayout().Join(parts)
-	if resp.FinishReason = r.finishReason(); refusal != "" {
+	resp.FinishReason = r.finishReason()
+	if refusal != "" {
 		resp.Message.Content, resp.FinishReason = refusal, "content_filter"
 	}
 	return resp, nil

@@ -28,7 +28,8 @@ func family(ctx context.Context, r *workflow.Run, in familyInput) ([]int, error)
 	if err != nil {
 		return nil, err
 	}
-	if in.Received = append(in.Received, n); children == nil {
+	in.Received = append(in.Received, n)
+	if children == nil {
 		return nil, workflow.ContinueAsNew(in)
 	}
 	_, err = workflow.All(ctx, r, children...)

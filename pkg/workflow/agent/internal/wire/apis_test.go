@@ -162,7 +162,8 @@ func TestThinkTagsMaySpanChunks(t *testing.T) {
 		chunks = append(chunks, delta(`"content":"`+string(c)+`"`))
 	}
 	c := replying(t, chatStream, events(append(chunks, finish("stop"))...))
-	if c.ask(); strings.Join(c.pieces, "") != "Yes" {
+	c.ask()
+	if strings.Join(c.pieces, "") != "Yes" {
 		t.Errorf("streamed %q", c.pieces)
 	}
 }
@@ -174,7 +175,8 @@ func TestTextArrivesBeforeTheReplyEnds(t *testing.T) {
 		c := replying(t, api, modeltest.Reply{Text: "One two", Pause: seen})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		resp, err := c.Complete(ctx, agent.Request{Messages: []agent.Message{user("Hello")}, OnText: func(string) { seen <- struct{}{} }})
-		if cancel(); err != nil || resp.Message.Content != "One two" {
+		cancel()
+		if err != nil || resp.Message.Content != "One two" {
 			t.Errorf("%s: %+v, %v", api, resp, err)
 		}
 	}
@@ -264,7 +266,8 @@ func TestEnvironmentIsIgnored(t *testing.T) { //nolint:paralleltest // sets the 
 	}
 	for _, api := range []string{chatStream, responses, messages} {
 		c := replying(t, api, modeltest.Reply{Text: "Hi"})
-		if c.ask(); strings.Contains(fmt.Sprint(c.last().Header), "from-environment") {
+		c.ask()
+		if strings.Contains(fmt.Sprint(c.last().Header), "from-environment") {
 			t.Errorf("%s: %v", api, c.last().Header)
 		}
 	}

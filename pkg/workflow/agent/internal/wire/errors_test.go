@@ -80,7 +80,8 @@ func TestAlteredReasoningIsRejectedAsSuch(t *testing.T) {
 			t.Errorf("%s: %s: %v", api, kindOf(err), err)
 		}
 		said.Extra = nil
-		if c.ask(answered(said)...); len(c.last().Messages[1].Calls) != 2 {
+		c.ask(answered(said)...)
+		if len(c.last().Messages[1].Calls) != 2 {
 			t.Errorf("%s without reasoning: %s", api, c.last().Body)
 		}
 	}

@@ -46,7 +46,8 @@ func (l Layout) Join(parts []Part) (m agent.Message) {
 	for i, p := range parts {
 		if p.Call != nil {
 			call := *p.Call
-			if parts[i].CallNumber = len(m.Calls) + 1; needed {
+			parts[i].CallNumber = len(m.Calls) + 1
+			if needed {
 				call.Extra = agent.Fields{KeyPrefix + l.Key: JSON(parts[i].CallNumber)}
 			}
 			m.Calls = append(m.Calls, call)
@@ -54,7 +55,8 @@ func (l Layout) Join(parts []Part) (m agent.Message) {
 			texts, parts[i].TextBytes = append(texts, p.Text), len(p.Text)
 		}
 	}
-	if m.Content = strings.Join(texts, l.Separator); needed {
+	m.Content = strings.Join(texts, l.Separator)
+	if needed {
 		m.Extra = agent.Fields{KeyPrefix + l.Key: JSON(parts)}
 	}
 	return m

@@ -90,7 +90,8 @@ func answered(said agent.Message) []agent.Message {
 
 // try sends a conversation, which defaults to a greeting.
 func (c *client) try(conversation ...agent.Message) (agent.Response, error) {
-	if c.pieces = nil; conversation == nil {
+	c.pieces = nil
+	if conversation == nil {
 		conversation = []agent.Message{user("Hello")}
 	}
 	return c.Complete(c.t.Context(), agent.Request{Messages: conversation, OnText: func(piece string) { c.pieces = append(c.pieces, piece) }})

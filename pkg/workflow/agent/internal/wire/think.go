@@ -67,7 +67,8 @@ func (f *thinkFilter) write(piece string) {
 			f.held = text[max(0, len(text)-len(thinkClose)):]
 		}
 	case afterThought:
-		if text = trimStart(text); text != "" {
+		text = trimStart(text)
+		if text != "" {
 			f.state = inAnswer
 			f.onText(text)
 		}
