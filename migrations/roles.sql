@@ -18,7 +18,9 @@ BEGIN
     CONTINUE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = v_role);
     BEGIN
       EXECUTE format('CREATE ROLE %I NOLOGIN NOSUPERUSER NOCREATEDB NOCREATEROLE NOREPLICATION NOBYPASSRLS', v_role);
-    EXCEPTION WHEN insufficient_privilege THEN
+    EXCEPTION WHEN unique_violation OR duplicate_object THEN
+      NULL;  -- roles belong to the server, and another database is being installed
+    WHEN insufficient_privilege THEN
       RAISE insufficient_privilege USING MESSAGE =
         format('role %1$I lacks privileges; as an administrator, run: ALTER ROLE %1$I CREATEROLE;', current_user);
     END;
@@ -30,7 +32,9 @@ BEGIN
        CASE WHEN current_setting('server_version_num')::integer >= 160000 THEN 'SET' ELSE 'MEMBER' END) THEN
     BEGIN
       EXECUTE format('GRANT leasehold_owner TO %I', current_user);
-    EXCEPTION WHEN insufficient_privilege THEN
+    EXCEPTION WHEN unique_violation THEN
+      NULL;  -- as above
+    WHEN insufficient_privilege THEN
       v_missing := v_missing || format('GRANT leasehold_owner TO %I;', current_user);
     END;
   END IF;
@@ -46,7 +50,9 @@ BEGIN
     END IF;
     BEGIN
       EXECUTE format('GRANT %I TO leasehold_owner', v_role);
-    EXCEPTION WHEN insufficient_privilege THEN
+    EXCEPTION WHEN unique_violation THEN
+      NULL;  -- as above
+    WHEN insufficient_privilege THEN
       v_missing := v_missing || format('GRANT %I TO %I WITH ADMIN OPTION;', v_role, current_user);
       v_hint := ' (if the service does not allow granting predefined roles, use --without-watchdog)';
     END;

@@ -66,6 +66,34 @@ func TestRolesScriptIsIdempotentBeforeAndAfterMigration(t *testing.T) {
 	}
 }
 
+func TestRolesScriptRunsOnTwoDatabasesAtOnce(t *testing.T) {
+	t.Parallel()
+	script, err := migrations.RolesScript(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, second := connect(t, database(t)), connect(t, database(t))
+	prefix := first.Config().Database + "_" // the server may have the real roles already
+	script = strings.ReplaceAll(script, "leasehold_", prefix)
+	pid := second.PgConn().PID()
+	for _, missing := range []string{"roles", "a membership"} {
+		mustExec(t, first, "BEGIN; "+script)
+		done := make(chan error, 1)
+		go func() {
+			_, err := second.Exec(t.Context(), script)
+			done <- err
+		}()
+		eventually(t, "the second script waits for the first", func() bool {
+			return query[bool](t, first, `SELECT pg_backend_pid() = ANY (pg_blocking_pids($1))`, pid)
+		})
+		mustExec(t, first, "COMMIT")
+		if err := <-done; err != nil {
+			t.Errorf("both create %s: %v", missing, err)
+		}
+		mustExec(t, first, "REVOKE pg_signal_backend FROM "+prefix+"owner")
+	}
+}
+
 func TestApplyRolesReportsChangesAndIsIdempotent(t *testing.T) {
 	t.Parallel()
 	dsn := migrated(t)

@@ -94,7 +94,7 @@ func query[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) T {
 func mustExec(t *testing.T, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
 	if _, err := conn.Exec(t.Context(), sql, args...); err != nil {
-		t.Fatalf("%s: %v", sql, err)
+		t.Fatalf("%v: %.1000s", err, sql)
 	}
 }
 
