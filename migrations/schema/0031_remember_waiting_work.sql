@@ -12,12 +12,22 @@ ALTER TABLE leasehold.retention_state
   ADD COLUMN IF NOT EXISTS audit_began_at timestamptz,
   ADD COLUMN IF NOT EXISTS audit_ages_ms  bigint[];
 
+-- An interrupted build leaves an invalid index. A finished one is kept.
+-- +goose StatementBegin
+DO $$ BEGIN
+  IF (SELECT NOT indisvalid FROM pg_index WHERE indexrelid = to_regclass('leasehold.operation_intents_awaits_idx')) THEN
+    DROP INDEX leasehold.operation_intents_awaits_idx;
+  END IF;
+  IF (SELECT NOT indisvalid FROM pg_index WHERE indexrelid = to_regclass('leasehold.operation_intents_waiter_idx')) THEN
+    DROP INDEX leasehold.operation_intents_waiter_idx;
+  END IF;
+END $$;
+-- +goose StatementEnd
+
 SET lock_timeout = '1min';
-DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_awaits_idx;
-CREATE INDEX CONCURRENTLY operation_intents_awaits_idx ON leasehold.operation_intents (awaits, created_at, operation_id)
+CREATE INDEX CONCURRENTLY IF NOT EXISTS operation_intents_awaits_idx ON leasehold.operation_intents (awaits, created_at, operation_id)
   WHERE turn IS NULL AND repeats IS NULL;
-DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_waiter_idx;
-CREATE INDEX CONCURRENTLY operation_intents_waiter_idx ON leasehold.operation_intents (tenant_id, tool_name, intent, created_at, operation_id)
+CREATE INDEX CONCURRENTLY IF NOT EXISTS operation_intents_waiter_idx ON leasehold.operation_intents (tenant_id, tool_name, intent, created_at, operation_id)
   WHERE turn IS NULL AND repeats IS NULL;
 DROP INDEX CONCURRENTLY IF EXISTS leasehold.operation_intents_waiting_idx;
 
