@@ -1,6 +1,7 @@
 package deploy_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,7 @@ import (
 type postgresCluster struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
+		SmartShutdownTimeout  *int
 		Instances             int
 		EnableSuperuserAccess bool
 		Resources             corev1.ResourceRequirements
@@ -51,6 +53,9 @@ func TestCloudNativePGIsDurableAndRequiresTLS(t *testing.T) {
 	}
 	if spec.Instances < sync.Number+2 {
 		t.Errorf("the loss of one of %d instances stops all commits", spec.Instances)
+	}
+	if wait := spec.SmartShutdownTimeout; wait == nil || *wait > 10 {
+		t.Error("a stopping primary waits for pooled connections, which delays the promotion")
 	}
 	if spec.EnableSuperuserAccess || slices.Index(spec.PostgreSQL.PgHBA, "hostnossl all all all reject") != 0 {
 		t.Error("the database accepts a superuser, or connections without TLS")
@@ -138,5 +143,22 @@ func TestBackupComponentArchivesAndBacksUpTheCluster(t *testing.T) {
 	}
 	if !stored || !scheduled {
 		t.Errorf("the cluster has an object store with a retention policy: %t; a scheduled base backup: %t", stored, scheduled)
+	}
+}
+
+// The overlay replaces the whole file, so a setting that production gains is easily lost.
+func TestCloudNativePGHasTheProductionSettings(t *testing.T) {
+	t.Parallel()
+	sections := func(overlay string) (all map[string]json.RawMessage) {
+		if err := yaml.Unmarshal([]byte(read(t, "../k8s/overlays/"+overlay+"/config.yaml")), &all); err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	got := sections("production-cnpg")
+	for name, want := range sections("production") {
+		if !slices.Equal(got[name], want) {
+			t.Errorf("%s is %s, want %s", name, got[name], want)
+		}
 	}
 }

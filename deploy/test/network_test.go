@@ -185,6 +185,9 @@ func TestNetworkPoliciesAllowOnlyRequiredConnections(t *testing.T) {
 			} else {
 				db, port := m.resolve("postgres.leasehold.svc", 5432)
 				check(true, self, db, port)
+				if strings.Contains(t.Name(), "production") {
+					check(true, self, private, 6432) // PgBouncer
+				}
 			}
 			for _, c := range m.configMaps {
 				for _, url := range toolURL.FindAllStringSubmatch(c.Data["config.yaml"], -1) {

@@ -16,6 +16,7 @@ import (
 type scaledObject struct {
 	Spec struct {
 		ScaleTargetRef struct{ Name string }
+		Fallback       struct{ Behavior string }
 		Triggers       []struct{ Metadata map[string]string }
 	}
 }
@@ -93,4 +94,17 @@ func TestAutoscalersFitTheirDeployments(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestKEDAKeepsItsReplicasWithoutPrometheus(t *testing.T) {
+	t.Parallel()
+	objects := overlay(t, "production-keda").scaled
+	if len(objects) == 0 {
+		t.Fatal("the overlay has no ScaledObject")
+	}
+	for _, o := range objects {
+		if o.Spec.Fallback.Behavior != "currentReplicasIfHigher" {
+			t.Errorf("%s may scale down while its load is unknown", o.Spec.ScaleTargetRef.Name)
+		}
+	}
 }

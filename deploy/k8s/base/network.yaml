@@ -45,6 +45,8 @@ spec:
     - ports:
         - port: 5432
           protocol: TCP
+        - port: 6432 # PgBouncer
+          protocol: TCP
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -10,10 +10,11 @@ spec:
   minReplicaCount: 2
   maxReplicaCount: 20
   pollingInterval: 15
-  # If Prometheus is unreachable, run a fixed number of pods that keeps work going.
+  # If Prometheus is unreachable, keep the current pods, and at least four.
   fallback:
     failureThreshold: 4
     replicas: 4
+    behavior: currentReplicasIfHigher
   advanced:
     horizontalPodAutoscalerConfig:
       behavior:

@@ -10,6 +10,9 @@ spec:
   # Leasehold resumes by itself after a switchover (contract.platform_fences).
   primaryUpdateStrategy: unsupervised
   primaryUpdateMethod: switchover
+  # A stopping server refuses new connections and waits this long for the others, by default 180 s.
+  # Pooled connections never end by themselves.
+  smartShutdownTimeout: 5
 
   postgresql:
     # A commit is acknowledged only after a standby has it. Commits continue with one standby and wait

@@ -18,6 +18,11 @@ contract:
   reopen: lossless
   platform_fences: true
 
+# Archiving keeps the live tables small. Only purging bounds the disk: see docs/operations/retention.md.
+retention:
+  rules: [after=30d]
+  # rules: [after=30d purge_after=90d]
+
 console:
   # The console's address as browsers see it.
   public_url: https://leasehold.example.com
