@@ -37,7 +37,7 @@ func (e *env) doctorCommand() *cobra.Command {
 		Short: "Check data consistency and database privileges",
 		Long: `Check data consistency (--ledger) and database privileges (--privileges). The
 default is both. Unless only --ledger is given, it first checks the server's
-functions and settings.
+functions and settings, and that it can write a small temporary file.
 
 On a large database, it checks all open work and the newest --runs runs, and
 says so. --all checks every run, in windows of that size.
@@ -121,6 +121,9 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		return e.printFindings(o, server, err)
 	}
 	defer st.Close()
+	if checkServer {
+		server = append(server, storageFindings(st.CheckStorage(ctx))...)
+	}
 	found, covered, unfinished := windows.examine(ctx, st, o)
 	o.Window = covered
 	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))

@@ -50,3 +50,17 @@ func (e *env) preflight(ctx context.Context) ([]store.Finding, error) {
 			"Some failures are not detected.", "See docs/operations/managed.md.", disabled),
 	}, func(f store.Finding) bool { return f.Total == 0 }), nil
 }
+
+// storageFindings reports a failed write probe. The other checks only read, so they pass on a full disk.
+func storageFindings(probe error) []store.Finding {
+	if probe == nil {
+		return nil
+	}
+	return []store.Finding{{
+		Total: 1, Rows: []store.FindingRow{{Subject: "storage", Detail: probe.Error()}},
+		DoctorCheck: store.DoctorCheck{
+			Code: "server-unwritable", Group: store.DoctorPrivileges, Severity: store.SeverityError,
+			Title: "the server cannot store data", Meaning: "Work stops when a write needs new space.", Action: "Free or add disk space.",
+		},
+	}}
+}

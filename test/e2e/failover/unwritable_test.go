@@ -3,6 +3,7 @@ package failover_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
@@ -46,6 +47,12 @@ func TestReadinessFollowsTheDatabasesAbilityToWrite(t *testing.T) {
 			for _, p := range processes {
 				untilNotReady(w, p, reason)
 				w.Until("the metric names the reason", func() bool { return p.Metric(`leasehold_contract_broken{reason="`+reason+`"}`) == 1 })
+			}
+			if reason == "unwritable" {
+				doctor := programs.Run(t, t.TempDir(), []string{"LEASEHOLD_DATABASE_DSN=" + db.DSN("auditor")}, "leasehold", "doctor")
+				if doctor.Code != 4 || !strings.Contains(doctor.Out, "server-unwritable") {
+					t.Errorf("doctor does not report the disk: %+v", doctor)
+				}
 			}
 			repair()
 			for _, p := range processes {
