@@ -14,6 +14,9 @@ type Login struct {
 	// Password is set if it is not empty. It is sent as a SCRAM verifier, so the server and its log
 	// never see the plain text.
 	Password string
+	// PlainPassword sends Password itself, for a service that refuses verifiers. The connection must
+	// use TLS. The server may log the password.
+	PlainPassword bool
 }
 
 // loginSettings returns the session defaults for a login in group. They end forgotten or stuck
@@ -39,15 +42,16 @@ func loginSettings(group string) [][2]string {
 	return settings
 }
 
-// loginName allows only lower-case names, which are spelled the same in SQL, a DSN and pg_hba.conf.
-var loginName = regexp.MustCompile(`^[a-z_][a-z0-9_-]{0,62}$`)
+// loginName allows only lower-case names that need no escaping between quotes. An IAM login looks
+// like an email address.
+var loginName = regexp.MustCompile(`^[a-z_][a-z0-9_.@-]{0,62}$`)
 
 func (l Login) validate() error {
 	switch {
 	case !slices.Contains(Logins(), l.Group):
 		return fmt.Errorf("login %q: unknown role %q; use one of %s", l.Name, l.Group, strings.Join(Logins(), ", "))
 	case !loginName.MatchString(l.Name):
-		return fmt.Errorf("login %q: a name must have up to 63 characters of a-z, 0-9, _ and -, and begin with a letter or _", l.Name)
+		return fmt.Errorf("login %q: a name must have up to 63 characters of a-z, 0-9 and _.@-, and begin with a letter or _", l.Name)
 	case strings.HasPrefix(l.Name, "pg_"):
 		return fmt.Errorf("login %q: the prefix pg_ is reserved by PostgreSQL", l.Name)
 	case l.Name == owner || slices.Contains(Logins(), strings.TrimPrefix(l.Name, "leasehold_")) && strings.HasPrefix(l.Name, "leasehold_"):

@@ -6,6 +6,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -51,14 +52,25 @@ func scramVerifier(password string) (string, error) {
 // -- name: QuotePassword
 const quotePasswordSQL = `SELECT format('ALTER ROLE %I PASSWORD %L', $1::text, $2::text)`
 
+// passwordToSend returns the login's verifier, or its password if it asks for that.
+func passwordToSend(conn *pgx.Conn, l Login) (string, error) {
+	if !l.PlainPassword {
+		return scramVerifier(l.Password)
+	}
+	if _, ok := conn.PgConn().Conn().(*tls.Conn); !ok {
+		return "", errors.New("a plain password needs TLS: add sslmode=verify-full to the DSN")
+	}
+	return l.Password, nil
+}
+
 func setPassword(ctx context.Context, tx pgx.Tx, l Login) error {
-	verifier, err := scramVerifier(l.Password)
+	password, err := passwordToSend(tx.Conn(), l)
 	if err != nil {
 		return err
 	}
 	// ALTER ROLE takes no parameters; the server quotes its own literals.
 	var alter string
-	if err := tx.QueryRow(ctx, quotePasswordSQL, l.Name, verifier).Scan(&alter); err != nil {
+	if err := tx.QueryRow(ctx, quotePasswordSQL, l.Name, password).Scan(&alter); err != nil {
 		return err
 	}
 	_, err = tx.Exec(ctx, alter)

@@ -14,7 +14,7 @@ import (
 
 // rolesFlags are the flags of `leasehold migrate roles`.
 type rolesFlags struct {
-	print, apply             bool
+	print, apply, plain      bool
 	logins, files, variables []string
 	without                  migrations.Without
 }
@@ -32,7 +32,8 @@ command is safe to repeat. It does not revoke extra grants
 the migrator described in docs/operations/database.md.
 
 Set passwords with \password in psql, or let --apply read them from a file or an
-environment variable. Only the SCRAM verifier is sent to the server.
+environment variable. Only the SCRAM verifier is sent to the server, unless you
+add --plain-passwords.
 
 ` + fmt.Sprintf("ROLE is one of %s.\nEach login has one role.", strings.Join(migrations.Logins(), ", ")),
 		Example: `  leasehold migrate roles --print --login worker=app_worker | psql -1 "$ADMIN_DSN"
@@ -78,6 +79,7 @@ environment variable. Only the SCRAM verifier is sent to the server.
 	flags.StringArrayVar(&f.logins, "login", nil, "login to create, as ROLE=NAME (repeatable)")
 	flags.StringArrayVar(&f.files, "password-file", nil, "read a login's password from a file, as NAME=PATH (repeatable)")
 	flags.StringArrayVar(&f.variables, "password-env", nil, "read a login's password from the environment, as NAME=VARIABLE (repeatable)")
+	flags.BoolVar(&f.plain, "plain-passwords", false, "send the passwords themselves over TLS, for a service that refuses verifiers")
 	return cmd
 }
 
@@ -89,13 +91,16 @@ func (f rolesFlags) parse() ([]migrations.Login, error) {
 	if f.print && len(f.files)+len(f.variables) > 0 {
 		return nil, errors.New("--password-file and --password-env require --apply")
 	}
+	if f.plain && len(f.files)+len(f.variables) == 0 {
+		return nil, errors.New("--plain-passwords requires --password-file or --password-env")
+	}
 	logins := make([]migrations.Login, 0, len(f.logins))
 	for _, text := range f.logins {
 		role, name, ok := strings.Cut(text, "=")
 		if !ok {
 			return nil, fmt.Errorf("--login must be ROLE=NAME, not %q", text)
 		}
-		logins = append(logins, migrations.Login{Name: name, Group: role})
+		logins = append(logins, migrations.Login{Name: name, Group: role, PlainPassword: f.plain})
 	}
 	set := func(flag, text string, read func(string) (string, error)) error {
 		name, at, ok := strings.Cut(text, "=")

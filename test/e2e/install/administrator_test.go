@@ -36,7 +36,7 @@ func TestAdministratorWithoutSuperuserInstallsAndPassesDoctor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newAdministeredServer(t, c.grants, c.statements)
+			s := newAdministeredServer(t, c.grants, strings.Replace(c.statements, "TO postgres", "TO administrator", 1))
 			s.applyRoles(t, c.flags...)
 			s.leasehold(t, "migrator", append([]string{"migrate", "up"}, c.flags...)...).Must(t)
 			s.leasehold(t, "operator", "doctor").Must(t)
