@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -238,10 +239,8 @@ func waitForDrain(ctx context.Context, conn *pgx.Conn, roles, except []string, d
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w by %s: stop these sessions and try again", ErrOldWriters, strings.Join(alive, ", "))
 		}
-		select {
-		case <-ctx.Done():
+		if !loops.Sleep(ctx, drainPollInterval) {
 			return fmt.Errorf("wait for the old writers: %w", ctx.Err())
-		case <-time.After(drainPollInterval):
 		}
 	}
 }

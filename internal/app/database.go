@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -67,15 +68,11 @@ func (d *database) connect(ctx context.Context) (*store.Store, error) {
 			return nil, invalid{err}
 		}
 		pause := backoff.Delay(connectBase, connectCap, attempt)
-		if attempt&(attempt-1) == 0 { // attempts 1, 2, 4, 8 and so on
+		if loops.ShouldLog(attempt) {
 			d.log.WarnContext(ctx, "database is not ready", "error", err, "attempt", attempt)
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !loops.Sleep(ctx, pause) {
 			return nil, ctx.Err()
-		case <-timer.C:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -47,19 +48,17 @@ func notify(ctx context.Context, env Env, route store.NotificationRoute, stuck *
 			return
 		case err == nil:
 			failures = 0
-		case failures&(failures+1) == 0: // the 1st, 2nd, 4th, …
-			env.Log.WarnContext(ctx, "failed to create notifications", "tool", route.Tool, "error", err)
-			fallthrough
 		default:
 			failures++
+			if loops.ShouldLog(failures) {
+				env.Log.WarnContext(ctx, "failed to create notifications", "tool", route.Tool, "error", err)
+			}
 		}
 		if n > 0 {
 			env.Log.InfoContext(ctx, "notifications created", "tool", route.Tool, "notifications", n)
 		}
-		select {
-		case <-ctx.Done():
+		if !loops.Sleep(ctx, backoff.Spread(every)) {
 			return
-		case <-time.After(backoff.Spread(every)):
 		}
 	}
 }

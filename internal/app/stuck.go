@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -37,10 +38,8 @@ func (w *stuckWatch) run(ctx context.Context, env Env, every time.Duration) {
 		}
 		failing = err != nil
 		rest := min(surveyRest*time.Since(began), 2*time.Minute)
-		select {
-		case <-ctx.Done():
+		if !loops.Sleep(ctx, backoff.Spread(max(every, rest))) {
 			return
-		case <-time.After(backoff.Spread(max(every, rest))):
 		}
 	}
 }

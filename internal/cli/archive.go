@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -89,8 +90,8 @@ func (e *env) archivePass(ctx context.Context, st *store.Store, pace config.Rete
 			break
 		}
 		status.show("Archived %d tasks and %d runs", moved.Tasks, moved.Runs)
-		if err := pause(ctx, pace.Pause); err != nil {
-			return fmt.Errorf("after %d tasks: %w", moved.Tasks, err)
+		if !loops.Sleep(ctx, pace.Pause) {
+			return fmt.Errorf("after %d tasks: %w", moved.Tasks, ctx.Err())
 		}
 	}
 	status.clear()
@@ -99,16 +100,6 @@ func (e *env) archivePass(ctx context.Context, st *store.Store, pace config.Rete
 		{"runs", strconv.Itoa(moved.Runs)},
 		{"rows", strconv.FormatInt(moved.Entries, 10)},
 	}), skippedTasks(moved.Failed))
-}
-
-// pause waits between the transactions of a pass.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }
 
 // skippedTasks is the error of a pass that has skipped n tasks, or nil.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -116,7 +117,8 @@ func (e *env) purge(ctx context.Context, st *store.Store, p store.Purge, pace ti
 			reported = time.Now()
 			e.say(line, done.Tasks, done.Runs)
 		}
-		return pause(ctx, pace)
+		loops.Sleep(ctx, pace)
+		return ctx.Err()
 	}
 	done, err := st.Purge(ctx, p)
 	status.clear()

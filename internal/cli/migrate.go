@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
@@ -155,12 +156,7 @@ func (e *env) awaitSchema(ctx context.Context, dsn string, wait time.Duration) (
 		if until.Err() != nil {
 			return st, err
 		}
-		pause := time.NewTimer(backoff.Delay(schemaBase, schemaCap, attempt))
-		select {
-		case <-until.Done():
-			pause.Stop()
-		case <-pause.C:
-		}
+		loops.Sleep(until, backoff.Delay(schemaBase, schemaCap, attempt))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -112,10 +113,7 @@ func (w *Watcher) repeat(ctx context.Context, pass func()) {
 			w.hooks.Beat(LoopWatch)
 		}
 		pass()
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff.Spread(w.cfg.Interval)):
-		}
+		loops.Sleep(ctx, backoff.Spread(w.cfg.Interval))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -107,10 +108,7 @@ func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error]
 func (st *Stream) drain(ctx context.Context, err error, yield func([]store.TaskEvent, error) bool) bool {
 	for ctx.Err() == nil && yield(st.events, err) && !st.at.Ended && !errors.Is(err, protocol.ErrNotFound) {
 		if err != nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(failedPoll):
-			}
+			loops.Sleep(ctx, failedPoll)
 		} else if !st.more {
 			return true
 		}

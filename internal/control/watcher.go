@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -249,9 +250,6 @@ func (s *Service) listen(ctx context.Context, channel string) {
 		if errors.Is(err, store.ErrNoHints) { // the store has logged it
 			pause = time.Minute
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(backoff.Spread(pause)):
-		}
+		loops.Sleep(ctx, backoff.Spread(pause))
 	}
 }

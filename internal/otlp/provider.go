@@ -23,6 +23,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
@@ -104,7 +105,7 @@ func (e *reporting) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) e
 		return nil
 	}
 	e.failed(len(spans))
-	if n := e.failures.Add(1); n&(n-1) == 0 {
+	if n := e.failures.Add(1); loops.ShouldLog(int(n)) {
 		e.log.WarnContext(ctx, "spans cannot be sent", "error", err, "spans", len(spans), "failures", n)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sethvargo/go-retry"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -141,10 +142,7 @@ func do[T any](ctx context.Context, c *Client, one call) (out T, err error) {
 			return last
 		}
 		if errors.As(last, &p) && p.after > 0 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(min(p.after, longestPause)):
-			}
+			loops.Sleep(ctx, min(p.after, longestPause))
 		}
 		return retry.RetryableError(last)
 	})

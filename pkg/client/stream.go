@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
@@ -46,11 +47,9 @@ func (c *Client) taskEvents(ctx context.Context, id TaskID, cursor string, progr
 				yield(TaskEvent{}, err)
 				return
 			}
-			select {
-			case <-ctx.Done():
+			if !loops.Sleep(ctx, backoff.Delay(100*time.Millisecond, 5*time.Second, s.failures)) {
 				yield(TaskEvent{}, fmt.Errorf("follow task %q: %w", id, ctx.Err()))
 				return
-			case <-time.After(backoff.Delay(100*time.Millisecond, 5*time.Second, s.failures)):
 			}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -43,11 +43,11 @@ func (d *Dispatcher) watchAnnotations(ctx context.Context, pattern string, serve
 		} else {
 			failures++
 			pause = backoff.Delay(time.Second, annotationInterval, failures)
-			if failures&(failures-1) == 0 {
+			if loops.ShouldLog(failures) {
 				d.log.WarnContext(ctx, "failed to record a server's read-only tools", "tool", pattern, "error", err, "failures", failures)
 			}
 		}
-		sending.Sleep(ctx, pause)
+		loops.Sleep(ctx, pause)
 	}
 }
 

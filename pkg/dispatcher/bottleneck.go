@@ -3,7 +3,7 @@ package dispatcher
 import (
 	"context"
 
-	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -14,7 +14,7 @@ const reportPolls = 3
 // stores the limits that blocked a tool for more than half of the time.
 func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 	every := reportPolls * d.cfg.Poll
-	for sending.Sleep(ctx, every); ctx.Err() == nil; sending.Sleep(ctx, every) {
+	for loops.Sleep(ctx, every); ctx.Err() == nil; loops.Sleep(ctx, every) {
 		byTool := make(map[string]store.ToolLimit)
 		for b, waited := range d.slots.TakeWaits() {
 			d.hooks.Limited(b.Tool, string(b.Limit), waited)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
@@ -139,6 +140,6 @@ func (d *Dispatcher) listen(ctx context.Context) {
 		} else if err != nil && ctx.Err() == nil {
 			d.log.DebugContext(ctx, "operation notifications are unavailable", "error", err)
 		}
-		sending.Sleep(ctx, pause)
+		loops.Sleep(ctx, pause)
 	}
 }

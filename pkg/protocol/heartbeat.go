@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/loops"
 )
 
 // LeaseTiming holds the durations that govern a lease.
@@ -97,7 +99,7 @@ func Heartbeat(ctx context.Context, cancel context.CancelCauseFunc, c HeartbeatC
 		// Recompute after each pause. A write may have been confirmed in the meantime, or the
 		// machine may have been suspended.
 		if due := c.Interval - c.Trust.sinceConfirmed(); due > 0 {
-			if !pause(ctx, due) {
+			if !loops.Sleep(ctx, due) {
 				return nil
 			}
 			continue
@@ -130,7 +132,7 @@ func (c HeartbeatConfig) beat(ctx context.Context) error {
 		c.Trust.Doubt(began)
 		if try > 1 {
 			// A refused connection fails immediately, so pause to avoid a busy loop.
-			if !pause(ctx, min(c.Timeout/4, max(c.Trust.Left(), 0))) {
+			if !loops.Sleep(ctx, min(c.Timeout/4, max(c.Trust.Left(), 0))) {
 				return nil
 			}
 			// A write of the run may have been confirmed in the meantime.
@@ -156,16 +158,4 @@ func (c HeartbeatConfig) attempt(ctx context.Context, renew func(context.Context
 	ctx, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	return renew(ctx)
-}
-
-// pause sleeps for d. It reports false if ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -34,7 +34,7 @@ func (r *Reconciler) applyRetention(ctx context.Context) (more bool, err error) 
 // pauseRetention limits the load of a pass.
 func (r *Reconciler) pauseRetention(ctx context.Context) error {
 	r.hooks.Beat(retentionLoop)
-	sending.Sleep(ctx, r.cfg.ArchivePause)
+	loops.Sleep(ctx, r.cfg.ArchivePause)
 	return ctx.Err()
 }
 

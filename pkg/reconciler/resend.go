@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -57,7 +58,7 @@ func (r *Reconciler) limitedGrant(limits store.FleetLimits, granted *protocol.In
 	// Retries must end before the call times out, which would leave the outcome unknown.
 	retryFor := min(r.cfg.StoreTimeout/2, r.cfg.ClaimTTL/4)
 	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
-		for began := protocol.Now(); ; sending.Sleep(ctx, backoff.Spread(fleetRetry)) {
+		for began := protocol.Now(); ; loops.Sleep(ctx, backoff.Spread(fleetRetry)) {
 			requested := protocol.Now()
 			claim, err := r.store.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
 			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= retryFor {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
@@ -64,10 +64,10 @@ func (r *Reconciler) run(ctx context.Context, s sweep) {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			failures++
-			if failures&(failures-1) == 0 {
+			if loops.ShouldLog(failures) {
 				r.log.WarnContext(ctx, "sweep failed", "sweep", s.name, "error", err, "failures", failures)
 			}
-			sending.Sleep(ctx, backoff.Delay(s.every, max(s.every, 10*time.Second), failures))
+			loops.Sleep(ctx, backoff.Delay(s.every, max(s.every, 10*time.Second), failures))
 			continue
 		case err == nil:
 			failures = 0
@@ -77,7 +77,7 @@ func (r *Reconciler) run(ctx context.Context, s sweep) {
 		case s.due != nil:
 			s.due.wait(ctx, backoff.Spread(s.every))
 		default:
-			sending.Sleep(ctx, backoff.Spread(s.every))
+			loops.Sleep(ctx, backoff.Spread(s.every))
 		}
 	}
 }

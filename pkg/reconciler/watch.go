@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -31,7 +31,7 @@ func (r *Reconciler) watch(ctx context.Context) {
 			return
 		}
 		failures++
-		if failures&(failures-1) == 0 {
+		if loops.ShouldLog(failures) {
 			r.log.WarnContext(ctx, "watchdog check failed", "error", err, "failures", failures)
 		}
 		// While the watch fails, each loop must query for itself.
@@ -40,7 +40,7 @@ func (r *Reconciler) watch(ctx context.Context) {
 		r.schedulesDue.set()
 		r.clockJumped.set()
 		r.Hint()
-		sending.Sleep(ctx, backoff.Delay(r.cfg.WatchEvery, max(r.cfg.WatchEvery, 10*time.Second), failures))
+		loops.Sleep(ctx, backoff.Delay(r.cfg.WatchEvery, max(r.cfg.WatchEvery, 10*time.Second), failures))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
@@ -24,10 +25,8 @@ func (s *Store) RelayChildUpdates(ctx context.Context) error {
 		if err != nil || skipped == 0 || pass == relayPasses {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !loops.Sleep(ctx, backoff.Delay(5*time.Millisecond, 100*time.Millisecond, pass)) {
 			return context.Cause(ctx)
-		case <-time.After(backoff.Delay(5*time.Millisecond, 100*time.Millisecond, pass)):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -30,7 +31,7 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 				turn, done = w.requestTurn(ctx)
 			}
 			if turn == TurnBusy {
-				sleep(ctx, backoff.Spread(batch.ShortDelay))
+				loops.Sleep(ctx, backoff.Spread(batch.ShortDelay))
 				continue
 			}
 			if turn == TurnTaken {

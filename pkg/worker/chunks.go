@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -112,7 +113,7 @@ func (w *chunkWriter) run(ctx context.Context) {
 				w.log.WarnContext(ctx, "failed to store streamed text", "error", err)
 			}
 			failing = err != nil
-			sleep(ctx, chunkInterval)
+			loops.Sleep(ctx, chunkInterval)
 		}
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastChunkTimeout)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -18,7 +19,7 @@ const heldCheck = 200 * time.Millisecond
 // their slots. It returns when ctx ends.
 func (w *Worker) parkHeld(ctx context.Context) {
 	var found time.Time
-	for pause := heldCheck; w.store.load != nil && sleep(ctx, pause); {
+	for pause := heldCheck; w.store.load != nil && loops.Sleep(ctx, pause); {
 		if w.parkPolicy.backlog.Load() && w.markHeld(ctx, w.waiter.takeUnchecked(pause)) {
 			found = time.Now()
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -87,7 +88,7 @@ func (s *session) release() {
 			s.log.Info("run released", "revision", s.journal.revision())
 			return
 		}
-		if !sleep(ctx, backoff.Delay(25*time.Millisecond, 100*time.Millisecond, try)) {
+		if !loops.Sleep(ctx, backoff.Delay(25*time.Millisecond, 100*time.Millisecond, try)) {
 			break
 		}
 	}

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
@@ -21,6 +22,6 @@ func (w *Worker) relay(ctx context.Context) {
 		if err := w.store.events.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
 			w.log.WarnContext(ctx, "child updates not relayed", "error", err)
 		}
-		sleep(ctx, batch.ShortDelay) // children that end together share the next call
+		loops.Sleep(ctx, batch.ShortDelay) // children that end together share the next call
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -95,7 +96,7 @@ func (r *renewer) run(ctx context.Context) {
 			return
 		case <-r.requested:
 		}
-		if !sleep(ctx, renewGather) {
+		if !loops.Sleep(ctx, renewGather) {
 			return
 		}
 		for due := range slices.Chunk(r.due(), renewBatch) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -71,9 +72,9 @@ func (w *Worker) decideRepeats(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			w.log.WarnContext(ctx, "failed to decide waiting repeats", "error", err)
-			sleep(ctx, interval)
+			loops.Sleep(ctx, interval)
 		}
-		sleep(ctx, 25*time.Millisecond) // under load, many operations share the next call
+		loops.Sleep(ctx, 25*time.Millisecond) // under load, many operations share the next call
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -27,7 +28,7 @@ func (w *Worker) report(ctx context.Context) {
 	r := store.WorkerReport{
 		ID: uuid.New(), Name: w.cfg.Name, Workflows: w.names, Queues: w.cfg.Queues, Models: w.cfg.Models, Slots: w.cfg.Slots,
 	}
-	for live := true; live; live = sleep(ctx, backoff.Spread(reportInterval)) {
+	for live := true; live; live = loops.Sleep(ctx, backoff.Spread(reportInterval)) {
 		if err := st.ReportWorker(ctx, r, reportTTL); err != nil && ctx.Err() == nil {
 			w.log.DebugContext(ctx, "failed to report the worker", "error", err)
 		}

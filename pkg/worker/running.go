@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -38,7 +39,7 @@ func (e *execution) SetRunningStep(id protocol.StepID) {
 
 // reportSteps tells operators of long steps, until ctx ends. A failure affects no run.
 func (w *Worker) reportSteps(ctx context.Context) {
-	for w.store.steps != nil && sleep(ctx, backoff.Spread(stepReportInterval)) {
+	for w.store.steps != nil && loops.Sleep(ctx, backoff.Spread(stepReportInterval)) {
 		steps, reports := w.unreportedSteps()
 		if len(steps) == 0 {
 			continue

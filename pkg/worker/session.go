@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -117,5 +118,5 @@ func (s *session) stopCause(ctx context.Context) error {
 
 // backOff sleeps after a failed try. It returns early if the session ends.
 func (s *session) backOff(try int) {
-	sleep(s.ctx, backoff.Delay(25*time.Millisecond, time.Second, try))
+	loops.Sleep(s.ctx, backoff.Delay(25*time.Millisecond, time.Second, try))
 }

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -13,7 +14,7 @@ const sweepBatch = 100
 // sweep periodically requeues runs with expired leases while the worker has free slots. Recovery
 // therefore does not depend on a reconciler.
 func (w *Worker) sweep(ctx context.Context) {
-	for sleep(ctx, backoff.Spread(w.cfg.LeaseTTL/4)) {
+	for loops.Sleep(ctx, backoff.Spread(w.cfg.LeaseTTL/4)) {
 		if free, _ := w.capacity(); free == 0 {
 			continue
 		}

@@ -34,6 +34,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -189,7 +190,7 @@ func (w *Worker) listen(ctx context.Context, channel string, f func(store.Hint))
 		} else if err != nil && ctx.Err() == nil {
 			w.log.DebugContext(ctx, "listening interrupted", "channel", channel, "error", err)
 		}
-		sleep(ctx, backoff.Spread(pause))
+		loops.Sleep(ctx, backoff.Spread(pause))
 	}
 }
 
@@ -198,17 +199,5 @@ func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
-	}
-}
-
-// sleep waits for d. It reports false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -71,7 +72,7 @@ func (w *Writer[T]) write(ctx context.Context, entries []*entry[T]) error {
 // written again in smaller calls.
 func (w *Writer[T]) handleCallError(ctx context.Context, entries []*entry[T], err error) (handled bool) {
 	w.failures++
-	if w.failures&(w.failures-1) == 0 {
+	if loops.ShouldLog(w.failures) {
 		w.cfg.Logger.WarnContext(ctx, "failed to store results; retrying",
 			"error", err, "items", len(entries), "failures", w.failures)
 	}

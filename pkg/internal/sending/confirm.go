@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -21,7 +22,7 @@ func Confirm[T any](ctx context.Context, ttl time.Duration, acquire func(repeat 
 		return got, err
 	}
 	for n := 1; ; n++ {
-		Sleep(ctx, backoff.Delay(50*time.Millisecond, time.Second, n))
+		loops.Sleep(ctx, backoff.Delay(50*time.Millisecond, time.Second, n))
 		got, err = acquire(true)
 		definite := err == nil || errors.Is(err, protocol.ErrClaimLost) ||
 			errors.Is(err, protocol.ErrNotAllowed) || errors.Is(err, protocol.ErrNotFound)

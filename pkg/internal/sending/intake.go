@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
@@ -68,10 +69,10 @@ func (in Intake) Run(ctx context.Context) {
 		}
 		if err != nil {
 			failures++
-			if failures&(failures-1) == 0 {
+			if loops.ShouldLog(failures) {
 				in.Logger.WarnContext(ctx, "failed to claim operations", "error", err, "failures", failures)
 			}
-			Sleep(ctx, backoff.Delay(in.Poll/4, 4*in.Poll, failures))
+			loops.Sleep(ctx, backoff.Delay(in.Poll/4, 4*in.Poll, failures))
 			continue
 		}
 		failures = 0

@@ -37,7 +37,7 @@ func TestImportsPointDownTheArchitectureTable(t *testing.T) {
 		}
 	}
 	rowOf := func(pkg string) int {
-		for path := strings.TrimPrefix(pkg, module); path != "."; path = filepath.Dir(path) {
+		for path := pkg; path != "."; path = filepath.Dir(path) {
 			if row, ok := rows[path]; ok {
 				return row
 			}
@@ -45,11 +45,10 @@ func TestImportsPointDownTheArchitectureTable(t *testing.T) {
 		t.Fatalf("%s is not in the table", pkg)
 		return 0
 	}
-	for line := range strings.Lines(goList(t, "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/...", "./pkg/...", "./internal/...", "./migrations")) {
-		pkgs := strings.Fields(line)
-		for _, imported := range pkgs[1:] {
-			if strings.HasPrefix(imported, module) && !strings.Contains(pkgs[0], "/testutil/") && rowOf(imported) < rowOf(pkgs[0]) {
-				t.Errorf("%s imports %s, which is above it", pkgs[0], imported)
+	for pkg, imports := range productImports(t) {
+		for _, imported := range imports {
+			if rowOf(imported) < rowOf(pkg) {
+				t.Errorf("%s imports %s, which is above it", pkg, imported)
 			}
 		}
 	}

@@ -1,0 +1,162 @@
+package repo_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// importRule narrows what the architecture table allows. Each pattern matches a whole path or its
+// parent folder; with $, only the path.
+type importRule struct{ packages, only, never, reason string }
+
+const (
+	sharedImports = `internal/loops|pkg/(backoff|protocol)`
+	testSupport   = `internal/testutil|test`
+)
+
+// The first rule that matches a package applies.
+var importRules = []importRule{
+	{
+		packages: `cmd`,
+		never:    `internal|migrations`,
+		reason:   "a main uses only what a user's own main can use",
+	},
+	{
+		packages: `pkg/command`,
+		only:     `internal/cli|pkg/runner`,
+		reason:   "command only links a program into the CLI",
+	},
+	{packages: `internal/cli`},
+	{
+		packages: `internal/(api|console|mcpserver)`,
+		never:    `internal/app|pkg/(runner|devdb|worker|dispatcher|reconciler)`,
+		reason:   "operator code starts no process or role",
+	},
+	{
+		packages: `internal/(control|taskspec)`,
+		never:    `internal/(app|control)|pkg/(runner|devdb|worker|dispatcher|reconciler|client)`,
+		reason:   "operator code starts no process or role, and the client is for applications",
+	},
+	{
+		packages: `pkg/devdb`,
+		only:     `internal/localpg|migrations|pkg/runner`,
+		reason:   "devdb only starts and migrates a local database",
+	},
+	{
+		packages: `pkg/runner`,
+		only:     `internal/(app|config)|pkg/(tools|workflow)`,
+		reason:   "runner only adds the user's tools and workflows, and calls app",
+	},
+	{
+		packages: `internal/app`,
+		never:    `pkg/client`,
+		reason:   "the client is for applications",
+	},
+	{
+		packages: `internal/config`,
+		only:     `internal/(dbconn|document|intentkey|rules|schemas|spelling)|pkg/(tools|workflow/agent$)`,
+		reason:   "configuration is loaded before the store and the roles start",
+	},
+	{
+		packages: `internal/toolimport`,
+		only:     `internal/(document|schemas|spelling|visible)|pkg/tools/httptool`,
+		reason:   "the importer only converts one file to text",
+	},
+	{
+		packages: `internal/(telemetry|otlp)`,
+		only:     `internal/httpserver|pkg/tracing`,
+		reason:   "telemetry must not depend on the code that it observes",
+	},
+	{
+		packages: `internal/(callbacks|contract)`,
+		only:     `internal/(configmap|httpserver)|pkg/(store|tools$|tools/callback)`,
+		reason:   "callbacks and failover detection are independent of the roles",
+	},
+	{
+		packages: `internal/prefilter`,
+		only:     `internal/dbconn|pkg/worker`,
+		reason:   "the prefilter only reduces polling and has no access to runs",
+	},
+	{
+		packages: `pkg/worker`,
+		only:     `internal/(intentkey|rules)|pkg/internal/(batch|contexts|missing|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
+		reason:   "a worker imports no adapter and no other role, so its effects go through the ledger",
+	},
+	{
+		packages: `pkg/(dispatcher|reconciler)|pkg/internal/(sending|ledgerwriter)`,
+		only:     `internal/cron|pkg/(internal|store|tools$|tracing)`,
+		reason:   "roles communicate only through the database, and senders run no workflows",
+	},
+	{
+		packages: `pkg/client`,
+		only:     `pkg/(store|tools$|workflow/plan)`,
+		reason:   "applications link the client, so it brings in no role, adapter or configuration",
+	},
+	{
+		packages: `pkg/workflow`,
+		only:     `internal/(intentkey|schemas)|pkg/internal/(contexts|missing|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
+		reason:   "a workflow, built-in or not, never sees the store or an adapter",
+	},
+	{
+		packages: `pkg/tools`,
+		only:     `internal/(dbconn|intentkey)|pkg/internal/(rejection|retryafter)|pkg/tools`,
+		reason:   "code that holds tool credentials must not write the ledger",
+	},
+	{
+		packages: `pkg/store$|migrations`,
+		only:     `internal/(cron|dbconn|pooling|rules)|pkg/internal/batch|pkg/store/internal`,
+		reason:   "tools, workflows and roles reach the store only as data",
+	},
+	{
+		packages: `internal/rules`,
+		only:     `internal/(dbconn|schemas)`,
+		reason:   "the store and the configuration both import it",
+	},
+	{
+		packages: `internal/taskstate`,
+		only:     `internal/dbconn`,
+		reason:   "taskstate only reads for control",
+	},
+	{
+		packages: `internal/causes`,
+		only:     `internal/spelling|pkg/store`,
+		reason:   "operators and reconcilers share the causes",
+	},
+	{packages: `.*`, only: sharedImports, reason: "a package without a rule is a leaf, which every layer may import"},
+}
+
+func TestImportsFollowTheRuleOfTheirPackage(t *testing.T) {
+	t.Parallel()
+	matches := func(pattern, pkg string) bool {
+		return regexp.MustCompile(`^(` + pattern + `)(/|$)`).MatchString(pkg)
+	}
+	for pkg, imports := range productImports(t) {
+		rule := importRules[slices.IndexFunc(importRules, func(r importRule) bool { return matches(r.packages, pkg) })]
+		for _, imported := range imports {
+			switch {
+			case matches(testSupport, imported):
+				t.Errorf("%s imports %s: test support is not shipped", pkg, imported)
+			case matches(rule.never, imported), rule.only != "" && !matches(rule.only+"|"+sharedImports, imported):
+				t.Errorf("%s imports %s: %s", pkg, imported, rule.reason)
+			}
+		}
+	}
+}
+
+// productImports maps each shipped package to its imports from this module. Paths omit the module.
+func productImports(t *testing.T) map[string][]string {
+	t.Helper()
+	imports := map[string][]string{}
+	for line := range strings.Lines(goList(t, "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/...", "./pkg/...", "./internal/...", "./migrations")) {
+		paths := strings.Fields(line)
+		pkg := strings.TrimPrefix(paths[0], module)
+		for _, path := range paths[1:] {
+			if imported, ours := strings.CutPrefix(path, module); ours && !strings.HasPrefix(pkg, "internal/testutil/") {
+				imports[pkg] = append(imports[pkg], imported)
+			}
+		}
+	}
+	return imports
+}
