@@ -20,7 +20,7 @@ metadata:
     argocd.argoproj.io/hook-delete-policy: BeforeHookCreation
 spec:
   # Migrations can run concurrently and be killed at any time. A database lock serializes them, and each
-  # is one transaction.
+  # is one transaction or can be repeated.
   backoffLimit: 6
   activeDeadlineSeconds: 900
   ttlSecondsAfterFinished: 86400

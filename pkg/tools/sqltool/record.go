@@ -40,7 +40,6 @@ const storeResultSQL = `UPDATE leasehold_effects SET result = $4::jsonb WHERE op
 const findRecordSQL = `SELECT digest, result::text, ` + commitSettings + ` FROM leasehold_effects WHERE operation_id = $1 FOR UPDATE`
 
 // -- name: ListRecords
-// Results are not selected, because they may be large.
 const listRecordsSQL = `SELECT operation_id, recorded_at, result FROM leasehold_effects
 WHERE tool = $1 AND recorded_at >= $2 ORDER BY recorded_at, operation_id`
 
