@@ -40,7 +40,7 @@ func TestAdapterGuideFilesMatchTheExample(t *testing.T) {
 func TestAdapterGuideRunsAsWritten(t *testing.T) {
 	// Read the files that the guide copies, so that `go test` invalidates its cache when they
 	// change.
-	for _, file := range []string{"ticket/desk_test.go", "ticket/ticket_test.go", "desk/main.go"} {
+	for _, file := range []string{"ticket/ticket.go", "ticket/factory.go", "ticket/desk_test.go", "ticket/ticket_test.go", "desk/main.go"} {
 		if _, err := os.ReadFile(filepath.Join(example, file)); err != nil {
 			t.Fatal(err)
 		}

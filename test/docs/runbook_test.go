@@ -164,7 +164,7 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
 	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
-	r.run(doctest.Read(t, "../../docs/operations/pausing.md"))
+	r.run(readSection(t, "../../docs/guides/stuck.md", "Pausing"))
 	r.follow("Planned switchover")
 	r.runTask("after")
 }

@@ -10,7 +10,7 @@ import (
 func TestDocsExamplesAreValid(t *testing.T) {
 	t.Parallel()
 	const docs = "../../../docs/"
-	examples := doctest.Tools(t, doctest.Read(t, docs+"reference/tools/http*.md",
+	examples := doctest.Tools(t, doctest.Read(t, docs+"reference/tools/http*.md", docs+"reference/tool-calls.md",
 		docs+"guides/tools.md", docs+"guides/callbacks.md", docs+"guides/data-policy.md"), httptool.Kind)
 	for _, made := range examples {
 		if _, err := httptool.Factory().Describe(decode(t, made.Config)); err != nil {

@@ -16,13 +16,13 @@ import (
 
 const guide = "../../../docs/guides/mcp-endpoint.md"
 
-func TestGuideNamesTheTestedVersions(t *testing.T) {
+func TestReferenceNamesTheTestedVersions(t *testing.T) {
 	t.Parallel()
-	text := doctest.Read(t, guide)
+	text := doctest.Read(t, "../../../docs/reference/mcp-endpoint.md")
 	for _, name := range slices.Concat(packages(t), pythonPackages(t), []string{suite}) {
 		isClient := !strings.HasPrefix(name, "zod@") && !strings.HasPrefix(name, "@ai-sdk/openai-compatible@")
 		if isClient && !strings.Contains(text, "`"+name+"`") {
-			t.Errorf("the guide does not name %s", name)
+			t.Errorf("the reference does not name %s", name)
 		}
 	}
 }
