@@ -4,33 +4,20 @@ import (
 	"flag"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-var update = flag.Bool("update", false, "write the tables of this package into docs/reference/tools/reconciliation.md")
+var update = flag.Bool("update", false, "rewrite testdata/decisions.golden and docs/reference/tools/reconciliation.md")
 
-const docs = "../../docs/reference/tools/reconciliation.md"
-
-// The decision table in the docs is generated from Converge.
-func TestDocsDecisionTableMatchesConverge(t *testing.T) {
+func TestDecisionTableMatchesGoldenFile(t *testing.T) {
 	t.Parallel()
-	checkDocs(t, "decisions", decisionTable())
+	doctest.Golden(t, "testdata/decisions.golden", decisionTable(), *update)
 }
 
-var writing sync.Mutex // guards the file
-
-// checkDocs compares a generated section of the docs with table, or updates the section.
-func checkDocs(t *testing.T, part, table string) {
-	t.Helper()
-	writing.Lock()
-	defer writing.Unlock()
-	doctest.Generated(t, docs, part, table, *update)
-}
-
+// decisionTable lists the next step for an unknown operation. Empty cells cannot occur.
 func decisionTable() string {
 	var b strings.Builder
 	b.WriteString("| Evidence | `idempotency_key` with query | `idempotency_key` | `deterministic_id` | `operation_query` | `none` |\n")

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -102,7 +103,7 @@ func TestDocsLegalityTableMatchesLegal(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.name, window(l.Resend, "never", "always"), fail, window(l.Deadline, "none: manual review", "until resolved"))
 	}
-	checkDocs(t, "legality", b.String())
+	doctest.Generated(t, "../../docs/reference/tools/reconciliation.md", "legality", b.String(), *update)
 }
 
 func window(d time.Duration, none, always string) string {

@@ -92,3 +92,16 @@ func Generated(t *testing.T, page, name, want string, update bool) {
 		t.Fatal(err)
 	}
 }
+
+// Golden checks that file consists of want. If update is set, it writes the file instead.
+func Golden(t *testing.T, file, want string, update bool) {
+	t.Helper()
+	if update {
+		if err := os.WriteFile(file, []byte(want), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if Read(t, file) != want {
+		t.Errorf("%s is out of date; run go test -run %s -update, and review the difference", file, t.Name())
+	}
+}

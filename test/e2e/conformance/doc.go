@@ -1,3 +1,3 @@
-// Package conformance checks that docs/reference/tools/conformance.md matches the recorded
+// Package conformance checks that testdata/matrix.golden matches the recorded
 // conformance results of the built-in adapters.
 package conformance

@@ -14,14 +14,18 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
 )
 
-var update = flag.Bool("update", false, "write the conformance matrix into docs/reference/tools/conformance.md")
+var update = flag.Bool("update", false, "rewrite testdata/matrix.golden")
 
 // The results come from the golden files of the adapters' own tests (toolstest.Golden). Those tests
 // fail if a result changes, so this one need not run the adapters again.
 func TestConformanceMatrixMatchesAdapterResults(t *testing.T) {
-	const docs = "../../../docs/reference/tools/conformance.md"
-	doctest.Generated(t, docs, "conformance", matrix(t), *update)
+	doctest.Golden(t, "testdata/matrix.golden", key+matrix(t), *update)
 }
+
+const key = `Columns are the numbered scenarios. S is succeeded, F failed, R manual review and L found in the
+service's list. A lower-case letter gives the reason why a scenario does not apply.
+
+`
 
 // matrix has a row for each tool and a column for each scenario.
 func matrix(t *testing.T) string {
@@ -41,7 +45,7 @@ func matrix(t *testing.T) string {
 				t.Fatalf("%s %s: scenario %d is %s, elsewhere %s: run its test with -update", kind, r.Title, i+1, e.Scenario, scenarios[i])
 			}
 			if e.End != toolstest.NotApplicable {
-				fmt.Fprintf(&b, " **%s** |", cmp.Or(letters[e.End], e.End))
+				fmt.Fprintf(&b, " %s |", cmp.Or(letters[e.End], e.End))
 				continue
 			}
 			if !slices.Contains(whys, e.Why) {
