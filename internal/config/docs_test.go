@@ -199,12 +199,18 @@ func keyRows(t *testing.T, b *strings.Builder, v reflect.Value, path string, com
 			}
 			continue
 		}
+		if base, ok := strings.CutSuffix(f.Name, "File"); ok && v.FieldByName(base).IsValid() {
+			continue // it shares the row of its secret
+		}
 		if l, ok := bounds[key]; ok {
 			comment += fmt.Sprintf(" (%s to %s)", display(l.min), display(l.max))
 		}
 		value := display(v.Field(i).Interface())
 		if value != "" {
 			value = "`" + value + "`"
+		}
+		if file, ok := v.Type().FieldByName(f.Name + "File"); ok {
+			key += "`, `" + path + "." + file.Tag.Get(tagName)
 		}
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", key, value, comment)
 	}

@@ -1,13 +1,12 @@
 package store_test
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
@@ -17,30 +16,18 @@ var update = flag.Bool("update", false, "regenerate docs/reference/doctor.md")
 
 func TestDoctorReferenceListsEveryCheck(t *testing.T) {
 	t.Parallel()
-	const (
-		path    = "../../docs/reference/doctor.md"
-		command = "go test ./pkg/store -run TestDoctorReference -update"
-		marker  = "<!-- generated: " + command + " -->\n"
-	)
-	got, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	intro, _, _ := strings.Cut(string(got), marker)
-	want := []byte(intro + marker + "\n| Check | Severity | Finding | Meaning | Action | Full scans |\n|---|---|---|---|---|---|\n")
+	var b strings.Builder
+	b.WriteString("| Check | Severity | Finding |\n|---|---|---|\n")
 	for _, c := range store.DoctorChecks() {
 		if c.ByClock {
 			c.Title += " (*clock*)"
 		}
-		want = fmt.Appendf(want, "| `%s` | %s | %s | %s | %s | %s |\n", c.Code, c.Severity, c.Title, c.Meaning, c.Action, c.Scans)
-	}
-	if *update {
-		if err := os.WriteFile(path, want, 0o600); err != nil {
-			t.Fatal(err)
+		if c.Scans != "" {
+			c.Title += " (*scan*)"
 		}
-	} else if !bytes.Equal(got, want) {
-		t.Errorf("%s is out of date; run: %s", path, command)
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Code, c.Severity, c.Title)
 	}
+	doctest.Generated(t, "../../docs/reference/doctor.md", "checks", b.String(), *update)
 }
 
 func TestDoctorChecksHaveUniqueCodesAndCompleteText(t *testing.T) {

@@ -74,13 +74,12 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pool.Close()
-	var b strings.Builder
-	for _, part := range []struct {
+	parts := []struct {
 		of       string
 		register func(prometheus.Registerer)
 	}{
-		{"Leases and operations (every process)", func(r prometheus.Registerer) { telemetry.NewMetrics(r) }},
 		{"Every process", func(r prometheus.Registerer) {
+			telemetry.NewMetrics(r)
 			telemetry.NewHealth().Register(r)
 			telemetry.NewContract(r, contract.Reasons()...)
 			telemetry.NewTraces(r)
@@ -107,18 +106,32 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 				t.Error(err)
 			}
 		}},
-	} {
-		fmt.Fprintf(&b, "\n## %s\n\n| Metric | Meaning | Alerts |\n|---|---|---|\n", part.of)
+	}
+	// A metric that several roles export goes under one heading that names them all.
+	all := map[string]metric{"leasehold_build_info": buildInfo(t)}
+	headingOf := map[string]string{"leasehold_build_info": "Every process"}
+	var headings []string
+	for _, part := range parts {
 		found := descriptions(t, part.register)
-		if part.of == "Every process" {
-			found["leasehold_build_info"] = buildInfo(t)
-		}
+		maps.Copy(all, found)
 		for _, name := range slices.Sorted(maps.Keys(found)) {
-			m := found[name]
-			if m.labels != "" {
-				name += "{" + strings.ReplaceAll(m.labels, ",", ", ") + "}"
+			heading := part.of
+			if earlier, ok := headingOf[name]; ok {
+				heading = earlier + " and " + strings.ToLower(part.of)
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, m.help, alertsOn(t, m.name))
+			headingOf[name] = heading
+			if !slices.Contains(headings, heading) {
+				headings = append(headings, heading)
+			}
+		}
+	}
+	var b strings.Builder
+	for _, heading := range headings {
+		fmt.Fprintf(&b, "\n## %s\n\n| Metric | Meaning |\n|---|---|\n", heading)
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if headingOf[name] == heading {
+				b.WriteString(metricRow(t, all[name]))
+			}
 		}
 	}
 	b.WriteString("\n")
@@ -141,6 +154,17 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 	if text != string(raw) {
 		t.Error("docs/reference/metrics.md is out of date: run go test ./test/e2e/observability -run Reference -update")
 	}
+}
+
+func metricRow(t *testing.T, m metric) string {
+	t.Helper()
+	if alerts := alertsOn(t, m.name); alerts != "" {
+		m.help += " Alerts: " + alerts + "."
+	}
+	if m.labels != "" {
+		m.name += "{" + strings.ReplaceAll(m.labels, ",", ", ") + "}"
+	}
+	return fmt.Sprintf("| `%s` | %s |\n", m.name, m.help)
 }
 
 // buildInfo describes leasehold_build_info, which NewRegistry itself registers.

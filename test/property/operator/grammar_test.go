@@ -81,7 +81,7 @@ var changes = []change{
 }
 
 // otherCommands change no state, or start a process.
-var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion \w+|config (print|validate)|` +
+var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate)|` +
 	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|questions|watch)|` +
 	`tool (import|preview)|archive check|rollout inventory|doctor|process|size|top|version)$`)
 
