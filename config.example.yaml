@@ -159,13 +159,13 @@ data:
   kms_uri: "" # KMS key that encrypts open_keyset; its client must be linked in
 
 # Models for the agent workflow and agent.Complete, read only from the file.
-# api is chat (default), responses or anthropic. See docs/guides/models.md.
+# api is chat (default), responses or anthropic. See docs/reference/models.md.
 models: []
 #  - {name: main, base_url: "http://127.0.0.1:11434/v1", model: qwen3, context_tokens: 32768, stream: true}
 #  - {name: claude, api: anthropic, model: claude-sonnet-4-6, api_key_file: /run/secrets/anthropic-key, fallback: gpt}
 #  - {name: gpt, api: responses, model: gpt-5.2, api_key_file: /run/secrets/openai-key}
 
-# Tools to call when work needs an operator. See docs/operations/notifications.md. For example:
+# Tools to call when work needs an operator. See docs/guides/stuck.md#notifications. For example:
 # [{tool: chat, events: [approval, question, review, blocked, failed]}]
 notify: []
 
