@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -63,7 +64,7 @@ task is kept; docs/operations/retention.md has the rules.`,
 			if !rules.Ends() {
 				return usageError{fmt.Errorf("no retention period is configured for archiving: set after in retention.rules, or use --after")}
 			}
-			return e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+			return e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 				return e.archivePass(ctx, st, cfg.Retention, rules)
 			})(cmd, args)
 		},
@@ -72,7 +73,7 @@ task is kept; docs/operations/retention.md has the rules.`,
 	return cmd
 }
 
-func (e *env) archivePass(ctx context.Context, st *store.Store, pace config.Retention, rules store.Retention) error {
+func (e *env) archivePass(ctx context.Context, st *control.Service, pace config.Retention, rules store.Retention) error {
 	var (
 		moved store.Archived
 		from  protocol.RunID
@@ -114,7 +115,7 @@ func (e *env) archiveStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the retention rules, and the size and growth of the database", Example: `  leasehold archive status`,
 		Args: noArgs,
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			cfg, rules, err := e.retention(0)
 			if err != nil {
 				return err
@@ -184,7 +185,7 @@ Lists tasks with missing or changed rows, and exits with code 4 if there are
 any.`,
 		Example: `  leasehold archive check`,
 		Args:    noArgs,
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			found := archiveChecked{Faults: []store.ArchiveFault{}}
 			if err := errors.Join(checkAll(ctx, st.CheckArchive, &found), checkAll(ctx, st.CheckArchivedRuns, &found)); err != nil {
 				return fmt.Errorf("after %d tasks: %w", found.Checked, err)
@@ -208,7 +209,7 @@ func (e *env) archiveShow() *cobra.Command {
 	return &cobra.Command{
 		Use: "show {RUN | TASK}", Short: "Show whether a run is archived, and why it is not archived or purged", Example: `  leasehold archive show 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d`,
 		Args: exactArgs("RUN"),
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, args []string) error {
 			id, err := resolveRun(ctx, st, args[0])
 			if err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/archivefile"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -37,7 +38,7 @@ Only fields that a data policy encrypts are encrypted in the files. Protect them
 like a database dump.`,
 		Example: `  leasehold archive export --to /srv/archive`,
 		Args:    noArgs,
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			switch {
 			case dir == "":
 				return usageError{errors.New("--to must be given")}
@@ -59,7 +60,7 @@ like a database dump.`,
 	return cmd
 }
 
-func (e *env) exportInto(ctx context.Context, st *store.Store, folder *archivefile.Folder, perFile int, settled time.Duration) error {
+func (e *env) exportInto(ctx context.Context, st *control.Service, folder *archivefile.Folder, perFile int, settled time.Duration) error {
 	last := folder.Last()
 	r := exporter{st: st, settled: settled, after: entryAt(last)}
 	if err := r.sameLedger(ctx); err != nil {
@@ -100,7 +101,7 @@ func entryAt(p archivefile.Place) store.ArchivedTask {
 
 // exporter reads the archive's entries one by one.
 type exporter struct {
-	st      *store.Store
+	st      *control.Service
 	settled time.Duration
 	after   store.ArchivedTask
 	page    []store.ArchivedTask

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -56,7 +57,7 @@ error, and then exits with code 4.`,
 				return usageError{fmt.Errorf("--after must be at least 1h, not %s", f.after)}
 			}
 			if f.task != "" {
-				return e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+				return e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 					done, err := st.EraseTask(ctx, protocol.TaskID(f.task), f.dryRun, e.by())
 					if err != nil {
 						return err
@@ -68,7 +69,7 @@ error, and then exits with code 4.`,
 			if err != nil {
 				return err
 			}
-			return e.withStore(func(ctx context.Context, st *store.Store, _ []string) error { return e.purge(ctx, st, p, pace) })(cmd, args)
+			return e.withControl(func(ctx context.Context, st *control.Service, _ []string) error { return e.purge(ctx, st, p, pace) })(cmd, args)
 		},
 	}
 	cmd.Flags().DurationVar(&f.after, "after", 0, "purge tasks that finished at least this long ago, 1h or more (overrides retention.rules)")
@@ -104,7 +105,7 @@ func (e *env) purgeOf(f purgeFlags) (p store.Purge, pace time.Duration, err erro
 // reportEvery is the interval of progress lines when standard error is not a terminal.
 const reportEvery = 10 * time.Second
 
-func (e *env) purge(ctx context.Context, st *store.Store, p store.Purge, pace time.Duration) error {
+func (e *env) purge(ctx context.Context, st *control.Service, p store.Purge, pace time.Duration) error {
 	status, reported := newProgress(e.Err), time.Now()
 	tty, _ := terminal(e.Err)
 	line := "Purged %d tasks and %d runs so far"

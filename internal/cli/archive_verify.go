@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/archivefile"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -31,7 +32,7 @@ complete. Rules with require_export=true purge only up to that time.`,
 		Example: `  leasehold archive verify /srv/archive
   leasehold archive verify /srv/archive --record`,
 		Args: exactArgs("DIR"),
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, args []string) error {
 			v := exportCheck{st: st}
 			read, err := archivefile.Verify(args[0], func(tasks []archivefile.Task) error { return v.compare(ctx, tasks) })
 			if err != nil {
@@ -75,7 +76,7 @@ complete. Rules with require_export=true purge only up to that time.`,
 
 // exportCheck reads the archive's entries alongside those of an export. Both are in the same order.
 type exportCheck struct {
-	st *store.Store
+	st *control.Service
 	// page has the archive's next entries, and after is the last that was read.
 	page  []store.ArchivedTask
 	after store.ArchivedTask

@@ -180,6 +180,12 @@ func pausedQueues(ctx context.Context, e *env) ([]string, error) {
 	}, func(q store.QueueView) string { return q.Queue + "\t" + q.Pause.Reason })
 }
 
+func scheduleNames(ctx context.Context, e *env) ([]string, error) {
+	return read(ctx, e, func(st *store.Store) ([]store.ScheduleView, error) {
+		return st.ListSchedules(ctx, store.Page{Limit: newest})
+	}, func(v store.ScheduleView) string { return v.Name + "\t" + v.Cron + ", " + v.State })
+}
+
 func ofRuns(ctx context.Context, e *env, word func(store.RunView) string) ([]string, error) {
 	return read(ctx, e, func(st *store.Store) ([]store.RunView, error) {
 		return st.ListRuns(ctx, store.RunFilter{}, store.Page{Limit: newest})

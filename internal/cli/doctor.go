@@ -124,7 +124,7 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 	if checkServer {
 		server = append(server, storageFindings(st.CheckStorage(ctx))...)
 	}
-	found, covered, unfinished := windows.examine(ctx, st, o)
+	found, covered, unfinished := windows.examine(ctx, e.service(st), o)
 	o.Window = covered
 	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))
 }

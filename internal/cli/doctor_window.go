@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -21,7 +22,7 @@ type doctorWindows struct {
 
 // examine runs the checks on the selected windows and merges their findings. It returns the range
 // that it has covered. It stops after a window in which a check did not finish.
-func (w doctorWindows) examine(ctx context.Context, st *store.Store, o store.DoctorOptions) (found []store.Finding, covered store.DoctorWindow, err error) {
+func (w doctorWindows) examine(ctx context.Context, st *control.Service, o store.DoctorOptions) (found []store.Finding, covered store.DoctorWindow, err error) {
 	if w.runs == 0 || (len(o.Groups) > 0 && !slices.Contains(o.Groups, store.DoctorLedger)) {
 		found, err = st.Doctor(ctx, o)
 		return found, covered, err

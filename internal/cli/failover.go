@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/contract"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -40,7 +41,7 @@ func (e *env) witness() (contract.Witness, error) {
 	return app.ContractConfig(cfg.Contract).Witness, nil
 }
 
-func (e *env) failoverState(ctx context.Context, st *store.Store) (s failoverState, w contract.Witness, err error) {
+func (e *env) failoverState(ctx context.Context, st *control.Service) (s failoverState, w contract.Witness, err error) {
 	if w, err = e.witness(); err != nil {
 		return s, nil, err
 	}
@@ -96,7 +97,7 @@ func (e *env) failoverStatus() *cobra.Command {
 recorded by the witness, and the operations held after a failover.
 
 Exits with code 4 if writes or sends are blocked.`,
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			s, _, err := e.failoverState(ctx, st)
 			if err != nil {
 				return err
@@ -179,7 +180,7 @@ stays closed, and you can repeat the command.
 It first waits, with the gate unchanged, for slow application transactions that
 have submitted a task. If they outlast --wait, it also exits with code 4.`,
 	}
-	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		if e.reason == "" {
 			return usageError{errors.New("--reason must be given")}
 		}
@@ -220,7 +221,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 
 // awaitSubmissions waits for slow application transactions. Draining them behind a closed gate
 // would stop the workers for as long as they last.
-func awaitSubmissions(ctx context.Context, st *store.Store, wait time.Duration) error {
+func awaitSubmissions(ctx context.Context, st *control.Service, wait time.Duration) error {
 	for limit := time.After(wait); ; {
 		open, err := st.OpenSubmissions(ctx, time.Second)
 		if err != nil || len(open) == 0 {
@@ -266,7 +267,7 @@ func (e *env) failoverOpen() *cobra.Command {
 		Long: `Reopen the gate on the same server, after a cancelled switchover or an
 acknowledgement with --no-dispatch. On a new primary, first use "leasehold
 failover acknowledge".`,
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
 			}
@@ -301,7 +302,7 @@ operation that needs approval still needs it. A task with an audited effect that
 no operation accounts for stays held: decide its calls with "leasehold
 operation resolve", "approve" or "deny".`,
 	}
-	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		switch {
 		case e.reason == "":
 			return usageError{errors.New("--reason must be given")}
@@ -333,7 +334,7 @@ can lose committed data, and processes configured as synchronous report not
 ready.`,
 		Example: `  leasehold failover durability asynchronous --reason "one server for the weekend"`,
 		Args:    exactArgs("synchronous or asynchronous"),
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, args []string) error {
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
 			}

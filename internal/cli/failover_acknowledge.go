@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/contract"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -38,7 +39,7 @@ that no idempotency key protects, and prints what waits. Then also give
 Exits with code 4 if there is nothing to acknowledge, doctor finds an error, or
 commits are waiting for a missing standby.`,
 	}
-	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		switch {
 		case e.reason == "":
 			return usageError{errors.New("--reason must be given")}
@@ -103,7 +104,7 @@ commits are waiting for a missing standby.`,
 
 // nameHeld prints how many operations of each tool wait because of lost history. It follows an action
 // that has succeeded, so it does not fail.
-func (e *env) nameHeld(ctx context.Context, st *store.Store) {
+func (e *env) nameHeld(ctx context.Context, st *control.Service) {
 	names, failed := st.OpenTools(ctx)
 	slices.Sort(names)
 	for _, name := range names {
@@ -120,7 +121,7 @@ func (e *env) nameHeld(ctx context.Context, st *store.Store) {
 
 // nameUnauditable prints the tools that need a manual comparison with the ledger. This machine may
 // lack their credentials, which must not keep the gate closed.
-func (e *env) nameUnauditable(ctx context.Context, st *store.Store) {
+func (e *env) nameUnauditable(ctx context.Context, st *control.Service) {
 	reg, err := e.remotes()
 	if err != nil {
 		e.say("cannot audit any tool with this configuration: %v", err)
@@ -136,7 +137,7 @@ func (e *env) nameUnauditable(ctx context.Context, st *store.Store) {
 }
 
 // checkLedger runs the doctor's ledger checks on the newest window, and fails if they find an error.
-func (e *env) checkLedger(ctx context.Context, st *store.Store) error {
+func (e *env) checkLedger(ctx context.Context, st *control.Service) error {
 	found, covered, err := doctorWindows{runs: defaultDoctorRuns}.examine(ctx, st, store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorLedger}, Samples: 3})
 	e.sayWindow(covered)
 	bad := 0

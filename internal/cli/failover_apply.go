@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -18,7 +19,7 @@ import (
 
 // judgeEffects adds the database's verdict to each listed effect, and with apply has it applied. It drops
 // the effects that another operation accounts for.
-func (e *env) judgeEffects(ctx context.Context, st *store.Store, reg *tools.Registry, found []difference, apply bool) ([]difference, error) {
+func (e *env) judgeEffects(ctx context.Context, st *control.Service, reg *tools.Registry, found []difference, apply bool) ([]difference, error) {
 	cfg, err := e.load("")
 	if err != nil {
 		return found, err

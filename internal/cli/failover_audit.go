@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -73,7 +74,7 @@ After "leasehold failover acknowledge", --apply does what the last column says:
 
 Exits with code 1 if a listing fails.`,
 	}
-	cmd.RunE = e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		if since <= 0 {
 			return usageError{errors.New("--since must be positive")}
 		}
@@ -121,7 +122,7 @@ func (e *env) remotes() (*tools.Registry, error) {
 
 // audit compares every tool with the ledger. If some tools fail, it returns their errors together
 // with the other tools' results.
-func audit(ctx context.Context, st *store.Store, reg *tools.Registry, since time.Time) ([]difference, error) {
+func audit(ctx context.Context, st *control.Service, reg *tools.Registry, since time.Time) ([]difference, error) {
 	found, failed := unauditable(ctx, st, reg)
 	for _, name := range reg.Names() {
 		tool, _ := reg.Get(name)
@@ -140,7 +141,7 @@ func audit(ctx context.Context, st *store.Store, reg *tools.Registry, since time
 
 // unauditable returns the tools that cannot be listed from here. It includes tools that have open
 // operations but are missing from this configuration, which an audit would otherwise silently skip.
-func unauditable(ctx context.Context, st *store.Store, reg *tools.Registry) ([]difference, error) {
+func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]difference, error) {
 	used, failed := st.OpenTools(ctx)
 	names := append(reg.Names(), used...)
 	slices.Sort(names)
@@ -167,7 +168,7 @@ func unauditable(ctx context.Context, st *store.Store, reg *tools.Registry) ([]d
 // auditBatch is how many effects are looked up in the ledger at once.
 const auditBatch = 500
 
-func auditTool(ctx context.Context, st *store.Store, name string, l tools.Lister, since time.Time) (out []difference, err error) {
+func auditTool(ctx context.Context, st *control.Service, name string, l tools.Lister, since time.Time) (out []difference, err error) {
 	held, err := st.HeldSinceFailover(ctx, name)
 	if err != nil {
 		return nil, err
@@ -202,7 +203,7 @@ func auditTool(ctx context.Context, st *store.Store, name string, l tools.Lister
 }
 
 // compare looks up a batch of effects in the ledger.
-func compare(ctx context.Context, st *store.Store, name string, batch []tools.Effect) (out []difference, err error) {
+func compare(ctx context.Context, st *control.Service, name string, batch []tools.Effect) (out []difference, err error) {
 	ids := make([]protocol.OperationID, len(batch))
 	for i, e := range batch {
 		ids[i] = e.OperationID

@@ -128,6 +128,11 @@ func (e *env) withLedger(f func(ctx context.Context, l ledger, args []string) er
 	}
 }
 
+// withControl runs f on the database, for a command that the API does not offer.
+func (e *env) withControl(f func(ctx context.Context, st *control.Service, args []string) error) func(*cobra.Command, []string) error {
+	return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })
+}
+
 func (e *env) withService(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -133,12 +134,12 @@ legacy program uses them.`,
 // checkConstraints fails if the ledger's triggers are disabled or a table has a foreign owner. An
 // owner could disable them whatever privileges are revoked.
 func checkConstraints(ctx context.Context, dsn string) error {
-	st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")})
+	st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")}) //nolint:forbidigo // e.open takes the operator's DSN
 	if err != nil {
 		return err
 	}
 	defer st.Close()
-	found, err := st.Doctor(ctx, store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorPrivileges}})
+	found, err := control.New(st, control.Options{}).Doctor(ctx, store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorPrivileges}})
 	if err != nil {
 		return err
 	}
@@ -280,7 +281,7 @@ tasks do not move. Configure only the new workers to serve the canary queue
   leasehold rollout canary`,
 		Args: noArgs,
 	}
-	change := e.withStore(func(ctx context.Context, st *store.Store, _ []string) error {
+	change := e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		if c.Queue == "" {
 			return e.printCanaries(ctx, st)
 		}
@@ -327,7 +328,7 @@ func parseShare(text string) (int, error) {
 	return int(parts), nil
 }
 
-func (e *env) printCanaries(ctx context.Context, st *store.Store) error {
+func (e *env) printCanaries(ctx context.Context, st *control.Service) error {
 	list, err := st.ListCanaries(ctx)
 	if err != nil {
 		return err

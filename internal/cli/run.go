@@ -3,14 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"log/slog"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leasehold/leasehold/internal/app"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -62,24 +58,6 @@ func addRunFilters(flags *pflag.FlagSet, q *store.RunQuery, statuses []string) {
 	flags.StringVar(&q.Tenant, "tenant", "", "filter by tenant")
 	addLabelFilter(flags, &q.Labels)
 	flags.DurationVar(&q.Since, "since", 0, "only runs created within this long from now")
-}
-
-// traceCancel exports the root span of a run that this command cancelled, if tracing is enabled. It
-// waits up to 3 seconds for the collector.
-func (e *env) traceCancel(ctx context.Context, st *store.Store, id protocol.RunID) {
-	cfg, err := e.load(config.RoleOperator)
-	if err != nil || cfg.Tracing.Endpoint == "" {
-		return
-	}
-	said := func(err error) { e.say("the run is cancelled; cannot export its root span: %v", err) }
-	log := slog.New(slog.NewTextHandler(e.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	t, stop, err := app.Traces(ctx, cfg.Tracing, prometheus.NewRegistry(), app.Build(config.RoleOperator), log)
-	if err != nil {
-		said(err)
-		return
-	}
-	traceEnd(ctx, t, st, id, said)
-	stop(ctx)
 }
 
 // runOf formats a run ID, or returns "" for nil.

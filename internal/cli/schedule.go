@@ -270,9 +270,3 @@ func (e *env) scheduleAction(verb, state, short string, act func(ledger, context
 		}),
 	}
 }
-
-func scheduleNames(ctx context.Context, e *env) ([]string, error) {
-	return read(ctx, e, func(st *store.Store) ([]store.ScheduleView, error) {
-		return st.ListSchedules(ctx, store.Page{Limit: newest})
-	}, func(v store.ScheduleView) string { return v.Name + "\t" + v.Cron + ", " + v.State })
-}

@@ -211,8 +211,8 @@ Under edition 2, this acknowledges a change of how intents are computed. A call
 from before the change then no longer stops its repeat.`,
 		Example: `  leasehold tool dismiss worker-7d9f/1 --reason "its configuration was wrong"`,
 		Args:    exactArgs("PROCESS"),
-		RunE: e.withStore(func(ctx context.Context, st *store.Store, args []string) error {
-			if err := e.service(st).DismissReport(ctx, args[0], e.by()); err != nil {
+		RunE: e.withControl(func(ctx context.Context, st *control.Service, args []string) error {
+			if err := st.DismissReport(ctx, args[0], e.by()); err != nil {
 				return err
 			}
 			return e.print(map[string]string{"dismissed": args[0]}, nil, [][]string{{args[0], "dismissed"}})

@@ -31,6 +31,7 @@ type Options struct {
 // Service runs operator queries and actions. It is safe for concurrent use.
 type Service struct {
 	plainQueries
+	maintenance
 
 	store   *store.Store
 	options Options
@@ -62,7 +63,7 @@ func New(st *store.Store, o Options) *Service {
 	if o.Config == nil {
 		o.Config = func() (*config.Config, error) { return &config.Config{}, nil }
 	}
-	s := &Service{plainQueries: st, store: st, options: o, workers: &workerCache{}, checked: &checkedInputs{}}
+	s := &Service{plainQueries: st, maintenance: st, store: st, options: o, workers: &workerCache{}, checked: &checkedInputs{}}
 	s.watcher, s.streamReads = newWatcher(s.readStates), make(chan struct{}, maxStreamReads)
 	s.watcher.readCauses = s.readCauses
 	if st != nil {

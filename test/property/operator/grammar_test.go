@@ -48,12 +48,12 @@ var changes = []change{
 	{command: "tool pause", methods: "HoldTool"},
 	{command: "tool resume", methods: "ReleaseTool"},
 	{command: "tool dismiss", methods: "DismissReport"},
-	{command: "archive purge"},
-	{command: "failover close"},
+	{command: "archive purge", methods: "Purge EraseTask"},
+	{command: "failover close", methods: "CloseGate"},
 	{command: "failover open", methods: "SetGate"},
-	{command: "failover acknowledge"},
-	{command: "failover audit"},
-	{command: "failover release"},
+	{command: "failover acknowledge", methods: "AcknowledgeFailover"},
+	{command: "failover audit", methods: "AuditEffect"},
+	{command: "failover release", methods: "ReleaseFailoverHolds ReleaseDespiteAudit"},
 	{methods: "StartCall CancelCall"}, // at /mcp
 
 	{"operation assign", "AssignOperation", onlyInbox},
@@ -69,12 +69,12 @@ var changes = []change{
 	{"schedule resume", "ResumeSchedule", onlyCreates},
 	{"schedule delete", "DeleteSchedule", onlyCreates},
 	{"archive run", "", needsAnHour},
-	{"archive verify", "", needsAnHour},
-	{"rollout canary", "", "it only chooses the queue of a new task; test/docs follows its recipe"},
+	{"archive verify", "RecordExport", needsAnHour},
+	{"rollout canary", "SetCanary", "it only chooses the queue of a new task; test/docs follows its recipe"},
 	{"rollout enforce", "", replacesPlatform},
 	{"rollout rollback", "", replacesPlatform},
 	{"keys rotate", "", "it writes only files"},
-	{"failover durability", "", "it needs a standby; test/e2e/failover has one"},
+	{"failover durability", "SetDurability", "it needs a standby; test/e2e/failover has one"},
 	{"migrate up", "", installs},
 	{"migrate roles", "", installs},
 	{"dev", "", installs},
@@ -123,7 +123,7 @@ func TestGrammarCoversEveryControlMethod(t *testing.T) {
 }
 
 func hasActor(t reflect.Type) bool {
-	return t == reflect.TypeFor[store.Actor]() ||
+	return t == reflect.TypeFor[store.Actor]() || t == reflect.TypeFor[*store.Actor]() ||
 		t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return hasActor(f.Type) })
 }
 
