@@ -266,6 +266,10 @@ linters:
       - linters: [staticcheck]
         text: 'SA1019: \S+/pkg/workflow\.(New|Run\)\.(Call|Do|Input)) is deprecated'
         path: _test\.go$|^(test|bench|internal/testutil)/
+      # So are the store's deprecated reads.
+      - linters: [staticcheck]
+        text: 'SA1019: .* is deprecated: It serves only Leasehold.s console'
+        path: _test\.go$
       # An external test package needs no package doc.
       - linters: [staticcheck]
         text: ST1000

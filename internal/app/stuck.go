@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/internal/loops"
@@ -51,7 +52,7 @@ func (w *stuckWatch) survey(ctx context.Context, st *store.Store) error {
 	ctx, stop := context.WithTimeout(ctx, surveyTimeout)
 	defer stop()
 	var (
-		facts   []store.RunFacts
+		facts   []browse.RunFacts
 		workers store.LiveWorkers
 		refused int
 	)

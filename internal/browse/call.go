@@ -1,4 +1,4 @@
-package store
+package browse
 
 import (
 	"context"
@@ -6,7 +6,10 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
+	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -44,8 +47,8 @@ type CallView struct {
 const readCallSQL = `SELECT c FROM leasehold.read_call($1) c WHERE c IS NOT NULL`
 
 // ReadCall reads a call. The error wraps ErrNotFound.
-func (s *Store) ReadCall(ctx context.Context, id string) (CallView, error) {
-	list, err := query(ctx, s, retried("read call", readCallSQL, id), pgx.RowTo[CallView])
+func ReadCall(ctx context.Context, pool *pgxpool.Pool, id string) (CallView, error) {
+	list, err := dbcall.Query(ctx, pool, dbcall.Retried("read call", readCallSQL, id), pgx.RowTo[CallView])
 	return one(fmt.Sprintf("call %q", id), list, err)
 }
 
@@ -76,8 +79,8 @@ const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows,
   FROM leasehold.find_call_v2($1, $2, $3, $4, $5, $6)`
 
 // FindCall finds the call of a request's intent. It writes nothing.
-func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {
-	list, err := query(ctx, s, retried("find call", findCallSQL, q.Tenant, q.Tool, jsonText(q.Capabilities), jsonText(q.Request), q.Digest, q.Receipt),
+func FindCall(ctx context.Context, pool *pgxpool.Pool, q CallQuery) (FoundCall, error) {
+	list, err := dbcall.Query(ctx, pool, dbcall.Retried("find call", findCallSQL, q.Tenant, q.Tool, zeronull.Text(q.Capabilities), zeronull.Text(q.Request), q.Digest, q.Receipt),
 		pgx.RowToStructByPos[FoundCall])
 	return one("call", list, err)
 }

@@ -1,4 +1,4 @@
-package store
+package browse
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -68,14 +70,14 @@ const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (
   JOIN top t ON t.task_id = h.top`
 
 // ReadHiddenValues returns entries for each task family of the runs that has hidden values.
-func (s *Store) ReadHiddenValues(ctx context.Context, runs []protocol.RunID) ([]HiddenValues, error) {
+func ReadHiddenValues(ctx context.Context, pool *pgxpool.Pool, runs []protocol.RunID) ([]HiddenValues, error) {
 	ids := mapSlice(runs, protocol.RunID.String)
-	return query(ctx, s, retried("read hidden values", readHiddenValuesSQL, ids, maxHiddenBytes).byKey(),
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read hidden values", readHiddenValuesSQL, ids, maxHiddenBytes)),
 		func(row pgx.CollectableRow) (h HiddenValues, err error) {
 			var members []uuid.UUID
 			err = row.Scan(&members, (*[]byte)(&h.Values))
 			h.Runs = mapSlice(members, func(id uuid.UUID) protocol.RunID { return protocol.RunID(id) })
-			decode(&h.Values)
+			Decode(&h.Values)
 			return h, err
 		})
 }

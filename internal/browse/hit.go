@@ -1,4 +1,4 @@
-package store
+package browse
 
 import (
 	"context"
@@ -6,8 +6,9 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
+	"github.com/leasehold/leasehold/internal/dbcall"
 )
 
 // Hit is a search result.
@@ -21,7 +22,7 @@ type Hit struct {
 // Search finds runs, tasks and operations by identifier. It matches a run id, a trace id (the run
 // id without dashes), a task id or its prefix, an operation id, the owner of a held lease, and a
 // remote id within the newest 2,000 runs.
-func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
+func Search(ctx context.Context, pool *pgxpool.Pool, text string) ([]Hit, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || len(text) > 300 {
 		return nil, nil
@@ -30,5 +31,5 @@ func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 	if u, err := uuid.Parse(text); err == nil {
 		id = &u
 	}
-	return query(ctx, s, retried("search", browse.SearchSQL, text, id), pgx.RowToStructByPos[Hit])
+	return dbcall.Query(ctx, pool, dbcall.Retried("search", SearchSQL, text, id), pgx.RowToStructByPos[Hit])
 }

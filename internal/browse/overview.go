@@ -1,9 +1,20 @@
-// Package browse holds the queries of runs, operations and the console's pages. Package store binds
-// their parameters and scans their rows into its exported types.
+// Package browse holds the queries of runs, operations and the console's pages. Its functions are the
+// reads that only control needs. They mask nothing. Package store runs the other queries, and scans
+// their rows into its exported types.
 //
 // No query reads the whole history. A list follows an index from a cursor or reads the open work, and
-// related rows are read by key. Counts are not exact beyond store.MaxCounted.
+// related rows are read by key. Counts are not exact beyond MaxCounted.
 package browse
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/dbcall"
+)
 
 // OverviewSQL counts queued runs, leases and open operations.
 //
@@ -86,3 +97,33 @@ const ToolActivitySQL = `WITH recent AS MATERIALIZED (
   CROSS JOIN LATERAL (
     SELECT x.tool_name, x.status FROM leasehold.tool_operations x WHERE x.run_id = r.run_id OFFSET 0) o
   GROUP BY 1 ORDER BY 1`
+
+// Minute counts the runs created in one minute by their current status. See
+// [Throughput] for the limits.
+type Minute struct {
+	At        time.Time `json:"at"`
+	Succeeded int64     `json:"succeeded"`
+	Failed    int64     `json:"failed"`
+	Cancelled int64     `json:"cancelled"`
+	Live      int64     `json:"live"`
+	// Takeovers counts the leases taken over from an unresponsive owner in this minute, among the
+	// newest runs.
+	Takeovers int64 `json:"takeovers"`
+}
+
+// Throughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
+// status, and the takeovers of the newest 2,000 runs.
+func Throughput(ctx context.Context, pool *pgxpool.Pool) ([]Minute, error) {
+	return dbcall.Query(ctx, pool, dbcall.Retried("read the throughput", ThroughputSQL), pgx.RowToStructByPos[Minute])
+}
+
+// ToolActivity counts a tool's operations in recent runs by status.
+type ToolActivity struct {
+	Tool                                                              string
+	Succeeded, Failed, Unknown, Cancelled, Prepared, Dispatching, All int64
+}
+
+// ReadToolActivity counts the operations of the newest 500 runs, by tool.
+func ReadToolActivity(ctx context.Context, pool *pgxpool.Pool) ([]ToolActivity, error) {
+	return dbcall.Query(ctx, pool, dbcall.Retried("count operations of tools", ToolActivitySQL), pgx.RowToStructByPos[ToolActivity])
+}

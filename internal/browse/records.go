@@ -1,25 +1,41 @@
-package store
+package browse
 
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
+
+// record has the fields of store.JournalEntry, which this package cannot import.
+type record = struct {
+	RunID     protocol.RunID
+	Revision  protocol.Revision
+	Kind      string
+	StepID    protocol.StepID
+	Payload   json.RawMessage
+	Owner     protocol.Owner
+	Epoch     protocol.Epoch
+	Call      protocol.CallID
+	CreatedAt time.Time
+}
 
 // StepRecords returns the journal of a run and of the runs that it resumes, oldest first, unmasked
 // and without outputs. It adds entries of the kinds "operation" and "lease", and ends with one of
 // the kind "now", which has the database's time. The payloads are not a stable format.
-func (s *Store) StepRecords(ctx context.Context, id protocol.RunID) ([]JournalEntry, error) {
-	return query(ctx, s, retried("read steps", browse.StepRecordsSQL, uuid.UUID(id)).byKey(),
-		func(row pgx.CollectableRow) (e JournalEntry, err error) {
-			err = row.Scan((*uuid.UUID)(&e.RunID), (*int64)(&e.Revision), &e.Kind, (*string)(&e.StepID), (*[]byte)(&e.Payload), &e.CreatedAt)
-			decode(&e.Payload)
-			return e, err
+func StepRecords[R ~record](ctx context.Context, pool *pgxpool.Pool, id protocol.RunID) ([]R, error) {
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read steps", StepRecordsSQL, uuid.UUID(id))),
+		func(row pgx.CollectableRow) (R, error) {
+			var e record
+			err := row.Scan((*uuid.UUID)(&e.RunID), (*int64)(&e.Revision), &e.Kind, (*string)(&e.StepID), (*[]byte)(&e.Payload), &e.CreatedAt)
+			Decode(&e.Payload)
+			return R(e), err
 		})
 }
 
@@ -43,15 +59,30 @@ type StepOutput struct {
 }
 
 // StepOutputs returns one output for each source. It omits values over maxBytes.
-func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes int) ([]StepOutput, error) {
-	return query(ctx, s, retried("read step outputs", browse.StepOutputsSQL,
+func StepOutputs(ctx context.Context, pool *pgxpool.Pool, sources []StepSource, maxBytes int) ([]StepOutput, error) {
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read step outputs", StepOutputsSQL,
 		mapSlice(sources, func(s StepSource) string { return s.RunID.String() }),
 		mapSlice(sources, func(s StepSource) int64 { return int64(s.Revision) }),
 		mapSlice(sources, func(s StepSource) string { return string(s.OperationID) }),
 		maxBytes,
-	).byKey(), func(row pgx.CollectableRow) (o StepOutput, err error) {
+	)), func(row pgx.CollectableRow) (o StepOutput, err error) {
 		err = row.Scan((*[]byte)(&o.Value), &o.Omitted, (*[]byte)(&o.Hidden), (*[]byte)(&o.Request), &o.Basis, (*[]byte)(&o.Evidence))
-		decode(&o.Value, &o.Evidence)
+		Decode(&o.Value, &o.Evidence)
 		return o, err
+	})
+}
+
+// StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
+// revision. If the task has no such run, it reads the task's oldest run from its start. The chunks of
+// the attempt (epoch, step) begin at offset. The kinds and payloads are not a stable format.
+func StreamRecords[R ~record](
+	ctx context.Context, pool *pgxpool.Pool, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
+) ([]R, error) {
+	read := dbcall.Retried("read stream", StreamRecordsSQL, string(task), uuid.UUID(run), int64(after), int64(epoch), string(step), offset)
+	return dbcall.Query(ctx, pool, byKey(read), func(row pgx.CollectableRow) (R, error) {
+		var e record
+		err := row.Scan((*uuid.UUID)(&e.RunID), &e.Kind, (*int64)(&e.Revision), (*string)(&e.StepID), (*int64)(&e.Epoch), (*[]byte)(&e.Payload), &e.CreatedAt)
+		Decode(&e.Payload)
+		return R(e), err
 	})
 }

@@ -1,4 +1,4 @@
-package store
+package browse
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -38,8 +40,9 @@ const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.
   CROSS JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = k.task_id OFFSET 0) t`
 
 // ReadScopes returns a row for each of the tasks and runs that exists, in no order.
-func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
-	return query(ctx, s, retried("read scopes", readScopesSQL, textArray(tasks), uuidArray(runs)).byKey(), func(row pgx.CollectableRow) (v ScopeView, err error) {
+func ReadScopes(ctx context.Context, pool *pgxpool.Pool, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
+	taskIDs, runIDs := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) }), mapSlice(runs, protocol.RunID.String)
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read scopes", readScopesSQL, taskIDs, runIDs)), func(row pgx.CollectableRow) (v ScopeView, err error) {
 		err = row.Scan((*string)(&v.TaskID), (*uuid.UUID)(&v.RunID), &v.Tenant, &v.Workflow, &v.CreatedAt, &v.Creator, &v.Questions)
 		return v, err
 	})

@@ -1,4 +1,4 @@
-package store
+package browse
 
 import (
 	"context"
@@ -8,9 +8,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
+	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // maxFinishedCounted is how many rows of each final status a count reads. An open list repeats its
@@ -25,11 +26,17 @@ type StatusCount struct {
 	Partial bool
 }
 
-// CountRuns counts by status the unarchived runs that match the other filters of q. It reads the
+// RunFilter narrows a count of runs; zero fields match everything.
+type RunFilter struct {
+	Workflow, Queue, Tenant, Labels string
+	Since                           time.Duration
+}
+
+// CountRuns counts by status the unarchived runs that match q. It reads the
 // newest MaxCounted runs of each live status, and the newest 300 of each final one. A status without
 // runs may be omitted. Nil tenants select all tenants.
-func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]StatusCount, error) {
-	labels, err := labelFilter(q.Labels)
+func CountRuns(ctx context.Context, pool *pgxpool.Pool, q RunFilter, tenants []string) ([]StatusCount, error) {
+	labels, err := LabelFilter(q.Labels)
 	if err != nil {
 		return nil, err
 	}
@@ -39,18 +46,18 @@ func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]
 	}
 	statuses := []string{"pending", "running", "succeeded", "failed", "cancelled"}
 	limits := []int{MaxCounted, MaxCounted, maxFinishedCounted, maxFinishedCounted, maxFinishedCounted}
-	return query(ctx, s, retried("count runs", browse.CountRunsSQL,
-		statuses, limits, since, tenants, labels, q.Workflow, q.Queue, q.Tenant).inOrder(), pgx.RowToStructByPos[StatusCount])
+	return dbcall.Query(ctx, pool, inOrder(dbcall.Retried("count runs", CountRunsSQL,
+		statuses, limits, since, tenants, labels, q.Workflow, q.Queue, q.Tenant)), pgx.RowToStructByPos[StatusCount])
 }
 
-// CountOperations is [Store.CountRuns] for operations. The tool and the run are optional filters.
+// CountOperations is [CountRuns] for operations. The tool and the run are optional filters.
 // The counts of a run are exact, and include archived operations.
-func (s *Store) CountOperations(ctx context.Context, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
-	c := retried("count operations", browse.CountOperationsSQL, tool, tenants, MaxCounted, maxFinishedCounted)
+func CountOperations(ctx context.Context, pool *pgxpool.Pool, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
+	c := dbcall.Retried("count operations", CountOperationsSQL, tool, tenants, MaxCounted, maxFinishedCounted)
 	if !run.IsZero() {
-		c = retried("count operations", browse.CountRunOperationsSQL, tool, tenants, uuid.UUID(run))
+		c = dbcall.Retried("count operations", CountRunOperationsSQL, tool, tenants, uuid.UUID(run))
 	}
-	return query(ctx, s, c.inOrder(), pgx.RowToStructByPos[StatusCount])
+	return dbcall.Query(ctx, pool, inOrder(c), pgx.RowToStructByPos[StatusCount])
 }
 
 // WorkflowStats summarises the runs of one workflow.
@@ -64,7 +71,7 @@ type WorkflowStats struct {
 	Median, P95 time.Duration
 }
 
-// WorkflowSummary is the result of [Store.BrowseWorkflows].
+// WorkflowSummary is the result of [Workflows].
 type WorkflowSummary struct {
 	Workflows []WorkflowStats // by name
 	// LivePartial reports that the counts of live runs are lower bounds.
@@ -73,15 +80,17 @@ type WorkflowSummary struct {
 	CutAt time.Time
 }
 
-// BrowseWorkflows summarises the live runs, and the unarchived finished runs that were created
+// Workflows summarises the live runs, and the unarchived finished runs that were created
 // within window. It reads at most MaxCounted runs of each live status, and 5,000 finished runs.
 // Nil tenants select all tenants.
-func (s *Store) BrowseWorkflows(ctx context.Context, window time.Duration, tenants []string) (WorkflowSummary, error) {
+func Workflows(ctx context.Context, pool *pgxpool.Pool, window time.Duration, tenants []string) (WorkflowSummary, error) {
 	var sum WorkflowSummary
-	c := retried("summarise workflows", browse.WorkflowsSQL, tenants, MaxCounted, scanLimit, window.Milliseconds())
-	rows, err := query(ctx, s, c.inOrder(), func(row pgx.CollectableRow) (w WorkflowStats, err error) {
+	c := dbcall.Retried("summarise workflows", WorkflowsSQL, tenants, MaxCounted, ScanLimit, window.Milliseconds())
+	rows, err := dbcall.Query(ctx, pool, inOrder(c), func(row pgx.CollectableRow) (w WorkflowStats, err error) {
+		var median, p95 zeronull.Int8
 		err = row.Scan(&w.Workflow, &w.Pending, &w.Running, &w.Succeeded, &w.Failed, &w.Cancelled,
-			(*milliseconds)(&w.Median), (*milliseconds)(&w.P95), &sum.LivePartial, (*zeronull.Timestamptz)(&sum.CutAt))
+			&median, &p95, &sum.LivePartial, (*zeronull.Timestamptz)(&sum.CutAt))
+		w.Median, w.P95 = time.Duration(median)*time.Millisecond, time.Duration(p95)*time.Millisecond
 		return w, err
 	})
 	sum.Workflows = slices.DeleteFunc(rows, func(w WorkflowStats) bool { return w == WorkflowStats{} })

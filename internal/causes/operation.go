@@ -6,11 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func operationCause(f store.RunFacts, o store.OperationFacts) *store.Cause {
+func operationCause(f browse.RunFacts, o browse.OperationFacts) *store.Cause {
 	cause := func(kind store.CauseKind, summary, advice string) *store.Cause {
 		return newCause(kind, o.Since, summary, advice)
 	}

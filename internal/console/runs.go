@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -156,7 +157,7 @@ func (c *Console) continueRun(q *request) (string, error) {
 type searchPage struct {
 	frame
 
-	Hits []store.Hit
+	Hits []browse.Hit
 }
 
 func (c *Console) search(q *request) error {
@@ -174,7 +175,7 @@ func (c *Console) search(q *request) error {
 	return nil
 }
 
-func hitPath(h store.Hit) string {
+func hitPath(h browse.Hit) string {
 	switch h.Kind {
 	case "operation":
 		return operationPath(protocol.OperationID(h.ID))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -25,7 +26,7 @@ type toolRow struct {
 	control.ToolStatus
 
 	Ledger   store.Ledger
-	Activity store.ToolActivity
+	Activity browse.ToolActivity
 	// Bottleneck is the limit that keeps its operations waiting, if any.
 	Bottleneck store.ToolLimit
 }

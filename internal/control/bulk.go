@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -113,9 +114,9 @@ func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]sto
 				tasks = append(tasks, run.TaskID)
 			}
 		}
-		created, err := s.store.ReadScopes(unlimited(ctx), tasks, nil) // BrowseRuns has applied the scope
+		created, err := browse.ReadScopes(unlimited(ctx), s.store.Pool(), tasks, nil) // BrowseRuns has applied the scope
 		runs := slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
-			return !slices.ContainsFunc(created, func(t store.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
+			return !slices.ContainsFunc(created, func(t browse.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
 		})
 		if err == nil {
 			runs, err = s.keepContinued(unlimited(ctx), runs, cursor)

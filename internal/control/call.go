@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/intentkey"
@@ -48,7 +49,7 @@ const (
 
 // Call is a call of an exposed tool.
 type Call struct {
-	store.CallView
+	browse.CallView
 
 	// Replayed reports that an earlier request has made the call.
 	Replayed bool
@@ -115,15 +116,15 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 	}
 	// Each further round means that another caller has created the task first.
 	for {
-		found := store.FoundCall{NextTask: protocol.TaskID(callPrefix + uuid.NewString())}
+		found := browse.FoundCall{NextTask: protocol.TaskID(callPrefix + uuid.NewString())}
 		if !tool.Capabilities.ReadOnly {
-			if found, err = s.store.FindCall(ctx, q); err != nil {
+			if found, err = browse.FindCall(ctx, s.store.Pool(), q); err != nil {
 				return Call{}, err
 			}
 		}
 		switch earlier := found.Existing; {
 		case earlier != nil && earlier.Conflict:
-			return Call{CallView: store.CallView{
+			return Call{CallView: browse.CallView{
 				ID: earlier.ID, Tool: tool.Name, Status: CallConflict, TimesDone: earlier.TimesDone, Request: earlier.Request,
 				Reason: describeConflict(earlier.Request) + " has the status " + earlier.Status,
 			}}, nil
@@ -139,7 +140,7 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 		case err != nil:
 			return Call{}, err
 		case created[0].Err == nil && !created[0].Existed:
-			return Call{CallView: store.CallView{ID: string(task.TaskID), Tenant: tenant, Tool: tool.Name, Status: CallPending}}, nil
+			return Call{CallView: browse.CallView{ID: string(task.TaskID), Tenant: tenant, Tool: tool.Name, Status: CallPending}}, nil
 		case created[0].Err != nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict):
 			return Call{}, created[0].Err
 		}
@@ -154,8 +155,8 @@ func describeConflict(c protocol.Comparison) string {
 }
 
 // newCallQuery checks a request and encrypts it.
-func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r CallRequest) (q store.CallQuery, err error) {
-	q = store.CallQuery{Tenant: tenant, Tool: tool.Name, Receipt: r.RepeatAfter}
+func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r CallRequest) (q browse.CallQuery, err error) {
+	q = browse.CallQuery{Tenant: tenant, Tool: tool.Name, Receipt: r.RepeatAfter}
 	if q.Request, err = protocol.Canonical(r.Arguments); err != nil {
 		return q, invalidField("arguments", err.Error())
 	}
@@ -175,7 +176,7 @@ func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r 
 
 // sealCall uses one purpose for all calls of a tool. Equal arguments then have equal digests, by which a
 // retry is recognized.
-func (s *Service) sealCall(ctx context.Context, q store.CallQuery) (json.RawMessage, error) {
+func (s *Service) sealCall(ctx context.Context, q browse.CallQuery) (json.RawMessage, error) {
 	cfg, err := s.options.Config()
 	if err != nil {
 		return nil, err
@@ -188,7 +189,7 @@ func (s *Service) sealCall(ctx context.Context, q store.CallQuery) (json.RawMess
 	return sealed, err
 }
 
-func checkCall(tool Tool, q store.CallQuery) error {
+func checkCall(tool Tool, q browse.CallQuery) error {
 	switch {
 	case protocol.ValidateTenant(q.Tenant) != nil:
 		return invalidField("tenant", "must have 1 to 63 characters from A-Z, a-z, 0-9 and ._:-")
@@ -210,7 +211,7 @@ func checkCall(tool Tool, q store.CallQuery) error {
 // isStorable reports whether the database accepts a caller's text as a parameter.
 func isStorable(text string) bool { return utf8.ValidString(text) && !strings.ContainsRune(text, 0) }
 
-func newCallTask(tool Tool, q store.CallQuery, found store.FoundCall) store.NewTask {
+func newCallTask(tool Tool, q browse.CallQuery, found browse.FoundCall) store.NewTask {
 	type step struct {
 		ID       string               `json:"id"`
 		Tool     string               `json:"tool"`
@@ -235,19 +236,19 @@ func newCallTask(tool Tool, q store.CallQuery, found store.FoundCall) store.NewT
 }
 
 // readCall reports a call outside the caller's scope like one that does not exist.
-func (s *Service) readCall(ctx context.Context, tenant, id string) (store.CallView, error) {
+func (s *Service) readCall(ctx context.Context, tenant, id string) (browse.CallView, error) {
 	absent := invalidField("call", "there is no such call, or it has been purged")
 	tenant, err := callerOf(ctx).admitTenant(tenant)
 	if err != nil || !isStorable(id) {
-		return store.CallView{}, cmp.Or(err, absent)
+		return browse.CallView{}, cmp.Or(err, absent)
 	}
-	v, err := s.store.ReadCall(unlimited(ctx), id)
+	v, err := browse.ReadCall(unlimited(ctx), s.store.Pool(), id)
 	if err := ignoreAbsent(err); err != nil {
-		return store.CallView{}, err
+		return browse.CallView{}, err
 	}
 	// A call stays visible if its tool is no longer exposed, because it may still be sent.
 	if _, exposed := s.exposedTool(ctx, v.Tool); v.Tenant != tenant || !callerOf(ctx).mayCall(v.Tool) || v.RunID.IsZero() && !exposed {
-		return store.CallView{}, absent
+		return browse.CallView{}, absent
 	}
 	return v, nil
 }
@@ -269,7 +270,7 @@ func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.T
 	return c, err
 }
 
-func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (store.CallView, error) {
+func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (browse.CallView, error) {
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
 	for u := range s.watcher.follow(waiting, subject{watchCall, id}, time.Time{}) {
@@ -281,7 +282,7 @@ func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until tim
 		}
 	}
 	if ctx.Err() != nil {
-		return store.CallView{}, context.Cause(ctx)
+		return browse.CallView{}, context.Cause(ctx)
 	}
 	return s.readCall(ctx, tenant, id)
 }
@@ -317,7 +318,7 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 
 // toolError returns the last error text of an unknown or failed call. That of another task's operation is
 // withheld, because it may quote a value which that task hides.
-func (s *Service) toolError(ctx context.Context, v store.CallView) (string, error) {
+func (s *Service) toolError(ctx context.Context, v browse.CallView) (string, error) {
 	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
 		return "", nil
 	}

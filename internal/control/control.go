@@ -49,10 +49,8 @@ type Service struct {
 // all tenants, so they refuse a limited caller.
 type plainQueries interface {
 	BrowseOverview(ctx context.Context) (store.Overview, error)
-	BrowseThroughput(ctx context.Context) ([]store.Minute, error)
 	ToolPauses(ctx context.Context) ([]store.ToolPause, error)
 	Bottlenecks(ctx context.Context) ([]store.Bottleneck, error)
-	ToolActivity(ctx context.Context) ([]store.ToolActivity, error)
 	WorkerLoads(ctx context.Context) ([]store.WorkerLoad, error)
 	FleetSessions(ctx context.Context) ([]store.Session, error)
 	Contract(ctx context.Context) (store.Contract, error)

@@ -4,12 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // CountRuns counts by status the runs that match the other filters of q, at a bounded cost.
-func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]store.StatusCount, error) {
+func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]browse.StatusCount, error) {
 	if err := checkLabels(q.Labels); err != nil {
 		return nil, err
 	}
@@ -17,23 +18,34 @@ func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]store.Stat
 	if err != nil {
 		return nil, err
 	}
-	return s.store.CountRuns(ctx, q, tenants.List())
+	f := browse.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
+	return browse.CountRuns(ctx, s.store.Pool(), f, tenants.List())
 }
 
 // CountOperations counts operations by status, at a bounded cost. The tool and the run are optional.
-func (s *Service) CountOperations(ctx context.Context, tool string, run protocol.RunID) ([]store.StatusCount, error) {
+func (s *Service) CountOperations(ctx context.Context, tool string, run protocol.RunID) ([]browse.StatusCount, error) {
 	ctx, tenants, err := admitFiltered(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.store.CountOperations(ctx, tool, run, tenants.List())
+	return browse.CountOperations(ctx, s.store.Pool(), tool, run, tenants.List())
 }
 
 // Workflows summarises by workflow the live runs, and the finished runs that were created within window.
-func (s *Service) Workflows(ctx context.Context, window time.Duration) (store.WorkflowSummary, error) {
+func (s *Service) Workflows(ctx context.Context, window time.Duration) (browse.WorkflowSummary, error) {
 	ctx, tenants, err := admitFiltered(ctx)
 	if err != nil {
-		return store.WorkflowSummary{}, err
+		return browse.WorkflowSummary{}, err
 	}
-	return s.store.BrowseWorkflows(ctx, window, tenants.List())
+	return browse.Workflows(ctx, s.store.Pool(), window, tenants.List())
+}
+
+// BrowseThroughput counts the runs of each of the last 60 minutes, for all tenants.
+func (s *Service) BrowseThroughput(ctx context.Context) ([]browse.Minute, error) {
+	return browse.Throughput(ctx, s.store.Pool())
+}
+
+// ToolActivity counts recent operations by tool, for all tenants.
+func (s *Service) ToolActivity(ctx context.Context) ([]browse.ToolActivity, error) {
+	return browse.ReadToolActivity(ctx, s.store.Pool())
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -22,7 +23,7 @@ func (s *Service) RequestDescription(ctx context.Context, tool string) (call str
 	}
 	call = callPrefix + uuid.NewString()
 	request, _ := json.Marshal(protocol.DescribeRequest{Tool: tool}) // a string
-	task := newCallTask(Tool{Name: protocol.DescribeTool}, store.CallQuery{Tenant: descriptionTenant, Request: request}, store.FoundCall{NextTask: protocol.TaskID(call)})
+	task := newCallTask(Tool{Name: protocol.DescribeTool}, browse.CallQuery{Tenant: descriptionTenant, Request: request}, browse.FoundCall{NextTask: protocol.TaskID(call)})
 	created, err := s.store.CreateTasks(unlimited(ctx), store.Actor{Name: "console"}, []store.NewTask{task})
 	if err == nil {
 		err = created[0].Err

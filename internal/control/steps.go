@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -33,11 +34,11 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	if err != nil {
 		return page, err
 	}
-	records, err := s.store.StepRecords(ctx, id)
+	records, err := browse.StepRecords[store.JournalEntry](ctx, s.store.Pool(), id)
 	if err != nil {
 		return page, err
 	}
-	var sources []store.StepSource
+	var sources []browse.StepSource
 	steps := buildSteps(run, records)
 	for _, st := range steps {
 		page.Counts[st.Status]++
@@ -56,7 +57,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 			return page, fmt.Errorf("step %q: %w", q.StepID, protocol.ErrNotFound)
 		}
 	}
-	outputs, err := s.store.StepOutputs(ctx, sources, maxBytes)
+	outputs, err := browse.StepOutputs(ctx, s.store.Pool(), sources, maxBytes)
 	if err != nil {
 		return store.StepPage{}, err
 	}
@@ -88,7 +89,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 
 // addOutput completes and masks a step. A response follows its operation's data policy. What
 // workflow code produced follows the rule for the run's documents.
-func addOutput(st *store.StepView, out store.StepOutput, private bool, family familyMask) {
+func addOutput(st *store.StepView, out browse.StepOutput, private bool, family familyMask) {
 	st.Error, st.OutputOmitted = maskText(st.Error, private), out.Omitted
 	if st.OperationID == "" {
 		st.Output = maskDocument(out.Value, private)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -22,14 +23,14 @@ type step struct {
 
 	// run last worked on the step.
 	run    protocol.RunID
-	source store.StepSource
+	source browse.StepSource
 	// retried is set once a retry policy has scheduled another attempt.
 	retried bool
 	// noted is set for a wait whose start is journaled. It stays open while other steps begin.
 	noted bool
 }
 
-// stepPayload has the members of a payload of store.StepRecords that describe a step.
+// stepPayload has the members of a payload of browse.StepRecords that describe a step.
 type stepPayload struct {
 	// Package workflow writes these.
 	MS    *int64
@@ -171,15 +172,15 @@ func (b *stepBuilder) restart(st *step, e store.JournalEntry, kind string, start
 		start = st.StartedAt
 	}
 	st.StepView = store.StepView{Number: st.Number, StepID: e.StepID, Kind: kind, StartedAt: start}
-	st.run, st.source, b.attempt = e.RunID, store.StepSource{}, nil
+	st.run, st.source, b.attempt = e.RunID, browse.StepSource{}, nil
 	if e.StepID != "" {
 		b.byID[e.StepID] = st
 	}
 	return st
 }
 
-func entrySource(e store.JournalEntry) store.StepSource {
-	return store.StepSource{RunID: e.RunID, Revision: e.Revision}
+func entrySource(e store.JournalEntry) browse.StepSource {
+	return browse.StepSource{RunID: e.RunID, Revision: e.Revision}
 }
 
 // estimateStart returns the start of work that ended with e and has no recorded duration.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -64,7 +65,7 @@ func (st *Stream) addSteps(ctx context.Context, run runRecord) error {
 		return nil
 	}
 	began := time.Now()
-	records, err := st.service.store.StepRecords(ctx, st.at.Run)
+	records, err := browse.StepRecords[store.JournalEntry](ctx, st.service.store.Pool(), st.at.Run)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -20,14 +21,14 @@ const maxListedReply = 512 << 10
 func (s *Service) addTurns(ctx context.Context, page []store.StepView, all []*step, private bool) (bool, error) {
 	var (
 		views   []*store.StepView
-		sources []store.StepSource
+		sources []browse.StepSource
 	)
 	for i, st := range page {
-		if st.Kind == "do" && all[st.Number-1].source != (store.StepSource{}) && agent.ReplyTurn(st.StepID) > 0 {
+		if st.Kind == "do" && all[st.Number-1].source != (browse.StepSource{}) && agent.ReplyTurn(st.StepID) > 0 {
 			views, sources = append(views, &page[i]), append(sources, all[st.Number-1].source)
 		}
 	}
-	outputs, err := s.store.StepOutputs(ctx, sources, maxListedReply)
+	outputs, err := browse.StepOutputs(ctx, s.store.Pool(), sources, maxListedReply)
 	if err != nil {
 		return private, err
 	}

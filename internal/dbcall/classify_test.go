@@ -1,4 +1,4 @@
-package store
+package dbcall
 
 import (
 	"context"
@@ -23,7 +23,6 @@ func (v vouched) Unwrap() error     { return v.error }
 // An error proves that nothing was written only if pgconn says so, or if the server reported an
 // ERROR. A FATAL can arrive after the commit. Every other error is an unknown outcome, however it
 // is wrapped.
-// whatever it is wrapped.
 func FuzzClassify(f *testing.F) {
 	for _, s := range []struct{ severity, localized, code string }{
 		{"ERROR", "ERROR", "40001"},
@@ -57,19 +56,19 @@ func FuzzClassify(f *testing.F) {
 		case 5:
 			err, vouch, answered = notSent{io.EOF}, true, false
 		}
-		v := classify(err)
+		v := Classify(err)
 		switch {
 		case vouch:
-			if v != classRetryable {
+			if v != Retryable {
 				t.Fatalf("%v was never sent, and is judged %d", err, v)
 			}
 		case !answered:
-			if v != classUnknown {
+			if v != Unknown {
 				t.Fatalf("%v proves nothing, and is judged %d", err, v)
 			}
-		case v != classUnknown && !saysERROR(pg):
+		case v != Unknown && !saysERROR(pg):
 			t.Fatalf("%s %s %s ends the session, and is judged %d", severity, localized, code, v)
-		case v == classRetryable && !conflictCode(code):
+		case v == Retryable && !conflictCode(code):
 			t.Fatalf("%s is repeated", code)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -112,3 +113,6 @@ func columnsOf(leases []protocol.Lease) leaseColumns {
 	}
 	return c
 }
+
+// decode reverses the encoding of values that jsonb cannot hold, in place.
+func decode(values ...*json.RawMessage) { browse.Decode(values...) }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -190,7 +191,7 @@ func (s *Store) SupersedeGate(ctx context.Context, seen protocol.Incarnation) (b
 	}()
 	var closed bool
 	if err := conn.QueryRow(ctx, supersedeSQL, int64(seen)).Scan(&closed); err != nil {
-		return false, fmt.Errorf("close a superseded gate: %w", protocolError(err))
+		return false, fmt.Errorf("close a superseded gate: %w", dbcall.ProtocolError(err))
 	}
 	return closed, nil
 }

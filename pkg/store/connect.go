@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/internal/dbconn"
 )
 
@@ -71,7 +72,7 @@ func (s *Store) parsePool(
 		// The wait for the standby was cancelled, so the commit is visible here but may not be
 		// replicated. This connection's acknowledgements no longer prove durability.
 		if n.Routine == "SyncRepWaitForLSN" {
-			c.CustomData()[taintKey] = true
+			c.CustomData()[dbcall.TaintKey] = true
 			cfg.Logger.WarnContext(ctx, "synchronous replication wait was cancelled", "notice", n.Message)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -85,7 +86,7 @@ func (g *incarnationGuard) admit(ctx context.Context, conn *pgx.Conn) error {
 func (g *incarnationGuard) usable(_ context.Context, conn *pgx.Conn) (bool, error) {
 	data := conn.PgConn().CustomData()
 	i, known := data[incarnationKey].(protocol.Incarnation)
-	return data[taintKey] == nil && (!known || i >= g.highestSeen()), nil
+	return data[dbcall.TaintKey] == nil && (!known || i >= g.highestSeen()), nil
 }
 
 // RefuseBelow makes the store refuse databases whose incarnation is below i, which the witness has

@@ -33,7 +33,7 @@ func (s *Store) ClaimOperations(ctx context.Context, r ClaimRequest) ([]ClaimedO
 		return nil, nil
 	}
 	claim := retried("claim operations", claimOperationsSQL, c.args(r, r.Recover)...)
-	claim.retryArgs, claim.unconfirmed = c.args(r, true), new(r.Recover)
+	claim.RetryArgs, claim.Unconfirmed = c.args(r, true), new(r.Recover)
 	rows, err := query(ctx, s, claim, scanClaimRow)
 	if err != nil {
 		return nil, err

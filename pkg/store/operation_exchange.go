@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -50,11 +51,11 @@ func (s *Store) commitBatch(ctx context.Context, batch *pgx.Batch) error {
 	}
 	defer conn.Release()
 	err = conn.SendBatch(ctx, batch).Close()
-	if err == nil && conn.Conn().PgConn().CustomData()[taintKey] != nil {
-		err = errNotReplicated
+	if err == nil && conn.Conn().PgConn().CustomData()[dbcall.TaintKey] != nil {
+		err = dbcall.ErrNotReplicated
 	}
-	if err != nil && classify(err) != classRefused {
+	if err != nil && dbcall.Classify(err) != dbcall.Refused {
 		return fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, err)
 	}
-	return protocolError(err)
+	return dbcall.ProtocolError(err)
 }

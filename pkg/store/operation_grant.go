@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -56,7 +57,7 @@ func (s *Store) grant(
 	switch r.Outcome {
 	case "ok":
 		// The caller may be repeating a call whose commit has not reached the standby.
-		if err := barrier(ctx, s.pool); err != nil {
+		if err := dbcall.Barrier(ctx, s.pool); err != nil {
 			return protocol.Claim{}, fmt.Errorf("%s: %w: %w", verb, protocol.ErrOutcomeUnknown, err)
 		}
 		c.Revision = protocol.Revision(r.Revision)

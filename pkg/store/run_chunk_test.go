@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // chunk reports whether a chunk was accepted.

@@ -20,7 +20,7 @@ type pendingWrite struct {
 	err error
 	// retryAlone is set if the batch did not decide the write.
 	retryAlone bool
-	// unconfirmed is set once a reply has been lost. See call.unconfirmed.
+	// unconfirmed is set once a reply has been lost. See dbcall.Call.Unconfirmed.
 	unconfirmed bool
 }
 

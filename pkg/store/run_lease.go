@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -44,7 +45,7 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition, turns}
 	}
 	acquire := retried("acquire runs", acquireRunsSQL, args(false)...)
-	acquire.retryArgs = args(true)
+	acquire.RetryArgs = args(true)
 	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offeredRun, error) {
 		var (
 			o       offeredRun
@@ -192,10 +193,10 @@ func (s *Store) renew(
 		Outcome    string
 		LockWaitUS int64
 	}
-	rows, err := attempt(ctx, pool, once("renew leases", renewLeasesSQL, c.runs, c.owners, c.epochs, ttl.Milliseconds(), waitMS),
+	rows, err := dbcall.Attempt(ctx, pool, dbcall.Call(once("renew leases", renewLeasesSQL, c.runs, c.owners, c.epochs, ttl.Milliseconds(), waitMS)),
 		pgx.RowToStructByPos[row])
 	if err != nil {
-		return nil, fmt.Errorf("renew leases: %w", protocolError(err))
+		return nil, fmt.Errorf("renew leases: %w", dbcall.ProtocolError(err))
 	}
 	out := make([]RenewOutcome, len(leases))
 	for i, l := range leases {

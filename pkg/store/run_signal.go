@@ -119,7 +119,7 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	case "ok", "duplicate":
 		sent := SentSignal{RunID: protocol.RunID(*got.Run), Duplicate: got.Outcome == "duplicate" && g.Key != ""}
 		if sent.Duplicate && g.RunID.IsZero() {
-			sent.Purged, err = queryRow(ctx, s, retried(c.verb, isSignalPurgedSQL, string(g.TaskID), g.Key, g.Name), pgx.RowTo[bool])
+			sent.Purged, err = queryRow(ctx, s, retried(c.Verb, isSignalPurgedSQL, string(g.TaskID), g.Key, g.Name), pgx.RowTo[bool])
 		}
 		return sent, err
 	case "missing":
@@ -135,7 +135,7 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	default:
 		err = fmt.Errorf("%w: the run has 10,000 unreceived signals named %q", protocol.ErrNotAllowed, g.Name)
 	}
-	return SentSignal{}, fmt.Errorf("%s: %w", c.verb, err)
+	return SentSignal{}, fmt.Errorf("%s: %w", c.Verb, err)
 }
 
 // operatorCall returns the call that sends a checked signal.

@@ -219,7 +219,7 @@ func (s *Store) commitWrites(ctx context.Context, list []*Write, lockTimeoutMS i
 
 func commitCall(sql string, args []any, unconfirmed *bool) call {
 	c := retried("commit", sql, args...)
-	c.unconfirmed = unconfirmed
+	c.Unconfirmed = unconfirmed
 	return c
 }
 

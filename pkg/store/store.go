@@ -136,11 +136,6 @@ func (s *Store) warmRenewalPools() {
 	})
 }
 
-// taintKey marks a connection whose last commit may not be replicated. Such a connection is not
-// used again. The mark is checked on acquire, because pgx runs release hooks in a new goroutine. A
-// lone writer would then get another connection and backend for each call.
-const taintKey = "leasehold.tainted"
-
 // Close waits for the pending writes and closes all connections.
 func (s *Store) Close() {
 	s.writes.Close()

@@ -3,12 +3,11 @@ package store
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // labelsJSON returns labels as a jsonb parameter, which is NULL if there are none.
@@ -18,15 +17,6 @@ func labelsJSON(labels protocol.Labels) *string {
 	}
 	text, _ := json.Marshal(labels) // a map of strings always encodes
 	return jsonText(text)
-}
-
-// labelFilter returns a label filter as a jsonb parameter, which is NULL if it is empty.
-func labelFilter(filter string) (*string, error) {
-	labels, err := protocol.ParseLabels(filter)
-	if err != nil {
-		return nil, fmt.Errorf("label filter: %w", err)
-	}
-	return labelsJSON(labels), nil
 }
 
 // maxRareLabel is the number of tasks up to which a label counts as rare.

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/internal/dbcall"
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -120,10 +121,10 @@ func submitError(db Querier, err error) error {
 		return protocol.ErrTaskConflict
 	case refused && pg.Code == "LH003":
 		return &protocol.FieldError{Field: pg.ColumnName, Err: errors.New(strings.TrimPrefix(pg.Message, pg.ColumnName+": "))}
-	case err != nil && !inTransaction && classify(err) == classUnknown:
+	case err != nil && !inTransaction && dbcall.Classify(err) == dbcall.Unknown:
 		return fmt.Errorf("%w: %w", protocol.ErrOutcomeUnknown, err)
 	}
-	return protocolError(err)
+	return dbcall.ProtocolError(err)
 }
 
 // -- name: OpenSubmissions

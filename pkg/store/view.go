@@ -215,16 +215,3 @@ const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owne
 func (s *Store) LeaseTerms(ctx context.Context, id protocol.RunID) ([]LeaseTerm, error) {
 	return query(ctx, s, retried("read lease terms", leaseTermsSQL, uuid.UUID(id)), pgx.RowToStructByPos[LeaseTerm])
 }
-
-// decode reverses the encoding of values that jsonb cannot hold, in place.
-func decode(values ...*json.RawMessage) {
-	for _, v := range values {
-		if len(*v) == 0 {
-			continue
-		}
-		// A value that was edited by hand may not decode. It is shown as stored.
-		if plain, err := protocol.FromStorable(*v); err == nil {
-			*v = plain
-		}
-	}
-}

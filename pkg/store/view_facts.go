@@ -7,11 +7,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
-// RunFacts is the unmasked state from which the CLI, the API and the console work out a run's [Cause].
+// RunFacts is the unmasked state behind a run's [Cause].
 // Its fields may change between releases.
 type RunFacts struct {
 	RunID protocol.RunID `json:"run_id"`
@@ -40,10 +40,9 @@ type RunFacts struct {
 		Limit int       `json:"limit"`
 		Since time.Time `json:"since"`
 	} `json:"concurrency"`
-	Blocked      *protocol.Mismatch `json:"blocked"`
-	MissingTool  string             `json:"missing_tool"`
-	MissingModel string             `json:"missing_model"`
-	Question     *protocol.Question `json:"question"`
+	Blocked     *protocol.Mismatch `json:"blocked"`
+	MissingTool string             `json:"missing_tool"`
+	Question    *protocol.Question `json:"question"`
 	// Failure ended the run. The other three errors are being retried. Each is nil if there is none.
 	Failure      json.RawMessage `json:"failure"`
 	AttemptError json.RawMessage `json:"attempt_error"`
@@ -53,28 +52,6 @@ type RunFacts struct {
 	// query's tools.
 	NamesTool  bool             `json:"names_tool"`
 	Operations []OperationFacts `json:"operations"`
-	// FailedUndo is an operation whose failed undo the run waits for.
-	FailedUndo protocol.OperationID `json:"failed_undo"`
-	// LostLeases counts the leases that have expired since the run's last progress.
-	LostLeases int `json:"lost_leases"`
-	// UpdatedAt is the run's last write or acquisition, and FailingSince the first of the errors that it retries.
-	UpdatedAt    time.Time    `json:"updated_at"`
-	FailingSince time.Time    `json:"failing_since"`
-	RunningStep  *RunningStep `json:"running_step"`
-	// OtherSignal is the newest signal that was sent while the run waited for one with another name.
-	OtherSignal *struct {
-		Name    string    `json:"name"`
-		Awaited string    `json:"awaited"`
-		Since   time.Time `json:"since"`
-	} `json:"other_signal"`
-	// AncestorsHoldKey reports that runs which wait for this one have all slots of Concurrency.
-	AncestorsHoldKey bool `json:"ancestors_hold_key"`
-	// HoldsScheduleSince is when a tick first waited for the run or was skipped for it, or zero.
-	HoldsScheduleSince time.Time `json:"holds_schedule_since"`
-	// NeedsNewerWorker reports that the workers of its queue cannot read the run's journal.
-	NeedsNewerWorker bool `json:"needs_newer_worker"`
-	// Creators have submitted the task. They are set only with Operations.
-	Creators []string `json:"creators"`
 }
 
 // OperationFacts describes an open operation in [RunFacts].
@@ -97,20 +74,20 @@ type OperationFacts struct {
 		Reason     string    `json:"reason"`
 		ByOperator bool      `json:"by_operator"`
 	} `json:"pause"`
-	// DueAt is when a reconciler should take the operation, or zero.
-	DueAt time.Time `json:"due_at"`
-	// Describes is the tool or pattern that a call of [protocol.DescribeTool] asks about.
-	Describes string `json:"describes"`
 }
 
 // RunFacts returns the facts of runs, and of the live descendants that they wait for, in no order.
 // tools are the names for [RunFacts.NamesTool].
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) RunFacts(ctx context.Context, runs []protocol.RunID, tools []string) ([]RunFacts, error) {
 	return query(ctx, s, retried("read the facts of runs", browse.NamedRunFactsSQL, tools, mapSlice(runs, protocol.RunID.String)).byKey(), scanFacts)
 }
 
 // LiveRunFacts is [Store.RunFacts] for the live runs that match the tenants, workflow and queue of q.
 // With 1,000 or more of them, it reads a selection and sets Partial.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) LiveRunFacts(ctx context.Context, q StuckQuery, tools []string) ([]RunFacts, error) {
 	return query(ctx, s, retried("read the facts of live runs", browse.LiveRunFactsSQL, tools, q.Tenants, q.Workflow, q.Queue).byKey(), scanFacts)
 }

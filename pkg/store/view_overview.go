@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
+	"github.com/leasehold/leasehold/internal/browse"
 )
 
 // Overview summarises the platform's state. Counts stop at MaxCounted.
@@ -102,25 +102,6 @@ func (o *Overview) read(stats json.RawMessage) error {
 	return nil
 }
 
-// Minute counts the runs created in one minute by their current status. See
-// [Store.BrowseThroughput] for the limits.
-type Minute struct {
-	At        time.Time `json:"at"`
-	Succeeded int64     `json:"succeeded"`
-	Failed    int64     `json:"failed"`
-	Cancelled int64     `json:"cancelled"`
-	Live      int64     `json:"live"`
-	// Takeovers counts the leases taken over from an unresponsive owner in this minute, among the
-	// newest runs.
-	Takeovers int64 `json:"takeovers"`
-}
-
-// BrowseThroughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
-// status, and the takeovers of the newest 2,000 runs.
-func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
-	return query(ctx, s, retried("read the throughput", browse.ThroughputSQL), pgx.RowToStructByPos[Minute])
-}
-
 // Session summarises the connections of one program from one address.
 type Session struct {
 	Role        string    `json:"role"` // worker, dispatcher, …
@@ -156,15 +137,4 @@ func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
 		err = row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, (*milliseconds)(&w.NextExpiry), &w.NewestTerm)
 		return w, err
 	})
-}
-
-// ToolActivity counts a tool's operations in recent runs by status.
-type ToolActivity struct {
-	Tool                                                              string
-	Succeeded, Failed, Unknown, Cancelled, Prepared, Dispatching, All int64
-}
-
-// ToolActivity counts the operations of the newest 500 runs, by tool.
-func (s *Store) ToolActivity(ctx context.Context) ([]ToolActivity, error) {
-	return query(ctx, s, retried("count operations of tools", browse.ToolActivitySQL), pgx.RowToStructByPos[ToolActivity])
 }

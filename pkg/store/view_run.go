@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // RunFilter narrows a list of runs; zero fields match everything.
@@ -91,7 +91,7 @@ func (s *Store) ScanRuns(ctx context.Context, f RunFilter, p Page) (runs []RunVi
 	last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
 	q := RunQuery{Status: string(f.Status), Workflow: f.Workflow, Queue: f.Queue, Tenant: f.Tenant, Since: f.Since, Labels: f.Labels, After: before}
 	if f.TaskID != "" {
-		labels, err := labelFilter(f.Labels)
+		labels, err := browse.LabelFilter(f.Labels)
 		if err != nil {
 			return nil, Cursor{}, err
 		}
@@ -110,7 +110,7 @@ func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) 
 // newestRuns reads up to limit runs that match q and precede the run last at the time of q.After.
 // The cursor is where it reached the scan limit with fewer runs.
 func (s *Store) newestRuns(ctx context.Context, detail browse.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
-	labels, err := labelFilter(q.Labels)
+	labels, err := browse.LabelFilter(q.Labels)
 	if err != nil {
 		return nil, Cursor{}, err
 	}

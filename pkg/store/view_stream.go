@@ -1,15 +1,10 @@
 package store
 
 import (
-	"context"
 	"encoding/json"
 	"time"
 
-	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // TaskEvent is an event of a task's stream.
@@ -71,18 +66,4 @@ type TaskValue struct {
 	TaskID protocol.TaskID    `json:"task_id"`
 	Status protocol.RunStatus `json:"status"`
 	Value  *PublishedValue    `json:"value,omitempty"`
-}
-
-// StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
-// revision. If the task has no such run, it reads the task's oldest run from its start. The chunks of
-// the attempt (epoch, step) begin at offset. The kinds and payloads are not a stable format.
-func (s *Store) StreamRecords(
-	ctx context.Context, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
-) ([]JournalEntry, error) {
-	read := retried("read stream", browse.StreamRecordsSQL, string(task), uuid.UUID(run), int64(after), int64(epoch), string(step), offset)
-	return query(ctx, s, read.byKey(), func(row pgx.CollectableRow) (e JournalEntry, err error) {
-		err = row.Scan((*uuid.UUID)(&e.RunID), &e.Kind, (*int64)(&e.Revision), (*string)(&e.StepID), (*int64)(&e.Epoch), (*[]byte)(&e.Payload), &e.CreatedAt)
-		decode(&e.Payload)
-		return e, err
-	})
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store/internal/browse"
 )
 
 // TaskFilter narrows a list of tasks; zero fields match everything.
@@ -31,7 +31,7 @@ func (s *Store) FindTasks(ctx context.Context, f TaskFilter, p Page) ([]TaskView
 // full, stop is the position from which to continue.
 func (s *Store) ScanTasks(ctx context.Context, f TaskFilter, p Page) (tasks []TaskView, stop Cursor, err error) {
 	end, limit := p.bounds()
-	labels, err := labelFilter(f.Labels)
+	labels, err := browse.LabelFilter(f.Labels)
 	if err == nil && labels != nil {
 		stop, err = s.scanEdge(ctx, retried("list tasks", browse.TasksEdgeSQL, end.At, end.ID, scanLimit))
 	}

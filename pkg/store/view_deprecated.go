@@ -1,0 +1,292 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// These reads and their types keep their released form. The console uses those of internal/browse.
+
+// StatusCount is the number of runs or operations in one status.
+type StatusCount struct {
+	Status string
+	Count  int64
+	// Partial reports that the count stopped at its scan limit, so it is a lower bound.
+	Partial bool
+}
+
+// WorkflowStats summarises the runs of one workflow.
+type WorkflowStats struct {
+	Workflow string
+	// Pending and Running count live runs of any age.
+	Pending, Running int64
+	// Succeeded, Failed and Cancelled count the runs that were created in the window.
+	Succeeded, Failed, Cancelled int64
+	// Median and P95 are percentiles of the time from the creation to the end of a succeeded run.
+	Median, P95 time.Duration
+}
+
+// WorkflowSummary is the result of [Store.BrowseWorkflows].
+type WorkflowSummary struct {
+	Workflows []WorkflowStats // by name
+	// LivePartial reports that the counts of live runs are lower bounds.
+	LivePartial bool
+	// CutAt is zero unless the scan limit shortened the window. It is then the window's start.
+	CutAt time.Time
+}
+
+// Hit is a search result.
+type Hit struct {
+	Kind string // run, task or operation
+	ID   string
+	// Why names the identifier that matched.
+	Why string
+}
+
+// ScopeView has the facts that decide who may access a task or run.
+type ScopeView struct {
+	TaskID protocol.TaskID
+	// RunID is the run that was asked for, or else the task's active run.
+	RunID            protocol.RunID
+	Tenant, Workflow string
+	// CreatedAt is when the task was created.
+	CreatedAt time.Time
+	// Questions are the signals that answer the run's open questions.
+	Questions []string
+}
+
+// HiddenValues holds the unmasked values of the hidden request and result fields in a task family.
+type HiddenValues struct {
+	// Runs are those of the requested runs that may have received the values.
+	Runs []protocol.RunID
+	// Values is a JSON array. It is nil if the values are too large to read, or were purged.
+	Values json.RawMessage
+}
+
+// CallView is the state of a call of the MCP endpoint.
+type CallView struct {
+	// ID is the call's task, or the operation of another task that has its intent.
+	ID     string `json:"call"`
+	Tenant string `json:"tenant"`
+	Tool   string `json:"tool"`
+	// Status is pending, awaiting_approval, unknown, succeeded, failed, denied, cancelled, expired, undone or conflict.
+	// With conflict, ID is that of the call that has the intent.
+	Status string `json:"status"`
+	// RunID is zero for the operation of another task. OperationID is empty until a worker registers it.
+	RunID       protocol.RunID       `json:"run_id"`
+	OperationID protocol.OperationID `json:"operation_id"`
+	// Stopped reports that the ledger has stopped the call as a repeat of OperationID.
+	Stopped bool `json:"stopped"`
+	// Unsent reports that cancelling the call's task would withdraw it.
+	Unsent  bool   `json:"unsent"`
+	Receipt string `json:"receipt"`
+	// TimesDone counts the effects of the intent inside their window.
+	TimesDone int    `json:"times_done"`
+	Reason    string `json:"reason"`
+	// Digests are those of the caller's request and of the operation's. A purged call has none.
+	Digests []string `json:"digests"`
+}
+
+// CallQuery is a request of a tool with once_within.
+type CallQuery struct {
+	Tenant, Tool string
+	Capabilities json.RawMessage
+	// Request is canonical and encrypted, as a worker would register it.
+	Request json.RawMessage
+	Digest  string
+	// Receipt optionally names the call that the request deliberately repeats.
+	Receipt string
+}
+
+// FoundCall has either the call that answers a [CallQuery], or the task to create for it. It is zero if
+// the receipt is not one of the request's intent.
+type FoundCall struct {
+	Existing *CallView
+	NextTask protocol.TaskID
+	// Follows is the operation of the receipt.
+	Follows protocol.OperationID
+	// Approval reports that an operator may have amended the same request, in a call that is purged.
+	Approval bool
+}
+
+// StepSource names the journal entry or the operation that holds a step's output.
+type StepSource struct {
+	RunID       protocol.RunID
+	Revision    protocol.Revision
+	OperationID protocol.OperationID
+}
+
+// StepOutput is the unmasked output of a step.
+type StepOutput struct {
+	Value json.RawMessage
+	// Omitted reports that Value was too large.
+	Omitted bool
+	// Hidden and Request are set for an operation that has hidden fields.
+	Hidden, Request json.RawMessage
+	// Basis and Evidence say why an operation has not succeeded.
+	Basis    string
+	Evidence json.RawMessage
+}
+
+// Minute counts the runs created in one minute by their current status. See
+// [Store.BrowseThroughput] for the limits.
+type Minute struct {
+	At        time.Time `json:"at"`
+	Succeeded int64     `json:"succeeded"`
+	Failed    int64     `json:"failed"`
+	Cancelled int64     `json:"cancelled"`
+	Live      int64     `json:"live"`
+	// Takeovers counts the leases taken over from an unresponsive owner in this minute, among the
+	// newest runs.
+	Takeovers int64 `json:"takeovers"`
+}
+
+// ToolActivity counts a tool's operations in recent runs by status.
+type ToolActivity struct {
+	Tool                                                              string
+	Succeeded, Failed, Unknown, Cancelled, Prepared, Dispatching, All int64
+}
+
+// CountRuns counts by status the unarchived runs that match the other filters of q. It reads the
+// newest MaxCounted runs of each live status, and the newest 300 of each final one. A status without
+// runs may be omitted. Nil tenants select all tenants.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]StatusCount, error) {
+	f := browse.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
+	list, err := browse.CountRuns(ctx, s.pool, f, tenants)
+	return convertRows(list, func(v browse.StatusCount) StatusCount { return StatusCount(v) }), err
+}
+
+// CountOperations is [Store.CountRuns] for operations. The tool and the run are optional filters.
+// The counts of a run are exact, and include archived operations.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) CountOperations(ctx context.Context, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
+	list, err := browse.CountOperations(ctx, s.pool, tool, run, tenants)
+	return convertRows(list, func(v browse.StatusCount) StatusCount { return StatusCount(v) }), err
+}
+
+// BrowseWorkflows summarises the live runs, and the unarchived finished runs that were created
+// within window. It reads at most MaxCounted runs of each live status, and 5,000 finished runs.
+// Nil tenants select all tenants.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) BrowseWorkflows(ctx context.Context, window time.Duration, tenants []string) (WorkflowSummary, error) {
+	sum, err := browse.Workflows(ctx, s.pool, window, tenants)
+	list := convertRows(sum.Workflows, func(v browse.WorkflowStats) WorkflowStats { return WorkflowStats(v) })
+	return WorkflowSummary{list, sum.LivePartial, sum.CutAt}, err
+}
+
+// Search finds runs, tasks and operations by identifier. It matches a run id, a trace id (the run
+// id without dashes), a task id or its prefix, an operation id, the owner of a held lease, and a
+// remote id within the newest 2,000 runs.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
+	list, err := browse.Search(ctx, s.pool, text)
+	return convertRows(list, func(v browse.Hit) Hit { return Hit(v) }), err
+}
+
+// BrowseThroughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
+// status, and the takeovers of the newest 2,000 runs.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
+	list, err := browse.Throughput(ctx, s.pool)
+	return convertRows(list, func(v browse.Minute) Minute { return Minute(v) }), err
+}
+
+// ToolActivity counts the operations of the newest 500 runs, by tool.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) ToolActivity(ctx context.Context) ([]ToolActivity, error) {
+	list, err := browse.ReadToolActivity(ctx, s.pool)
+	return convertRows(list, func(v browse.ToolActivity) ToolActivity { return ToolActivity(v) }), err
+}
+
+// ReadScopes returns a row for each of the tasks and runs that exists, in no order.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
+	list, err := browse.ReadScopes(ctx, s.pool, tasks, runs)
+	return convertRows(list, func(v browse.ScopeView) ScopeView {
+		return ScopeView{v.TaskID, v.RunID, v.Tenant, v.Workflow, v.CreatedAt, v.Questions}
+	}), err
+}
+
+// ReadHiddenValues returns entries for each task family of the runs that has hidden values.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) ReadHiddenValues(ctx context.Context, runs []protocol.RunID) ([]HiddenValues, error) {
+	list, err := browse.ReadHiddenValues(ctx, s.pool, runs)
+	return convertRows(list, func(v browse.HiddenValues) HiddenValues { return HiddenValues(v) }), err
+}
+
+// ReadCall reads a call. The error wraps ErrNotFound.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) ReadCall(ctx context.Context, id string) (CallView, error) {
+	v, err := browse.ReadCall(ctx, s.pool, id)
+	return releasedCall(v), err
+}
+
+// FindCall finds the call of a request's intent. It writes nothing.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {
+	v, err := browse.FindCall(ctx, s.pool, browse.CallQuery(q))
+	found := FoundCall{NextTask: v.NextTask, Follows: v.Follows, Approval: v.Approval}
+	if v.Existing != nil {
+		found.Existing = new(releasedCall(*v.Existing))
+	}
+	return found, err
+}
+
+// StepRecords returns the journal of a run and of the runs that it resumes, oldest first, unmasked
+// and without outputs. It adds entries of the kinds "operation" and "lease", and ends with one of
+// the kind "now", which has the database's time. The payloads are not a stable format.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) StepRecords(ctx context.Context, id protocol.RunID) ([]JournalEntry, error) {
+	return browse.StepRecords[JournalEntry](ctx, s.pool, id)
+}
+
+// StepOutputs returns one output for each source. It omits values over maxBytes.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes int) ([]StepOutput, error) {
+	list, err := browse.StepOutputs(ctx, s.pool, mapSlice(sources, func(v StepSource) browse.StepSource { return browse.StepSource(v) }), maxBytes)
+	return convertRows(list, func(v browse.StepOutput) StepOutput { return StepOutput(v) }), err
+}
+
+// StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
+// revision. If the task has no such run, it reads the task's oldest run from its start. The chunks of
+// the attempt (epoch, step) begin at offset. The kinds and payloads are not a stable format.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) StreamRecords(
+	ctx context.Context, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
+) ([]JournalEntry, error) {
+	return browse.StreamRecords[JournalEntry](ctx, s.pool, task, run, after, epoch, step, offset)
+}
+
+func releasedCall(v browse.CallView) CallView {
+	return CallView{
+		ID: v.ID, Tenant: v.Tenant, Tool: v.Tool, Status: v.Status, RunID: v.RunID,
+		OperationID: v.OperationID, Stopped: v.Stopped, Unsent: v.Unsent, Receipt: v.Receipt, TimesDone: v.TimesDone,
+		Reason: v.Reason, Digests: v.Digests,
+	}
+}
+
+// convertRows is mapSlice, except that nil stays nil.
+func convertRows[T, U any](rows []T, convert func(T) U) []U {
+	if rows == nil {
+		return nil
+	}
+	return mapSlice(rows, convert)
+}
