@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/httppreview"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -41,25 +42,23 @@ func PreviewCall(t config.Tool, op store.OperationView) Preview {
 	if !ok {
 		return p
 	}
-	var (
-		call   sendonce.Request
-		unsent []string
-	)
+	q := httppreview.Query[httptool.Config]{Settings: cfg}
 	body, err := protocol.Canonical(op.Request)
 	if err == nil {
 		body, err = protocol.PlainIntegers(body)
 	}
 	if err == nil {
-		call, unsent, err = cfg.Preview(tools.Request{
+		q.Request = tools.Request{
 			OperationID: op.OperationID, RunID: op.RunID, StepID: op.StepID, Tool: op.Tool, Body: body, Digest: op.Digest,
-		})
+		}
+		_, err = httptool.Factory().Describe(&q)
 	}
-	p.Unsent = append(p.Unsent, unsent...)
+	p.Unsent = append(p.Unsent, q.Unsent...)
 	if err != nil {
 		p.Problems = append(p.Problems, err.Error())
 		return p
 	}
-	p.HTTP = formatCall(call)
+	p.HTTP = formatCall(q.Call)
 	return p
 }
 

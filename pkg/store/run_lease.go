@@ -137,6 +137,7 @@ func scanAcquired(row pgx.CollectableRow, before ...any) (Acquired, error) {
 		Deadline: v.deadline.Time, SinceExpiry: millis(v.sinceMS.Int64), Exhausted: v.exhausted.Valid, Takeover: v.takeover, Fresh: v.fresh,
 	}
 	if v.input != nil {
+		a.Loaded = true
 		a.state = &RunState{
 			RunID: a.Lease.RunID, TaskID: a.TaskID, Tenant: a.Tenant, Workflow: a.Workflow, Status: a.Status,
 			Revision: a.Revision, Attempt: a.Attempt, Input: v.input, Checkpoint: []byte(`{}`), // none yet

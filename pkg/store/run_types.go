@@ -112,6 +112,8 @@ type Acquired struct {
 	Budget *ResponseBudget
 	// Edition is the edition of the run. [Store.AcquireRuns] sets it.
 	Edition int
+	// Loaded reports that [Store.ReadRuns] needs no query for the run.
+	Loaded bool
 
 	// state is the run's state if it came with the lease. Otherwise ReadRuns queries it.
 	state *RunState

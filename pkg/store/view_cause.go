@@ -69,3 +69,9 @@ type StuckGroup struct {
 	// Runs are those that have been stuck longest, without their documents.
 	Runs []RunView `json:"runs"`
 }
+
+// RunningStep is a local step that has started and has no journal entry yet.
+type RunningStep struct {
+	StepID protocol.StepID `json:"step_id"`
+	Since  time.Time       `json:"since"`
+}

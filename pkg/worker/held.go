@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
+	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -38,7 +39,7 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	held, err := w.store.load.HeldOperations(ctx, slices.Collect(maps.Keys(waits)))
+	held, err := runload.HeldOperations(ctx, w.store.load, slices.Collect(maps.Keys(waits)))
 	if err != nil {
 		w.log.DebugContext(ctx, "failed to check for held operations", "error", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -124,7 +125,7 @@ func (w *Worker) admit(ctx context.Context, sessions []*session) {
 // measure returns the sizes of the first runs, at least one. A run that cannot be measured takes all the room
 // until it has been read.
 func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) []int64 {
-	sizes, err := w.store.load.MeasureRuns(ctx, runsOf(sessions), room)
+	sizes, err := runload.MeasureRuns(ctx, w.store.load, runsOf(sessions), room)
 	if err != nil {
 		w.log.WarnContext(ctx, "failed to measure runs", "error", err)
 		return []int64{room}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
 )
 
 const (
@@ -39,12 +39,12 @@ func (e *execution) SetRunningStep(id protocol.StepID) {
 
 // reportSteps tells operators of long steps, until ctx ends. A failure affects no run.
 func (w *Worker) reportSteps(ctx context.Context) {
-	for w.store.steps != nil && loops.Sleep(ctx, backoff.Spread(stepReportInterval)) {
+	for w.store.load != nil && loops.Sleep(ctx, backoff.Spread(stepReportInterval)) {
 		steps, reports := w.unreportedSteps()
 		if len(steps) == 0 {
 			continue
 		}
-		if err := w.store.steps.ReportSteps(ctx, reports); err != nil {
+		if err := runload.ReportSteps(ctx, w.store.load, reports); err != nil {
 			w.log.DebugContext(ctx, "failed to report running steps", "error", err)
 			continue
 		}
@@ -54,7 +54,7 @@ func (w *Worker) reportSteps(ctx context.Context) {
 	}
 }
 
-func (w *Worker) unreportedSteps() (steps []*runningStep, reports []store.StepReport) {
+func (w *Worker) unreportedSteps() (steps []*runningStep, reports []runload.StepReport) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s := range w.sessions {
@@ -68,7 +68,7 @@ func (w *Worker) unreportedSteps() (steps []*runningStep, reports []store.StepRe
 			// The id of a local step may have any bytes, and one that PostgreSQL refuses would fail all reports.
 			id := protocol.StepID(strings.Trim(strconv.Quote(string(step.id)), `"`))
 			steps = append(steps, step)
-			reports = append(reports, store.StepReport{Lease: s.acquired.Lease, Revision: revision, StepID: id, Age: time.Since(step.began)})
+			reports = append(reports, runload.StepReport{Lease: s.acquired.Lease, Revision: revision, StepID: id, Age: time.Since(step.began)})
 		}
 	}
 	return steps, reports

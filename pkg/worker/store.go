@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -49,13 +50,6 @@ type (
 		ReportWorker(ctx context.Context, r store.WorkerReport, ttl time.Duration) error
 		WithdrawWorker(ctx context.Context, id uuid.UUID) error
 	}
-	loadStore interface {
-		MeasureRuns(ctx context.Context, runs []store.Acquired, limit int64) ([]int64, error)
-		HeldOperations(ctx context.Context, ids []protocol.OperationID) ([]protocol.OperationID, error)
-	}
-	stepStore interface {
-		ReportSteps(ctx context.Context, steps []store.StepReport) error
-	}
 	chunkStore interface {
 		WriteChunks(ctx context.Context, chunks []store.Chunk, ended []protocol.RunID) ([]protocol.RunID, error)
 	}
@@ -80,8 +74,7 @@ type adaptedStore struct {
 	policies    policyStore
 	shapes      shapeStore
 	reports     reportStore
-	steps       stepStore
-	load        loadStore
+	load        runload.Database
 	chunks      chunkStore
 	annotations annotationStore
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -118,13 +111,9 @@ func adaptStore(st Store) adaptedStore {
 	if s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
 	}
-	s.load, _ = st.(loadStore)
+	s.load, _ = st.(runload.Database)
 	if s.load == nil {
-		s.missing["MeasureRuns, HeldOperations"] = "admission by bytes, and early parking of held calls"
-	}
-	s.steps, _ = st.(stepStore)
-	if s.steps == nil {
-		s.missing["ReportSteps"] = "reports of running steps"
+		s.missing["Pool"] = "admission by bytes, early parking of held calls, and reports of running steps"
 	}
 	s.chunks, _ = st.(chunkStore)
 	if s.chunks == nil {

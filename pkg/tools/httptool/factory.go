@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/httppreview"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
@@ -18,6 +19,11 @@ func Factory() tools.Factory {
 		Kind:   Kind,
 		Config: func() any { return defaults() },
 		Describe: func(cfg any) (tools.Capabilities, error) {
+			if q, ok := cfg.(*httppreview.Query[Config]); ok {
+				var err error
+				q.Call, q.Unsent, err = q.Settings.preview(q.Request)
+				return tools.Capabilities{}, err
+			}
 			s, err := compile(cfg.(*Config))
 			if err != nil {
 				return tools.Capabilities{}, err

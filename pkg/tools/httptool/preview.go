@@ -14,9 +14,9 @@ import (
 // hidden stands for a secret or a masked value.
 const hidden, hiddenToken = "***", `"***"`
 
-// Preview builds the call for req without sending it. It reads no secrets: they and masked fields
+// preview builds the call for req without sending it. It reads no secrets: they and masked fields
 // become "***". unsent has the JSON Pointers of the fields that the call leaves out, even with an error.
-func (cfg *Config) Preview(req tools.Request) (call sendonce.Request, unsent []string, err error) {
+func (cfg *Config) preview(req tools.Request) (call sendonce.Request, unsent []string, err error) {
 	s, err := compile(cfg)
 	if err != nil {
 		return call, nil, err

@@ -81,7 +81,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/worker`,
-		only:     `internal/(intentkey|rules)|pkg/internal/(batch|contexts|missing|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
+		only:     `internal/(intentkey|rules)|pkg/internal/(batch|contexts|missing|runload|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
 		reason:   "a worker imports no adapter and no other role, so its effects go through the ledger",
 	},
 	{
@@ -100,14 +100,24 @@ var importRules = []importRule{
 		reason:   "a workflow, built-in or not, never sees the store or an adapter",
 	},
 	{
-		packages: `pkg/tools`,
-		only:     `internal/(dbconn|intentkey)|pkg/internal/(rejection|retryafter)|pkg/tools`,
+		packages: `pkg/tools|internal/httppreview`,
+		only:     `internal/(dbconn|httppreview|intentkey)|pkg/internal/(rejection|retryafter)|pkg/tools`,
 		reason:   "code that holds tool credentials must not write the ledger",
 	},
 	{
 		packages: `pkg/store$|migrations`,
-		only:     `internal/(cron|dbconn|pooling|rules)|pkg/internal/batch|pkg/store/internal`,
+		only:     `internal/(browse|cron|dbcall|dbconn|pooling|rules)|pkg/internal/batch|pkg/store/internal`,
 		reason:   "tools, workflows and roles reach the store only as data",
+	},
+	{
+		packages: `internal/(browse|dbcall)`,
+		only:     `internal/(dbcall|dbconn)`,
+		reason:   "the store imports them",
+	},
+	{
+		packages: `pkg/internal/runload`,
+		only:     `internal/dbcall|pkg/store`,
+		reason:   "runload only calls the database for a worker",
 	},
 	{
 		packages: `internal/rules`,
@@ -121,7 +131,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `internal/causes`,
-		only:     `internal/spelling|pkg/store`,
+		only:     `internal/(browse|spelling)|pkg/store`,
 		reason:   "operators and reconcilers share the causes",
 	},
 	{packages: `.*`, only: sharedImports, reason: "a package without a rule is a leaf, which every layer may import"},

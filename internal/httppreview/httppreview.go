@@ -1,0 +1,19 @@
+// Package httppreview lets control preview the call of an HTTP tool, without a name in httptool's public API.
+package httppreview
+
+import (
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/sendonce"
+)
+
+// Query takes the place of the settings in a call of Describe on httptool's factory. Describe then
+// fills in Call and Unsent. It sends nothing and reads no secrets.
+type Query[Settings any] struct {
+	Settings *Settings
+	Request  tools.Request
+
+	// Call has "***" for secrets and masked fields.
+	Call sendonce.Request
+	// Unsent has the JSON Pointers of the fields that the call leaves out, even after an error.
+	Unsent []string
+}

@@ -1,0 +1,76 @@
+// Package runload has the database calls with which a worker manages and reports its load.
+//
+// None of them changes a run, so a worker is correct without them.
+package runload
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// Database is a *store.Store, or a wrapper that embeds one.
+type Database interface {
+	Pool() *pgxpool.Pool
+}
+
+// -- name: MeasureRuns
+const measureRunsSQL = `SELECT leasehold.measure_runs($1, $2)`
+
+// MeasureRuns estimates the bytes that [store.Store.ReadRuns] would read for each run, in order. It stops after
+// the run with which their sum reaches limit.
+func MeasureRuns(ctx context.Context, db Database, runs []store.Acquired, limit int64) ([]int64, error) {
+	if !slices.ContainsFunc(runs, func(a store.Acquired) bool { return !a.Loaded }) {
+		return make([]int64, len(runs)), nil
+	}
+	ids := make([]string, len(runs))
+	for i, a := range runs {
+		ids[i] = a.Lease.RunID.String()
+	}
+	return dbcall.Query(ctx, db.Pool(), dbcall.Retried("measure runs", measureRunsSQL, ids, limit), pgx.RowTo[int64])
+}
+
+// -- name: HeldOperations
+const heldOperationsSQL = `SELECT leasehold.held_operations($1)`
+
+// HeldOperations returns those of ids that wait for an operator, a pause or another operation.
+func HeldOperations(ctx context.Context, db Database, ids []protocol.OperationID) ([]protocol.OperationID, error) {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = string(id)
+	}
+	return dbcall.Query(ctx, db.Pool(), dbcall.Retried("read held operations", heldOperationsSQL, texts), pgx.RowTo[protocol.OperationID])
+}
+
+// StepReport says that a step has been running for Age, and that its run is at Revision.
+type StepReport struct {
+	Lease    protocol.Lease
+	Revision protocol.Revision
+	StepID   protocol.StepID
+	Age      time.Duration
+}
+
+// -- name: ReportSteps
+const reportStepsSQL = `SELECT leasehold.report_steps($1, $2, $3, $4, $5, $6)`
+
+// ReportSteps records running steps for display, at most one for each run. A report ends with its lease, with the
+// run's next write, or after three minutes.
+func ReportSteps(ctx context.Context, db Database, steps []StepReport) error {
+	var (
+		runs, owners, ids       []string
+		epochs, revisions, ages []int64
+	)
+	for _, r := range steps {
+		runs, owners, epochs = append(runs, r.Lease.RunID.String()), append(owners, r.Lease.Owner.String()), append(epochs, int64(r.Lease.Epoch))
+		revisions, ids, ages = append(revisions, int64(r.Revision)), append(ids, string(r.StepID)), append(ages, r.Age.Milliseconds())
+	}
+	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("report running steps", reportStepsSQL, runs, owners, epochs, revisions, ids, ages), func(pgx.CollectableRow) (struct{}, error) { return struct{}{}, nil })
+	return err
+}
