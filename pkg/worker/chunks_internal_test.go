@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -49,10 +50,10 @@ func TestChunksAreWholeCharactersAtALimitedRateAndSize(t *testing.T) {
 		began := time.Now()
 		for i := range len(text) {
 			w.add(stream, text[i:i+1])
-			sleep(ctx, 10*time.Millisecond)
+			loops.Sleep(ctx, 10*time.Millisecond)
 		}
 		w.add(stream, strings.Repeat("€", maxStreamBytes))
-		sleep(ctx, time.Second)
+		loops.Sleep(ctx, time.Second)
 		stop()
 		running.Wait()
 
