@@ -116,8 +116,8 @@ linters:
         pgx:
           files:
             - "${base-path}/{cmd,internal,migrations,pkg}/**"
-            - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/tools/sqltool}/**"
-            - "!${base-path}/internal/{app,dbconn,localpg,pooling,rules,taskstate,testutil}/**"
+            - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/internal/runload,pkg/tools/sqltool}/**"
+            - "!${base-path}/internal/{app,browse,dbcall,dbconn,localpg,pooling,rules,taskstate,testutil}/**"
             - "!$test"
           deny: [{pkg: github.com/jackc/pgx, desc: "only the store knows which driver errors mean that a write may have happened"}]
         goose:
@@ -126,7 +126,7 @@ linters:
             - {pkg: database/sql, desc: "it retries on a bad connection, which can repeat a write"}
             - {pkg: github.com/pressly/goose, desc: "only migrations changes the schema"}
         retry:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{migrations,pkg/store,pkg/client}/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{migrations,internal/dbcall,pkg/store,pkg/client}/**", "!$test"]
           deny: [{pkg: github.com/sethvargo/go-retry, desc: "a retry is safe only where the code knows that nothing was written"}]
         redis:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/prefilter/**", "!$test"]

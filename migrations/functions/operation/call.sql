@@ -93,7 +93,7 @@ LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $
                     ELSE compare_with(p_call ->> 'operation_id', p_digest, p_body) END OFFSET 0) c(request)
 $$;
 
--- read_call returns the state of a call as the members of store.CallView, or null if there is none.
+-- read_call returns the state of a call as the members of browse.CallView, or null if there is none.
 CREATE OR REPLACE FUNCTION leasehold.read_call(p_call text) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
