@@ -154,7 +154,7 @@ func (s *Service) admitSignal(ctx context.Context, g *store.Signal) (context.Con
 
 // isAnswer reports whether a signal is known to answer a question, now or later. An agent receives no
 // other signals, except a conversation's messages. The questions of a Go workflow are known only while they are open,
-// so the worker refuses an earlier answer: see submitterSuffix.
+// so the worker refuses an earlier answer: see store.Signal.FromSubmitter.
 func isAnswer(signal string, target browse.ScopeView, input json.RawMessage) bool {
 	if target.Workflow == agent.Name && signal != string(agent.NextMessage) || slices.Contains(target.Questions, signal) {
 		return true

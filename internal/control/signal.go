@@ -9,16 +9,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// submitterSuffix ends the sender of a submitter's signal. A worker does not accept such a signal as the
-// answer to a question. The SQL function sender_name removes it for the audit log.
-const submitterSuffix = " (submitter)"
-
 // SendSignal sends a signal to a run or a task. The reason is optional, because applications
 // send signals too.
 func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.Actor) (store.SentSignal, error) {
-	if callerOf(ctx).submitter {
-		by.Name += submitterSuffix
-	}
+	signal.FromSubmitter = callerOf(ctx).submitter
 	ctx, err := s.admitSignal(ctx, &signal)
 	if err != nil {
 		return store.SentSignal{}, err

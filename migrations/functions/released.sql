@@ -90,7 +90,7 @@ GRANT EXECUTE ON FUNCTION leasehold.finished_operations TO leasehold_worker;
 CREATE OR REPLACE FUNCTION leasehold.read_events(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
 RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT v.event_id, v.name, v.data, v.sender, v.status, v.created_at FROM read_events_v2(p_run, p_owner, p_epoch, p_names) v
+  SELECT v.event_id, v.name, v.data, v.sender, v.status, v.created_at FROM read_events_v3(p_run, p_owner, p_epoch, p_names) v
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_events TO leasehold_worker;
 
@@ -272,3 +272,31 @@ CREATE OR REPLACE FUNCTION leasehold.report_worker(
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT report_worker_v2(p_id, p_name, p_workflows, p_queues, p_models, p_slots, p_ttl_ms, 3) $$;
 GRANT EXECUTE ON FUNCTION leasehold.report_worker TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.read_events_v2(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
+RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.event_id, v.name, v.data, v.sender, v.status, v.created_at, v.effects FROM read_events_v3(p_run, p_owner, p_epoch, p_names) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_events_v2 TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.send_signal(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.* FROM released_sender(p_actor) s,
+    send_signal_v2(p_run, p_task, p_name, p_data, p_key, p_question, s.actor, p_reason, s.from_submitter) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;
+
+CREATE OR REPLACE FUNCTION leasehold.signal_with_start(
+  p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
+  p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,
+  p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.* FROM released_sender(p_actor) s,
+    signal_with_start_v2(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority, p_max_attempts, p_deadline, p_available_at,
+      p_traceparent, p_labels, p_concurrency_key, p_concurrency_limit, p_name, p_data, p_key, s.actor, p_reason, s.from_submitter) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.signal_with_start TO leasehold_operator;

@@ -20,6 +20,8 @@ type Event struct {
 	At time.Time `json:"at"`
 	// Effects lists up to 100 effects of a child that failed or was cancelled, and of its descendants.
 	Effects []Effect `json:"effects,omitempty"`
+	// FromSubmitter says that the sender may not answer questions. It is not journaled.
+	FromSubmitter bool `json:"-"`
 }
 
 // Effect is an operation that has succeeded or still may, or a cancelled one whose intent was held by

@@ -14,7 +14,7 @@ import (
 
 const (
 	retentionLoop = "archive tasks"
-	// retentionActor is the actor in the audit log. The SQL function purge_audit relies on it.
+	// retentionActor is the actor in the audit log. The SQL function is_reconciler relies on it.
 	retentionActor = "reconciler"
 )
 

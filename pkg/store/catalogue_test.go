@@ -146,6 +146,8 @@ var withoutLease = map[string]string{
 	"acquire_runs_v2":           "as acquire_runs",
 	"acquire_lease_v2":          "as acquire_lease",
 	"continue_run":              "operator; only the mismatch that was seen, audited",
+	"send_signal_v2":            "as send_signal",
+	"signal_with_start_v2":      "as signal_with_start",
 	"send_signal":               "operator; adds to the mailbox of a live run, audited",
 	"record_reveal":             "operator; writes the audit log only, where a question is open",
 	"relay_child_updates":       "applies only what a protected write or the end of a run has queued",

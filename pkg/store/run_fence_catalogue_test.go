@@ -16,6 +16,7 @@ var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
+	"read_events_v3",
 	"report_steps",
 }
 
@@ -66,7 +67,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			c := calls[name]
 			c.sql = strings.Replace(c.sql, name, name+"_v2", 1)
 			calls[name+"_v2"] = c
-			if strings.HasSuffix(name, "_operations") {
+			if name != "read_runs" {
 				c.sql = strings.Replace(c.sql, "_v2", "_v3", 1)
 				calls[name+"_v3"] = c
 			}

@@ -31,6 +31,9 @@ type Signal struct {
 	// Start, if set, is created in the same transaction unless it exists. The signal goes to this
 	// task, so TaskID may be empty. A task that has ended is not started again.
 	Start *NewTask
+	// FromSubmitter says that the sender may not answer questions. Only [Store.SendSignal] reads it:
+	// elsewhere the role of the login or token decides.
+	FromSubmitter bool
 }
 
 // SentSignal is the result of SendSignal.
@@ -73,11 +76,11 @@ func (g *Signal) check() ([]byte, error) {
 }
 
 // -- name: SendSignal
-const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal($1, $2, $3, $4, $5, $6, $7, $8)`
+const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal_v2($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
 // -- name: SignalWithStart
 const signalWithStartSQL = `SELECT outcome, run_id
-  FROM leasehold.signal_with_start($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
+  FROM leasehold.signal_with_start_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
 
 // -- name: IsSignalPurged
 const isSignalPurgedSQL = `SELECT EXISTS (SELECT FROM leasehold.purged_signal_keys k WHERE k.task_id = $1 AND k.key = $2 AND k.name = $3)`
@@ -148,7 +151,7 @@ func (g *Signal) operatorCall(data []byte, by Actor) (call, error) {
 	key := cmp.Or(g.Key, uuid.NewString())
 	if g.Start == nil {
 		return retried(verb, sendSignalSQL,
-			nullRun(g.RunID), string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason), nil
+			nullRun(g.RunID), string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason, g.FromSubmitter), nil
 	}
 	t := *g.Start
 	input, digest, err := t.normalise()
@@ -158,7 +161,7 @@ func (g *Signal) operatorCall(data []byte, by Actor) (call, error) {
 	return retried(verb, signalWithStartSQL,
 		string(t.TaskID), t.Tenant, t.Workflow, t.Queue, jsonText(input), digest, t.Priority, t.MaxAttempts, nullTime(t.Deadline),
 		nullTime(t.AvailableAt), nullText(t.TraceParent), labelsJSON(t.Labels), nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
-		g.Name, string(data), key, by.Name, by.Reason), nil
+		g.Name, string(data), key, by.Name, by.Reason, g.FromSubmitter), nil
 }
 
 // OpenQuestion is a question that a parked run waits on.
@@ -204,7 +207,8 @@ func (s *Store) CountQuestions(ctx context.Context) (int, error) {
 }
 
 // -- name: ReadEvents
-const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, effects FROM leasehold.read_events_v2($1, $2, $3, $4)`
+const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, effects, from_submitter
+  FROM leasehold.read_events_v3($1, $2, $3, $4)`
 
 // ReadEvents returns the oldest unreceived event of each name. Without the live lease there are none.
 //
@@ -216,7 +220,7 @@ func (s *Store) ReadEvents(ctx context.Context, lease protocol.Lease, names []st
 	}
 	return query(ctx, s, retried("read events", readEventsSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch), names),
 		func(row pgx.CollectableRow) (e protocol.Event, err error) {
-			err = row.Scan(&e.ID, &e.Name, (*[]byte)(&e.Data), &e.Sender, (*string)(&e.Status), &e.At, &e.Effects)
+			err = row.Scan(&e.ID, &e.Name, (*[]byte)(&e.Data), &e.Sender, (*string)(&e.Status), &e.At, &e.Effects, &e.FromSubmitter)
 			return e, err
 		})
 }

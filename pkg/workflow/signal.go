@@ -72,8 +72,8 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		Step: id, Signal: src.name, Text: strings.ReplaceAll(question, "\x00", "\ufffd"), Example: example, Problem: run.journal.invalid[id],
 	}
 	src.check = func(e protocol.Event) error {
-		// The API and signal_task add this suffix. They cannot refuse a signal that precedes its question.
-		if question != "" && strings.HasSuffix(e.Sender, " (submitter)") {
+		// The API and signal_task cannot refuse a signal that precedes its question.
+		if question != "" && e.FromSubmitter {
 			return fmt.Errorf("it was sent by %s, and only an operator can answer a question", e.Sender)
 		}
 		dec := json.NewDecoder(bytes.NewReader(e.Data))

@@ -6,7 +6,7 @@
 -- the newest version covers whole rows.
 
 CREATE OR REPLACE FUNCTION leasehold.archive_digest_version() RETURNS smallint
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$ BEGIN RETURN 2; END $$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$ BEGIN RETURN 3; END $$;
 
 -- rows_of_runs returns the archived rows of runs, each with its own hash, so that an export can be
 -- verified without the database. The settings make the text independent of the session. p_version is
@@ -47,9 +47,10 @@ BEGIN
     UNION ALL SELECT 'term', row_to_json(l),
       ROW(l.run_id, l.epoch, l.kind, l.owner, l.worker, l.previous_owner, l.previous_expires_at, l.created_at)::text
     FROM run, LATERAL (SELECT * FROM archived_lease_journal x WHERE x.run_id = run.run_id OFFSET 0) l
-    UNION ALL SELECT 'message', row_to_json(m),
-      ROW(m.event_id, m.run_id, m.task_id, m.name, m.key, m.data, m.sender, m.to_task, m.child_run_id, m.received, m.created_at)::text
-    FROM run, LATERAL (SELECT * FROM archived_run_events x WHERE x.run_id = run.run_id OFFSET 0) m
+    UNION ALL SELECT 'message', CASE WHEN digest.version >= 3 THEN row_to_json(m) ELSE row_to_json(v2) END,
+      left(v2::text, -1) || CASE WHEN digest.version >= 3 THEN ',' || substr(ROW(m.from_submitter)::text, 2) ELSE ')' END
+    FROM digest, run, LATERAL (SELECT * FROM archived_run_events x WHERE x.run_id = run.run_id OFFSET 0) m,
+      LATERAL (SELECT m.event_id, m.run_id, m.task_id, m.name, m.key, m.data, m.sender, m.to_task, m.child_run_id, m.received, m.created_at) v2
     UNION ALL SELECT 'operation', operation.content, operation.line FROM operation
     UNION ALL SELECT 'event', row_to_json(e),
       ROW(e.operation_id, e.revision, e.entry, e.kind, e.from_status, e.to_status, e.owner, e.claim_revision, e.basis,

@@ -174,7 +174,7 @@ BEGIN
     DELETE FROM retention_failures f WHERE f.run_id = ANY (p_runs) AND f.action = 'purge';
     IF runs > 0 THEN
       PERFORM delete_members(v_tasks, v_runs, v_roots);
-      PERFORM write_audit(p_actor, 'purge', NULL, NULL, NULL, p_reason, jsonb_build_object('tasks', tasks, 'runs', runs));
+      PERFORM insert_audit(p_actor, 'purge', NULL, NULL, NULL, p_reason, jsonb_build_object('tasks', tasks, 'runs', runs), is_reconciler(p_actor));
     END IF;
   END IF;
 END $$;

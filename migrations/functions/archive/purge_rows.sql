@@ -158,10 +158,9 @@ BEGIN
   SELECT CASE WHEN count(*) = 1000 AND min(a.created_at) < now() - v_age THEN max(a.audit_id) END,
          count(*) FILTER (WHERE a.created_at < now() - v_age), max(a.audit_id) FILTER (WHERE a.created_at < now() - v_age),
          array_agg(a.audit_id) FILTER (WHERE CASE
-           WHEN a.action = 'archive' OR (a.action IN ('purge','forget') AND a.actor = 'reconciler')
+           WHEN a.action = 'archive' OR (a.action IN ('purge','forget') AND is_automatic(a.automatic, a.action, a.actor))
              THEN a.created_at < now() - p_longest_ms * interval '1 millisecond'
-           WHEN a.action IN ('create','compensate') OR (a.action = 'signal' AND a.reason = '')
-             OR (a.action = 'retry' AND a.actor ~ '^run [0-9a-f-]{36}$') OR (a.action = 'cancel' AND a.actor = 'parent run')
+           WHEN a.action IN ('create','compensate') OR (a.action = 'signal' AND a.reason = '') OR is_automatic(a.automatic, a.action, a.actor)
              THEN a.run_id IS NOT NULL AND run_task(a.run_id) IS NULL END)
   INTO next, v_old, v_through, v_ids FROM (SELECT * FROM audit_log x WHERE x.audit_id > v_after ORDER BY x.audit_id LIMIT 1000) a;
   IF v_after = 0 AND v_old = 1000 THEN
@@ -209,8 +208,8 @@ BEGIN
   DELETE FROM agent_tasks t WHERE t.task_id = ANY (v_tasks);
   GET DIAGNOSTICS forgotten = ROW_COUNT;
   IF forgotten > 0 OR cardinality(v_keys) > 0 THEN
-    PERFORM write_audit(p_actor, 'forget', NULL, NULL, NULL, 'retention.forget_after has passed',
-                        jsonb_build_object('tasks', forgotten, 'signal_keys', cardinality(v_keys)));
+    PERFORM insert_audit(p_actor, 'forget', NULL, NULL, NULL, 'retention.forget_after has passed',
+                         jsonb_build_object('tasks', forgotten, 'signal_keys', cardinality(v_keys)), is_reconciler(p_actor));
   END IF;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.expire_records TO leasehold_reconciler, leasehold_operator;

@@ -138,7 +138,7 @@ $$;
 GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
 -- reported_retention returns each distinct retention that reconcilers have reported, as the arguments of a pass.
--- It binds only the actor 'reconciler', by which released reconcilers are known too. An operator's command has its own rules.
+-- It binds only reconcilers, released ones too. An operator's command has its own rules.
 CREATE OR REPLACE FUNCTION leasehold.reported_retention(p_actor text)
 RETURNS TABLE (tenants text[], workflows text[], queues text[], archive_ms bigint[], purge_ms bigint[], export boolean[], forget_ms bigint)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -146,5 +146,5 @@ BEGIN
   RETURN QUERY
     SELECT DISTINCT x.* FROM rule_reports r, jsonb_to_record(r.rules)
       AS x(tenants text[], workflows text[], queues text[], archive_ms bigint[], purge_ms bigint[], export boolean[], forget_ms bigint)
-    WHERE p_actor = 'reconciler' AND r.subject = '(retention)';
+    WHERE is_reconciler(p_actor) AND r.subject = '(retention)';
 END $$;

@@ -155,7 +155,7 @@ BEGIN
       WHEN v_status = 'pending' AND v_op.status = 'succeeded' THEN 'its effect is being undone'
       -- The reason of another task's operation may quote a value that only its family's mask would hide.
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
-        THEN nullif(regexp_replace(rejection_reason(v_id), '^(denied|marked as failed) by .*?: ', ''), '') END,
+        THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
     -- The rest is for find_call_v2.
     'intent', v_turn.intent, 'is_repeat', v_run.follows IS NOT NULL, 'updated_at', v_op.updated_at,

@@ -84,8 +84,8 @@ BEGIN
     PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_parent], ARRAY[p_task], ARRAY[v_old.input], ARRAY[v_run], ARRAY[v_old.queue], ARRAY[p_at]);
     PERFORM keep_signals(v_run, v_new);
     PERFORM adopt_inherited(v_run, v_new, p_at);
-    PERFORM write_audit('run ' || p_parent, 'retry', p_task, v_new, NULL, 'its parent was retried',
-                        jsonb_build_object('previous_run_id', v_run, 'fresh', false, 'repeat_effects', false, 'keep_signals', true));
+    PERFORM insert_audit('run ' || p_parent, 'retry', p_task, v_new, NULL, 'its parent was retried',
+                         jsonb_build_object('previous_run_id', v_run, 'fresh', false, 'repeat_effects', false, 'keep_signals', true), true);
   ELSIF NOT task_is_live(p_task) THEN
     INSERT INTO child_updates (task_id, kind) VALUES (p_task, 'ended');
   END IF;
@@ -170,7 +170,7 @@ BEGIN
   -- Operations, then queue rows and waits in run order, as in every other call.
   PERFORM cancel_prepared(v_cancelled, clock_timestamp());
   PERFORM wake_runs(v_locked, v_ended || v_compensated);
-  PERFORM cancel_run(c.id, gen_random_uuid(), 'parent run', 'cancelled with or by its parent') FROM unnest(v_cancelled) AS c(id);
+  PERFORM apply_cancel(c.id, gen_random_uuid(), 'parent run', 'cancelled with or by its parent', true) FROM unnest(v_cancelled) AS c(id);
   last := v_ids[cardinality(v_ids)];
   RETURN NEXT;
 END $$;

@@ -133,13 +133,13 @@ BEGIN
   RETURN v_count;
 END $$;
 
--- cancel_run cancels a run and its prepared operations. Dispatching and unknown operations keep
+-- apply_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep
 -- their status until their outcome is known. Repeating a call id returns 'ok'.
 -- outcome: ok | missing | terminal (status says how the run ended).
-CREATE OR REPLACE FUNCTION leasehold.cancel_run(
-  p_run uuid, p_call uuid, p_actor text, p_reason text
+CREATE OR REPLACE FUNCTION leasehold.apply_cancel(
+  p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean
 ) RETURNS TABLE (outcome text, status text, revision bigint)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 #variable_conflict use_column
 DECLARE
@@ -179,9 +179,17 @@ BEGIN
   DELETE FROM run_queue q WHERE q.run_id = p_run;
   DELETE FROM run_waits w WHERE w.run_id = p_run;
   DELETE FROM run_queue q WHERE q.run_id = p_run;
-  PERFORM write_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, NULL);
+  PERFORM insert_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, NULL, p_by_parent);
   RETURN QUERY SELECT 'ok', 'cancelled', v_run.revision + 1;
 END $$;
+
+-- cancel_run is apply_cancel for an operator.
+CREATE OR REPLACE FUNCTION leasehold.cancel_run(
+  p_run uuid, p_call uuid, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM apply_cancel(p_run, p_call, p_actor, p_reason, false)
+$$;
 GRANT EXECUTE ON FUNCTION leasehold.cancel_run TO leasehold_operator;
 
 -- cancel_task is cancel_run for the task's active run. While the task is locked, that run cannot

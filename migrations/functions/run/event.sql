@@ -63,11 +63,11 @@ BEGIN
   SELECT c.task_id, 'cancel' FROM child_tasks c WHERE c.task_id = p_cancel ->> 'child' AND c.parent_run_id = p_run;
 END $$;
 
--- read_events_v2 returns the oldest unreceived event of each name, under the run's live lease. For a
+-- read_events_v3 returns the oldest unreceived event of each name, under the run's live lease. For a
 -- child, data is its result or its failure, and effects are those of its family unless it succeeded.
 -- The event 'compensated/<child>' is not stored: it exists while child_compensated holds. It has the child's status and effects_left.
-CREATE OR REPLACE FUNCTION leasehold.read_events_v2(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
-RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb)
+CREATE OR REPLACE FUNCTION leasehold.read_events_v3(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
+RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb, from_submitter boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
@@ -77,7 +77,8 @@ DECLARE
 BEGIN
   RETURN QUERY
     SELECT e.event_id, e.name, coalesce(e.data, c.result, c.failure, 'null'), coalesce(e.sender, ''), coalesce(c.status, ''), e.created_at,
-           CASE WHEN c.status <> 'succeeded' THEN family_effects(e.name) END
+           CASE WHEN c.status <> 'succeeded' THEN family_effects(e.name) END,
+           coalesce(e.from_submitter, (released_sender(e.sender)).from_submitter)
     FROM unnest(p_names) AS n(name)
     CROSS JOIN LATERAL (SELECT * FROM run_events x WHERE x.run_id = v_held[1] AND x.name = n.name AND NOT x.received
                         ORDER BY x.event_id LIMIT 1) e
@@ -85,14 +86,14 @@ BEGIN
                        UNION ALL SELECT x.status, x.result, x.failure FROM archived_runs x WHERE x.run_id = e.child_run_id
                        LIMIT 1) c ON true
     UNION ALL
-    SELECT 0, n.name, 'null', '', r.status, clock_timestamp(), effects_left(r.task_id, r.status = 'succeeded')
+    SELECT 0, n.name, 'null', '', r.status, clock_timestamp(), effects_left(r.task_id, r.status = 'succeeded'), false
     FROM (SELECT x.name FROM unnest(p_names) AS x(name) WHERE starts_with(x.name, 'compensated/') AND child_compensated(v_held[1], x.name) OFFSET 0) n
     CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = substr(n.name, length('compensated/') + 1) OFFSET 0) t
     CROSS JOIN LATERAL (SELECT * FROM stored_runs(ARRAY[t.active_run_id]) OFFSET 0) r;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_events_v2 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_events_v3 TO leasehold_worker;
 CREATE OR REPLACE TRIGGER run_events_identity
-  BEFORE UPDATE OF event_id, task_id, name, data, sender, to_task, child_run_id, created_at ON leasehold.run_events
+  BEFORE UPDATE OF event_id, task_id, name, data, sender, from_submitter, to_task, child_run_id, created_at ON leasehold.run_events
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an event''s content never changes');
 CREATE OR REPLACE TRIGGER run_events_once BEFORE UPDATE OF run_id, received ON leasehold.run_events
   FOR EACH ROW WHEN (old.received) EXECUTE FUNCTION leasehold.refuse_illegal('an event is received once');

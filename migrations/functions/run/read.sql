@@ -99,6 +99,14 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE o.operation_id = p_id
 $$;
 
+-- operator_reason returns the reason of the operator who has denied or decided an operation, or null.
+CREATE OR REPLACE FUNCTION leasehold.operator_reason(p_id text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT CASE WHEN j.kind IN ('cancel','decide') AND j.evidence ? 'actor' THEN j.evidence ->> 'reason' END
+  FROM tool_operations o JOIN operation_journal j ON j.operation_id = p_id AND j.revision = o.revision AND j.entry = 0
+  WHERE o.operation_id = p_id
+$$;
+
 -- cancellation_detail adds what workflow code can learn about a cancelled operation: the holder that
 -- stopped it (repeats, result, request, changed_by), that it was waiting for a holder (waited), or the request that an
 -- operator put in its place (amended_request).

@@ -4,10 +4,18 @@
 CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;
 
--- The sender of a signal is 'NAME (submitter)' if it may not answer questions. A question's name is known
--- only to the workflow's code, so the worker refuses such an answer. sender_name returns NAME.
-CREATE OR REPLACE FUNCTION leasehold.sender_name(p_sender text) RETURNS text
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT regexp_replace(p_sender, ' [(]submitter[)]$', '') $$;
+-- A submitter may not answer questions. A question's name is known only to the workflow's code, so the
+-- signal is stored with from_submitter, and the worker refuses such an answer.
+--
+-- sender_label is the sender as it is displayed. Released workers know a submitter only by this suffix.
+CREATE OR REPLACE FUNCTION leasehold.sender_label(p_actor text, p_submitter boolean) RETURNS text
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p_actor || CASE WHEN p_submitter THEN ' (submitter)' ELSE '' END $$;
+
+-- released_sender interprets a sender that a released program passes, or that was stored without from_submitter.
+CREATE OR REPLACE FUNCTION leasehold.released_sender(p_label text, OUT actor text, OUT from_submitter boolean)
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT n.actor, (n.actor <> p_label) IS TRUE FROM regexp_replace(p_label, ' [(]submitter[)]$', '') AS n(actor) $$;
 
 -- keys_are_freed reports whether a fresh retry has come after an archived run. The retry clears the keys
 -- in run_events, but cannot change the archive.
@@ -34,11 +42,11 @@ BEGIN
           LIMIT 1);
 END $$;
 
--- send_signal adds a signal to the mailbox of run p_run, or of the active run of task p_task. With
+-- send_signal_v2 adds a signal to the mailbox of run p_run, or of the active run of task p_task. With
 -- p_question, the run must be waiting for the answer to that step.
 -- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | full.
-CREATE OR REPLACE FUNCTION leasehold.send_signal(
-  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text
+CREATE OR REPLACE FUNCTION leasehold.send_signal_v2(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean
 ) RETURNS TABLE (outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET lock_timeout = '5s' AS $$
@@ -78,37 +86,38 @@ BEGIN
     WHEN (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
     ELSE 'ok' END;
   IF outcome = 'ok' THEN
-    INSERT INTO run_events (run_id, task_id, name, key, data, sender, to_task, created_at)
-    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, p_actor, p_run IS NULL, clock_timestamp());
+    INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
+    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, sender_label(p_actor, p_submitter), p_submitter, p_run IS NULL, clock_timestamp());
     PERFORM wake_runs(ARRAY[v_id], ARRAY[p_name]);
-    PERFORM write_audit(sender_name(p_actor), 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
+    PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
   END IF;
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal_v2 TO leasehold_operator;
 
--- signal_with_start creates a task unless it exists, and sends it a signal. A task that it creates
+-- signal_with_start_v2 creates a task unless it exists, and sends it a signal. A task that it creates
 -- is live and has an empty mailbox, so it never refuses the signal.
--- outcome: task_conflict, or that of send_signal.
-CREATE OR REPLACE FUNCTION leasehold.signal_with_start(
+-- outcome: task_conflict, or that of send_signal_v2.
+CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v2(
   p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
   p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,
-  p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text
+  p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text,
+  p_submitter boolean
 ) RETURNS TABLE (outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 BEGIN
   SELECT c.outcome INTO outcome
   FROM create_tasks_v2(ARRAY[p_task], ARRAY[p_tenant], ARRAY[p_workflow], ARRAY[p_queue], ARRAY[p_input], ARRAY[p_digest],
-    ARRAY[p_priority], ARRAY[p_max_attempts], ARRAY[p_deadline], ARRAY[p_available_at], ARRAY[p_traceparent], sender_name(p_actor),
+    ARRAY[p_priority], ARRAY[p_max_attempts], ARRAY[p_deadline], ARRAY[p_available_at], ARRAY[p_traceparent], p_actor,
     ARRAY[p_labels], 0, ARRAY[p_concurrency_key], ARRAY[p_concurrency_limit]) c;
   IF outcome = 'conflict' THEN
     RETURN QUERY SELECT 'task_conflict', NULL::uuid;
   ELSE
-    RETURN QUERY SELECT * FROM send_signal(NULL, p_task, p_name, p_data, p_key, NULL, p_actor, p_reason);
+    RETURN QUERY SELECT * FROM send_signal_v2(NULL, p_task, p_name, p_data, p_key, NULL, p_actor, p_reason, p_submitter);
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.signal_with_start TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.signal_with_start_v2 TO leasehold_operator;
 
 -- first_journal_format keeps a plan from the workers that would fail it as invalid. It has no
 -- settings, so that it is inlined.

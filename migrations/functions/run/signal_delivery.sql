@@ -2,7 +2,7 @@
 --
 -- An application's transaction must not lock a run, so it only adds a row to pending_signals. A
 -- later transaction locks the run, moves the row to run_events and ends the run's wait, as
--- send_signal does. Every poll of the queue and every sweep delivers what has been committed.
+-- send_signal_v2 does. Every poll of the queue and every sweep delivers what has been committed.
 -- A call that depends on the order or the time of a run's signals delivers that run's first.
 
 -- stamp_pending_signal gives a signal the time and the position of its commit. A signal then beats
@@ -67,9 +67,9 @@ BEGIN
     CONTINUE WHEN v_same;
     -- A concurrent sender has used the key for other data, and this one has committed and cannot be
     -- refused. Its signal is kept under a name that no workflow can receive, so that it is reported.
-    INSERT INTO run_events (run_id, task_id, name, key, data, sender, to_task, created_at)
+    INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
     VALUES (p_run, p_task, v_signal.name || CASE WHEN v_same IS NULL THEN '' ELSE ' (key conflict)' END,
-            v_signal.key, v_signal.data, v_signal.sender, v_same IS NULL, v_signal.created_at);
+            v_signal.key, v_signal.data, v_signal.sender, v_signal.from_submitter, v_same IS NULL, v_signal.created_at);
     IF v_same IS NULL THEN
       v_names := v_names || v_signal.name;
     END IF;

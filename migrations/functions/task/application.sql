@@ -141,9 +141,10 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 #variable_conflict use_variable
 DECLARE
-  v_live    boolean;
-  v_same    boolean;
-  v_pending bigint := 0;
+  v_live      boolean;
+  v_same      boolean;
+  v_pending   bigint := 0;
+  v_submitter boolean := NOT pg_has_role(session_user, 'leasehold_operator', 'MEMBER');
 BEGIN
   key := nullif(key, '');
   PERFORM
@@ -176,9 +177,8 @@ BEGIN
   ELSIF v_pending + (SELECT count(*) FROM run_events e WHERE e.run_id = run_id AND e.name = name AND NOT e.received) >= 10000 THEN
     RAISE program_limit_exceeded USING MESSAGE = format('name: the run has 10,000 unreceived signals named "%s"', name), COLUMN = 'name';
   END IF;
-  -- See sender_name.
-  INSERT INTO pending_signals (task_id, run_id, name, key, data, sender) VALUES (task_id, run_id, name, key, data,
-    session_user || CASE WHEN pg_has_role(session_user, 'leasehold_operator', 'MEMBER') THEN '' ELSE ' (submitter)' END);
+  INSERT INTO pending_signals (task_id, run_id, name, key, data, sender, from_submitter)
+  VALUES (task_id, run_id, name, key, data, sender_label(session_user::text, v_submitter), v_submitter);
   PERFORM write_audit(session_user::text COLLATE "default", 'signal', task_id, run_id, NULL, '', jsonb_build_object('name', name));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.signal_task TO leasehold_submitter, leasehold_operator;

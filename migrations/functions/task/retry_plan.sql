@@ -127,8 +127,9 @@ BEGIN
     FROM stored_runs(ARRAY(SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = v_step.child)) r;
     SELECT p_run, v_step.step_id, p_prefix || v_step.step_id, coalesce(v_step.tool, v_child.workflow), v_step.operation_id, v_step.child, v_step.expired
     INTO run_id, step_id, path, target, operation_id, child, expired;
-    cancelled_by := (SELECT nullif(j.payload ->> 'actor', 'parent run') FROM run_journal j
-                     WHERE v_child.status = 'cancelled' AND j.run_id = v_child.run_id ORDER BY j.revision DESC LIMIT 1);
+    cancelled_by := (SELECT a.actor FROM audit_log a
+                     WHERE v_child.status = 'cancelled' AND a.run_id = v_child.run_id AND a.action = 'cancel'
+                       AND NOT is_automatic(a.automatic, a.action, a.actor) LIMIT 1);
     v_anew := p_fresh AND v_step.place > 0;
     unclear := NOT p_fresh AND (v_step.unclear OR (cancelled_by IS NOT NULL AND (v_step.returned OR NOT v_step.has_failure))
                                 OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));

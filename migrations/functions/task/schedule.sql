@@ -35,7 +35,7 @@ DECLARE
   v_authors text;
 BEGIN
   SELECT s.authors INTO v_authors FROM schedules s WHERE s.name = v_name;
-  RETURN CASE WHEN NOT FOUND THEN p_actor WHEN p_actor = 'schedule/' || v_name THEN v_authors ELSE with_actor(v_authors, p_actor) END;
+  RETURN CASE WHEN NOT FOUND THEN p_actor WHEN is_reconciler(p_actor, 'schedule/' || v_name) THEN v_authors ELSE with_actor(v_authors, p_actor) END;
 END $$;
 
 -- insert_scheduled_task creates a task from the template. False: the id is taken.

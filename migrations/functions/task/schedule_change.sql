@@ -11,10 +11,11 @@ CREATE OR REPLACE FUNCTION leasehold.update_schedule(
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
-  v_old     schedules;
-  v         schedules;
-  v_at      timestamptz;
-  v_changed text;
+  v_old      schedules;
+  v          schedules;
+  v_at       timestamptz;
+  v_changed  text;
+  v_new_task boolean;
 BEGIN
   SELECT * INTO v_old FROM schedules s WHERE s.name = p_name FOR UPDATE;
   IF NOT FOUND THEN
@@ -34,16 +35,17 @@ BEGIN
     INTO v.tenant_id, v.workflow, v.queue, v.input, v.labels, v.priority, v.max_attempts,
          v.deadline_ms, v.delay_ms, v.task_digest, v.concurrency_key, v.concurrency_limit;
   END IF;
+  -- The digest ignores ciphertext. Input that was encrypted with a new key must be stored too.
+  v_new_task := (v.task_digest, v.input, v.labels, v.deadline_ms, v.delay_ms)
+    IS DISTINCT FROM (v_old.task_digest, v_old.input, v_old.labels, v_old.deadline_ms, v_old.delay_ms);
   v_changed := concat_ws(', ',
     CASE WHEN v.cron <> v_old.cron THEN 'cron' END,
     CASE WHEN v.time_zone <> v_old.time_zone THEN 'time_zone' END,
     CASE WHEN v.overlap <> v_old.overlap THEN 'overlap' END,
     CASE WHEN v.catch_up <> v_old.catch_up THEN 'catch_up' END,
-    -- The digest ignores ciphertext. Input that was encrypted with a new key must be stored too.
-    CASE WHEN (v.task_digest, v.input, v.labels, v.deadline_ms, v.delay_ms)
-      IS DISTINCT FROM (v_old.task_digest, v_old.input, v_old.labels, v_old.deadline_ms, v_old.delay_ms) THEN 'task' END);
+    CASE WHEN v_new_task THEN 'task' END);
   -- Storing the same template again gives an author to a schedule that is older than that column.
-  IF v_changed LIKE '%task' OR (p_workflow IS NOT NULL AND v.authors IS NULL) THEN
+  IF v_new_task OR (p_workflow IS NOT NULL AND v.authors IS NULL) THEN
     v.authors := p_actor;
     v_changed := coalesce(nullif(v_changed, ''), 'authors');
   END IF;

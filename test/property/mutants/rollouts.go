@@ -26,7 +26,7 @@ func rollouts() []mutant {
 		},
 		{
 			"rollout: retention", "an old reconciler purges what a new one keeps",
-			change("cluster/rule_combination", "reported_retention", "p_actor = 'reconciler'", "false"), store("TestReconcilerDeletesOnlyWhatAllReportsAllow"),
+			change("cluster/rule_combination", "reported_retention", "is_reconciler(p_actor)", "false"), store("TestReconcilerDeletesOnlyWhatAllReportsAllow"),
 		},
 	}
 }
