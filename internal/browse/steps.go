@@ -22,7 +22,8 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
             SELECT ` + childRun + ` FROM leasehold.agent_runs x WHERE x.run_id = t.active_run_id
             UNION ALL SELECT ` + childRun + ` FROM leasehold.archived_runs x WHERE x.run_id = t.active_run_id LIMIT 1) c
           WHERE t.task_id = j.payload #>> '{child,task_id}'))
-        WHEN j.kind = 'step' AND (j.step_id LIKE 'turn-%.reply' OR j.payload ? 'model') AND j.payload -> 'do' ? 'failure' THEN (j.payload - 'do')
+        -- The caller checks the workflow.
+        WHEN j.kind = 'step' AND j.payload -> 'do' ? 'failure' AND leasehold.entry_role('agent', j.kind, j.step_id, j.payload) = 'reply' THEN (j.payload - 'do')
           || jsonb_build_object('reply', jsonb_build_object('failure', j.payload #> '{do,failure}', 'error', j.payload #> '{do,error}'))
         WHEN j.kind IN ('step','note','retry','park') AND jsonb_typeof(j.payload) = 'object' THEN j.payload - 'do' END AS payload
     FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.run_journal x WHERE x.run_id = l.run_id

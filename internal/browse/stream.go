@@ -19,11 +19,11 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
       j.created_at
     FROM (SELECT ` + streamEntry + ` FROM leasehold.run_journal x WHERE ` + streamWindow + `
           UNION ALL SELECT ` + streamEntry + ` FROM leasehold.archived_run_journal x WHERE ` + streamWindow + ` OFFSET 0) j
-    -- Earlier releases did not mark an agent's replies with "model".
     WHERE CASE j.kind
-      WHEN 'step' THEN (r.workflow = 'agent' AND j.step_id LIKE 'turn-%.reply' OR j.payload ? 'model') AND jsonb_typeof(j.payload -> 'do') = 'object'
+      WHEN 'step' THEN leasehold.entry_role(r.workflow, j.kind, j.step_id, j.payload) = 'reply' AND jsonb_typeof(j.payload -> 'do') = 'object'
         OR j.payload ? 'publish' AND j.payload ? 'do'
-      WHEN 'event' THEN r.workflow = 'agent' AND j.step_id LIKE 'turn-%.message' AND j.payload ? 'received' AND NOT j.payload -> 'received' ? 'invalid' END
+      WHEN 'event' THEN leasehold.entry_role(r.workflow, j.kind, j.step_id, j.payload) = 'message'
+        AND j.payload ? 'received' AND NOT j.payload -> 'received' ? 'invalid' END
     UNION ALL
     SELECT 2, 0, 'run', r.through, '', 0, jsonb_build_object(
       'more', r.through < r.revision, 'finished', r.finished_at IS NOT NULL,

@@ -170,8 +170,13 @@ func (d Diagnosis) queueCause(f browse.RunFacts) *store.Cause {
 	return newCause(store.CauseLimit, f.DueAt, "waiting for a free worker on queue "+f.Queue, "Add workers or raise worker.slots. Large runs also wait for memory.")
 }
 
-// serverPrefix starts a model's error. It would push the status out of a narrow column.
-var serverPrefix = regexp.MustCompile(`^\S+ responded with `)
+var releasedServerPrefix = regexp.MustCompile(`^\S+ responded with `)
+
+// releasedBrief shortens a model's error for which no short form is stored. The server's URL would push
+// the status out of a narrow column.
+func releasedBrief(reply json.RawMessage) string {
+	return releasedServerPrefix.ReplaceAllString(ErrorText(reply), "")
+}
 
 // retryCause covers errors that the run retries by itself.
 func (d Diagnosis) retryCause(f browse.RunFacts) *store.Cause {
@@ -189,7 +194,7 @@ func (d Diagnosis) retryCause(f browse.RunFacts) *store.Cause {
 		return newCause(store.CauseRetrying, since, attempt+" failed: "+ErrorText(f.AttemptError),
 			"Fix the cause of the error, or cancel the run. It fails when its attempts are used up.")
 	case f.ModelError != nil:
-		var reply struct{ Fallback string }
+		var reply struct{ Fallback, Brief string }
 		model := "model " + f.Model
 		if f.Model == "" { // a Go workflow names its model in its code
 			model = "the model"
@@ -198,7 +203,7 @@ func (d Diagnosis) retryCause(f browse.RunFacts) *store.Cause {
 		if json.Unmarshal(f.ModelError, &reply) == nil && reply.Fallback != "" {
 			summary = model + " and its fallback " + reply.Fallback + " are unavailable: "
 		}
-		return newCause(store.CauseModelDown, since, summary+serverPrefix.ReplaceAllString(ErrorText(f.ModelError), ""),
+		return newCause(store.CauseModelDown, since, summary+cmp.Or(reply.Brief, releasedBrief(f.ModelError)),
 			"Check the model's server, or cancel the run. It keeps retrying.")
 	case f.StepError != nil && f.DueAt.After(f.Now):
 		return newCause(store.CauseRetrying, since, "a step failed and is retried: "+ErrorText(f.StepError),

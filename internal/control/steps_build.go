@@ -24,8 +24,6 @@ type step struct {
 	// run last worked on the step.
 	run    protocol.RunID
 	source browse.StepSource
-	// retried is set once a retry policy has scheduled another attempt.
-	retried bool
 	// noted is set for a wait whose start is journaled. It stays open while other steps begin.
 	noted bool
 }
@@ -34,7 +32,7 @@ type step struct {
 type stepPayload struct {
 	// Package workflow writes these.
 	MS    *int64
-	Sleep *struct{ MS int64 }
+	Sleep *stepSleep
 	Note  struct {
 		Error  *stepError
 		Signal string
@@ -87,15 +85,17 @@ type stepBuilder struct {
 	idleSince, progressAt time.Time
 	// attempt holds the failed attempts since the last progress, or is nil.
 	attempt *step
-	// retryable has the local steps that failed since the last backoff.
-	retryable []*step
+	// failed has the local steps that failed since the last sleep.
+	failed []failedStep
+	// retries has the attempts that backoffs have announced, by their id in the journal.
+	retries map[protocol.StepID]stepAttempt
 	// ended is when the run finished, or zero.
 	ended time.Time
 }
 
 func buildSteps(run store.RunView, records []store.JournalEntry) []*step {
 	b := stepBuilder{
-		run: run, byID: map[protocol.StepID]*step{},
+		run: run, byID: map[protocol.StepID]*step{}, retries: map[protocol.StepID]stepAttempt{},
 		signals: map[string]*step{}, waiting: map[string]*step{}, noted: map[string][]*step{},
 	}
 	for _, e := range records {
@@ -198,7 +198,7 @@ func (b *stepBuilder) estimateStart(e store.JournalEntry) time.Time {
 
 func (b *stepBuilder) addStep(e store.JournalEntry, p stepPayload) {
 	if p.Sleep != nil {
-		if until := e.CreatedAt.Add(millis(p.Sleep.MS)); !b.addBackoff(e.StepID, until) {
+		if until := e.CreatedAt.Add(millis(p.Sleep.MS)); !b.addBackoff(e.StepID, *p.Sleep, until) {
 			st := b.begin(e, "sleep", e.CreatedAt)
 			st.Status, st.WakeAt = store.StepWaiting, until
 		}
@@ -252,9 +252,7 @@ func (b *stepBuilder) addError(e store.JournalEntry, failure stepError) {
 	switch {
 	case st == nil || st.Kind == "do":
 		st = b.beginLocal(e, b.estimateStart(e))
-		if !failure.permanent() {
-			b.retryable = append(b.retryable, st)
-		}
+		b.failed = append(b.failed, failedStep{st.StepID, failure})
 	case st.Kind == "signal":
 		st.StepID, b.byID[e.StepID] = e.StepID, st
 		delete(b.waiting, st.Target)

@@ -1,20 +1,11 @@
 package control
 
 import (
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
+	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-)
-
-// A step with a retry policy journals attempt N as "id/N", after a sleep named "id/N/backoff".
-var (
-	attemptID = regexp.MustCompile(`^(.+)/(\d+)$`)
-	backoffID = regexp.MustCompile(`^(.+)/(\d+)/backoff$`)
 )
 
 // stepError is a journaled error.
@@ -23,39 +14,51 @@ type stepError struct {
 	Causes        []stepError
 }
 
-// permanent reports whether the error was marked with workflow.Fail.
-func (e stepError) permanent() bool {
-	return strings.HasSuffix(e.Type, "/pkg/workflow.failure") || slices.ContainsFunc(e.Causes, stepError.permanent)
+// stepSleep is a journaled sleep. Backoff is nil if a released worker wrote it.
+type stepSleep struct {
+	MS      int64
+	Backoff *bool
+	Retry   stepRetry
+}
+
+// stepRetry names what a retry policy runs again after a sleep: one step, or items of a Map.
+type stepRetry struct {
+	Steps   []protocol.StepID
+	Attempt int
+}
+
+// stepAttempt is an attempt of a local step.
+type stepAttempt struct {
+	step   protocol.StepID
+	number int
 }
 
 // beginLocal is begin for a local step. All its attempts share one row.
 func (b *stepBuilder) beginLocal(e store.JournalEntry, start time.Time) *step {
-	attempt := 1
-	if m := attemptID.FindStringSubmatch(string(e.StepID)); m != nil {
-		if first := b.byID[protocol.StepID(m[1])]; first != nil && first.retried {
-			e.StepID = first.StepID
-			attempt, _ = strconv.Atoi(m[2]) // digits
-		}
+	attempt, retried := b.retries[e.StepID]
+	if retried {
+		e.StepID = attempt.step
 	}
 	st := b.begin(e, "do", start)
-	st.Attempts = attempt
+	st.Attempts = max(attempt.number, 1)
 	return st
 }
 
-// addBackoff reports whether a sleep is the pause of a retry policy, and marks the steps that
-// run again after it: one step, or items of a Map.
-func (b *stepBuilder) addBackoff(id protocol.StepID, until time.Time) (found bool) {
-	m := backoffID.FindStringSubmatch(string(id))
-	if m == nil {
-		return false
+// addBackoff reports whether a sleep is the pause of a retry policy, and marks the steps that run again after it.
+func (b *stepBuilder) addBackoff(id protocol.StepID, sleep stepSleep, until time.Time) (found bool) {
+	retry := sleep.Retry
+	if sleep.Backoff == nil {
+		retry = releasedRetry(id, b.failed)
 	}
-	for _, st := range b.retryable {
-		if strings.HasPrefix(string(st.StepID)+".", m[1]+".") && st.Status == store.StepFailed {
+	b.failed = nil
+	for _, id := range retry.Steps {
+		if st := b.byID[id]; st != nil && st.Status == store.StepFailed {
 			st.retryAt(until)
-			st.retried, found = true, true
+			// See workflow.Step for the id of an attempt.
+			b.retries[protocol.StepID(fmt.Sprintf("%s/%d", id, retry.Attempt))] = stepAttempt{id, retry.Attempt}
+			found = true
 		}
 	}
-	b.retryable = nil
 	return found
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
-	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -82,9 +81,10 @@ func (r *Run) do(
 	if err != nil {
 		return nil, r.fail(id, fmt.Errorf("encode result of step %q: %w", id, err))
 	}
+	role := stepctx.RoleOf(ctx)
 	rec := record{
 		Do: result, Millis: time.Since(began).Milliseconds(), Publish: publishAs,
-		Model: textstream.IsReply(resultType), NoProgress: !stepctx.IsProgress(ctx),
+		Role: role, Model: role == stepctx.Reply, NoProgress: !stepctx.IsProgress(ctx),
 	}
 	if err := r.save(ctx, RecordStep, id, rec, resultType); err != nil {
 		return nil, r.fail(id, err)

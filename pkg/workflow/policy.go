@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -128,7 +129,11 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 			return nil
 		}
 		pause = min(pause, longest)
-		if err := r.Sleep(ctx, backoffID, pause); err != nil {
+		next := stepctx.Retry{Attempt: attempt + 1}
+		for _, s := range steps {
+			next.Steps = append(next.Steps, s.id)
+		}
+		if err := r.Sleep(stepctx.WithBackoff(ctx, next), backoffID, pause); err != nil {
 			return err
 		}
 		pause *= 2

@@ -3,6 +3,7 @@ package workflow
 import (
 	"encoding/json"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -16,7 +17,9 @@ type record struct {
 	NoProgress bool `json:"no_progress,omitempty"`
 	// Publish is the name under which the result of a Do is published. Replay ignores it.
 	Publish string `json:"publish,omitempty"`
-	// Model marks a Do whose result is a model's reply, for the task's stream. Replay ignores it.
+	// Role marks a Do or a received signal for the task's stream and other views. Replay ignores it.
+	Role stepctx.Role `json:"role,omitempty"`
+	// Model repeats the role of a reply for released programs.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`
 	Calls []callRecord `json:"calls,omitzero"` // empty but present in a plan of plain calls
@@ -77,6 +80,10 @@ type cancelRecord struct {
 
 type sleepRecord struct {
 	Millis int64 `json:"ms"`
+	// Backoff is stored even if false, because a sleep without it is interpreted by its id.
+	// Replay ignores it and Retry.
+	Backoff bool          `json:"backoff"`
+	Retry   stepctx.Retry `json:"retry,omitzero"`
 }
 
 // callRecord adds details to an operation that was registered in the same write. Most calls need

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -33,13 +34,14 @@ func Timer(ctx context.Context, run *Run, id StepID, d time.Duration) Future[str
 }
 
 func (r *Run) startTimer(ctx context.Context, id protocol.StepID, d time.Duration, sleeps bool) *future {
+	retry, backoff := stepctx.Backoff(ctx)
 	return r.start(ctx, id, "Sleep", func(ctx context.Context) (source, error) {
 		if done := r.journal.steps[id]; done.Sleep != nil {
 			return timerSource{r, id, r.local(done.at.Add(time.Duration(done.Sleep.Millis) * time.Millisecond)), sleeps}, nil
 		}
 		// Round up to whole milliseconds, the journal's precision.
 		millis := (d + time.Millisecond - 1).Milliseconds()
-		err := r.save(ctx, RecordStep, id, record{Sleep: &sleepRecord{Millis: millis}}, nil)
+		err := r.save(ctx, RecordStep, id, record{Sleep: &sleepRecord{Millis: millis, Backoff: backoff, Retry: retry}}, nil)
 		return timerSource{r, id, time.Now().Add(time.Duration(millis) * time.Millisecond), sleeps}, err
 	})
 }

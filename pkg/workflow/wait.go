@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -141,7 +142,7 @@ func (r *Run) arrived(ctx context.Context, name string) (protocol.Event, bool) {
 func (r *Run) receive(ctx context.Context, id protocol.StepID, got receipt, result reflect.Type) error {
 	delete(r.mailbox.events, got.Name)
 	put(&r.mailbox.stale, got.Name, true)
-	return r.saveEvent(ctx, id, record{Received: &got}, result)
+	return r.saveEvent(ctx, id, record{Received: &got, Role: stepctx.RoleOf(ctx)}, result)
 }
 
 // saveEvent writes a [RecordEvent]. An error ends the execution.

@@ -45,7 +45,7 @@ func StartCompletion(t testing.TB, s *ledgertest.Scene) *Chat {
 	t.Helper()
 	c := newChat(t, s)
 	c.RunID = Start(t, s, workflow.New("summary", func(ctx context.Context, run *workflow.Run) (any, error) {
-		if _, err := workflow.Do(ctx, run, "own", func(context.Context) (agent.Response, error) { return agent.Response{}, nil }); err != nil {
+		if _, err := workflow.Do(ctx, run, "own", func(context.Context) (agent.Reply, error) { return agent.Reply{}, nil }); err != nil {
 			return nil, err
 		}
 		ctx = agent.WithConfig(ctx, agent.Config{Models: map[string]agent.Model{"main": c}})

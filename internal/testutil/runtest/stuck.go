@@ -180,5 +180,6 @@ type downModel struct{}
 func (downModel) Complete(context.Context, agent.Request) (agent.Response, error) {
 	return agent.Response{}, &agent.ModelError{
 		Kind: agent.Unavailable, RetryAfter: time.Hour, Message: "http://127.0.0.1:8000/v1 responded with 503 Service Unavailable",
+		Brief: "503 Service Unavailable",
 	}
 }

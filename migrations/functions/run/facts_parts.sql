@@ -1,26 +1,42 @@
 -- The parts of run_facts.
 
--- retry_entries returns a run's last journal entries, newest first, with the errors that it retries. It is inlined.
+-- entry_role says what a journal entry is: a user's 'message', a model's 'request' or 'reply', a 'backoff', or '' for any other.
+CREATE OR REPLACE FUNCTION leasehold.entry_role(p_workflow text, p_kind text, p_step text, p_payload jsonb) RETURNS text
+LANGUAGE plpgsql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN coalesce(CASE
+    WHEN p_kind NOT IN ('step','event') THEN ''
+    WHEN p_payload ? 'role' THEN p_payload ->> 'role'
+    WHEN p_payload -> 'sleep' ? 'backoff' THEN CASE WHEN p_payload #> '{sleep,backoff}' = 'true' THEN 'backoff' END
+    -- The rest interprets the entries of released workers.
+    WHEN p_payload ? 'model' THEN 'reply'
+    WHEN p_payload ? 'sleep' AND p_step ~ '/[0-9]+/backoff$' THEN 'backoff'
+    WHEN p_workflow = 'agent' THEN substring(p_step FROM '^turn-[0-9.]+[.](message|request|reply|backoff)$') END, '');
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.entry_role TO leasehold_operator, leasehold_auditor;
+
+-- recent_entries returns a run's last journal entries, newest first, with the errors that it retries. It is inlined.
 --
--- A step with a retry policy journals its error and then the sleep "id/N/backoff". An agent journals a failed model
--- call as the result of the step "turn-N.reply". agent.Complete marks such a result with "model", and sleeps like a retry policy.
-CREATE OR REPLACE FUNCTION leasehold.retry_entries(p_run uuid, p_workflow text, p_limit integer)
-RETURNS TABLE (revision bigint, kind text, step_id text, created_at timestamptz, error jsonb, reply jsonb, is_backoff boolean)
+-- A step with a retry policy journals its error and then a backoff. A failed model call is journaled as a reply.
+CREATE OR REPLACE FUNCTION leasehold.recent_entries(p_run uuid, p_workflow text, p_limit integer)
+RETURNS TABLE (revision bigint, kind text, step_id text, created_at timestamptz, error jsonb, reply jsonb, role text)
 LANGUAGE sql STABLE AS $$
   SELECT j.revision, j.kind, j.step_id, j.created_at, CASE WHEN j.kind = 'note' THEN j.payload #> '{note,error}' END,
-         CASE WHEN j.kind = 'step' AND (j.payload ? 'model' OR p_workflow = 'agent' AND j.step_id LIKE 'turn-%.reply') THEN j.payload -> 'do' END,
-         j.step_id ~ '/[0-9]+/backoff$'
-  FROM leasehold.run_journal j WHERE j.run_id = p_run ORDER BY j.revision DESC LIMIT p_limit
+         CASE WHEN j.role = 'reply' THEN j.payload -> 'do' END, j.role
+  FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload, leasehold.entry_role(p_workflow, x.kind, x.step_id, x.payload) AS role
+        FROM leasehold.run_journal x WHERE x.run_id = p_run ORDER BY x.revision DESC LIMIT p_limit) j
+  ORDER BY j.revision DESC
 $$;
 
 -- recent_errors finds two kinds of retry, both of which look like a sleep. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.recent_errors(p_run uuid, p_workflow text) RETURNS TABLE (step_error jsonb, model_error jsonb)
 LANGUAGE sql STABLE AS $$
   SELECT CASE WHEN l.is_backoff THEN l.error END, CASE WHEN (l.is_backoff OR p_workflow = 'agent') AND l.reply ? 'retry_ms' THEN l.reply END
-  FROM (SELECT (pg_catalog.array_agg(x.is_backoff ORDER BY x.revision DESC) FILTER (WHERE x.step_id <> ''))[1],
+  FROM (SELECT (pg_catalog.array_agg(x.step_id ORDER BY x.revision DESC) FILTER (WHERE x.step_id <> ''))[1]
+                 = ANY (pg_catalog.array_agg(x.step_id) FILTER (WHERE x.role = 'backoff')),
                (pg_catalog.array_agg(x.error ORDER BY x.revision DESC) FILTER (WHERE x.error IS NOT NULL))[1],
                (pg_catalog.array_agg(x.reply ORDER BY x.revision DESC) FILTER (WHERE x.reply IS NOT NULL))[1]
-        FROM leasehold.retry_entries(p_run, p_workflow, 8) x) l(is_backoff, error, reply)
+        FROM leasehold.recent_entries(p_run, p_workflow, 8) x) l(is_backoff, error, reply)
 $$;
 
 -- failing_since returns the time of the first error after a run's last result. 500 entries hold about six hours of a model's outage.
@@ -32,8 +48,8 @@ DECLARE
 BEGIN
   FOR v IN
     SELECT x.created_at, x.kind = 'retry' OR x.error IS NOT NULL OR x.reply ? 'failure' AS failed,
-           x.kind IN ('step','plan','event') AND NOT x.is_backoff AND NOT (p_workflow = 'agent' AND x.step_id ~ '[.](request|backoff)$') AS is_result
-    FROM retry_entries(p_run, p_workflow, 500) x
+           x.kind IN ('step','plan','event') AND x.role NOT IN ('backoff','request') AS is_result
+    FROM recent_entries(p_run, p_workflow, 500) x
   LOOP
     IF v.failed THEN
       v_since := v.created_at;

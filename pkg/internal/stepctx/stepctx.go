@@ -1,11 +1,17 @@
 // Package stepctx passes facts about a local step between the worker, package workflow and the built-in workflows.
 package stepctx
 
-import "context"
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
 
 type (
 	editionKey    struct{}
 	noProgressKey struct{}
+	roleKey       struct{}
+	backoffKey    struct{}
 )
 
 // WithEdition returns the context for a step of a run of edition n.
@@ -32,6 +38,44 @@ func WithProgress(ctx context.Context, progress bool) context.Context {
 
 // IsProgress reports whether the step of ctx resets the run's attempts.
 func IsProgress(ctx context.Context) bool { return ctx.Value(noProgressKey{}) == nil }
+
+// Role is what a step does in an exchange with a model. The SQL function entry_role reads it from the journal.
+type Role string
+
+// The roles. Other steps have none.
+const (
+	Message Role = "message"
+	Request Role = "request"
+	Reply   Role = "reply"
+)
+
+// WithRole returns the context for one step.
+func WithRole(ctx context.Context, role Role) context.Context {
+	return context.WithValue(ctx, roleKey{}, role)
+}
+
+// RoleOf returns the role of the step of ctx.
+func RoleOf(ctx context.Context) Role {
+	role, _ := ctx.Value(roleKey{}).(Role)
+	return role
+}
+
+// Retry is what follows a backoff. It is zero for a model call, whose attempts are shown separately.
+type Retry struct {
+	Steps   []protocol.StepID `json:"steps,omitempty"`
+	Attempt int               `json:"attempt,omitempty"`
+}
+
+// WithBackoff returns the context for a sleep between two attempts.
+func WithBackoff(ctx context.Context, next Retry) context.Context {
+	return context.WithValue(ctx, backoffKey{}, next)
+}
+
+// Backoff reports whether the sleep of ctx is a backoff.
+func Backoff(ctx context.Context) (next Retry, ok bool) {
+	next, ok = ctx.Value(backoffKey{}).(Retry)
+	return next, ok
+}
 
 // LenderKey is the context key of a [Lender].
 type LenderKey struct{}

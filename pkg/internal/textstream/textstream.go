@@ -4,7 +4,6 @@ package textstream
 
 import (
 	"context"
-	"reflect"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -15,11 +14,6 @@ type Key struct{}
 // Opener starts the stream of a step that is executing. write never blocks, and is nil if the text
 // would not be shown. It ignores text after stop.
 type Opener func(step protocol.StepID) (write func(piece string), stop func())
-
-// IsReply reports whether t, which may be nil, is agent.Reply or its journaled form. Package workflow cannot import agent.
-func IsReply(t reflect.Type) bool {
-	return t != nil && (t.Name() == "Reply" || t.Name() == "adaptedReply") && t.PkgPath() == "github.com/leasehold/leasehold/pkg/workflow/agent"
-}
 
 // Open calls the context's Opener. Without one, write is nil.
 func Open(ctx context.Context, step protocol.StepID) (write func(piece string), stop func()) {

@@ -66,7 +66,7 @@ func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, r
 	if reply.RetryMS == 0 {
 		return nil
 	}
-	return a.run.Sleep(ctx, backoffStep, time.Duration(reply.RetryMS)*time.Millisecond)
+	return a.run.Sleep(stepctx.WithBackoff(ctx, stepctx.Retry{}), backoffStep, time.Duration(reply.RetryMS)*time.Millisecond)
 }
 
 // isFinal reports whether the call has failed and nothing is left to try.
@@ -130,6 +130,9 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 	if failure != nil {
 		reply.Reply, err = a.failedReply(req, a.reclassify(ctx, *failure, own), tried), context.Cause(ctx)
 		reply.Usage, reply.FailedTrials = reply.Usage.Add(p.spent), p.failed
+		if reply.RetryMS > 0 {
+			reply.Brief = shorten(cmp.Or(failure.Brief, failure.Message), maxProblemBytes)
+		}
 	} else {
 		if req.Compacts > 0 && endingOf(resp) == truncated {
 			written := cmp.Or(resp.Usage.OutputTokens, estimateTokens(resp.Message.size()))

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -40,7 +41,7 @@ func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model 
 	a := newCompleter(cfg, run, model, req)
 	var tried retries
 	for n, step := 2, id; ; n++ {
-		reply, err := workflow.Do(ctx, run, step, func(ctx context.Context) (adaptedReply, error) {
+		reply, err := workflow.Do(stepctx.WithRole(ctx, stepctx.Reply), run, step, func(ctx context.Context) (adaptedReply, error) {
 			return a.complete(ctx, step, tried)
 		})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -27,7 +28,7 @@ const (
 func (a *agent) converse(ctx context.Context) (Output, error) {
 	for last := false; !last; {
 		if !a.history.awaitsAnswer() {
-			m, err := NextMessage.Receive(ctx, a.run, attempt{a.turn, 1}.step("message"))
+			m, err := NextMessage.Receive(stepctx.WithRole(ctx, stepctx.Message), a.run, attempt{a.turn, 1}.step("message"))
 			if err != nil {
 				return Output{}, err
 			}

@@ -161,6 +161,8 @@ type ModelError struct {
 	RetryAfter time.Duration
 	// Message is stored in the journal, and must not contain credentials.
 	Message string
+	// Brief, if set, replaces Message in the list of stuck runs, where space is short. It is stored too.
+	Brief string
 	// Account marks a rejection of the key or for lack of credit. A conversation, and any run of
 	// edition 2, treats it as [Unavailable].
 	Account bool

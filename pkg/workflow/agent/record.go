@@ -102,6 +102,8 @@ type adaptedReply struct {
 	FailedTrials int `json:"failed_trials,omitempty"`
 	// SummaryWords is the length to request after this summary, which was cut off.
 	SummaryWords int `json:"summary_words,omitempty"`
+	// Brief is the short form of an Error that is retried after a backoff.
+	Brief string `json:"brief,omitempty"`
 }
 
 // CallKind says what a [Call] starts.

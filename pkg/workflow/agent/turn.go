@@ -33,7 +33,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 		// Only the execution that commits a request may send it. To any other execution, a request
 		// without a reply may have been sent already.
 		mine := false
-		req, err := workflow.Do(stepctx.WithProgress(ctx, !interrupted), a.run, at.step("request"), func(context.Context) (request, error) {
+		requesting := stepctx.WithRole(stepctx.WithProgress(ctx, !interrupted), stepctx.Request)
+		req, err := workflow.Do(requesting, a.run, at.step("request"), func(context.Context) (request, error) {
 			mine = true
 			return a.newRequest(tried, overflows)
 		})
@@ -46,7 +47,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (Reply, error) {
 			}
 			continue
 		}
-		stored, err := workflow.Do(stepctx.WithProgress(ctx, mine), a.run, at.step("reply"), func(ctx context.Context) (adaptedReply, error) {
+		replying := stepctx.WithRole(stepctx.WithProgress(ctx, mine), stepctx.Reply)
+		stored, err := workflow.Do(replying, a.run, at.step("reply"), func(ctx context.Context) (adaptedReply, error) {
 			if !mine {
 				return adaptedReply{Reply: a.lostReply(req, "the worker stopped before the reply was stored")}, nil
 			}

@@ -64,11 +64,12 @@ func (c *call) statusError(body []byte) *agent.ModelError {
 	e := c.classify(status, readProblem(body), c.resp.Status)
 	switch file := c.endpoint.cfg.APIKeyFile; {
 	case status == http.StatusUnauthorized && file != "":
-		e.Message = "the server rejected the API key in " + file + ": " + e.Message
+		e.Message, e.Brief = "the server rejected the API key in "+file+": "+e.Message, ""
 	case status == http.StatusUnauthorized && len(c.secrets) == 0:
-		e.Message = "the server requires an API key; set api_key_file: " + e.Message
+		e.Message, e.Brief = "the server requires an API key; set api_key_file: "+e.Message, ""
 	case e.Kind == agent.Rejected && (status == http.StatusNotFound || status < http.StatusBadRequest):
-		e.Message += "; check base_url and model"
+		const advice = "; check base_url and model"
+		e.Message, e.Brief = e.Message+advice, e.Brief+advice
 	}
 	return e
 }
@@ -113,15 +114,20 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		// The server's message may quote arguments that a data policy protects.
 		p.Message = "the server could not parse the model's output"
 	}
-	e.Message = strings.TrimSuffix(fmt.Sprintf("%s responded with %s: %s", c.endpoint.URL, what, p.Message), ": ")
+	response := strings.TrimSuffix(what+": "+p.Message, ": ")
+	e.Message, e.Brief = c.redact(fmt.Sprintf("%s responded with %s", c.endpoint.URL, response)), c.redact(response)
+	return e
+}
+
+// redact makes one line without credentials of a server's text.
+func (c *call) redact(text string) string {
 	if query := c.endpoint.query; query != "" { // a server may repeat the request's URL
-		e.Message = strings.ReplaceAll(e.Message, "?"+query, "")
+		text = strings.ReplaceAll(text, "?"+query, "")
 	}
 	for _, secret := range c.secrets {
-		e.Message = strings.ReplaceAll(e.Message, secret, "[redacted]")
+		text = strings.ReplaceAll(text, secret, "[redacted]")
 	}
-	e.Message = strings.Join(strings.Fields(strings.ToValidUTF8(e.Message, "")), " ")
-	return e
+	return strings.Join(strings.Fields(strings.ToValidUTF8(text, "")), " ")
 }
 
 type problem struct{ Code, Type, Message string }
