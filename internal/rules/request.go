@@ -15,7 +15,7 @@ const reportedSchemasSQL = `SELECT leasehold.reported_values(@tool, 'input_schem
 
 // -- name: MappingDiffers
 const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
-  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND s.program ~ '^leasehold dispatcher( |$)'
+  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
 
 // MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or

@@ -149,6 +149,7 @@ var withoutLease = map[string]string{
 	"send_signal_v2":            "as send_signal",
 	"signal_with_start_v2":      "as signal_with_start",
 	"entry_role":                "reads only its arguments",
+	"session_component":         "reads only its argument",
 	"send_signal":               "operator; adds to the mailbox of a live run, audited",
 	"record_reveal":             "operator; writes the audit log only, where a question is open",
 	"relay_child_updates":       "applies only what a protected write or the end of a run has queued",

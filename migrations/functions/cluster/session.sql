@@ -1,5 +1,12 @@
 -- Database sessions of Leasehold's processes, and the watchdog that terminates frozen ones.
 
+-- session_component returns the component in the application_name of a Leasehold process, such as 'worker',
+-- or '' for another program. PostgreSQL has nothing else that identifies a process that reports nothing.
+CREATE OR REPLACE FUNCTION leasehold.session_component(p_application text) RETURNS text
+LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT CASE WHEN starts_with(p_application, 'leasehold ') THEN split_part(p_application, ' ', 2) ELSE '' END $$;
+GRANT EXECUTE ON FUNCTION leasehold.session_component TO leasehold_operator, leasehold_auditor;
+
 -- runtime_roles returns the group roles that a connection works under. It is empty for
 -- administrators. From PostgreSQL 16 on the migrator is a member of every role that it
 -- created, so its connections count only if they come from a Leasehold process.
@@ -10,7 +17,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
                       'leasehold_operator','leasehold_callback','leasehold_auditor')
     AND pg_has_role(p_login, g.oid, 'MEMBER')
     AND (NOT pg_has_role(p_login, 'leasehold_owner', 'MEMBER')
-         OR p_application ~ '^leasehold (worker|dispatcher|reconciler|callback|console)( |$)')
+         OR session_component(p_application) IN ('worker','dispatcher','reconciler','callback','console'))
 $$;
 
 -- fleet_sessions summarises the connections of Leasehold's roles. It runs as the owner, which can
@@ -48,7 +55,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
       WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
       -- An application's transaction holds no row that another process needs.
       WHEN a.pid IN (SELECT s.pid FROM open_submissions() s) THEN false
-      WHEN starts_with(a.application_name, 'leasehold ') THEN true
+      WHEN session_component(a.application_name) <> '' THEN true
       -- A program that embeds the libraries names its connections itself.
       ELSE EXISTS (SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
                    WHERE l.pid = a.pid AND l.mode <> 'AccessShareLock' AND c.relnamespace = 'leasehold'::regnamespace)

@@ -45,7 +45,7 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
     (SELECT count(*) = 1000 FROM live)
     OR EXISTS (
       SELECT FROM fleet_sessions() s
-      WHERE s.role = 'worker' AND s.program !~ '^leasehold (dispatcher|reconciler|callback|console|operator|probe)( |$)'
+      WHERE s.role = 'worker' AND session_component(s.program) NOT IN ('dispatcher','reconciler','callback','console','operator','probe')
         AND coalesce(s.last_active > now() - interval '1 min', true) AND s.program NOT IN (SELECT r.program FROM live r))
     OR EXISTS (
       SELECT FROM (SELECT x.run_id FROM worker_leases x WHERE x.owner IS NOT NULL AND x.expires_at > now() LIMIT 200) h
