@@ -34,14 +34,10 @@ func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	case t.Workflow == compensation.Name:
 		return forbidden("the workflow %q is reserved", t.Workflow)
 	// Taking such an id would stop another tenant's child, scheduled task or call.
-	case isReservedID(t.TaskID):
+	case hasReservedPrefix(t.TaskID):
 		return forbidden("task ids that begin with child/, schedule/ or %s are reserved", callPrefix)
 	}
 	return c.checkTools(t.Workflow, t.Input)
-}
-
-func isReservedID(id protocol.TaskID) bool {
-	return strings.HasPrefix(string(id), "child/") || strings.HasPrefix(string(id), "schedule/") || strings.HasPrefix(string(id), callPrefix)
 }
 
 // admitCancel returns an unlimited context if the caller, whose name is actor, may cancel the task.
@@ -59,7 +55,7 @@ func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID, actor str
 	case err != nil:
 		return ctx, err
 	// A child or a compensation inherits its creator, who must not be able to stop an undo.
-	case task.Creator != actor, task.Workflow == compensation.Name, isReservedID(id):
+	case task.Creator != actor, task.Workflow == compensation.Name, hasReservedPrefix(id):
 		return ctx, forbidden("%s can cancel only the tasks that it submitted", actor)
 	}
 	return unlimited(ctx), nil

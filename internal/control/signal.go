@@ -17,6 +17,11 @@ func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.
 	if err != nil {
 		return store.SentSignal{}, err
 	}
+	if signal.Start != nil {
+		if err := s.checkReservedID(ctx, "start.task_id", signal.Start.TaskID); err != nil {
+			return store.SentSignal{}, err
+		}
+	}
 	if err := s.checkMessage(ctx, signal); err != nil {
 		return store.SentSignal{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -35,9 +36,15 @@ func (s *Service) CreateTasks(ctx context.Context, by store.Actor, tasks []store
 		if err := AdmitNewTask(ctx, &tasks[i]); err != nil {
 			return nil, err
 		}
+		if err := s.checkReservedID(ctx, "task_id", tasks[i].TaskID); err != nil {
+			return nil, err
+		}
 	}
 	created, err := s.store.CreateTasks(unlimited(ctx), by, tasks)
 	for i, warning := range s.WorkerWarnings(ctx, tasks[:len(created)]...) {
+		if hasReservedForm(tasks[i].TaskID) {
+			warning = strings.TrimSuffix("task_id "+reservedForm+", which edition 2 refuses; "+warning, "; ")
+		}
 		if created[i].Err == nil && !created[i].Existed {
 			created[i].Warning = warning
 		}

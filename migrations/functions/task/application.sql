@@ -89,7 +89,7 @@ BEGIN
   concurrency_limit := coalesce(nullif(concurrency_limit, 0), CASE WHEN concurrency_key IS NOT NULL THEN 1 END);
   PERFORM
     require_field('task_id', is_printable(task_id, 200), 'must be 1 to 200 bytes of printable text'),
-    -- A worker or reconciler that creates such an id would wait for this transaction.
+    -- A worker or reconciler that creates such an id would wait for this transaction. See reservedIDs in internal/control.
     require_field('task_id', task_id !~ '^(compensate/|child/[0-9a-f-]{36}/|schedule/.+/[0-9T:-]{19}Z$|schedule/[^/]+/trigger/|mcp-call/[0-9a-f]{32}/)',
                   'has a form that is reserved for compensations, children, schedules and MCP calls'),
     require_field('task_id', task_id NOT IN ('.', '..', '/'), 'cannot be ., .. or /, which have another meaning in a URL'),

@@ -1,0 +1,40 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// reservedIDs lists the task ids that Leasehold derives. A task that takes one stops the child, scheduled
+// task or call that needs it. The store refuses those of compensations. The SQL function submit_task
+// refuses the same forms, and a test compares the two.
+var reservedIDs = map[string]*regexp.Regexp{
+	"child/":    regexp.MustCompile(`^[0-9a-f-]{36}/`),
+	"schedule/": regexp.MustCompile(`^(.+/[0-9T:-]{19}Z$|[^/]+/trigger/)`),
+	callPrefix:  regexp.MustCompile(`^[0-9a-f]{32}/`),
+}
+
+// hasReservedPrefix is the wider rule for limited callers.
+func hasReservedPrefix(id protocol.TaskID) bool {
+	first, _, found := strings.Cut(string(id), "/")
+	return found && reservedIDs[first+"/"] != nil
+}
+
+func hasReservedForm(id protocol.TaskID) bool {
+	first, rest, _ := strings.Cut(string(id), "/")
+	return hasReservedPrefix(id) && reservedIDs[first+"/"].MatchString(rest)
+}
+
+const reservedForm = "has a form that is reserved for children, schedules and MCP calls"
+
+// checkReservedID refuses a reserved id under edition 2. Released programs may create such tasks.
+func (s *Service) checkReservedID(ctx context.Context, field string, id protocol.TaskID) error {
+	if hasReservedForm(id) && s.Edition(ctx) >= 2 {
+		return invalidField(field, fmt.Sprintf("%q %s", id, reservedForm))
+	}
+	return nil
+}
