@@ -92,7 +92,7 @@ func TestSurveyAgreesWithTheListAndReadsNoDocument(t *testing.T) {
 type downModel struct{}
 
 func (downModel) Complete(context.Context, agent.Request) (agent.Response, error) {
-	return agent.Response{}, &agent.ModelError{Kind: agent.Unavailable, Message: "502"}
+	return agent.Response{}, &agent.ModelError{Kind: agent.Unavailable, Message: "gateway responded with 502"}
 }
 
 func job(ctx context.Context, run *workflow.Run, does string) (out string, err error) {
@@ -221,7 +221,7 @@ func TestStandstillIsNamedAndBecomesOverdue(t *testing.T) {
 		"released worker": {meetsReleasedWorker, "run_queue", "available_at", store.CauseNoWorker, "too old"},
 		"MCP server":      {calls(protocol.DescribeTool, "unknown"), "tool_operations", "unknown_since", store.CauseToolDown, "server of b.*"},
 		"skipped tick":    {skipsTick, "schedules", "overlap_since", store.CauseOverlap, "skips"},
-		"model":           {retries("agent", `{"model":"main","prompt":"Hi"}`), "run_journal", "created_at", store.CauseModelDown, "502"},
+		"model":           {retries("agent", `{"model":"main","prompt":"Hi"}`), "run_journal", "created_at", store.CauseModelDown, "gateway responded with 502"},
 		"retry policy":    {retries("job", `"policy"`), "run_journal", "created_at", store.CauseRetrying, "no box"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -94,6 +94,9 @@ func TestSeparateApproverRefusesWhoeverMadeTheRequest(t *testing.T) {
 	needsOtherThan(trigger("1"), "ann", "bob", "cy")
 	s.Exec(`SET LOCAL search_path = leasehold; SELECT insert_scheduled_task(s, 'schedule/s/tick', 'schedule/s', now()) FROM schedules s`)
 	needsOtherThan(hold(activeRun("schedule/s/tick")), "ann", "bob")
+	namesake, err := s.Operator.TriggerSchedule(ctx, "s", "namesake", by("schedule/s"))
+	must(err)
+	needsOtherThan(hold(activeRun(namesake.TaskID)), "schedule/s")
 
 	s.Exec(`UPDATE leasehold.schedules SET authors = NULL`) // as after an upgrade
 	refuses(trigger("2"), "recorded creator", "dan")

@@ -121,6 +121,16 @@ func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
 			return err
 		}
 	}
+	namedLikeASubmitter := func(s *site, name string) error {
+		_, err := s.service.SendSignal(s.t.Context(), store.Signal{TaskID: "order", Name: name, Data: []byte(`"early"`)}, store.Actor{Name: "ann (submitter)"})
+		return err
+	}
+	asReleased := func(sql string) func(*site, string) error {
+		return func(s *site, name string) error {
+			_, err := s.Probe().Exec(s.t.Context(), sql, name)
+			return err
+		}
+	}
 	for name, c := range map[string]struct {
 		send func(*site, string) error
 		want string
@@ -129,6 +139,10 @@ func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
 		"submitter login": {inSQL("submitter"), "asked"},
 		"operator token":  {overAPI(access.Operator), "early"},
 		"operator login":  {inSQL("operator"), "early"},
+		"operator's name": {namedLikeASubmitter, "early"},
+		"released API":    {asReleased(`SELECT leasehold.send_signal(NULL, 'order', $1, '"early"', NULL, NULL, 'app (submitter)', '')`), "asked"},
+		"released row": {asReleased(`INSERT INTO leasehold.pending_signals (task_id, run_id, name, data, sender)
+		  SELECT task_id, run_id, $1, '"early"', 'app (submitter)' FROM leasehold.agent_runs`), "asked"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -109,6 +109,17 @@ func TestDenialIsReturnedForAnHour(t *testing.T) {
 	s.expectLedger(2, refund)
 }
 
+func TestReasonOfADenialIsWholeAndOmitsTheOperator(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	r := s.call("wire", refund)
+	denial := s.approval(r)
+	denial.Actor = store.Actor{Name: "finance: ann", Reason: "limit: 100"}
+	s.check(s.Operator.DenyOperation(t.Context(), denial))
+	s.untilEnded()
+	s.expect(s.call("wire", refund), "denied", r.Call, `"reason":"limit: 100"`)
+}
+
 func TestRetryOfAnAmendedCallSendsNothing(t *testing.T) {
 	t.Parallel()
 	for _, amended := range []string{`{"amount":90,"charge":"ch_1"}`, `{"amount":900,"charge":"ch_2"}`} {
