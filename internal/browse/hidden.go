@@ -26,14 +26,12 @@ type HiddenValues struct {
 // Each family is read once, starting at its root task.
 //
 // -- name: ReadHiddenValues
-const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (
-    SELECT x.run_id, x.task_id FROM leasehold.agent_runs x UNION ALL SELECT x.run_id, x.task_id FROM leasehold.archived_runs x
-  ), ancestor(run_id, task_id) AS (
+const readHiddenValuesSQL = `WITH RECURSIVE ancestor(run_id, task_id) AS (
     SELECT i.id, r.task_id FROM unnest($1::uuid[]) i(id)
-    CROSS JOIN LATERAL (SELECT r.task_id FROM run r WHERE r.run_id = i.id OFFSET 0) r
+    CROSS JOIN LATERAL (SELECT r.task_id FROM leasehold.all_runs r WHERE r.run_id = i.id OFFSET 0) r
     UNION
     SELECT a.run_id, r.task_id FROM ancestor a CROSS JOIN LATERAL (
-      SELECT r.task_id FROM run r
+      SELECT r.task_id FROM leasehold.all_runs r
       WHERE r.run_id = (SELECT c.parent_run_id FROM leasehold.child_tasks c WHERE c.task_id = a.task_id) OFFSET 0) r
   ), top AS (
     SELECT a.task_id, array_agg(a.run_id) AS runs FROM ancestor a
@@ -45,15 +43,11 @@ const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (
     FROM member m
     CROSS JOIN LATERAL (
       SELECT x.capabilities -> 'hidden' AS fields, x.request_body, x.result, x.operation_id, x.status
-      FROM leasehold.tool_operations x WHERE x.run_id = m.run_id AND x.capabilities ? 'hidden'
-      UNION ALL SELECT x.capabilities -> 'hidden', x.request_body, x.result, x.operation_id, x.status
-      FROM leasehold.archived_operations x WHERE x.run_id = m.run_id AND x.capabilities ? 'hidden' OFFSET 0) o
+      FROM leasehold.all_operations x WHERE x.run_id = m.run_id AND x.capabilities ? 'hidden' OFFSET 0) o
     CROSS JOIN LATERAL (
       VALUES (o.fields -> 'request', o.request_body), (o.fields -> 'result', o.result)
       -- A stopped repeat has the result of another task's operation in its journal.
-      UNION ALL SELECT o.fields -> 'result', j.result FROM (
-        SELECT x.operation_id, x.result FROM leasehold.operation_journal x
-        UNION ALL SELECT x.operation_id, x.result FROM leasehold.archived_operation_journal x) j
+      UNION ALL SELECT o.fields -> 'result', j.result FROM leasehold.all_operation_journal j
       WHERE o.status = 'cancelled' AND j.operation_id = o.operation_id OFFSET 0) d(pointers, document)
     CROSS JOIN LATERAL jsonb_path_query(d.pointers, 'lax $[*]') p(pointer)
     CROSS JOIN LATERAL (
@@ -66,7 +60,7 @@ const readHiddenValuesSQL = `WITH RECURSIVE run AS NOT MATERIALIZED (
   FROM (SELECT x.top, jsonb_agg(x.value) FILTER (WHERE x.fits) AS list FROM hidden x GROUP BY x.top
         UNION ALL
         SELECT DISTINCT m.top, NULL::jsonb FROM member m
-        WHERE (SELECT k.hidden_purged FROM leasehold.agent_tasks k WHERE k.task_id = (SELECT r.task_id FROM run r WHERE r.run_id = m.run_id))) h
+        WHERE (SELECT k.hidden_purged FROM leasehold.agent_tasks k WHERE k.task_id = (SELECT r.task_id FROM leasehold.all_runs r WHERE r.run_id = m.run_id))) h
   JOIN top t ON t.task_id = h.top`
 
 // ReadHiddenValues returns entries for each task family of the runs that has hidden values.

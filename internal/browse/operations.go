@@ -30,17 +30,14 @@ const readOperations = `
   CROSS JOIN LATERAL (SELECT * FROM ` + allOperations + ` WHERE x.operation_id = p.operation_id LIMIT 1) o
   CROSS JOIN LATERAL (SELECT x.task_id FROM ` + allRuns + ` WHERE x.run_id = o.run_id LIMIT 1) r
   LEFT JOIN LATERAL leasehold.run_archived_at(o.run_id, r.task_id) a(archived_at) ON true
-  LEFT JOIN LATERAL (SELECT * FROM ` + allAssignments + ` WHERE x.operation_id = o.operation_id LIMIT 1) k ON true
+  LEFT JOIN LATERAL (SELECT * FROM leasehold.all_operation_desk x WHERE x.operation_id = o.operation_id LIMIT 1) k ON true
   ORDER BY p.n`
 
 const (
 	operationRow = `x.operation_id, x.run_id, x.step_id, x.effect_version, x.tool_name, x.request_digest, x.request_body,
     x.created_at, x.capabilities, x.status, x.remote_id, x.result, x.revision, x.amended_version, x.updated_at, x.hold,
     x.approved_until, x.attempts, x.first_send_at, x.unknown_since, x.next_attempt_at, x.attention, x.settled_at, x.resolved_by`
-	allOperations = `(SELECT ` + operationRow + ` FROM leasehold.tool_operations x
-    UNION ALL SELECT ` + operationRow + ` FROM leasehold.archived_operations x) x`
-	allAssignments = `(SELECT x.operation_id, x.assigned_to, x.snoozed_until FROM leasehold.operation_desk x
-    UNION ALL SELECT x.operation_id, x.assigned_to, x.snoozed_until FROM leasehold.archived_operation_desk x) x`
+	allOperations = `(SELECT ` + operationRow + ` FROM leasehold.all_operations x) x`
 	// ungrouped are the last columns of a page that is neither by run nor the inbox.
 	ungrouped = `NULL::timestamptz AS run_at, '' AS waiting`
 )

@@ -39,7 +39,7 @@ const (
 	runRow = `x.run_id, x.task_id, x.status, x.revision, x.checkpoint, x.created_at, x.updated_at, x.tenant_id,
     x.workflow, x.queue, x.priority, x.input, x.result, x.failure, x.attempts, x.max_attempts,
     x.deadline, x.resumed_from, x.finished_at`
-	allRuns = `(SELECT ` + runRow + ` FROM leasehold.agent_runs x UNION ALL SELECT ` + runRow + ` FROM leasehold.archived_runs x) x`
+	allRuns = `(SELECT ` + runRow + ` FROM leasehold.all_runs x) x`
 )
 
 // otherRuns selects the other runs of r's task as x. Continue-as-new ends one run and creates the
@@ -49,11 +49,8 @@ const otherRuns = allRuns + ` WHERE ` + whole + ` AND x.task_id = r.task_id AND 
 // unreceivedSignals and standingEffects are the RunView fields of a run r, as JSON.
 const (
 	unreceivedSignals = `SELECT jsonb_object_agg(s.name, s.n) FROM (
-      SELECT x.name, count(*) AS n FROM (
-        SELECT y.name, y.child_run_id FROM leasehold.run_events y WHERE y.run_id = r.run_id AND NOT y.received
-        UNION ALL SELECT y.name, y.child_run_id FROM leasehold.archived_run_events y
-        WHERE y.task_id = r.task_id AND y.run_id = r.run_id AND NOT y.received) x
-      WHERE x.child_run_id IS NULL GROUP BY 1) s`
+      SELECT x.name, count(*) AS n FROM leasehold.all_run_events x
+      WHERE x.task_id = r.task_id AND x.run_id = r.run_id AND NOT x.received AND x.child_run_id IS NULL GROUP BY 1) s`
 	standingEffects = `SELECT jsonb_agg(x) FROM leasehold.uncompensated_effects(r.run_id) x WHERE x.standing`
 )
 

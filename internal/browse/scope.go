@@ -35,8 +35,7 @@ const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.
   FROM (SELECT i.id AS task_id, NULL::uuid AS run_id FROM unnest($1::text[]) i(id)
         UNION ALL
         SELECT r.task_id, i.id FROM unnest($2::uuid[]) i(id) CROSS JOIN LATERAL (
-          SELECT x.task_id FROM leasehold.agent_runs x WHERE x.run_id = i.id
-          UNION ALL SELECT x.task_id FROM leasehold.archived_runs x WHERE x.run_id = i.id LIMIT 1) r) k
+          SELECT x.task_id FROM leasehold.all_runs x WHERE x.run_id = i.id LIMIT 1) r) k
   CROSS JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = k.task_id OFFSET 0) t`
 
 // ReadScopes returns a row for each of the tasks and runs that exists, in no order.

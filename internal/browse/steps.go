@@ -11,30 +11,24 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     SELECT $1::uuid, 0
     UNION ALL
     SELECT r.resumed_from, l.depth + 1 FROM line l CROSS JOIN LATERAL (
-      SELECT x.resumed_from FROM leasehold.agent_runs x WHERE x.run_id = l.run_id
-      UNION ALL SELECT x.resumed_from FROM leasehold.archived_runs x WHERE x.run_id = l.run_id OFFSET 0) r
+      SELECT x.resumed_from FROM leasehold.all_runs x WHERE x.run_id = l.run_id OFFSET 0) r
     WHERE r.resumed_from IS NOT NULL)
   SELECT l.run_id, e.revision, e.kind, coalesce(e.step_id, ''), e.payload, e.created_at
   FROM line l CROSS JOIN LATERAL (
     SELECT j.revision, j.kind, j.step_id, j.created_at,
       CASE WHEN j.kind = 'event' THEN (j.payload #- '{received,data}') || jsonb_build_object('child_run', (
           SELECT to_jsonb(c) FROM leasehold.agent_tasks t CROSS JOIN LATERAL (
-            SELECT ` + childRun + ` FROM leasehold.agent_runs x WHERE x.run_id = t.active_run_id
-            UNION ALL SELECT ` + childRun + ` FROM leasehold.archived_runs x WHERE x.run_id = t.active_run_id LIMIT 1) c
+            SELECT ` + childRun + ` FROM leasehold.all_runs x WHERE x.run_id = t.active_run_id LIMIT 1) c
           WHERE t.task_id = j.payload #>> '{child,task_id}'))
         -- The caller checks the workflow.
         WHEN j.kind = 'step' AND j.payload -> 'do' ? 'failure' AND leasehold.entry_role('agent', j.kind, j.step_id, j.payload) = 'reply' THEN (j.payload - 'do')
           || jsonb_build_object('reply', jsonb_build_object('failure', j.payload #> '{do,failure}', 'error', j.payload #> '{do,error}'))
         WHEN j.kind IN ('step','note','retry','park') AND jsonb_typeof(j.payload) = 'object' THEN j.payload - 'do' END AS payload
-    FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.run_journal x WHERE x.run_id = l.run_id
-          UNION ALL
-          SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.archived_run_journal x WHERE x.run_id = l.run_id) j
+    FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.all_run_journal x WHERE x.run_id = l.run_id) j
     UNION ALL
     SELECT 0, 'operation', o.step_id, o.created_at, jsonb_build_object('operation', to_jsonb(o))
-    FROM (SELECT ` + stepOperation + ` FROM leasehold.tool_operations x WHERE x.run_id = l.run_id
-          UNION ALL SELECT ` + stepOperation + ` FROM leasehold.archived_operations x WHERE x.run_id = l.run_id) o
-    UNION ALL SELECT 0, 'lease', NULL, x.created_at, NULL FROM leasehold.lease_journal x WHERE x.run_id = l.run_id
-    UNION ALL SELECT 0, 'lease', NULL, x.created_at, NULL FROM leasehold.archived_lease_journal x WHERE x.run_id = l.run_id
+    FROM (SELECT ` + stepOperation + ` FROM leasehold.all_operations x WHERE x.run_id = l.run_id) o
+    UNION ALL SELECT 0, 'lease', NULL, x.created_at, NULL FROM leasehold.all_lease_journal x WHERE x.run_id = l.run_id
     UNION ALL
     SELECT 0, 'now', NULL, clock_timestamp(), jsonb_build_object(
       'available_at', (SELECT q.available_at FROM leasehold.run_queue q WHERE q.run_id = l.run_id),
@@ -63,18 +57,14 @@ const StepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output
     SELECT CASE y.kind WHEN 'step' THEN y.payload -> 'do' WHEN 'event' THEN y.payload #> '{received,data}'
       WHEN 'complete' THEN y.payload END AS output
     FROM (
-      SELECT x.kind, x.payload FROM leasehold.run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision
-      UNION ALL SELECT x.kind, x.payload FROM leasehold.archived_run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision) y
+      SELECT x.kind, x.payload FROM leasehold.all_run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision) y
     OFFSET 0) j ON true
   LEFT JOIN LATERAL (
     SELECT x.status, x.result, x.request_body, x.capabilities -> 'hidden' AS hidden
-    FROM leasehold.tool_operations x WHERE x.operation_id = q.operation_id
-    UNION ALL SELECT x.status, x.result, x.request_body, x.capabilities -> 'hidden'
-    FROM leasehold.archived_operations x WHERE x.operation_id = q.operation_id OFFSET 0) o ON true
+    FROM leasehold.all_operations x WHERE x.operation_id = q.operation_id OFFSET 0) o ON true
   LEFT JOIN LATERAL (
     SELECT y.basis, y.evidence FROM (
-      SELECT ` + stepEvidence + ` FROM leasehold.operation_journal x WHERE x.operation_id = q.operation_id
-      UNION ALL SELECT ` + stepEvidence + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = q.operation_id) y
+      SELECT ` + stepEvidence + ` FROM leasehold.all_operation_journal x WHERE x.operation_id = q.operation_id) y
     WHERE o.status <> 'succeeded' AND CASE WHEN o.status = 'unknown' THEN y.trusted AND y.evidence ?| '{error,status,detail}' ELSE y.entry = 0 END
     ORDER BY y.revision DESC, y.entry DESC LIMIT 1) e ON true
   CROSS JOIN LATERAL (

@@ -17,8 +17,7 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
       j.revision, j.step_id, j.epoch,
       CASE WHEN j.kind <> 'step' THEN (` + streamMessage + `) WHEN j.payload ? 'publish' THEN j.payload ELSE j.payload -> 'do' END AS payload,
       j.created_at
-    FROM (SELECT ` + streamEntry + ` FROM leasehold.run_journal x WHERE ` + streamWindow + `
-          UNION ALL SELECT ` + streamEntry + ` FROM leasehold.archived_run_journal x WHERE ` + streamWindow + ` OFFSET 0) j
+    FROM (SELECT ` + streamEntry + ` FROM leasehold.all_run_journal x WHERE ` + streamWindow + ` OFFSET 0) j
     WHERE CASE j.kind
       WHEN 'step' THEN leasehold.entry_role(r.workflow, j.kind, j.step_id, j.payload) = 'reply' AND jsonb_typeof(j.payload -> 'do') = 'object'
         OR j.payload ? 'publish' AND j.payload ? 'do'
@@ -45,7 +44,7 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
 
 const (
 	streamRun  = `x.run_id, x.task_id, x.workflow, x.revision, x.resumed_from, x.created_at, x.finished_at`
-	streamRuns = `(SELECT ` + streamRun + ` FROM leasehold.agent_runs x UNION ALL SELECT ` + streamRun + ` FROM leasehold.archived_runs x) x`
+	streamRuns = `(SELECT ` + streamRun + ` FROM leasehold.all_runs x) x`
 
 	streamEntry  = `x.revision, x.kind, x.step_id, x.epoch, x.payload, x.created_at`
 	streamWindow = `x.run_id = r.run_id AND x.revision > r.after AND x.revision <= r.through`

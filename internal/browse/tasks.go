@@ -5,8 +5,7 @@ package browse
 const readTasks = `
   SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id,
          coalesce((SELECT x.status FROM ` + allRuns + ` WHERE x.run_id = t.active_run_id LIMIT 1), t.purged_status, ''),
-         (SELECT count(*) FROM leasehold.agent_runs x WHERE x.task_id = t.task_id)
-           + (SELECT count(*) FROM leasehold.archived_runs x WHERE x.task_id = t.task_id),
+         (SELECT count(*) FROM leasehold.all_runs x WHERE x.task_id = t.task_id),
          t.created_at, t.updated_at, (SELECT a.archived_at FROM leasehold.archived_tasks a WHERE a.task_id = t.task_id), t.labels, t.purged_at
   FROM page t ORDER BY t.created_at DESC, t.task_id DESC`
 

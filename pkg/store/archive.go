@@ -195,8 +195,7 @@ func (s *Store) ArchivePlace(ctx context.Context, id protocol.TaskID, r Retentio
 const runArchivePlaceSQL = `SELECT r.task_id, coalesce(c.archived_at, a.archived_at), coalesce(c.digest, a.digest, ''),
     coalesce(leasehold.why_run_kept($1, $2, $3, $4, $5), ''),
     coalesce(CASE WHEN 0 < ANY ($6::bigint[]) THEN leasehold.why_not_purged($1, $2, $3, $4, $6, $7) END, '')
-  FROM (SELECT x.task_id FROM leasehold.agent_runs x WHERE x.run_id = $1
-        UNION ALL SELECT x.task_id FROM leasehold.archived_runs x WHERE x.run_id = $1) r
+  FROM (SELECT x.task_id FROM leasehold.all_runs x WHERE x.run_id = $1) r
   LEFT JOIN leasehold.archived_chain_runs c ON c.run_id = $1
   LEFT JOIN leasehold.archived_tasks a ON a.task_id = r.task_id`
 

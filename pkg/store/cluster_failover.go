@@ -156,8 +156,7 @@ const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.failover_tasks),
   (SELECT count(*) FROM (SELECT DISTINCT j.operation_id FROM (
      SELECT x.operation_id FROM leasehold.operation_journal x WHERE x.entry > 0 AND x.from_status IS NULL OFFSET 0) j) e
-   WHERE NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = e.operation_id OFFSET 0)
-     AND NOT EXISTS (SELECT FROM leasehold.archived_operations o WHERE o.operation_id = e.operation_id OFFSET 0)),
+   WHERE NOT EXISTS (SELECT FROM leasehold.all_operations o WHERE o.operation_id = e.operation_id OFFSET 0)),
   (SELECT count(*) FROM leasehold.tool_operations o WHERE o.status = 'dispatching'),
   (SELECT count(*) FROM leasehold.tool_operations o
    WHERE o.status = 'unknown' AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL))`

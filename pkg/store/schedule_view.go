@@ -56,8 +56,7 @@ type ScheduleView struct {
 	CreatedAt time.Time `json:"created_at"`
 }
 
-const scheduledTaskStatus = `SELECT coalesce((SELECT r.status FROM leasehold.agent_runs r WHERE r.run_id = t.active_run_id),
-                  (SELECT r.status FROM leasehold.archived_runs r WHERE r.run_id = t.active_run_id), t.purged_status)
+const scheduledTaskStatus = `SELECT coalesce((SELECT r.status FROM leasehold.all_runs r WHERE r.run_id = t.active_run_id LIMIT 1), t.purged_status)
   FROM leasehold.agent_tasks t`
 
 const scheduleColumns = `s.name, s.cron, s.time_zone, s.overlap, s.catch_up, s.tenant_id, s.workflow, s.queue,

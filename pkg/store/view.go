@@ -194,8 +194,7 @@ func one[T any](what string, list []T, err error) (T, error) {
 
 // -- name: RunJournal
 const runJournalSQL = `SELECT run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
-  FROM (SELECT ` + runJournalRow + ` FROM leasehold.run_journal x WHERE x.run_id = $1 AND x.revision > $2
-        UNION ALL SELECT ` + runJournalRow + ` FROM leasehold.archived_run_journal x WHERE x.run_id = $1 AND x.revision > $2) j
+  FROM leasehold.all_run_journal WHERE run_id = $1 AND revision > $2
   ORDER BY revision LIMIT $3`
 
 // RunJournal returns up to limit journal entries of a run that follow the given revision.
@@ -207,8 +206,7 @@ func (s *Store) RunJournal(
 
 // -- name: LeaseTerms
 const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owner, ''), created_at
-  FROM (SELECT ` + leaseJournalRow + ` FROM leasehold.lease_journal x WHERE x.run_id = $1
-        UNION ALL SELECT ` + leaseJournalRow + ` FROM leasehold.archived_lease_journal x WHERE x.run_id = $1) l
+  FROM leasehold.all_lease_journal WHERE run_id = $1
   ORDER BY epoch`
 
 // LeaseTerms returns the ownership history of a run, oldest first.

@@ -128,8 +128,7 @@ func (e *OperationEvent) scan(row pgx.CollectableRow, before ...any) error {
 
 // -- name: OperationEvents
 const operationEventsSQL = `SELECT ` + eventColumns + `
-  FROM (SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = $1
-        UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = $1) e
+  FROM leasehold.all_operation_journal e WHERE e.operation_id = $1
   ORDER BY revision, entry`
 
 // OperationEvents reads an operation's transitions and evidence, oldest first.
@@ -149,12 +148,9 @@ type RunEvent struct {
 
 // -- name: RunEvents
 const runEventsSQL = `SELECT o.operation_id, ` + eventColumns + `
-  FROM (
-    SELECT x.operation_id FROM leasehold.tool_operations x WHERE x.run_id = $1
-    UNION ALL SELECT x.operation_id FROM leasehold.archived_operations x WHERE x.run_id = $1) o
+  FROM (SELECT x.operation_id FROM leasehold.all_operations x WHERE x.run_id = $1) o
   CROSS JOIN LATERAL (
-    SELECT ` + operationJournalRow + ` FROM leasehold.operation_journal x WHERE x.operation_id = o.operation_id
-    UNION ALL SELECT ` + operationJournalRow + ` FROM leasehold.archived_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
+    SELECT * FROM leasehold.all_operation_journal x WHERE x.operation_id = o.operation_id OFFSET 0) e
   ORDER BY e.created_at, e.revision, e.entry LIMIT $2`
 
 // RunEvents returns up to limit journal entries of a run's operations, oldest first.

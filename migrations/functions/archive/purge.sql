@@ -18,8 +18,7 @@ BEGIN
   tasks := '{}';
   runs := '{}';
   WHILE v_tasks <> '{}' OR v_runs <> '{}' LOOP
-    v_runs := v_runs || ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.task_id = ANY (v_tasks)
-                              UNION ALL SELECT r.run_id FROM archived_runs r WHERE r.task_id = ANY (v_tasks) ORDER BY 1);
+    v_runs := v_runs || ARRAY(SELECT r.run_id FROM all_runs r WHERE r.task_id = ANY (v_tasks) ORDER BY 1);
     tasks := tasks || v_tasks;
     runs := runs || v_runs;
     v_tasks := ARRAY(SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = ANY (v_runs)
@@ -54,10 +53,9 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN EXISTS (
     WITH entry AS MATERIALIZED (
-      SELECT j.run_id, j.payload FROM (
-        SELECT x.run_id, x.kind, x.payload FROM run_journal x WHERE x.run_id = ANY (p_runs)
-        UNION ALL SELECT x.run_id, x.kind, x.payload FROM archived_run_journal x WHERE x.run_id = ANY (p_runs)) j
-      WHERE (j.kind = 'plan' AND j.payload @? '$.calls[*].compensate.inherited') OR (j.kind = 'event' AND j.payload ? 'discharge'))
+      SELECT j.run_id, j.payload FROM all_run_journal j
+      WHERE j.run_id = ANY (p_runs)
+        AND ((j.kind = 'plan' AND j.payload @? '$.calls[*].compensate.inherited') OR (j.kind = 'event' AND j.payload ? 'discharge')))
     SELECT FROM entry e, jsonb_path_query(e.payload, '$.calls[*] ? (@.compensate.inherited == true)') AS c(body),
       find_operation(amended_to(c.body ->> 'operation_id')) o
     WHERE o.status = 'succeeded' AND NOT EXISTS (SELECT FROM entry d WHERE d.run_id = e.run_id AND d.payload ->> 'discharge' = o.step_id));

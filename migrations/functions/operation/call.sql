@@ -108,14 +108,12 @@ BEGIN
   SELECT r.run_id, r.tenant_id, r.status, r.input #>> '{steps,0,tool}' AS tool, r.input #>> '{steps,0,follows}' AS follows,
          r.input ->> 'digest' AS digest, r.failure ->> 'reason' = 'deadline_exceeded' AS expired
   INTO v_run FROM agent_tasks t, LATERAL (
-    SELECT x.run_id, x.tenant_id, x.status, x.input, x.failure FROM agent_runs x WHERE x.run_id = t.active_run_id
-    UNION ALL SELECT x.run_id, x.tenant_id, x.status, x.input, x.failure FROM archived_runs x WHERE x.run_id = t.active_run_id) r
+    SELECT x.run_id, x.tenant_id, x.status, x.input, x.failure FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
   WHERE t.task_id = p_call AND starts_with(p_call, 'mcp-call/') AND t.workflow = 'plan';
   IF FOUND THEN
     -- A retried task has several operations. One without an effect must not hide one that has or may have it.
     v_id := (SELECT o.operation_id FROM task_runs(p_call) r, LATERAL (
-               SELECT x.operation_id, x.status, x.created_at FROM tool_operations x WHERE x.run_id = r.run_id
-               UNION ALL SELECT x.operation_id, x.status, x.created_at FROM archived_operations x WHERE x.run_id = r.run_id OFFSET 0) o
+               SELECT x.operation_id, x.status, x.created_at FROM all_operations x WHERE x.run_id = r.run_id OFFSET 0) o
              ORDER BY o.status IN ('failed_final','cancelled'), o.created_at DESC LIMIT 1);
     IF v_id IS NULL AND v_run.status IN ('failed','cancelled') THEN
       v_id := (SELECT max(lost_turn_id(e.operation_id, e.intent)) FROM lost_effects e

@@ -14,8 +14,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY
     SELECT r.status, r.input -> 'steps' FROM agent_tasks t CROSS JOIN LATERAL (
-      SELECT x.status, x.input FROM agent_runs x WHERE x.run_id = t.active_run_id
-      UNION ALL SELECT x.status, x.input FROM archived_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+      SELECT x.status, x.input FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
     WHERE t.compensates = p_run;
 END $$;
 
@@ -130,8 +129,7 @@ GRANT EXECUTE ON FUNCTION leasehold.awaited_failed_undo TO leasehold_operator, l
 CREATE OR REPLACE FUNCTION leasehold.amended_to(p_operation text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_version integer := (SELECT o.amended_version FROM tool_operations o WHERE o.operation_id = p_operation
-                        UNION ALL SELECT o.amended_version FROM archived_operations o WHERE o.operation_id = p_operation);
+  v_version integer := (SELECT o.amended_version FROM all_operations o WHERE o.operation_id = p_operation);
 BEGIN
   RETURN CASE WHEN v_version IS NULL THEN p_operation ELSE amended_to(regexp_replace(p_operation, '[0-9]+$', v_version::text)) END;
 END $$;
@@ -158,10 +156,8 @@ DECLARE
   v_task  text;
 BEGIN
   FOR v_run IN
-    SELECT r.* FROM (
-      SELECT x.run_id, x.task_id, x.status, x.tenant_id, x.queue, x.priority, x.max_attempts FROM agent_runs x WHERE x.run_id = ANY (p_runs)
-      UNION ALL SELECT x.run_id, x.task_id, x.status, x.tenant_id, x.queue, x.priority, x.max_attempts FROM archived_runs x WHERE x.run_id = ANY (p_runs)) r
-    WHERE (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id) IS NULL
+    SELECT r.run_id, r.task_id, r.status, r.tenant_id, r.queue, r.priority, r.max_attempts FROM all_runs r
+    WHERE r.run_id = ANY (p_runs) AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id) IS NULL
     ORDER BY r.run_id
   LOOP
     -- Undo in reverse order of registration.

@@ -15,12 +15,9 @@ CREATE OR REPLACE FUNCTION leasehold.journaled_shape(p_run uuid, p_names text[])
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN coalesce(
-    (SELECT j.payload -> 'shapes' -> n.name FROM unnest(p_names) WITH ORDINALITY AS n(name, rank), (
-       SELECT x.revision, x.kind, x.payload FROM run_journal x WHERE x.run_id = p_run
-       UNION ALL SELECT x.revision, x.kind, x.payload FROM archived_run_journal x WHERE x.run_id = p_run) j
-     WHERE j.kind IN ('step','plan','note','event') AND j.payload -> 'shapes' ? n.name ORDER BY n.rank, j.revision DESC LIMIT 1),
-    journaled_shape((SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = p_run
-                     UNION ALL SELECT r.resumed_from FROM archived_runs r WHERE r.run_id = p_run), p_names));
+    (SELECT j.payload -> 'shapes' -> n.name FROM unnest(p_names) WITH ORDINALITY AS n(name, rank), all_run_journal j
+     WHERE j.run_id = p_run AND j.kind IN ('step','plan','note','event') AND j.payload -> 'shapes' ? n.name ORDER BY n.rank, j.revision DESC LIMIT 1),
+    journaled_shape((SELECT r.resumed_from FROM all_runs r WHERE r.run_id = p_run), p_names));
 END $$;
 
 -- read_writer_shape returns the fields of the Go type that the writer of a run's input had, or with p_child the
@@ -39,8 +36,7 @@ BEGIN
     RETURN;
   END IF;
   -- A retry has the input of the run that it replaces, so the writer is the last run that has continued.
-  WITH run AS (SELECT r.run_id, r.created_at FROM agent_runs r WHERE r.task_id = v_run.task_id
-               UNION ALL SELECT r.run_id, r.created_at FROM archived_runs r WHERE r.task_id = v_run.task_id)
+  WITH run AS (SELECT r.run_id, r.created_at FROM all_runs r WHERE r.task_id = v_run.task_id)
   SELECT r.run_id INTO v_previous FROM run r WHERE derived_run_id(r.run_id, v_run.task_id) IN (SELECT n.run_id FROM run n)
   ORDER BY r.created_at DESC LIMIT 1;
   RETURN NEXT CASE
@@ -48,8 +44,7 @@ BEGIN
     WHEN edition_of(v_run.journal_format) >= 2 THEN (
       SELECT journaled_shape(s.parent, ARRAY[j.payload #>> '{child,input_shape}'])
       FROM (SELECT split_part(c.task_id, '/', 2)::uuid FROM child_tasks c WHERE c.task_id = v_run.task_id OFFSET 0) s(parent), LATERAL (
-        SELECT x.kind, x.payload FROM run_journal x WHERE x.run_id = s.parent
-        UNION ALL SELECT x.kind, x.payload FROM archived_run_journal x WHERE x.run_id = s.parent) j
+        SELECT x.kind, x.payload FROM all_run_journal x WHERE x.run_id = s.parent OFFSET 0) j
       WHERE j.kind = 'event' AND j.payload #>> '{child,task_id}' = v_run.task_id LIMIT 1) END;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_writer_shape TO leasehold_worker;

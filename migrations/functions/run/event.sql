@@ -82,8 +82,7 @@ BEGIN
     FROM unnest(p_names) AS n(name)
     CROSS JOIN LATERAL (SELECT * FROM run_events x WHERE x.run_id = v_held[1] AND x.name = n.name AND NOT x.received
                         ORDER BY x.event_id LIMIT 1) e
-    LEFT JOIN LATERAL (SELECT x.status, x.result, x.failure FROM agent_runs x WHERE x.run_id = e.child_run_id
-                       UNION ALL SELECT x.status, x.result, x.failure FROM archived_runs x WHERE x.run_id = e.child_run_id
+    LEFT JOIN LATERAL (SELECT x.status, x.result, x.failure FROM all_runs x WHERE x.run_id = e.child_run_id
                        LIMIT 1) c ON true
     UNION ALL
     SELECT 0, n.name, 'null', '', r.status, clock_timestamp(), effects_left(r.task_id, r.status = 'succeeded'), false

@@ -37,7 +37,7 @@ DECLARE
 BEGIN
   LOOP
     v_next := derived_run_id(p_run, p_task);
-    IF NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id = v_next UNION ALL SELECT FROM archived_runs a WHERE a.run_id = v_next) THEN
+    IF NOT EXISTS (SELECT FROM all_runs r WHERE r.run_id = v_next) THEN
       RETURN p_run;
     END IF;
     p_run := v_next;

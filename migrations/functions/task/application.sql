@@ -207,8 +207,7 @@ BEGIN
   RETURN QUERY
     SELECT t.active_run_id, r.status, masked(t.task_id, r.result), masked(t.task_id, r.failure)
     FROM agent_tasks t CROSS JOIN LATERAL (
-      SELECT x.status, x.result, x.failure FROM agent_runs x WHERE x.run_id = t.active_run_id
-      UNION ALL SELECT x.status, x.result, x.failure FROM archived_runs x WHERE x.run_id = t.active_run_id
+      SELECT x.status, x.result, x.failure FROM all_runs x WHERE x.run_id = t.active_run_id
       UNION ALL SELECT t.purged_status, NULL, NULL WHERE t.purged_at IS NOT NULL LIMIT 1) r
     WHERE t.task_id = task_result.task_id;
 END $$;

@@ -15,8 +15,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN (SELECT CASE WHEN j.evidence ? 'give_up' THEN 'given_up' ELSE 'undone' END FROM (
-            SELECT x.kind, x.evidence FROM operation_journal x WHERE x.operation_id = p_id
-            UNION ALL SELECT x.kind, x.evidence FROM archived_operation_journal x WHERE x.operation_id = p_id OFFSET 0) j
+            SELECT x.kind, x.evidence FROM all_operation_journal x WHERE x.operation_id = p_id OFFSET 0) j
           WHERE j.kind = 'settle' LIMIT 1);
 END $$;
 
@@ -58,8 +57,7 @@ BEGIN
     operation_id := v_step ->> 'operation_id';
     undos := ARRAY(SELECT jsonb_array_elements_text(v_step -> 'undone_by')) || ARRAY(
       SELECT o.operation_id FROM unnest(v_runs) AS r(id), LATERAL (
-        SELECT x.operation_id, x.created_at FROM tool_operations x WHERE x.run_id = r.id AND x.step_id = v_step ->> 'id'
-        UNION ALL SELECT x.operation_id, x.created_at FROM archived_operations x WHERE x.run_id = r.id AND x.step_id = v_step ->> 'id'
+        SELECT x.operation_id, x.created_at FROM all_operations x WHERE x.run_id = r.id AND x.step_id = v_step ->> 'id'
         OFFSET 0) o
       ORDER BY o.created_at);
     state := (SELECT state_after_undos(o.operation_id, o.status, undos) FROM find_operation(v_step ->> 'operation_id') o);
@@ -102,9 +100,8 @@ BEGIN
              -- The journal's order holds within a line, even if the clock was set back.
              max(j.created_at) OVER (PARTITION BY r.line ORDER BY r.depth, j.revision) AS at
       FROM run r CROSS JOIN LATERAL (
-        SELECT * FROM (SELECT x.revision, x.kind, x.payload, x.created_at FROM run_journal x WHERE x.run_id = r.run_id
-                       UNION ALL SELECT x.revision, x.kind, x.payload, x.created_at FROM archived_run_journal x WHERE x.run_id = r.run_id) y
-        WHERE (y.kind = 'plan' AND y.payload -> 'calls' <> '[]') OR (y.kind = 'event' AND y.payload ? 'discharge') OFFSET 0) j
+        SELECT y.revision, y.kind, y.payload, y.created_at FROM all_run_journal y
+        WHERE y.run_id = r.run_id AND ((y.kind = 'plan' AND y.payload -> 'calls' <> '[]') OR (y.kind = 'event' AND y.payload ? 'discharge')) OFFSET 0) j
     ), registered AS (
       -- The first registration of an operation counts.
       SELECT DISTINCT ON (e.line, c.body ->> 'operation_id') e.task_id, e.line, e.at, e.depth, e.revision, c.i,

@@ -13,18 +13,14 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 #variable_conflict use_column
 BEGIN
   RETURN QUERY
-    WITH run AS NOT MATERIALIZED (
-      SELECT x.run_id, x.task_id, x.status, x.resumed_from FROM agent_runs x
-      UNION ALL SELECT x.run_id, x.task_id, x.status, x.resumed_from FROM archived_runs x
-    )
-    SELECT p_task, (SELECT x.status FROM run x WHERE x.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task)),
+    SELECT p_task, (SELECT x.status FROM all_runs x WHERE x.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task)),
            r.run_id, r.status, l.run_id, l.depth
-    FROM run r CROSS JOIN LATERAL (
+    FROM all_runs r CROSS JOIN LATERAL (
       WITH RECURSIVE earlier AS (
         SELECT r.run_id, r.resumed_from, 0 AS depth
         UNION ALL
         SELECT x.run_id, x.resumed_from, e.depth + 1
-        FROM earlier e CROSS JOIN LATERAL (SELECT * FROM run y WHERE y.run_id = e.resumed_from OFFSET 0) x
+        FROM earlier e CROSS JOIN LATERAL (SELECT y.run_id, y.resumed_from FROM all_runs y WHERE y.run_id = e.resumed_from OFFSET 0) x
       )
       SELECT * FROM earlier e WHERE e.resumed_from IS NULL) l
     WHERE r.task_id = p_task;
@@ -48,16 +44,14 @@ CREATE OR REPLACE FUNCTION leasehold.line_of(p_run uuid) RETURNS uuid
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
-  RETURN coalesce(line_of((SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = p_run
-                           UNION ALL SELECT r.resumed_from FROM archived_runs r WHERE r.run_id = p_run)), p_run);
+  RETURN coalesce(line_of((SELECT r.resumed_from FROM all_runs r WHERE r.run_id = p_run)), p_run);
 END $$;
 
 -- run_task is the task of a run.
 CREATE OR REPLACE FUNCTION leasehold.run_task(p_run uuid) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  RETURN (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_run
-          UNION ALL SELECT r.task_id FROM archived_runs r WHERE r.run_id = p_run LIMIT 1);
+  RETURN (SELECT r.task_id FROM all_runs r WHERE r.run_id = p_run LIMIT 1);
 END $$;
 
 -- family_runs lists the runs of a task and of its descendants. p_lines, if given, selects lines of
@@ -128,8 +122,7 @@ BEGIN
     SELECT jsonb_agg(jsonb_strip_nulls(to_jsonb(e)) ORDER BY e.task_id, e.operation_id) FROM (
       SELECT f.task_id COLLATE "C", o.operation_id, o.tool_name AS tool, o.status
       FROM family_runs(p_task) f CROSS JOIN LATERAL (
-        SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM tool_operations x WHERE x.run_id = f.run_id
-        UNION ALL SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM archived_operations x WHERE x.run_id = f.run_id
+        SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM all_operations x WHERE x.run_id = f.run_id
         UNION ALL SELECT NULL, NULL, NULL, NULL WHERE f.status IN ('pending','running')
           OR (SELECT t.active_run_id = f.run_id AND (t.effects_purged OR lost_in_failover(f.run_id) OR has_lost_effects(f.run_id))
               FROM agent_tasks t WHERE t.task_id = f.task_id) OFFSET 0) o

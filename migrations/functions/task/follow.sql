@@ -14,12 +14,9 @@ BEGIN
         WHEN 'repeat' THEN 'repeat' WHEN 'child' THEN 'child_failed' WHEN 'timeout' THEN 'timeout' WHEN 'other' THEN 'error'
         WHEN 'deadline_exceeded' THEN 'deadline_exceeded' WHEN 'attempts_exhausted' THEN 'attempts_exhausted' ELSE '' END,
       coalesce(r.failure ->> 'operation_id', '')
-    FROM (SELECT x.failure FROM agent_runs x WHERE x.run_id = p_run
-          UNION ALL SELECT x.failure FROM archived_runs x WHERE x.run_id = p_run LIMIT 1) r
+    FROM (SELECT x.failure FROM all_runs x WHERE x.run_id = p_run LIMIT 1) r
     LEFT JOIN LATERAL (
-      SELECT x.revision, x.kind, x.basis, x.evidence FROM operation_journal x WHERE x.operation_id = r.failure ->> 'operation_id' AND x.entry = 0
-      UNION ALL
-      SELECT x.revision, x.kind, x.basis, x.evidence FROM archived_operation_journal x WHERE x.operation_id = r.failure ->> 'operation_id' AND x.entry = 0
+      SELECT x.revision, x.kind, x.basis, x.evidence FROM all_operation_journal x WHERE x.operation_id = r.failure ->> 'operation_id' AND x.entry = 0
       ORDER BY 1 DESC LIMIT 1) j ON true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.failure_code TO leasehold_operator, leasehold_auditor;
@@ -42,17 +39,14 @@ BEGIN
   END IF;
   v_id := run_id;
   FOR i IN 1..20 LOOP
-    SELECT * INTO v_run FROM (
-      SELECT x.status, x.revision, x.resumed_from, x.created_at FROM agent_runs x WHERE x.run_id = v_id
-      UNION ALL SELECT x.status, x.revision, x.resumed_from, x.created_at FROM archived_runs x WHERE x.run_id = v_id) r;
+    SELECT x.status, x.revision, x.resumed_from, x.created_at INTO v_run FROM all_runs x WHERE x.run_id = v_id;
     EXIT WHEN NOT FOUND;
     IF i = 1 THEN
       status := v_run.status;
       revision := v_run.revision;
     END IF;
     SELECT to_jsonb(j) INTO entry FROM (
-      SELECT x.run_id, x.revision, x.kind, x.payload, x.created_at FROM run_journal x
-      UNION ALL SELECT x.run_id, x.revision, x.kind, x.payload, x.created_at FROM archived_run_journal x) j
+      SELECT x.run_id, x.revision, x.kind, x.payload, x.created_at FROM all_run_journal x) j
     WHERE j.run_id = v_id AND j.revision > CASE WHEN i = 1 AND v_id = p_seen_run THEN p_seen_revision ELSE 0 END
       -- A value is small, so large results stay unread.
       AND CASE WHEN j.kind = 'step' AND pg_column_size(j.payload) < 1 << 18 THEN j.payload ->> 'publish' = p_name END

@@ -8,9 +8,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 1 SET search_path = pg_catalog, le
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY
-    WITH RECURSIVE run AS NOT MATERIALIZED (
-      SELECT x.run_id, x.task_id, x.tenant_id FROM agent_runs x UNION ALL SELECT x.run_id, x.task_id, x.tenant_id FROM archived_runs x
-    ), source(task_id) AS (
+    WITH RECURSIVE source(task_id) AS (
       SELECT p_task COLLATE "C"
       UNION
       SELECT n.task_id FROM source s CROSS JOIN LATERAL (
@@ -18,7 +16,7 @@ BEGIN
         UNION ALL
         SELECT run_task(t.compensates) FROM agent_tasks t WHERE t.task_id = s.task_id AND t.compensates IS NOT NULL
         UNION ALL
-        SELECT x.task_id FROM run r CROSS JOIN LATERAL (
+        SELECT x.task_id FROM all_runs r CROSS JOIN LATERAL (
           SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = r.run_id
           UNION ALL
           -- An operation id begins with tenant/run/, and '0' follows '/'.
@@ -27,7 +25,7 @@ BEGIN
             AND i.repeats IS NOT NULL OFFSET 0) x
         WHERE r.task_id = s.task_id OFFSET 0) n(task_id)
     )
-    SELECT r.run_id FROM source s CROSS JOIN LATERAL (SELECT r.run_id FROM run r WHERE r.task_id = s.task_id OFFSET 0) r;
+    SELECT r.run_id FROM source s CROSS JOIN LATERAL (SELECT r.run_id FROM all_runs r WHERE r.task_id = s.task_id OFFSET 0) r;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.value_sources TO leasehold_operator, leasehold_auditor;
 
@@ -50,13 +48,11 @@ BEGIN
       SELECT a.id AS ancestor FROM (SELECT DISTINCT x.id FROM ancestor x) a
       WHERE CASE WHEN v_protects AND EXISTS (
         SELECT FROM agent_tasks t, LATERAL (
-          SELECT x.input FROM agent_runs x WHERE x.run_id = t.active_run_id
-          UNION ALL SELECT x.input FROM archived_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+          SELECT x.input FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
         WHERE t.task_id = a.id AND input_is_hidden(t.workflow, r.input, p_tools) OFFSET 0) THEN true
       WHEN NOT EXISTS (SELECT FROM child_tasks c WHERE c.task_id = a.id OFFSET 0) THEN EXISTS (
         SELECT FROM value_sources(a.id) d(run_id), LATERAL (
-          SELECT FROM tool_operations o WHERE o.run_id = d.run_id AND o.capabilities ? 'hidden'
-          UNION ALL SELECT FROM archived_operations o WHERE o.run_id = d.run_id AND o.capabilities ? 'hidden'
+          SELECT FROM all_operations o WHERE o.run_id = d.run_id AND o.capabilities ? 'hidden'
           UNION ALL SELECT FROM agent_tasks t WHERE t.task_id = run_task(d.run_id) AND t.hidden_purged OFFSET 0) o) END
     )
     SELECT DISTINCT a.task FROM ancestor a JOIN hidden h ON h.ancestor = a.id;

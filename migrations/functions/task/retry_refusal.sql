@@ -20,8 +20,7 @@ BEGIN
              j.payload #> '{note,retry}' ? v_step AS withdrew,
              j.kind = 'plan' OR j.payload -> 'cancel' ? 'undo' OR NOT j.payload -> 'child' ? 'adopt' AS acted
       FROM task_runs(p_parent) r CROSS JOIN LATERAL (
-        SELECT x.revision, x.kind, x.step_id, x.payload FROM run_journal x WHERE x.run_id = r.run_id
-        UNION ALL SELECT x.revision, x.kind, x.step_id, x.payload FROM archived_run_journal x WHERE x.run_id = r.run_id OFFSET 0) j
+        SELECT x.revision, x.kind, x.step_id, x.payload FROM all_run_journal x WHERE x.run_id = r.run_id OFFSET 0) j
       WHERE r.line = p_line AND (j.kind IN ('plan','note','event') OR j.step_id = v_step || '/compensate')) e);
 END $$;
 

@@ -31,8 +31,7 @@ BEGIN
     LEFT JOIN LATERAL (
       SELECT x.active_run_id, x.tenant_id, x.workflow, x.purged_status FROM agent_tasks x WHERE x.task_id = q.id OFFSET 0) t ON true
     LEFT JOIN LATERAL (
-      SELECT x.status, x.revision FROM agent_runs x WHERE x.run_id = t.active_run_id
-      UNION ALL SELECT x.status, x.revision FROM archived_runs x WHERE x.run_id = t.active_run_id LIMIT 1) r ON true
+      SELECT x.status, x.revision FROM all_runs x WHERE x.run_id = t.active_run_id LIMIT 1) r ON true
     LEFT JOIN LATERAL (
       SELECT x.owner, x.epoch, lease_is_held(x, x.owner, x.epoch, clock_timestamp()) AS held FROM worker_leases x
       WHERE q.kind IN ('stream','progress') AND x.run_id = t.active_run_id OFFSET 0) l ON true

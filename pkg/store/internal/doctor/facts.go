@@ -101,8 +101,7 @@ const trustedWithoutClaimSQL = `
   FROM checked_operation_journal j
   WHERE j.trusted AND j.message IS NULL AND j.kind IN ('result','expire','evidence','contradiction')
     -- A contradiction that arrives during a purge outlives its operation.
-    AND (j.kind <> 'contradiction' OR EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id
-                                               UNION ALL SELECT FROM leasehold.archived_operations o WHERE o.operation_id = j.operation_id))
+    AND (j.kind <> 'contradiction' OR EXISTS (SELECT FROM leasehold.all_operations o WHERE o.operation_id = j.operation_id))
     AND NOT EXISTS (
     SELECT FROM leasehold.operation_journal c
     WHERE c.operation_id = j.operation_id AND c.revision = j.claim_revision AND c.owner = j.owner

@@ -15,11 +15,7 @@ const intentUnguardedSQL = `
 // -- name: DoctorRepeatSent
 const repeatSentSQL = `
   WITH sent AS NOT MATERIALIZED (
-    SELECT * FROM (
-      SELECT x.operation_id, x.status, x.capabilities, x.first_send_at, x.updated_at, x.settled_at FROM leasehold.tool_operations x
-      UNION ALL
-      SELECT x.operation_id, x.status, x.capabilities, x.first_send_at, x.updated_at, x.settled_at FROM leasehold.archived_operations x
-    ) o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)
+    SELECT * FROM leasehold.all_operations o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)
   SELECT s.operation_id, 'sent at ' || s.first_send_at || '; ' || earlier.operation_id || ' has the same intent and is ' || earlier.status
   FROM checked_intents i
   CROSS JOIN LATERAL (SELECT * FROM sent x WHERE x.operation_id = i.operation_id OFFSET 0) s
@@ -31,8 +27,7 @@ const repeatSentSQL = `
     ORDER BY e.turn DESC LIMIT 1) earlier
   WHERE earlier.status <> 'succeeded' OR (i.follows IS DISTINCT FROM earlier.operation_id AND NOT earlier.compensable
     AND NOT EXISTS (SELECT FROM (
-      SELECT x.kind FROM leasehold.operation_journal x WHERE x.operation_id = earlier.operation_id
-      UNION ALL SELECT x.kind FROM leasehold.archived_operation_journal x WHERE x.operation_id = earlier.operation_id OFFSET 0) j WHERE j.kind = 'settle')
+      SELECT x.kind FROM leasehold.all_operation_journal x WHERE x.operation_id = earlier.operation_id OFFSET 0) j WHERE j.kind = 'settle')
     AND (i.follows IS NULL OR EXISTS (SELECT FROM sent x WHERE x.operation_id = i.follows OFFSET 0))
     AND s.first_send_at < earlier.updated_at + (s.capabilities ->> 'once_within_ms')::bigint * interval '1 millisecond')`
 

@@ -35,8 +35,7 @@ const contradictionSQL = `
 const orphanEvidenceSQL = `
   SELECT j.operation_id, count(*) || ' responses, the last at ' || max(j.created_at)
   FROM checked_operation_journal j
-  WHERE j.entry > 0 AND NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id)
-    AND NOT EXISTS (SELECT FROM leasehold.archived_operations o WHERE o.operation_id = j.operation_id)
+  WHERE j.entry > 0 AND NOT EXISTS (SELECT FROM leasehold.all_operations o WHERE o.operation_id = j.operation_id)
   GROUP BY j.operation_id`
 
 // -- name: DoctorDecidedByOne
