@@ -21,11 +21,12 @@ const reach = `
     WHERE c.rolcreaterole AND NOT c.rolsuper AND NOT r.rolsuper AND c.oid <> r.oid
       AND current_setting('server_version_num')::integer < 160000
       AND (starts_with(r.rolname, 'leasehold_') OR r.rolname IN ('pg_write_all_data','pg_write_server_files','pg_execute_server_program'))
-  ), reach(member, role, way, seen) AS (
-    SELECT e.member, e.role, e.way || ' ' || e.role::regrole, ARRAY[e.member, e.role]
+  ), reach(member, role, way, seen, needs_grant) AS (
+    SELECT e.member, e.role, e.way || ' ' || e.role::regrole, ARRAY[e.member, e.role], ARRAY[e.way = 'may grant itself']
     FROM edge e JOIN pg_roles m ON m.oid = e.member WHERE NOT m.rolsuper
     UNION ALL
-    SELECT r.member, e.role, r.way || ', which ' || e.way || ' ' || e.role::regrole, r.seen || e.role
+    SELECT r.member, e.role, r.way || ', which ' || e.way || ' ' || e.role::regrole, r.seen || e.role,
+      r.needs_grant || (e.way = 'may grant itself')
     FROM reach r JOIN edge e ON e.member = r.role WHERE NOT e.role = ANY (r.seen)
   )`
 
@@ -57,7 +58,7 @@ const actsAsOwnerSQL = reach + `
   WHERE r.role = 'leasehold_owner'::regrole
     AND (NOT ` + trusted + ` OR EXISTS (
       SELECT FROM reach a WHERE a.member = r.member AND a.role::regrole::text IN ` + applicationRoles + `
-        AND a.way NOT LIKE '%may grant itself%'))
+        AND true <> ALL (a.needs_grant)))
   GROUP BY r.member
   UNION ALL
   SELECT o.rolname::text, 'may log in' FROM pg_roles o WHERE o.rolname = 'leasehold_owner' AND o.rolcanlogin`
@@ -69,8 +70,8 @@ const actsAsOwnerSQL = reach + `
 const writesAllDataSQL = reach + `
   SELECT r.member::regrole::text, min(r.way) FROM reach r
   WHERE r.role::regrole::text IN ('pg_write_all_data','pg_write_server_files','pg_execute_server_program')
-    AND NOT (r.member = ` + migrator + ` AND r.way LIKE 'may grant itself%')
-    AND NOT (r.member IN ` + administrators + ` AND r.way LIKE '%may grant itself%')
+    AND NOT (r.member = ` + migrator + ` AND r.needs_grant[1])
+    AND NOT (r.member IN ` + administrators + ` AND true = ANY (r.needs_grant))
     AND r.member::regrole::text NOT LIKE 'pg\_%'
   GROUP BY r.member`
 

@@ -22,7 +22,7 @@ const intentsChangedSQL = `
 // -- name: DoctorRulesUnreported
 const rulesUnreportedSQL = `
   SELECT DISTINCT s.program, 'is connected as a ' || s.role || ', and reports no rules' FROM leasehold.fleet_sessions() s
-  WHERE s.role IN ('worker','dispatcher','reconciler') AND s.program ~ '^leasehold (worker|dispatcher|reconciler)( |$)'
+  WHERE s.role IN ('worker','dispatcher','reconciler') AND leasehold.session_component(s.program) IN ('worker','dispatcher','reconciler')
     AND coalesce(s.last_active > now() - interval '1 min', true) AND s.since < now() - $2
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p)`
 
