@@ -56,6 +56,7 @@ func TestDeploymentGuide(t *testing.T) {
 		{"switchover", s.switchOver},
 		{"each order was charged once", s.audit},
 		{"backlog metrics", s.backlog},
+		{"route tasks to a release", s.route},
 	} {
 		began := time.Now()
 		step.run()
@@ -277,5 +278,17 @@ func (s *site) backlog() {
 			metrics, err := s.node.find("leasehold-" + role)[0].get("admin", "/metrics")
 			return errors.Join(err, equal(strings.Contains(metrics, series), true))
 		})
+	}
+}
+
+// No worker serves the release's queue, so a task that was routed to it stays live.
+func (s *site) route() {
+	const heading = "Keeping runs on their release"
+	s.run(s.next(heading))
+	s.run(`echo '{"task_id": "while-routed", "workflow": "welcome"}' | lh task create -f -`)
+	s.run(s.next(heading))
+	s.run(`echo '{"task_id": "after-rollback", "workflow": "welcome"}' | lh task create -f -`)
+	if live := s.run(s.next(heading)); !strings.Contains(live, "while-routed") || strings.Contains(live, "after-rollback") {
+		s.t.Errorf("the release's queue has %s; want only the task while-routed", live)
 	}
 }
