@@ -28,7 +28,7 @@ type toolRow struct {
 	Ledger   store.Ledger
 	Activity browse.ToolActivity
 	// Bottleneck is the limit that keeps its operations waiting, if any.
-	Bottleneck store.ToolLimit
+	Bottleneck string
 }
 
 // tools lists the tools that are configured or appear in the ledger.

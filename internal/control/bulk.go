@@ -172,7 +172,7 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 		tasks[i] = run.TaskID
 	}
 	// A failed run stays failed after a later run of its task has succeeded.
-	active, err := s.store.ActiveRuns(unlimited(ctx), tasks) // BrowseRuns has applied the scope
+	active, err := browse.ActiveRuns(unlimited(ctx), s.store.Pool(), tasks) // BrowseRuns has applied the scope
 	page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool { return !slices.Contains(active, run.RunID) })
 	return page, err
 }

@@ -50,7 +50,6 @@ type Service struct {
 type plainQueries interface {
 	BrowseOverview(ctx context.Context) (store.Overview, error)
 	ToolPauses(ctx context.Context) ([]store.ToolPause, error)
-	Bottlenecks(ctx context.Context) ([]store.Bottleneck, error)
 	WorkerLoads(ctx context.Context) ([]store.WorkerLoad, error)
 	FleetSessions(ctx context.Context) ([]store.Session, error)
 	Contract(ctx context.Context) (store.Contract, error)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -33,5 +34,5 @@ func (s *Service) CountQuestions(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return s.store.CountQuestions(dbconn.WithTenants(ctx, tenants.List()))
+	return browse.CountQuestions(ctx, s.store.Pool(), tenants.List())
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -96,4 +97,9 @@ func (s *Service) ReleaseTool(ctx context.Context, tool string, by store.Actor) 
 		return err
 	}
 	return s.store.ReleaseTool(ctx, tool, by)
+}
+
+// Bottlenecks returns the limits that hold back calls now.
+func (s *Service) Bottlenecks(ctx context.Context) ([]browse.Bottleneck, error) {
+	return browse.Bottlenecks(ctx, s.store.Pool())
 }

@@ -1,11 +1,7 @@
 package store
 
 import (
-	"context"
 	"time"
-
-	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -49,15 +45,4 @@ type BulkItem struct {
 	Error string `json:"error,omitempty"`
 	// NewRunID is the run that a retry started.
 	NewRunID *protocol.RunID `json:"new_run_id,omitempty"`
-}
-
-// -- name: ActiveRuns
-const activeRunsSQL = `SELECT t.active_run_id FROM leasehold.agent_tasks t WHERE t.task_id = ANY ($1)`
-
-// ActiveRuns returns the latest run of each of the tasks, in no particular order.
-func (s *Store) ActiveRuns(ctx context.Context, tasks []protocol.TaskID) ([]protocol.RunID, error) {
-	return query(ctx, s, retried("read active runs", activeRunsSQL, textArray(tasks)), func(row pgx.CollectableRow) (id protocol.RunID, err error) {
-		err = row.Scan((*uuid.UUID)(&id))
-		return id, err
-	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -194,16 +193,6 @@ func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, e
 			err = row.Scan(&q.Question, (*uuid.UUID)(&q.RunID), (*string)(&q.TaskID), &q.Workflow, &q.Since)
 			return q, err
 		})
-}
-
-// -- name: CountQuestions
-const countQuestionsSQL = `SELECT coalesce(sum(jsonb_array_length(w.questions)), 0)
-  FROM (SELECT x.questions FROM leasehold.run_waits x WHERE x.questions IS NOT NULL
-          AND ($2::text[] IS NULL OR (SELECT r.tenant_id FROM leasehold.agent_runs r WHERE r.run_id = x.run_id) = ANY ($2)) LIMIT $1) w`
-
-// CountQuestions counts the open questions of up to MaxCounted runs.
-func (s *Store) CountQuestions(ctx context.Context) (int, error) {
-	return queryRow(ctx, s, retried("count questions", countQuestionsSQL, MaxCounted, dbconn.Tenants(ctx)), pgx.RowTo[int])
 }
 
 // -- name: ReadEvents

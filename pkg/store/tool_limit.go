@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -66,16 +64,4 @@ func (s *Store) ReportBottlenecks(ctx context.Context, byTool map[string]ToolLim
 type Bottleneck struct {
 	Tool  string
 	Limit ToolLimit
-}
-
-// -- name: Bottlenecks
-const bottlenecksSQL = `SELECT b.tool_name, b.limited_by FROM leasehold.tool_bottlenecks b
-  WHERE b.expires_at > now() AND (b.tool_name LIKE '%.*' OR EXISTS (
-    SELECT FROM leasehold.tool_operations o
-    WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = b.tool_name OFFSET 0))
-  ORDER BY b.tool_name`
-
-// Bottlenecks returns the current reports about patterns, and about tools that have prepared operations.
-func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {
-	return query(ctx, s, retried("list bottlenecks", bottlenecksSQL).byKey(), pgx.RowToStructByPos[Bottleneck])
 }

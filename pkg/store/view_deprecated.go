@@ -290,3 +290,25 @@ func convertRows[T, U any](rows []T, convert func(T) U) []U {
 	}
 	return mapSlice(rows, convert)
 }
+
+// ActiveRuns returns the latest run of each of the tasks, in no particular order.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) ActiveRuns(ctx context.Context, tasks []protocol.TaskID) ([]protocol.RunID, error) {
+	return browse.ActiveRuns(ctx, s.pool, tasks)
+}
+
+// CountQuestions counts the open questions of up to MaxCounted runs.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) CountQuestions(ctx context.Context) (int, error) {
+	return browse.CountQuestions(ctx, s.pool, nil)
+}
+
+// Bottlenecks returns the current reports about patterns, and about tools that have prepared operations.
+//
+// Deprecated: It serves only Leasehold's console. Use the HTTP API.
+func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {
+	list, err := browse.Bottlenecks(ctx, s.pool)
+	return convertRows(list, func(v browse.Bottleneck) Bottleneck { return Bottleneck{v.Tool, ToolLimit(v.Limit)} }), err
+}
