@@ -33,7 +33,7 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     SELECT 0, 'now', NULL, clock_timestamp(), jsonb_build_object(
       'available_at', (SELECT q.available_at FROM leasehold.run_queue q WHERE q.run_id = l.run_id),
       'buffered', (SELECT jsonb_object_agg(s.name, s.count) FROM (
-        SELECT x.name, count(*) FROM leasehold.run_events x
+        SELECT x.name, count(*) FROM leasehold.all_run_events x
         WHERE x.run_id = l.run_id AND NOT x.received AND x.child_run_id IS NULL GROUP BY x.name) s))
     WHERE l.depth = 0 OFFSET 0) e
   ORDER BY l.depth DESC, e.kind = 'now', e.created_at, e.revision, length(e.step_id), e.step_id`

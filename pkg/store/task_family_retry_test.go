@@ -193,6 +193,11 @@ func TestEndedRunReportsItsUnreceivedSignals(t *testing.T) {
 	b.age("2 hours")
 	b.archive(afterAnHour)
 	b.wantUnreceived(h, map[string]int{"a": 2, "b": 1})
+	records, err := b.operator.StepRecords(b.ctx, h.lease.RunID)
+	b.noError(err)
+	if buffered, _ := protocol.Lookup(records[len(records)-1].Payload, "/buffered/a"); string(buffered) != "2" {
+		t.Errorf("the archived run's steps count %q signals named a, want 2", buffered)
+	}
 }
 
 func TestRetryKeepsSignalsInOrderWithTheirKeys(t *testing.T) {
