@@ -17,7 +17,9 @@ func TestRecipeKeepsRunsOnTheirRelease(t *testing.T) {
 	r := newSite(t, db, db.DSN("operator"))
 	blocks := doctest.Blocks(readSection(t, "../../docs/operations/deploy.md", "Keeping runs on their release"), "sh")
 	const rollOut, rollBack, listLive = 0, 1, 2
-	follow := func(block int) string { return r.run("```sh\n" + blocks[block] + "\n```\n") }
+	follow := func(block int) string { // the guide's lh runs leasehold in a pod
+		return r.run("```sh\n" + strings.ReplaceAll(blocks[block], "lh ", "leasehold ") + "\n```\n")
+	}
 	order := func(id protocol.TaskID) protocol.RunID {
 		run := r.w.Submit(store.NewTask{TaskID: id, Input: []byte(`{"steps": [
 			{"id": "pay", "tool": "key", "request": {}, "compensate": {"tool": "key", "request": {"undo": true}}},
