@@ -111,7 +111,11 @@ linters:
 
         # Dependencies that only the excluded folders may import.
         http:
-          files: ["${base-path}/pkg/{protocol,store,worker,workflow}/**", "!${base-path}/pkg/workflow/agent/internal/wire/**", "!$test"]
+          files:
+            - "${base-path}/pkg/{protocol,store,worker,workflow,internal/runload}/**"
+            - "${base-path}/internal/{browse,dbcall}/**"
+            - "!${base-path}/pkg/workflow/agent/internal/wire/**"
+            - "!$test"
           deny: [{pkg: net/http$, desc: "a worker's effects go through the ledger, and a transaction never waits for HTTP"}]
         pgx:
           files:
@@ -222,7 +226,7 @@ linters:
     rules:
       - linters: [forbidigo]
         text: the store must not use the local clock
-        path-except: ^pkg/store/
+        path-except: ^(pkg/(store|internal/runload)|internal/(browse|dbcall))/
       - linters: [forbidigo]
         text: use internal/control
         path-except: ^internal/(api|cli|console)/
