@@ -119,7 +119,7 @@ func TestOnlySynctestFilesSleep(t *testing.T) {
 	}
 }
 
-// depguard sees only direct imports.
+// The import rules see only direct imports.
 func TestCorePackagesHaveNoIndirectDatabaseAccess(t *testing.T) {
 	t.Parallel()
 	for pkg, forbidden := range map[string][]string{
