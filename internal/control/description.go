@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,15 +18,16 @@ import (
 const descriptionTenant = "default"
 
 // RequestDescription starts a call in which a dispatcher asks an exposed tool's server to describe it.
-func (s *Service) RequestDescription(ctx context.Context, tool string) (call string, err error) {
+// A request with the same id returns the same call.
+func (s *Service) RequestDescription(ctx context.Context, tool string, id uuid.UUID) (call string, err error) {
 	if _, ok := s.exposedTool(ctx, tool); !ok {
 		return "", fmt.Errorf("tool %q: %w", tool, protocol.ErrNotFound)
 	}
-	call = callPrefix + uuid.NewString()
+	call = callPrefix + id.String()
 	request, _ := json.Marshal(protocol.DescribeRequest{Tool: tool}) // a string
 	task := newCallTask(Tool{Name: protocol.DescribeTool}, browse.CallQuery{Tenant: descriptionTenant, Request: request}, browse.FoundCall{NextTask: protocol.TaskID(call)})
 	created, err := s.store.CreateTasks(unlimited(ctx), store.Actor{Name: "console"}, []store.NewTask{task})
-	if err == nil {
+	if err == nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict) { // a repeated request has a later deadline
 		err = created[0].Err
 	}
 	if err != nil {

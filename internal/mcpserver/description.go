@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/leasehold/leasehold/internal/config"
@@ -36,6 +37,8 @@ type description struct {
 	// call is the open call that asks the server, or "".
 	call    string
 	askedAt time.Time
+	// unconfirmed is the id of a request that failed, and may still have created its call.
+	unconfirmed uuid.UUID
 }
 
 // described returns t with its server's description if it needs one, or nil if none has arrived by until.
@@ -43,7 +46,7 @@ func (s *Server) described(ctx context.Context, t *tool, until time.Time) *tool 
 	if t.remote == nil {
 		return t
 	}
-	limited, stop := context.WithDeadline(ctx, until.Add(lastRead))
+	limited, stop := context.WithTimeout(ctx, max(time.Until(until)+lastRead, minTimeout))
 	defer stop()
 	if err := s.refresh(limited, t, until); err != nil && ctx.Err() == nil {
 		s.options.Logger.WarnContext(ctx, "cannot get a tool's description from its server", "tool", t.Name, "error", err)
@@ -87,10 +90,11 @@ func (d *description) open(ctx context.Context, service *control.Service, tool s
 	defer d.mu.Unlock()
 	age, missing := time.Since(d.askedAt), d.latest.Load() == nil
 	if d.call == "" && (age > describeInterval || missing && age > describePatience) {
-		if d.call, err = service.RequestDescription(ctx, tool); err != nil {
+		d.unconfirmed = cmp.Or(d.unconfirmed, uuid.New())
+		if d.call, err = service.RequestDescription(ctx, tool, d.unconfirmed); err != nil {
 			return "", false, err
 		}
-		d.askedAt, age = time.Now(), 0
+		d.askedAt, d.unconfirmed, age = time.Now(), uuid.Nil, 0
 	}
 	return d.call, missing && age < describePatience, nil
 }

@@ -69,3 +69,17 @@ func TestSchemaComesFromTheToolsServer(t *testing.T) {
 	}
 	s.until(s.call("ask", `{"a":"b"}`), "succeeded")
 }
+
+func TestDescriptionKeepsItsTaskAfterALostReply(t *testing.T) {
+	t.Parallel()
+	s := setupWith(t, strings.Replace(settings, "tools:", `tools:
+  - {name: ask, kind: mcp, expose: true, config: {server: {url: URL}, timeout: 15s, capabilities: {read_only: true}}}`, 1), nil)
+	s.Exec(`CREATE FUNCTION public.outlast_client() RETURNS trigger LANGUAGE plpgsql AS $$
+	  BEGIN PERFORM pg_sleep(20); RETURN NULL; EXCEPTION WHEN query_canceled THEN RETURN NULL; END $$;
+	  CREATE CONSTRAINT TRIGGER late_commit AFTER INSERT ON leasehold.agent_tasks INITIALLY DEFERRED
+	    FOR EACH ROW EXECUTE FUNCTION public.outlast_client()`)
+	s.post("acme", "tools/list", "{}")
+	s.Exec(`DROP TRIGGER late_commit ON leasehold.agent_tasks`)
+	s.post("acme", "tools/list", "{}")
+	s.expectLedger(1)
+}
