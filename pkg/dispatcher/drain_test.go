@@ -37,11 +37,14 @@ func TestDrainFinishesCallsAndStopsClaiming(t *testing.T) {
 func TestDrainCancelsSlowCallAndMarksItUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	arrived, leave := make(chan struct{}), make(chan struct{})
-	t.Cleanup(func() { close(leave) })
-	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
+	arrived, cancelled := make(chan struct{}), make(chan time.Time, 1)
+	b.remote.After(func(_ http.ResponseWriter, r *http.Request, _ protocol.OperationID) bool {
 		close(arrived)
-		<-leave
+		select {
+		case <-r.Context().Done():
+		case <-time.After(30 * time.Second):
+		}
+		cancelled <- time.Now()
 		return true
 	})
 	cfg := fast()
@@ -53,8 +56,11 @@ func TestDrainCancelsSlowCallAndMarksItUnknown(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Errorf("run: %v", err)
 	}
-	if took := time.Since(began); took > cfg.DrainTimeout+cfg.DrainGrace {
+	if took := time.Since(began); took > cfg.DrainTimeout+cfg.DrainGrace+cfg.FlushTimeout {
 		t.Errorf("the drain took %s", took)
+	}
+	if took := (<-cancelled).Sub(began); took > cfg.DrainTimeout+cfg.DrainGrace {
+		t.Errorf("the call was cancelled after %s", took)
 	}
 	if b.Status(id) != protocol.OperationUnknown {
 		t.Errorf("the operation is %s", b.Status(id))
