@@ -135,6 +135,26 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 			defer stop()
 			return refund(ctx, run, 0)
 		}},
+		store.FailureRepeat: {"again", func(s *scene) {
+			s.Until("the failure", func() bool {
+				s.Succeed("once")
+				return s.Text(`SELECT status FROM leasehold.agent_runs`) == "failed"
+			})
+		}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+			once := workflow.Tool[int, struct{}]{Name: "once"}
+			_, err := once.Call(ctx, run, "first", 1)
+			if err == nil {
+				_, err = once.Call(ctx, run, "again", 1)
+			}
+			return 0, err
+		}},
+		store.FailureDeadline: {"", func(s *scene) {
+			s.Until("the park", func() bool { return s.Text(`SELECT count(*)::text FROM leasehold.run_journal WHERE kind = 'park'`) != "0" })
+			s.Exec(`SET LOCAL session_replication_role = replica;
+			  UPDATE leasehold.agent_runs SET deadline = now(); UPDATE leasehold.run_queue SET available_at = now(), ready = true`)
+		}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+			return 0, run.Sleep(ctx, "nap", time.Hour)
+		}},
 		store.FailureAttempts: {"", func(s *scene) {
 			s.Until("the last attempt", func() bool {
 				s.Exec(`UPDATE leasehold.run_queue SET available_at = now(), ready = true`)

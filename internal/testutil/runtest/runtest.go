@@ -31,6 +31,7 @@ func start(t testing.TB, s *ledgertest.Scene, input []byte, workflows ...workflo
 	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, time.Millisecond, time.Hour, time.Hour
 	cfg.CacheBytes = 0 // tests rewrite journals, which a cached execution would not read
 	cfg.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}, "orders": {Class: tools.ClassNone, MaxRequestMS: 1}}
+	cfg.Tools["once"] = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, OnceWithinMS: time.Hour.Milliseconds()}
 	w, err := worker.New(cfg, s.Worker, workflows, slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err != nil {
 		t.Fatal(err)
