@@ -77,14 +77,18 @@ A submitter's token with cancel=own can cancel the tasks that it created.`,
 
 func (e *env) printCancelled(ctx context.Context, l ledger, id protocol.RunID) error {
 	run, err := l.GetRun(ctx, id)
-	problem, remote := errors.AsType[*client.Problem](err)
-	if err != nil && (!remote || problem.Status != http.StatusForbidden) { // a submitter cannot read runs
+	if err != nil && !isForbidden(err) { // a submitter cannot read runs
 		e.say("the run is cancelled; cannot read which effects are not compensated: %v", err)
 	}
 	for _, effect := range run.StandingEffects {
 		e.say("not compensated: %s", describeEffect(effect))
 	}
 	return e.print(cancelledRun{id, protocol.RunCancelled, run.StandingEffects}, nil, [][]string{{id.String(), "cancelled"}})
+}
+
+func isForbidden(err error) bool {
+	problem, remote := errors.AsType[*client.Problem](err)
+	return remote && problem.Status == http.StatusForbidden
 }
 
 // cancelRunOrTask cancels the run with the given id, or else the active run of the task with that id.

@@ -82,12 +82,12 @@ func (e *env) sendSignal(ctx context.Context, l ledger, id string, signal store.
 	signal.TaskID = protocol.TaskID(id)
 	if signal.Start == nil {
 		run, byTask, err := findRun(ctx, l, id)
-		if err != nil {
+		switch {
+		case isForbidden(err): // a submitter cannot read runs, so the id is taken for a task
+		case err != nil:
 			return err
-		}
-		signal.TaskID = run.TaskID
-		if !byTask {
-			signal.RunID = run.RunID
+		case !byTask:
+			signal.TaskID, signal.RunID = run.TaskID, run.RunID
 		}
 		if !json.Valid(signal.Data) {
 			example = questionExample(ctx, l, run.RunID, signal.Name)

@@ -55,3 +55,15 @@ func TestAmendWorksThroughTheServer(t *testing.T) {
 		t.Errorf("the number is %s", got)
 	}
 }
+
+func TestSubmitterSignalsATaskFromTheCLI(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	s.as("shop", "task", "create", "-f", s.file("own.yaml", "{task_id: own, workflow: w}"))
+	if code, _, said := s.as("shop", "run", "signal", "own", "paid", "--data", "7"); code != 0 {
+		t.Fatalf("exit code %d: %s", code, said)
+	}
+	if got := s.Text(`SELECT concat_ws(' ', name, data, to_task, from_submitter) FROM leasehold.run_events`); got != "paid 7 t t" {
+		t.Errorf("stored signal: %s", got)
+	}
+}
