@@ -72,6 +72,7 @@ func TestCommitIsDurableDespiteWeakerSettings(t *testing.T) {
 	})
 
 	standbys("")
+	made = db.tool(t, debit, nil)
 	mustBe(t, made.Query(t.Context(), req), tools.Succeeded)
 	mustBe(t, made.Call(t.Context(), req), tools.Succeeded)
 }
