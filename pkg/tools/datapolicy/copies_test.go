@@ -23,6 +23,8 @@ func TestCopiesRedactsManyValues(t *testing.T) {
 		"account-1000":                  "account-1000",
 		"?name=Ann+%26+Bob&x":           "?name=***&x",
 		`{"a":"say \"hi\""}`:            `{"a":"***"}`,
+		"/Ann%20&%20Bob/":               "/***/",
+		`"say \\u0022hi\\u0022"`:        `"***"`,
 		"abcdefghijkl!":                 "***!",
 		"123":                           "***",
 		"1234":                          "1234",

@@ -3,12 +3,11 @@ package datapolicy
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // secrets holds the values to redact from one call's outcome. A response can echo the request, and
@@ -32,7 +31,7 @@ func (s *secrets) learn(value json.RawMessage, a Action) {
 // only where it is a whole string or number.
 type scrubber struct {
 	exact map[string]bool
-	// forms holds the encodings to search for inside a text, and lengths their lengths by prefix.
+	// forms holds the spellings to search for inside a text, and lengths their lengths by prefix.
 	// The cost of a search therefore hardly depends on their number.
 	forms   map[string]bool
 	lengths map[string][]int
@@ -58,9 +57,9 @@ func (s *scrubber) learn(texts []string) {
 		if len(text) < shortestInside {
 			continue
 		}
-		for _, form := range secret.Forms(text) {
-			s.forms[string(form)] = true
-			if prefix := string(form[:shortestInside]); !slices.Contains(s.lengths[prefix], len(form)) {
+		for _, form := range redact.Spellings(text) {
+			s.forms[form] = true
+			if prefix := form[:shortestInside]; !slices.Contains(s.lengths[prefix], len(form)) {
 				s.lengths[prefix] = append(s.lengths[prefix], len(form))
 			}
 		}
@@ -71,23 +70,21 @@ func (s *scrubber) text(t string) string {
 	if s.exact[t] {
 		return scrubbed
 	}
-	var b strings.Builder
-	done := 0 // t[:done] has been written or replaced
-	for i := 0; len(s.forms) > 0 && i+shortestInside <= len(t); i++ {
-		for _, n := range s.lengths[t[i:i+shortestInside]] {
-			if i+n <= done || i+n > len(t) || !s.forms[t[i:i+n]] {
-				continue
-			}
-			if i >= done { // otherwise it overlaps the last copy, and extends it
-				b.WriteString(t[done:i] + scrubbed)
-			}
-			done = i + n
-		}
-	}
-	if done == 0 {
+	if len(s.forms) == 0 {
 		return t
 	}
-	return b.String() + t[done:]
+	return redact.Replace(t, scrubbed, s.find)
+}
+
+func (s *scrubber) find(t string) (found []redact.Span) {
+	for i := 0; i+shortestInside <= len(t); i++ {
+		for _, n := range s.lengths[t[i:i+shortestInside]] {
+			if i+n <= len(t) && s.forms[t[i:i+n]] {
+				found = append(found, redact.Span{From: i, To: i + n})
+			}
+		}
+	}
+	return found
 }
 
 // document scrubs the texts and numbers of a JSON document.

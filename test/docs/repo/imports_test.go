@@ -96,12 +96,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/workflow`,
-		only:     `internal/(intentkey|schemas)|pkg/internal/(contexts|missing|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
+		only:     `internal/(intentkey|schemas)|pkg/internal/(contexts|missing|redact|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
 		reason:   "a workflow, built-in or not, never sees the store or an adapter",
 	},
 	{
 		packages: `pkg/tools|internal/httppreview`,
-		only:     `internal/(dbconn|httppreview|intentkey)|pkg/internal/(rejection|retryafter)|pkg/tools`,
+		only:     `internal/(dbconn|httppreview|intentkey)|pkg/internal/(redact|rejection|retryafter)|pkg/tools`,
 		reason:   "code that holds tool credentials must not write the ledger",
 	},
 	{

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/leasehold/leasehold/pkg/internal/redact"
 )
 
 const (
@@ -43,7 +45,7 @@ func (r *Redactor) Learn(secret string) {
 		r.forms = make(map[string][][]byte)
 	}
 	r.recent = append(r.recent, secret)
-	r.forms[secret] = Forms(secret)
+	r.forms[secret] = usualForms(secret)
 	if len(r.recent) > maxSecrets {
 		delete(r.forms, r.recent[0])
 		r.recent = slices.Delete(r.recent, 0, 1)
@@ -64,9 +66,9 @@ func (r *Redactor) isLatest(secret string) bool {
 	return len(r.recent) > 0 && r.recent[len(r.recent)-1] == secret
 }
 
-// Forms returns the encodings in which a secret may be echoed: plain, URL-escaped, and JSON with
-// and without HTML escapes.
-func Forms(secret string) [][]byte {
+// usualForms returns the encodings in which a part of a secret is recognized: plain, URL-escaped,
+// and JSON with and without HTML escapes.
+func usualForms(secret string) [][]byte {
 	forms := [][]byte{[]byte(secret), []byte(url.QueryEscape(secret))}
 	for _, escapeHTML := range []bool{true, false} {
 		var b bytes.Buffer
@@ -83,12 +85,10 @@ func Forms(secret string) [][]byte {
 func (r *Redactor) Bytes(b []byte) []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for _, k := range r.known {
-		if bytes.Contains(b, k) {
-			b = bytes.ReplaceAll(b, k, []byte(redacted))
-		}
+	if len(r.recent) == 0 || len(b) == 0 {
+		return b
 	}
-	return b
+	return []byte(redact.Values(string(b), redacted, r.recent))
 }
 
 // Text is Bytes for a string.

@@ -127,3 +127,13 @@ func TestSecretFileAcceptsBOM(t *testing.T) {
 		}
 	}
 }
+
+func TestRedactorFindsTheEscapesOfOtherEncoders(t *testing.T) {
+	t.Parallel()
+	var r secret.Redactor
+	r.Learn("ab/cd+ef=")
+	got := r.JSON([]byte(`["ab\/cd+ef=","ab/cd\u002Bef\u003d","?key=ab/cd%2bef%3d"]`))
+	if string(got) != `["***","***","?key=***"]` {
+		t.Errorf("got %s", got)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
@@ -124,9 +125,7 @@ func (c *call) redact(text string) string {
 	if query := c.endpoint.query; query != "" { // a server may repeat the request's URL
 		text = strings.ReplaceAll(text, "?"+query, "")
 	}
-	for _, secret := range c.secrets {
-		text = strings.ReplaceAll(text, secret, "[redacted]")
-	}
+	text = redact.Values(text, "[redacted]", c.secrets)
 	return strings.Join(strings.Fields(strings.ToValidUTF8(text, "")), " ")
 }
 

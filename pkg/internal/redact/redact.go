@@ -1,0 +1,88 @@
+// Package redact replaces the copies of secret values in a text, however a service has escaped them.
+//
+// Encoders disagree on which characters to escape, so the package decodes the text instead of encoding the values.
+package redact
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// maxLayers is enough for a URL in a JSON document, which another one holds as a string.
+const maxLayers = 3
+
+// Span is the part text[From:To] of a text.
+type Span struct{ From, To int }
+
+// Spellings returns what to search for in a decoded text. A form encodes a space as a plus sign, which
+// cannot be decoded, because it may also stand for itself.
+func Spellings(value string) []string {
+	return slices.Compact([]string{value, strings.ReplaceAll(value, " ", "+")})
+}
+
+// Values puts mark in place of each copy of a few values.
+func Values(text, mark string, values []string) string {
+	return Replace(text, mark, func(decoded string) (found []Span) {
+		for _, value := range values {
+			for _, spelling := range Spellings(value) {
+				found = append(found, occurrences(decoded, spelling)...)
+			}
+		}
+		return found
+	})
+}
+
+func occurrences(text, part string) (found []Span) {
+	for end := 0; part != ""; {
+		i := strings.Index(text[end:], part)
+		if i < 0 {
+			break
+		}
+		end += i + len(part)
+		found = append(found, Span{end - len(part), end})
+	}
+	return found
+}
+
+// Replace puts mark in place of what find reports in text, or in its URL- or JSON-decoded forms.
+// Copies that overlap get one mark.
+func Replace(text, mark string, find func(decoded string) []Span) string {
+	found := search(text, find, maxLayers)
+	if len(found) == 0 {
+		return text
+	}
+	var b strings.Builder
+	done := 0
+	for _, s := range found {
+		b.WriteString(text[done:s.From] + mark)
+		done = s.To
+	}
+	return b.String() + text[done:]
+}
+
+// search returns sorted spans that do not overlap.
+func search(text string, find func(string) []Span, layers int) []Span {
+	found := find(text)
+	if layers == 0 {
+		return merge(found)
+	}
+	for _, e := range []escaping{{'\\', unescapeJSON}, {'%', unescapeURL}} {
+		if decoded := e.decode(text); len(decoded) < len(text) {
+			found = append(found, e.locate(text, search(decoded, find, layers-1))...)
+		}
+	}
+	return merge(found)
+}
+
+func merge(spans []Span) (merged []Span) {
+	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
+	for _, s := range spans {
+		if last := len(merged) - 1; last >= 0 && s.From < merged[last].To {
+			merged[last].To = max(merged[last].To, s.To)
+		} else {
+			merged = append(merged, s)
+		}
+	}
+	return merged
+}
