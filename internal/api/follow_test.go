@@ -149,7 +149,9 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 			return 0, err
 		}},
 		store.FailureDeadline: {"", func(s *scene) {
-			s.Until("the park", func() bool { return s.Text(`SELECT count(*)::text FROM leasehold.run_journal WHERE kind = 'park'`) != "0" })
+			s.Until("the park", func() bool {
+				return s.Text(`SELECT count(*)::text FROM leasehold.run_journal WHERE kind = 'park'`) != "0"
+			})
 			s.Exec(`SET LOCAL session_replication_role = replica;
 			  UPDATE leasehold.agent_runs SET deadline = now(); UPDATE leasehold.run_queue SET available_at = now(), ready = true`)
 		}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {

@@ -39,7 +39,7 @@ func maskEvents(o store.OperationView, events []store.OperationEvent, family fam
 	for i, e := range events {
 		copies.Learn(e.Result, h.Result...)
 		events[i].Result = family.cut(copies.Cut(datapolicy.Mask(e.Result, h.Result...)))
-		events[i].Evidence = family.cut(copies.Cut(datapolicy.MaskEvidence(e.Evidence, h.Evidence...)))
+		events[i].Evidence = family.cutEvidence(copies.Cut(datapolicy.MaskEvidence(e.Evidence, h.Evidence...)), h.Result...)
 	}
 	return events
 }
@@ -55,7 +55,7 @@ func maskRunEvents(operations []store.OperationView, events []store.RunEvent, fa
 		if !public[e.OperationID] {
 			e.Result, e.Evidence = nil, nil
 		}
-		events[i].Result, events[i].Evidence = family.cut(datapolicy.Mask(e.Result)), family.cut(datapolicy.MaskEvidence(e.Evidence))
+		events[i].Result, events[i].Evidence = family.cut(datapolicy.Mask(e.Result)), family.cutEvidence(datapolicy.MaskEvidence(e.Evidence))
 	}
 	return events
 }

@@ -1,0 +1,97 @@
+package control
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const cutValue = `"***"`
+
+// responseMask redacts a raw response. Evidence holds one as JSON or as a string, which may be truncated.
+type responseMask struct {
+	// fields are the hidden fields of the result. They match at any depth, because a response may wrap its result.
+	fields []string
+	family familyMask
+}
+
+// cutEvidence is cut for evidence. It also hides the given result fields, which a response has even if it gave no result.
+func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
+	evidence = m.cut(evidence)
+	if len(m.copies)+len(resultFields) == 0 {
+		return evidence
+	}
+	masked, err := protocol.Replace(evidence, "/answer", func(response json.RawMessage) (json.RawMessage, error) {
+		return json.RawMessage(responseMask{resultFields, m}.text(string(response))), nil
+	})
+	if err != nil { // it has no response
+		return evidence
+	}
+	return masked
+}
+
+// text redacts a text for as long as it is JSON, and keeps its layout.
+func (m responseMask) text(text string) string {
+	var b strings.Builder
+	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	for {
+		done := d.InputOffset()
+		rest := strings.TrimLeft(text[done:], " \t\r\n,:")
+		b.WriteString(text[done : len(text)-len(rest)])
+		shown, err := m.next(d, text)
+		switch {
+		case err == nil:
+			b.WriteString(shown)
+		case rest != "" && d.StackDepth() > 0 && (len(m.fields) > 0 || errors.Is(err, io.ErrUnexpectedEOF)):
+			return b.String() + cutValue // the rest may have a part of a hidden value
+		default:
+			return b.String() + rest
+		}
+	}
+}
+
+// next reads a token of text, or a whole hidden field, and returns what to show for it.
+func (m responseMask) next(d *jsontext.Decoder, text string) (string, error) {
+	depth, from := d.StackDepth(), d.InputOffset()
+	parent, position := d.StackIndex(depth)
+	token, err := d.ReadToken()
+	if err != nil {
+		return "", err
+	}
+	raw := strings.TrimLeft(text[from:d.InputOffset()], " \t\r\n,:")
+	switch kind := token.Kind(); {
+	case kind == ']', parent == '{' && position%2 == 0:
+		return raw, nil
+	case slices.ContainsFunc(m.fields, func(field string) bool { return strings.HasSuffix(string(d.StackPointer()), field) }):
+		for err == nil && d.StackDepth() > depth {
+			_, err = d.ReadToken()
+		}
+		return cutValue, err
+	case kind != '"' && kind != '0':
+		return raw, nil
+	}
+	return m.scalar(raw, token.String()), nil
+}
+
+// scalar redacts a string or number that is a copy, or a string that holds JSON.
+func (m responseMask) scalar(raw, value string) string {
+	if string(m.family.cut(json.RawMessage(raw))) == cutValue {
+		return cutValue
+	}
+	document := strings.TrimLeft(value, "\uFEFF \t\r\n")
+	if !strings.HasPrefix(document, "{") && !strings.HasPrefix(document, "[") {
+		return raw
+	}
+	masked := m.text(document)
+	if masked == document {
+		return raw
+	}
+	quoted, _ := jsontext.AppendQuote(nil, masked) // invalid UTF-8 is replaced
+	return string(quoted)
+}
