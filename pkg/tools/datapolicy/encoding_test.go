@@ -24,3 +24,18 @@ func TestGuardSendsAndMasksALongEncryptedNumberWithItsDigits(t *testing.T) {
 		t.Errorf("the number is kept: %s", kept.Detail)
 	}
 }
+
+func TestGuardKeepsAQuotedResponseOutOfTheDetail(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	guard := datapolicy.NewGuard(b.policy, keysOf(t, b.first))
+	for want, o := range map[string]tools.Outcome{
+		"the query failed: see ***":      {Detail: `the query failed: see {"token":"Z9Q7"}`},
+		"the tool reports an error: ***": {Detail: "the tool reports an error: token Z9Q7", ErrorText: "token\nZ9Q7"},
+		"not sent: connection refused":   {Detail: "not sent: connection refused"},
+	} {
+		if got := guard.Keep(operation, o).Detail; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

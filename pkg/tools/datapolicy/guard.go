@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -85,9 +86,21 @@ func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o t
 	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
 	o.Answer = known.all.document(o.Answer)
-	o.Detail = known.all.text(o.Detail)
+	o.Detail = withoutQuotation(known.all.text(o.Detail), o.ErrorText != "")
 	o.RemoteID = known.hidden.text(o.RemoteID)
 	return o
+}
+
+// withoutQuotation ends a detail where it quotes a document or the service's error text. No rule
+// can find its field there, and the detail is logged.
+func withoutQuotation(detail string, hasErrorText bool) string {
+	if reason, _, found := strings.Cut(detail, ": "); found && hasErrorText {
+		detail = reason + ": " + scrubbed
+	}
+	if before, _, found := strings.Cut(detail, "{"); found {
+		return before + scrubbed
+	}
+	return detail
 }
 
 // apply applies rules to doc and adds the hidden values to known. If a rule cannot be applied, the
