@@ -10,30 +10,40 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-const cutValue = `"***"`
+const (
+	cutValue = `"***"`
+	// separators stand between the tokens of JSON.
+	separators = " \t\r\n,:"
+)
 
 // responseMask redacts a raw response. Evidence holds one as JSON or as a string, which may be truncated.
 type responseMask struct {
 	// fields are the hidden fields of the result. They match at any depth, because a response may wrap its result.
 	fields []string
 	family familyMask
+	// found collects the values of those fields.
+	found *datapolicy.Copies
 }
 
 // cutEvidence is cut for evidence. It also hides the given result fields, which a response has even if it gave no result.
 func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
-	evidence = m.cut(evidence)
-	if len(m.copies)+len(resultFields) == 0 {
-		return evidence
+	response, err := protocol.Lookup(evidence, "/answer")
+	if err != nil || len(m.copies)+len(resultFields) == 0 {
+		return m.cut(evidence)
 	}
+	mask := responseMask{fields: resultFields, found: &datapolicy.Copies{}}
+	mask.text(string(response)) // a copy may come before its field
+	mask.family = familyMask{append(slices.Clip(m.copies), mask.found), m.whole}
 	masked, err := protocol.Replace(evidence, "/answer", func(response json.RawMessage) (json.RawMessage, error) {
-		return json.RawMessage(responseMask{resultFields, m}.text(string(response))), nil
+		return json.RawMessage(mask.text(string(response))), nil
 	})
-	if err != nil { // it has no response
-		return evidence
+	if err != nil {
+		return datapolicy.MaskWhole(evidence)
 	}
-	return masked
+	return mask.family.cut(masked)
 }
 
 // text redacts a text for as long as it is JSON, and keeps its layout.
@@ -42,7 +52,7 @@ func (m responseMask) text(text string) string {
 	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	for {
 		done := d.InputOffset()
-		rest := strings.TrimLeft(text[done:], " \t\r\n,:")
+		rest := strings.TrimLeft(text[done:], separators)
 		b.WriteString(text[done : len(text)-len(rest)])
 		shown, err := m.next(d, text)
 		switch {
@@ -64,7 +74,7 @@ func (m responseMask) next(d *jsontext.Decoder, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	raw := strings.TrimLeft(text[from:d.InputOffset()], " \t\r\n,:")
+	raw := strings.TrimLeft(text[from:d.InputOffset()], separators)
 	switch kind := token.Kind(); {
 	case kind == ']', parent == '{' && position%2 == 0:
 		return raw, nil
@@ -72,6 +82,7 @@ func (m responseMask) next(d *jsontext.Decoder, text string) (string, error) {
 		for err == nil && d.StackDepth() > depth {
 			_, err = d.ReadToken()
 		}
+		m.found.Learn(json.RawMessage(strings.TrimLeft(text[from:d.InputOffset()], separators)), "")
 		return cutValue, err
 	case kind != '"' && kind != '0':
 		return raw, nil

@@ -14,16 +14,18 @@ func TestEvidenceHidesOmittedValuesInARawResponse(t *testing.T) {
 	pin := &datapolicy.Copies{}
 	pin.Learn([]byte(`"4711"`), "")
 	for body, want := range map[string]string{
-		`{"id": "x", "address": "Main St"}`:        `{"id": "x", "address": "***"}`,
-		`{"data":[{"address":{"a":[1]},"id":1}]}`:  `{"data":[{"address":"***","id":1}]}`,
-		`{"codes":[1,true,3],"old_address":null}`:  `{"codes":[1,"***",3],"old_address":null}`,
-		`{"error":"{\"address\":7}"}`:              `{"error":"{\"address\":\"***\"}"}`,
-		"\uFEFF{\"address\":1}\n{\"address\":2}\n": "{\"address\":\"***\"}\n{\"address\":\"***\"}\n",
-		`{"id":1,"address":"Main`:                  `{"id":1,"address":"***"`,
-		`{"address":{"city":"Ulm",`:                `{"address":"***"`,
-		`{"n":NaN,"address":"Ulm"}`:                `{"n":"***"`,
-		`{"echo":["4711",4711,47110]}`:             `{"echo":["***","***",47110]}`,
-		`Bad Gateway`:                              `Bad Gateway`,
+		`{"id": "x", "address": "Main St"}`:                         `{"id": "x", "address": "***"}`,
+		`{"data":[{"address":{"a":[1]},"id":1}]}`:                   `{"data":[{"address":"***","id":1}]}`,
+		`{"codes":[1,true,3],"old_address":null}`:                   `{"codes":[1,"***",3],"old_address":null}`,
+		`{"error":"{\"address\":7}"}`:                               `{"error":"{\"address\":\"***\"}"}`,
+		"\uFEFF{\"address\":1}\n{\"address\":2}\n":                  "{\"address\":\"***\"}\n{\"address\":\"***\"}\n",
+		`{"id":1,"address":"Main`:                                   `{"id":1,"address":"***"`,
+		`{"address":{"city":"Ulm",`:                                 `{"address":"***"`,
+		`{"n":NaN,"address":"Ulm"}`:                                 `{"n":"***"`,
+		`{"echo":["4711",4711,47110]}`:                              `{"echo":["***","***",47110]}`,
+		`{"m":"at Main\u0020St","address":["Main St",123],"n":123}`: `{"m":"at ***","address":"***","n":"***"}`,
+		`{"address":1234567,"id":"x"}`:                              `{"address":"***","id":"x"}`,
+		`Bad Gateway`:                                               `Bad Gateway`,
 	} {
 		evidence, _ := json.Marshal(map[string]map[string]string{"answer": {"body": body}})
 		events := maskEvents(unknown, []store.OperationEvent{{Evidence: evidence}}, familyMask{copies: []*datapolicy.Copies{pin}})
