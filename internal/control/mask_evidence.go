@@ -30,20 +30,21 @@ type responseMask struct {
 
 // cutEvidence is cut for evidence. It also hides the given result fields, which a response has even if it gave no result.
 func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
+	evidence = m.cut(evidence) // first, because a copy is not found once a part of it is hidden
 	response, err := protocol.Lookup(evidence, "/answer")
 	if err != nil || len(m.copies)+len(resultFields) == 0 {
-		return m.cut(evidence)
+		return evidence
 	}
 	mask := responseMask{fields: resultFields, found: &datapolicy.Copies{}}
 	mask.text(string(response)) // a copy may come before its field
-	mask.family = familyMask{append(slices.Clip(m.copies), mask.found), m.whole}
+	mask.family = familyMask{copies: append(slices.Clip(m.copies), mask.found)}
 	masked, err := protocol.Replace(evidence, "/answer", func(response json.RawMessage) (json.RawMessage, error) {
 		return json.RawMessage(mask.text(string(response))), nil
 	})
 	if err != nil {
 		return datapolicy.MaskWhole(evidence)
 	}
-	return mask.family.cut(masked)
+	return mask.found.Cut(masked)
 }
 
 // text redacts a text for as long as it is JSON, and keeps its layout.
@@ -55,14 +56,15 @@ func (m responseMask) text(text string) string {
 		rest := strings.TrimLeft(text[done:], separators)
 		b.WriteString(text[done : len(text)-len(rest)])
 		shown, err := m.next(d, text)
-		switch {
-		case err == nil:
+		if err == nil {
 			b.WriteString(shown)
-		case rest != "" && d.StackDepth() > 0 && (len(m.fields) > 0 || errors.Is(err, io.ErrUnexpectedEOF)):
-			return b.String() + cutValue // the rest may have a part of a hidden value
-		default:
-			return b.String() + rest
+			continue
 		}
+		wasCut := errors.Is(err, io.ErrUnexpectedEOF) || strings.Contains(rest, "***") // a redacted number is not JSON
+		if rest != "" && d.StackDepth() > 0 && (len(m.fields) > 0 || wasCut) {
+			rest = cutValue // it may have a hidden value
+		}
+		return b.String() + rest
 	}
 }
 

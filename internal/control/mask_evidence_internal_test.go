@@ -35,3 +35,23 @@ func TestEvidenceHidesOmittedValuesInARawResponse(t *testing.T) {
 		}
 	}
 }
+
+func TestEvidenceOfAToolWithoutAPolicyHidesItsFamilysValues(t *testing.T) {
+	t.Parallel()
+	values := &datapolicy.Copies{}
+	values.Learn([]byte(`["471", 4000056655665556, "{\"pin\":471,\"name\":\"Ann\"}"]`), "")
+	for body, want := range map[string]string{
+		`{"pin":"471"}`:                    `{"pin":"***"}`,
+		`{"got":{"pin":471,"name":"Ann"}}`: `{"got":"***"`,
+		`{"card":***,"pin":"471"}`:         `{"card":"***"`, // a dispatcher has cut the number
+		`[error] no such card`:             `[error] no such card`,
+	} {
+		var event store.RunEvent
+		event.Evidence, _ = json.Marshal(map[string]string{"answer": body})
+		events := maskRunEvents([]store.OperationView{{}}, []store.RunEvent{event}, familyMask{copies: []*datapolicy.Copies{values}})
+		var got struct{ Answer string }
+		if err := json.Unmarshal(events[0].Evidence, &got); err != nil || got.Answer != want {
+			t.Errorf("%s: got %s, %v; want %s", body, got.Answer, err, want)
+		}
+	}
+}
