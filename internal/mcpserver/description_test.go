@@ -72,14 +72,23 @@ func TestSchemaComesFromTheToolsServer(t *testing.T) {
 
 func TestDescriptionKeepsItsTaskAfterALostReply(t *testing.T) {
 	t.Parallel()
-	s := setupWith(t, strings.Replace(settings, "tools:", `tools:
-  - {name: ask, kind: mcp, expose: true, config: {server: {url: URL}, timeout: 15s, capabilities: {read_only: true}}}`, 1), nil)
+	server := mcp.NewServer(&mcp.Implementation{Name: "remote"}, nil)
+	server.AddTool(&mcp.Tool{Name: "ask", InputSchema: json.RawMessage(`{"type":"object"}`)}, nil)
+	remote := httptest.NewServer(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{Stateless: true}))
+	t.Cleanup(remote.Close)
+	s := setupWith(t, strings.Replace(settings, "tools:", fmt.Sprintf(`tools:
+  - {name: ask, kind: mcp, expose: true, config: {server: {url: %q}, timeout: 15s, capabilities: {read_only: true}}}`, remote.URL), 1), nil)
 	s.Exec(`CREATE FUNCTION public.outlast_client() RETURNS trigger LANGUAGE plpgsql AS $$
 	  BEGIN PERFORM pg_sleep(20); RETURN NULL; EXCEPTION WHEN query_canceled THEN RETURN NULL; END $$;
 	  CREATE CONSTRAINT TRIGGER late_commit AFTER INSERT ON leasehold.agent_tasks INITIALLY DEFERRED
 	    FOR EACH ROW EXECUTE FUNCTION public.outlast_client()`)
 	s.post("acme", "tools/list", "{}")
 	s.Exec(`DROP TRIGGER late_commit ON leasehold.agent_tasks`)
-	s.post("acme", "tools/list", "{}")
+	s.startWorker()
+	s.startDispatcher()
+	s.Until("the tool to be listed", func() bool {
+		_, list := s.post("acme", "tools/list", "{}")
+		return strings.Contains(list, `"ask"`)
+	})
 	s.expectLedger(1)
 }
