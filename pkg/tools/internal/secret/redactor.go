@@ -26,8 +26,7 @@ const (
 type Redactor struct {
 	mu     sync.RWMutex // guards all below
 	recent []string     // least recently learned first
-	forms  map[string][][]byte
-	known  [][]byte // all forms, the longest first
+	known  [][]byte     // their usual forms, the longest first
 }
 
 // Learn adds a secret to redact.
@@ -41,18 +40,13 @@ func (r *Redactor) Learn(secret string) {
 		r.recent = append(slices.Delete(r.recent, i, i+1), secret)
 		return
 	}
-	if r.forms == nil {
-		r.forms = make(map[string][][]byte)
-	}
 	r.recent = append(r.recent, secret)
-	r.forms[secret] = usualForms(secret)
 	if len(r.recent) > maxSecrets {
-		delete(r.forms, r.recent[0])
 		r.recent = slices.Delete(r.recent, 0, 1)
 	}
 	r.known = nil
-	for _, forms := range r.forms {
-		r.known = append(r.known, forms...)
+	for _, secret := range r.recent {
+		r.known = append(r.known, usualForms(secret)...)
 	}
 	// Sort longest first, because one secret may be a prefix of another.
 	slices.SortFunc(r.known, func(a, b []byte) int { return cmp.Or(len(b)-len(a), bytes.Compare(a, b)) })
