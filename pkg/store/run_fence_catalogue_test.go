@@ -16,7 +16,7 @@ var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
 	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
-	"read_events_v3",
+	"read_events_v3", "read_compensated_v2",
 	"report_steps", "release_large_run",
 }
 
@@ -56,6 +56,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"release_large_run":    {`SELECT (leasehold.release_large_run($1, $2, $3) = 'ok')::integer`, []any{run, owner, l.Epoch}},
 			"chunk_is_current":     {`SELECT leasehold.chunk_is_current($1, $2, $3, $4)::integer`, []any{run, owner, l.Epoch, h.revision}},
 			"read_runs":            {`SELECT count(*) FROM leasehold.read_runs(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
+			"read_compensated_v2":  {`SELECT count(*) FROM leasehold.read_compensated_v2($1, $2, $3, NULL)`, []any{run, owner, l.Epoch}},
 			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"read_events":          {`SELECT count(*) FROM leasehold.read_events($1, $2, $3, '{go}')`, []any{run, owner, l.Epoch}},
 			"read_traceparent":     {`SELECT count(*) FROM leasehold.read_traceparent($1, $2, $3)`, []any{run, owner, l.Epoch}},

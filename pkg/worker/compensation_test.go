@@ -63,6 +63,39 @@ func TestFailedRunIsCompensatedOnceInReverseOrder(t *testing.T) {
 	}
 }
 
+// Each read also checks that no descendant is undoing.
+func TestEachUndoReadsItsOwnOriginal(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	_, err := b.admin.Exec(t.Context(), `CREATE TABLE public.reads (steps text, at timestamptz DEFAULT clock_timestamp());
+	  ALTER FUNCTION leasehold.read_compensated_v2 RENAME TO unlogged_read;
+	  DO $do$ BEGIN EXECUTE format($f$
+	    CREATE FUNCTION leasehold.read_compensated_v2(uuid, text, bigint, text) RETURNS %s LANGUAGE sql SECURITY DEFINER AS $$
+	      INSERT INTO public.reads SELECT string_agg(r.step_id, '+') FROM leasehold.unlogged_read($1, $2, $3, $4) r;
+	      SELECT * FROM leasehold.unlogged_read($1, $2, $3, $4) $$$f$, pg_get_function_result('leasehold.unlogged_read'::regproc)); END $do$;
+	  GRANT EXECUTE ON FUNCTION leasehold.read_compensated_v2 TO PUBLIC`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.serve(t, func(c store.ClaimedOperation) json.RawMessage {
+		if c.StepID == "bad" {
+			return nil
+		}
+		return c.Body
+	})
+	b.start(t, fast(), b.open(t, "worker", 4), plan.New(), compensation.New())
+	run := b.create(t, store.NewTask{Workflow: plan.Name, Input: json.RawMessage(threeSteps)})
+	b.awaitStatus(t, run, protocol.RunFailed)
+	b.awaitStatus(t, b.compensationOf(t, run), protocol.RunSucceeded)
+	var reads string
+	if err := b.admin.QueryRow(t.Context(), `SELECT string_agg(steps, ' ' ORDER BY at) FROM public.reads`).Scan(&reads); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(reads, "+") || !strings.HasSuffix(reads, "b a") {
+		t.Errorf("the compensation read %q, want b and then a, each alone", reads)
+	}
+}
+
 func TestRejectedCompensationFailsAndIsNotCompensated(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -178,6 +179,16 @@ func (e *execution) WriterShape(child protocol.TaskID) ([]string, error) {
 // Compensated implements workflow.Backend.
 func (e *execution) Compensated(ctx context.Context) ([]workflow.Operation, error) {
 	return e.session.Load().Compensated(ctx)
+}
+
+// CompensatedWith is Compensated, but may leave out the operations other than id.
+func (e *execution) CompensatedWith(ctx context.Context, id protocol.OperationID) ([]workflow.Operation, error) {
+	s := e.session.Load()
+	if s.worker.store.load == nil || s.ctx.Err() != nil {
+		return s.Compensated(ctx)
+	}
+	ops, err := runload.ReadOriginal(ctx, s.worker.store.load, s.lease.Lease, id)
+	return operationsOf(ops), err
 }
 
 // Commit implements workflow.Backend.

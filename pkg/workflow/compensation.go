@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -159,26 +158,30 @@ func (r *Run) Original(ctx context.Context, id protocol.OperationID) (Operation,
 	}
 }
 
-// original reads all originals at once, and again only for one that was not final. A final one
-// cannot change: an operator can neither settle it nor retry its task while this run is live.
+// compensated reads the originals, or only id if the backend can. They are not cached: an original reads as
+// unknown again whenever a descendant begins to undo its own effects.
+func (r *Run) compensated(ctx context.Context, id protocol.OperationID) ([]Operation, error) {
+	if backend, ok := r.backend.(interface {
+		CompensatedWith(ctx context.Context, id protocol.OperationID) ([]Operation, error)
+	}); ok {
+		return backend.CompensatedWith(ctx, id)
+	}
+	return r.backend.Compensated(ctx)
+}
+
 func (r *Run) original(ctx context.Context, id protocol.OperationID) (Operation, error) {
-	if !r.originals[id].Status.Final() {
-		ops, err := r.backend.Compensated(ctx)
-		if err != nil {
-			return Operation{}, r.recordStop(err)
-		}
-		for _, op := range ops {
-			put(&r.originals, op.ID, op)
-		}
-	}
-	op, found := r.originals[id]
-	if !found {
-		return Operation{}, fmt.Errorf("operation %s is none that this run compensates: %w", id, protocol.ErrNotFound)
-	}
-	result, err := fromStorable(op.Result)
+	ops, err := r.compensated(ctx, id)
 	if err != nil {
-		return Operation{}, fmt.Errorf("read result of operation %s: %w", id, err)
+		return Operation{}, r.recordStop(err)
 	}
-	op.Result = slices.Clone(result)
-	return op, nil
+	for _, op := range ops {
+		if op.ID != id {
+			continue
+		}
+		if op.Result, err = fromStorable(op.Result); err != nil {
+			return Operation{}, fmt.Errorf("read result of operation %s: %w", id, err)
+		}
+		return op, nil
+	}
+	return Operation{}, fmt.Errorf("operation %s is none that this run compensates: %w", id, protocol.ErrNotFound)
 }

@@ -83,8 +83,6 @@ type Run struct {
 	// aborted is the error after which this execution must write nothing more.
 	aborted error
 	closed  bool
-	// originals are the operations that this run compensates, as last read.
-	originals map[protocol.OperationID]Operation
 }
 
 func newRun(ctx context.Context, wf Workflow, state State, backend Backend) (*Run, error) {

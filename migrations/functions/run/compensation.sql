@@ -201,9 +201,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- read_compensated returns the operations that a compensation run undoes. It returns no rows unless
--- the caller holds that run's lease.
-CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, p_epoch bigint) RETURNS TABLE (
+-- read_compensated_v2 returns an operation that a compensation run undoes, or all of them if p_operation is null.
+-- It returns no rows unless the caller holds that run's lease.
+CREATE OR REPLACE FUNCTION leasehold.read_compensated_v2(p_run uuid, p_owner text, p_epoch bigint, p_operation text) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
 )
@@ -225,9 +225,17 @@ BEGIN
            o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
     FROM agent_runs r
     JOIN agent_tasks t ON t.task_id = r.task_id AND t.compensates IS NOT NULL
-    CROSS JOIN LATERAL jsonb_array_elements(r.input -> 'steps') s(body)
+    CROSS JOIN LATERAL jsonb_path_query(r.input, '$.steps[*] ? ($id == null || @.operation_id == $id)', jsonb_build_object('id', p_operation)) s(body)
     CROSS JOIN LATERAL find_operation(s.body ->> 'operation_id') o
     CROSS JOIN LATERAL state_after_undos(o.operation_id, o.status, ARRAY(SELECT jsonb_array_elements_text(s.body -> 'undone_by'))) AS u(state)
     WHERE r.run_id = p_run;
 END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_compensated_v2 TO leasehold_worker;
+
+CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, p_epoch bigint) RETURNS TABLE (
+  operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
+  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ BEGIN RETURN QUERY SELECT * FROM read_compensated_v2(p_run, p_owner, p_epoch, NULL); END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_compensated TO leasehold_worker;

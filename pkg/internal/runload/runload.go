@@ -1,6 +1,6 @@
 // Package runload has the database calls with which a worker manages and reports its load.
 //
-// They affect only when runs execute, so a worker is correct without them.
+// They affect only when runs execute and how much they read, so a worker is correct without them.
 package runload
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -46,6 +47,21 @@ func ReleaseLargeRun(ctx context.Context, db Database, lease protocol.Lease) err
 		return fmt.Errorf("release large run %s: %s", lease, outcomes[0])
 	}
 	return err
+}
+
+// -- name: ReadOriginal
+const readOriginalSQL = `SELECT run_id, step_id, effect_version, tool_name, request_digest, status, coalesce(remote_id, ''), result,
+  coalesce(amended_version, 0) FROM leasehold.read_compensated_v2($1, $2, $3, $4)`
+
+// ReadOriginal is [store.Store.ReadCompensated] for one operation.
+func ReadOriginal(ctx context.Context, db Database, lease protocol.Lease, id protocol.OperationID) ([]store.Operation, error) {
+	call := dbcall.Retried("read compensated operation", readOriginalSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch), string(id))
+	return dbcall.Query(ctx, db.Pool(), call, func(row pgx.CollectableRow) (store.Operation, error) {
+		op := store.Operation{ID: id}
+		err := row.Scan((*uuid.UUID)(&op.RunID), (*string)(&op.StepID), (*int32)(&op.EffectVersion), &op.Tool, &op.Digest,
+			(*string)(&op.Status), &op.RemoteID, (*[]byte)(&op.Result), (*int32)(&op.Amended))
+		return op, err
+	})
 }
 
 // WaitingCall is an operation that is held or has not been sent.
