@@ -257,6 +257,17 @@ func TestCallOutlivesItsPurge(t *testing.T) {
 	s.expectLedger(2, refund, refund)
 }
 
+func TestListedResultIsMaskedIfAnyToolHidesAField(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	s.until(s.call("card", `{"name":"hidden-name","number":"4242-4242","pin":"secret-pin"}`), "succeeded")
+	first := s.until(s.call("pay_refund", refund), "succeeded")
+	s.untilEnded()
+	must(s.Operator.EraseTask(t.Context(), protocol.TaskID(first.Call), false, operator))(t)
+	s.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica; UPDATE leasehold.operation_intents SET lost_result = '"hidden-name"'; END $$`)
+	s.expect(s.call("pay_refund", refund), "succeeded", `"result":{"$masked":"omit-from-logs"}`)
+}
+
 func TestProtectedArgumentsAreNeitherStoredNorShown(t *testing.T) {
 	t.Parallel()
 	s := setup(t)

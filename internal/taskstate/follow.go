@@ -30,10 +30,12 @@ func ReadFailure(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID) (c
 }
 
 // -- name: ListedResult
-const listedResultSQL = `SELECT (SELECT i.lost_result FROM leasehold.operation_intents i WHERE i.operation_id = $1)`
+const listedResultSQL = `SELECT (
+  SELECT CASE WHEN leasehold.hides_listed_results() THEN '{"$masked": "omit-from-logs"}' ELSE i.lost_result END
+  FROM leasehold.operation_intents i WHERE i.operation_id = $1 AND i.lost_result IS NOT NULL)`
 
-// ReadListedResult returns the result that an audit has recovered for a lost operation, or nil. A tool with a
-// data policy has none.
+// ReadListedResult returns the result that an audit has recovered for a lost operation, or nil. It is masked
+// if any tool has hidden fields.
 func ReadListedResult(ctx context.Context, pool *pgxpool.Pool, id protocol.OperationID) (json.RawMessage, error) {
 	var stored []byte
 	err := dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error { return conn.QueryRow(ctx, listedResultSQL, string(id)).Scan(&stored) })

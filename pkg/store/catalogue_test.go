@@ -120,6 +120,7 @@ var withoutLease = map[string]string{
 	"acquire_runs_v3":           "as acquire_runs",
 	"claim_operations_v3":       "as claim_operations",
 	"take_doubts_v2":            "as take_doubts",
+	"hides_listed_results":      "reads whether any field is hidden",
 	"value_sources":             "reads run ids",
 	"open_submissions":          "reads which transactions have submitted a task",
 	"retry_task":                "operator; only a final run of a task without open operations",

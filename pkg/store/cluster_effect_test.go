@@ -324,3 +324,26 @@ func TestAuditObeysADataRuleThatItsCallerLacks(t *testing.T) {
 		t.Errorf("the value is in %v", tables)
 	}
 }
+
+func TestRepeatOfALostTaskIsMaskedIfAnyToolHidesAField(t *testing.T) {
+	t.Parallel()
+	for want, capabilities := range map[string]string{`{"result": [""]} true`: hidesCard, "false": `{"class":"none","max_request_ms":1}`} {
+		b := setup(t)
+		other := b.running()
+		other.plan("look", "crm", capabilities)
+		lost := effectWithIntent(other.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`))
+		lost.OperationID = "default/01900000-0000-7000-8000-000000000001/refund/1"
+		b.loseHistory()
+		b.applyEffect(lost)
+		b.releaseTool("")
+		repeat := b.refund("")
+		b.decideRepeats()
+		got := b.text(`SELECT concat_ws(' ', j.result, o.capabilities -> 'hidden', EXISTS (SELECT FROM leasehold.tasks_with_hidden_fields(ARRAY[r.task_id]))::text)
+		  FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id) JOIN leasehold.operation_journal j USING (operation_id)
+		  WHERE o.operation_id = $1 AND j.kind = 'cancel'`, string(repeat.ID))
+		if got != `{"ok": true} `+want {
+			t.Errorf("result, hidden fields and masking of the task: %s, want the listed result and %s", got, want)
+		}
+		b.requireHealthy()
+	}
+}

@@ -123,6 +123,7 @@ DECLARE
   v_at     timestamptz := clock_timestamp();
   v_holder record;
   v_later  text;
+  v_listed jsonb;
 BEGIN
   p_op := relax_repeat(p_op, v_at);
   IF NOT p_op.capabilities ? 'once_within_ms' THEN
@@ -154,14 +155,19 @@ BEGIN
     RETURN NULL;
   END IF;
 
+  v_listed := (SELECT h.lost_result FROM operation_intents h WHERE h.operation_id = v_holder.operation_id);
+  IF v_listed IS NOT NULL AND hides_listed_results() THEN
+    UPDATE tool_operations o SET capabilities = c.hiding
+    FROM with_rules(p_op.capabilities, '{"hidden": {"result": [""]}}', false) AS c(hiding)
+    WHERE o.operation_id = p.operation_id AND o.capabilities <> c.hiding;
+  END IF;
   UPDATE operation_intents i SET repeats = v_holder.operation_id WHERE i.operation_id = p.operation_id;
   UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = v_at
   WHERE o.operation_id = p.operation_id;
   -- The result is copied, so that a replay needs no other run.
   INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, result, evidence, created_at)
   VALUES (p.operation_id, p_op.revision + 1, 'cancel', 'prepared', 'cancelled',
-          coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h),
-                   (SELECT h.lost_result FROM operation_intents h WHERE h.operation_id = v_holder.operation_id), '{"$purged": true}'),
+          coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h), v_listed, '{"$purged": true}'),
           jsonb_strip_nulls(jsonb_build_object('repeats', v_holder.operation_id, 'changed_by', v_later,
             'request', compare_with(v_holder.operation_id, p_op.request_digest, p_op.request_body))), v_at);
   RETURN 'stopped';

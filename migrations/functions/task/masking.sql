@@ -62,6 +62,15 @@ BEGIN
   RETURN EXISTS (SELECT FROM all_operations o WHERE o.capabilities ? 'hidden') OR EXISTS (SELECT FROM agent_tasks t WHERE t.hidden_purged);
 END $$;
 
+-- hides_listed_results reports whether the result that an audit has listed for a lost task must be masked. That task
+-- may have copied a hidden value of any tool into it, and nothing is left to say which.
+CREATE OR REPLACE FUNCTION leasehold.hides_listed_results() RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM tool_rules t WHERE t.required ? 'hidden') OR any_hidden_values();
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.hides_listed_results TO leasehold_operator, leasehold_auditor;
+
 -- hidden_tasks decides for every view which of the tasks are masked whole: those whose own or ancestor's input is
 -- hidden, and those whose value_sources have an operation with hidden fields, or had one that is purged. The
 -- operations are read once for each family, from its top. p_tools is that of input_is_hidden.
