@@ -121,7 +121,18 @@ func (s *site) development() {
 	if effects := strings.Count(ledger, `"kind":"effect"`); err != nil || effects != 6 {
 		s.t.Errorf("%d effects, %v; want three for each of two orders", effects, err)
 	}
+	s.useOneImage()
 	s.follow(heading)
+}
+
+// useOneImage runs an order with the console's image in every role.
+func (s *site) useOneImage() {
+	image := s.node.find("leasehold-console")[0].Spec.Containers[0].Image
+	for _, role := range []string{"worker", "dispatcher", "reconciler"} {
+		s.run(fmt.Sprintf(`kubectl -n leasehold patch deployment leasehold-%[1]s -p 'spec: {template: {spec: {containers: [{name: %[1]s, image: %[2]q, args: [process, %[1]s]}]}}}'
+kubectl -n leasehold rollout status deployment leasehold-%[1]s --timeout 5m`, role, image))
+	}
+	s.run(`sed 's/order-1001/order-1003/' examples/plans/order.json | lh task create -f - --wait`)
 }
 
 func (s *site) install() {
