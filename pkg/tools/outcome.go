@@ -42,6 +42,7 @@ type Outcome struct {
 	// RetryAfter is the delay that the remote service requested, or zero.
 	RetryAfter time.Duration
 	// Detail is a one-line explanation for operators. It must not contain secrets.
+	// It may quote the remote service, so a data policy replaces it with OwnDetail.
 	Detail string
 	// Answer is the evidence to store, such as status, headers and a truncated body,
 	// as JSON or nil. HTTP adapters should set its "status" member, which helps decide
@@ -55,4 +56,8 @@ type Outcome struct {
 	// A workflow can read it after an operator's decision. It must not contain secrets, and is
 	// dropped if the tool has a [Guard].
 	ErrorText string
+	// OwnDetail is Detail in only the adapter's own words, such as "HTTP 503" or "timeout". It must
+	// not quote a request, a response or an error that may contain either. If it is empty, a data
+	// policy withholds the whole detail. Without a policy it is not used.
+	OwnDetail string
 }

@@ -41,9 +41,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	answer, sent, err := a.exchange(ctx, fmt.Sprintf("OPEN %s %s %s\n", req.OperationID, req.Digest, req.Body))
 	switch {
 	case err != nil && !sent:
-		return tools.Outcome{Kind: tools.NotSent, Detail: err.Error()}
+		return tools.Outcome{Kind: tools.NotSent, Detail: err.Error(), OwnDetail: "not sent"}
 	case err != nil: // the request may have arrived
-		return tools.Outcome{Kind: tools.Unknown, Detail: err.Error()}
+		return tools.Outcome{Kind: tools.Unknown, Detail: err.Error(), OwnDetail: "sent, but no response"}
 	}
 	word, rest, _ := strings.Cut(answer, " ")
 	switch word {
@@ -52,7 +52,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	case "BUSY":
 		return tools.Outcome{Kind: tools.InProgress, Detail: answer}
 	case "NO":
-		return tools.Outcome{Kind: tools.Rejected, Detail: answer}
+		return tools.Outcome{Kind: tools.Rejected, Detail: answer, OwnDetail: "refused"}
 	case "LATER": // the service guarantees that it did nothing
 		if seconds, err := strconv.ParseUint(rest, 10, 16); err == nil {
 			return tools.Outcome{Kind: tools.NotExecuted, RetryAfter: time.Duration(seconds) * time.Second, Detail: answer}

@@ -106,11 +106,12 @@ func callAdapter(
 			return
 		}
 		// The stack and the panic value go only to the log. The stack is for the adapter's author,
-		// and the value may hold a secret that must not reach the ledger.
+		// and the value may hold a secret that must not reach the ledger. A data policy withholds it.
 		log.ErrorContext(ctx, "adapter panicked",
 			"tool", tool.Name, "operation_id", req.OperationID, "run_id", req.RunID,
 			"panic", protect(tools.Outcome{Detail: fmt.Sprint(p)}).Detail, "stack", string(debug.Stack()))
-		outcome = tools.Outcome{Kind: tools.Unknown, Detail: "the adapter panicked; its process log has the stack"}
+		const detail = "the adapter panicked; its process log has the stack"
+		outcome = tools.Outcome{Kind: tools.Unknown, Detail: detail, OwnDetail: detail}
 	}()
 	return do(ctx, req)
 }

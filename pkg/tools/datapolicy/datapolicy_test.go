@@ -169,11 +169,12 @@ func TestGuardRedactsHiddenValuesFromOutcome(t *testing.T) {
 	}
 	o := keep(tools.Outcome{
 		Kind: tools.Succeeded, RemoteID: "ch_4000056655665556", Detail: "card 4000056655665556 charged, tok_secret",
-		Result: json.RawMessage(`{"token":"tok_secret","iban":"DE8937","card":4000056655665556,"n":12345678901234567890123,"note":"is tok_secret"}`),
-		Answer: json.RawMessage(`{"body":"{\"token\":\"tok_secret\"}"}`),
+		OwnDetail: "card 4000056655665556 charged, tok_secret",
+		Result:    json.RawMessage(`{"token":"tok_secret","iban":"DE8937","card":4000056655665556,"n":12345678901234567890123,"note":"is tok_secret"}`),
+		Answer:    json.RawMessage(`{"body":"{\"token\":\"tok_secret\"}"}`),
 	})
 	for _, secret := range []string{"4000056655665556", "tok_secret", "DE8937"} {
-		for _, kept := range []string{o.RemoteID, o.Detail, string(o.Result), string(o.Answer)} {
+		for _, kept := range []string{o.RemoteID, o.Detail, o.OwnDetail, string(o.Result), string(o.Answer)} {
 			if strings.Contains(kept, secret) && !strings.Contains(kept, "is tok_secret") {
 				t.Errorf("%s is in %s", secret, kept)
 			}

@@ -20,7 +20,7 @@ func TestGuardSendsAndMasksALongEncryptedNumberWithItsDigits(t *testing.T) {
 	if err != nil || string(req.Body) != `{"card":{"number":`+digits+`}}` {
 		t.Fatalf("got %s, %v", req.Body, err)
 	}
-	if kept := keep(tools.Outcome{Kind: tools.Unknown, Detail: "bad card " + digits}); strings.Contains(kept.Detail, digits) {
+	if kept := keep(tools.Outcome{Kind: tools.Unknown, Detail: "bad card " + digits, OwnDetail: "bad card " + digits}); strings.Contains(kept.Detail, digits) {
 		t.Errorf("the number is kept: %s", kept.Detail)
 	}
 }
@@ -29,13 +29,19 @@ func TestGuardKeepsAQuotedResponseOutOfTheDetail(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	guard := datapolicy.NewGuard(b.policy, keysOf(t, b.first))
-	for want, o := range map[string]tools.Outcome{
-		"the query failed: see ***":      {Detail: `the query failed: see {"token":"Z9Q7"}`},
-		"the tool reports an error: ***": {Detail: "the tool reports an error: token Z9Q7", ErrorText: "token\nZ9Q7"},
-		"not sent: connection refused":   {Detail: "not sent: connection refused"},
+	const withheld = "withheld by the data policy"
+	for name, tc := range map[string]struct {
+		outcome tools.Outcome
+		want    string
+	}{
+		"document":   {tools.Outcome{Detail: `the query failed: see {"token":"Z9Q7"}`}, withheld},
+		"error text": {tools.Outcome{Detail: "the tool reports an error: token Z9Q7", ErrorText: "token\nZ9Q7"}, withheld},
+		"prose":      {tools.Outcome{Detail: "token Z9Q7 has expired"}, withheld},
+		"own words":  {tools.Outcome{Detail: "Z9Q7", OwnDetail: "not sent: no ${key}"}, "not sent: no ${key}"},
+		"no detail":  {tools.Outcome{}, ""},
 	} {
-		if got := guard.Keep(operation, o).Detail; got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if got := guard.Keep(operation, tc.outcome).Detail; got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -22,6 +21,9 @@ type guard struct {
 
 // maskedValue replaces a value that was permanently removed.
 const maskedValue = `{"$masked":"mask"}`
+
+// withheldDetail replaces a detail whose adapter did not say which words are its own.
+const withheldDetail = "withheld by the data policy"
 
 // Open implements tools.Guard. It decrypts only the fields that the policy encrypts. Otherwise a
 // run could copy another's secret into a field that the tool publishes. A plain value in an
@@ -90,21 +92,14 @@ func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o t
 	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
 	o.Answer = known.all.document(o.Answer)
-	o.Detail = withoutQuotation(known.all.text(o.Detail), o.ErrorText != "")
+	// The detail is logged, and no rule can find its field in a quotation.
+	o.OwnDetail = known.all.text(o.OwnDetail)
+	if o.OwnDetail == "" && o.Detail != "" {
+		o.OwnDetail = withheldDetail
+	}
+	o.Detail = o.OwnDetail
 	o.RemoteID = known.hidden.text(o.RemoteID)
 	return o
-}
-
-// withoutQuotation ends a detail where it quotes a document or the service's error text. No rule
-// can find its field there, and the detail is logged.
-func withoutQuotation(detail string, hasErrorText bool) string {
-	if reason, _, found := strings.Cut(detail, ": "); found && hasErrorText {
-		detail = reason + ": " + scrubbed
-	}
-	if before, _, found := strings.Cut(detail, "{"); found {
-		return before + scrubbed
-	}
-	return detail
 }
 
 // apply applies rules to doc and adds the hidden values to known. If a rule cannot be applied, the

@@ -16,7 +16,7 @@ const kept = 4 << 10 // bytes of the output in the evidence
 // judge classifies the result of an execution.
 func (a *adapter) judge(ctx context.Context, req tools.Request, mode string, x execution) tools.Outcome {
 	if x.unstarted != nil {
-		return tools.Outcome{Kind: tools.NotSent, Detail: a.known.Line("not started: " + x.unstarted.Error())}
+		return a.redact(verdict.Failure(tools.NotSent, "not started", x.unstarted))
 	}
 	body := verdict.Complete(bytes.TrimSpace(x.stdout.bytes))
 	d := verdict.Decision{Kind: meaning(mode, x.code), Reason: x.state}
@@ -40,8 +40,14 @@ func (a *adapter) judge(ctx context.Context, req tools.Request, mode string, x e
 	if !x.stdout.more {
 		o.Result = a.known.JSON(o.Result)
 	}
-	o.RemoteID, o.Detail = a.known.Text(o.RemoteID), a.known.Line(o.Detail)
 	o.RetryAfter, o.Answer = delay(o.Kind, raw), a.evidence(x, omitStdout)
+	return a.redact(o)
+}
+
+func (a *adapter) redact(o tools.Outcome) tools.Outcome {
+	o.Detail = a.known.Line(o.Detail)
+	o.OwnDetail = a.known.Line(o.OwnDetail)
+	o.RemoteID = a.known.Text(o.RemoteID)
 	return o
 }
 

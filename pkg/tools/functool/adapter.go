@@ -123,5 +123,6 @@ func failure(kind tools.Kind, err error) tools.Outcome {
 	if kind == tools.Rejected {
 		out.Detail, out.Result = "the request was rejected", body
 	}
+	out.OwnDetail = out.Detail
 	return out
 }

@@ -101,16 +101,16 @@ func (a *adapter) ask(
 ) tools.Outcome {
 	v, err := a.values(req)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}
+		return verdict.Failure(tools.Unknown, "not queried", err)
 	}
 	hreq, err := e.build(v, a.known, a.queryMarks(v))
 	if err != nil {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
+		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))
 	}
 	trace(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()})
+		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))
 	}
 	o := e.judgeQuery(x, v, http)
 	o.Answer = a.answer(hreq, x)
@@ -126,7 +126,7 @@ func trace(hreq sendonce.Request, req tools.Request) {
 
 // unsendable returns the outcome of a request that could not be built.
 func unsendable(err error, attempt int) tools.Outcome {
-	o := tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + err.Error()}
+	o := verdict.Failure(tools.NotSent, "not sent", err)
 	// Reject a request that can never be sent, because retrying would block its run for ever. Do so
 	// only on the first attempt: later, a rejection would also cover earlier attempts, whose
 	// outcome is not known here.
@@ -139,6 +139,7 @@ func unsendable(err error, attempt int) tools.Outcome {
 
 func (a *adapter) redact(o tools.Outcome) tools.Outcome {
 	o.Detail = a.known.Line(o.Detail)
+	o.OwnDetail = a.known.Line(o.OwnDetail)
 	o.RemoteID = a.known.Text(o.RemoteID)
 	return o
 }
@@ -183,13 +184,13 @@ func unanswered(x response) (tools.Outcome, bool) {
 	case x.Err == nil:
 		return tools.Outcome{}, false
 	case !x.Sent:
-		return tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + x.Err.Error()}, true
+		return verdict.Failure(tools.NotSent, "not sent", x.Err), true
 	case x.Unprocessed:
-		return tools.Outcome{Kind: tools.NotExecuted, Detail: "refused before processing: " + x.Err.Error()}, true
+		return verdict.Failure(tools.NotExecuted, "refused before processing", x.Err), true
 	case x.Status > 0:
-		return tools.Outcome{Kind: tools.Unknown, Detail: fmt.Sprintf("HTTP %d, but the response is incomplete: %s", x.Status, x.Err)}, true
+		return verdict.Failure(tools.Unknown, fmt.Sprintf("HTTP %d, but the response is incomplete", x.Status), x.Err), true
 	}
-	return tools.Outcome{Kind: tools.Unknown, Detail: "sent, but no response: " + x.Err.Error()}, true
+	return verdict.Failure(tools.Unknown, "sent, but no response", x.Err), true
 }
 
 // showsEffect reports whether a query response with this status can contain the effect.

@@ -16,9 +16,7 @@ func (e endpoint) judge(x response, v values, byStatus func(int) (tools.Kind, st
 	if kind == tools.Succeeded && document(x) == nil && (e.readsBodies() || x.Undelimited && !x.Oversized && isJSON(x.Header)) {
 		// A gateway's page with status 200 is not the remote's confirmation.
 		fallback = verdict.Unknown("the response is not readable as JSON, which its rules need")
-		if _, err := x.payload.Bytes(); err != nil {
-			fallback.Reason += ": " + err.Error()
-		}
+		_, fallback.Cause = x.payload.Bytes()
 	}
 	body := x.payload
 	var rules []verdict.Rule

@@ -78,7 +78,7 @@ func (f *fieldReader) members() map[string]json.RawMessage {
 	f.note(err)
 	var members map[string]json.RawMessage
 	if len(value) > 0 && value[0] == '{' && json.Unmarshal(value, &members) != nil {
-		f.note(errors.New("the JSON is malformed")) // the parser's error can quote the response
+		f.note(verdict.OwnError("the JSON is malformed")) // the parser's error can quote the response
 	}
 	return members
 }

@@ -92,7 +92,7 @@ func (o owner) find(x response, body verdict.Body, v values, search verdict.Sear
 	for _, entry := range entries {
 		ok, err := o.holds(x.Header, entry, v)
 		if err != nil {
-			return body, verdict.Unknown("query.owner cannot be evaluated: " + err.Error())
+			return body, verdict.Unevaluated("query.owner", err)
 		}
 		if ok {
 			mine = append(mine, entry)

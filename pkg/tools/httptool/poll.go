@@ -3,7 +3,6 @@ package httptool
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -105,8 +105,8 @@ func (c *checker) poll(cfg *Config, call endpoint, identity []string) *poll {
 }
 
 var (
-	errNoAddress = errors.New("no response has given a URL to query")
-	errElsewhere = errors.New("it names another host, which poll.hosts does not allow")
+	errNoAddress = verdict.OwnError("no response has given a URL to query")
+	errElsewhere = verdict.OwnError("it names another host, which poll.hosts does not allow")
 )
 
 // remember sets o.RemoteID, which the ledger stores, to the poll URL of an in-progress response.
@@ -124,7 +124,7 @@ func (p *poll) remember(o *tools.Outcome, base *url.URL, h http.Header) {
 			_, err = p.admit(u)
 		}
 		if err != nil {
-			o.Detail += "; " + name + " is not used: " + err.Error()
+			verdict.Append(o, "; "+name+" is not used", err)
 			return
 		}
 		u.Fragment = ""
@@ -163,9 +163,9 @@ func (p *poll) resource(v values) string {
 func (p *poll) admit(u *url.URL) (home bool, err error) {
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
-		return false, errors.New("it is not an HTTP URL")
+		return false, verdict.OwnError("it is not an HTTP URL")
 	case u.User != nil:
-		return false, errors.New("it holds a password")
+		return false, verdict.OwnError("it holds a password")
 	case len(u.String()) > maxURLLength:
 		return false, fmt.Errorf("it is longer than %d bytes", maxURLLength)
 	case origin(u) == origin(&p.home):
@@ -223,7 +223,7 @@ func (p *poll) request(req tools.Request, v values, known *secret.Redactor, mark
 // caller can fall back to the query.
 func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
 	notAsked := func(err error) (tools.Outcome, bool) {
-		return a.redact(tools.Outcome{Kind: tools.Unknown, Detail: "not queried: " + err.Error()}), false
+		return a.redact(verdict.Failure(tools.Unknown, "not queried", err)), false
 	}
 	v, err := a.values(req)
 	if err != nil {
@@ -259,7 +259,7 @@ func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome
 		if a.caps.Class != tools.ClassIdempotencyKey && !a.caps.ReadOnly && req.Attempt > 1 {
 			// Without a key each attempt starts its own job, and another may have succeeded.
 			o.Kind, o.Result, said = tools.Unknown, nil, false
-			o.Detail += "; which says nothing about an earlier attempt"
+			verdict.Append(&o, "; which says nothing about an earlier attempt", nil)
 		}
 	case tools.Succeeded, tools.KeyConflict:
 	case tools.NotSent, tools.NotExecuted, tools.Absent, tools.Unknown:

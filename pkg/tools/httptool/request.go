@@ -14,11 +14,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
 // errUnfit reports that no attempt can send the operation's request with this configuration.
-var errUnfit = errors.New("the request does not match the tool's configuration")
+var errUnfit = verdict.OwnError("the request does not match the tool's configuration")
 
 func unfit(what string, err error) error { return fmt.Errorf("%w: %s: %w", errUnfit, what, err) }
 

@@ -154,6 +154,9 @@ func yamlf(format string, args ...any) string {
 
 func mustBe(t *testing.T, o tools.Outcome, want tools.Kind) {
 	t.Helper()
+	if o.OwnDetail == "" {
+		t.Errorf("a data policy would withhold all of %q", o.Detail)
+	}
 	if o.Kind != want {
 		t.Fatalf("outcome %s (%s), want %s", o.Kind, o.Detail, want)
 	}

@@ -57,7 +57,7 @@ func (a *adapter) Close() error {
 func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := a.arguments(req)
 	if err != nil {
-		o := tools.Outcome{Kind: tools.NotSent, Detail: "not sent: " + err.Error()}
+		o := verdict.Failure(tools.NotSent, "not sent", err)
 		if req.Attempt <= 1 {
 			// Reject a request that can never be sent, because retrying would block its run for
 			// ever.
@@ -75,7 +75,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := fill(a.cfg.Query.Arguments, req)
 	if err != nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: a.server.known.Line("not queried: " + err.Error())}
+		o := verdict.Failure(tools.Unknown, "not queried", err)
+		o.Detail = a.server.known.Line(o.Detail)
+		return o
 	}
 	x := a.exchange(ctx, a.cfg.Query.Tool, args, req)
 	return a.finish(x, a.judgeQuery(x), false)
@@ -85,7 +87,7 @@ func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 func (a *adapter) arguments(req tools.Request) (any, error) {
 	members := map[string]json.RawMessage{}
 	if err := json.Unmarshal(req.Body, &members); err != nil || members == nil {
-		return nil, errors.New("the request is not a JSON object, which MCP requires")
+		return nil, verdict.OwnError("the request is not a JSON object, which MCP requires")
 	}
 	for _, add := range []struct{ name, value string }{
 		{a.cfg.OperationID, string(req.OperationID)}, {a.cfg.RunID, req.RunID.String()},

@@ -2,7 +2,9 @@ package mcptool
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +22,7 @@ func (a *adapter) judgeCall(x exchange, attempt int) tools.Outcome {
 	}
 	switch {
 	case x.result.NeedsInput():
-		return tools.Outcome{Kind: tools.Unknown, Detail: "the server asks for more input, which is not supported"}
+		return verdict.Plain(tools.Unknown, "the server asks for more input, which is not supported")
 	case x.result.IsError:
 		return a.judgeError(x.result, x.readOnly)
 	}
@@ -54,8 +56,8 @@ func (a *adapter) applyErrorRules(selected func(ErrorRule) bool, message string,
 	}
 	body := verdict.Complete(doc)
 	d := verdict.Decide(body, rules, fallback)
-	d.Reason += ": " + message
 	o := d.Outcome(body, verdict.Fields{})
+	verdict.Append(&o, "", errors.New(message))
 	if o.Kind == tools.Unknown {
 		o.ErrorText = message
 	}
@@ -71,13 +73,13 @@ func (a *adapter) confirmed(doc json.RawMessage) tools.Outcome {
 func (a querier) judgeQuery(x exchange) tools.Outcome {
 	switch {
 	case x.err != nil:
-		return tools.Outcome{Kind: tools.Unknown, Detail: "no response to the query: " + x.err.Error()}
+		return verdict.Failure(tools.Unknown, "no response to the query", x.err)
 	case x.result.NeedsInput() || x.result.IsError:
-		return tools.Outcome{Kind: tools.Unknown, Detail: "the query failed: " + text(x.result)}
+		return verdict.Failure(tools.Unknown, "the query failed", errors.New(text(x.result)))
 	}
 	q := a.cfg.Query
 	if q.Found == "" && structured(x.result) == nil {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "the query's result is not JSON, and its text may say that nothing was found"}
+		return verdict.Plain(tools.Unknown, "the query's result is not JSON, and its text may say that nothing was found")
 	}
 	search := verdict.Search{Found: q.Found, More: q.More, MissingIsAbsent: q.MissingIsAbsent}
 	doc, miss := search.Find(verdict.Complete(document(x.result)))
@@ -182,6 +184,11 @@ func (a *adapter) finish(x exchange, o tools.Outcome, brief bool) tools.Outcome 
 	}
 	o.RetryAfter = x.after
 	o.Answer, _ = json.Marshal(e) // plain values always encode
+	if x.status >= http.StatusMultipleChoices {
+		// Detail has the status from the SDK's error, which is a quotation.
+		o.OwnDetail += fmt.Sprintf(" (HTTP %d)", x.status)
+	}
+	o.OwnDetail = known.Line(o.OwnDetail)
 	o.Detail, o.RemoteID = known.Line(o.Detail), known.Text(o.RemoteID)
 	o.Result, o.ErrorText = known.JSON(o.Result), known.Text(o.ErrorText)
 	return o

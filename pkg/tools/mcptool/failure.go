@@ -18,7 +18,7 @@ import (
 // judgeFailure classifies a call that returned no result.
 func (a *adapter) judgeFailure(x exchange, attempt int) tools.Outcome {
 	if _, ok := errors.AsType[notOffered](x.err); ok {
-		o := tools.Outcome{Kind: tools.Rejected, Detail: "not sent: " + x.err.Error()}
+		o := verdict.Plain(tools.Rejected, "not sent: "+x.err.Error()) // it names only the tool
 		o.Result, _ = json.Marshal(map[string]string{"error": o.Detail}) // strings always encode
 		return o
 	}
@@ -36,7 +36,7 @@ func (a *adapter) judgeFailure(x exchange, attempt int) tools.Outcome {
 	case refusal != nil:
 		return a.judgeProtocolError(x, refusal, attempt)
 	}
-	return tools.Outcome{Kind: d.Kind, Detail: d.Reason + ": " + x.err.Error()}
+	return verdict.Failure(d.Kind, d.Reason, x.err)
 }
 
 // notExecuted is the decision for a refusal by HTTP status. A filtering proxy can

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/retryafter"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -76,7 +76,7 @@ func refusesCaller(status int) bool {
 	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
 }
 
-var errTooLong = errors.New("the response exceeds max_answer")
+var errTooLong = verdict.OwnError("the response exceeds max_answer")
 
 // RoundTrip implements http.RoundTripper.
 func (r *remote) RoundTrip(req *http.Request) (*http.Response, error) {

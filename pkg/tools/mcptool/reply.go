@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // reply records the response to a request as the server sent it. The SDK's decoded
@@ -34,7 +35,7 @@ func (r *reply) record(p []byte) {
 	r.wire = append(r.wire, p...)
 }
 
-var errNoResult = errors.New("the result has neither content nor structuredContent")
+var errNoResult = verdict.OwnError("the result has neither content nor structuredContent")
 
 // rawObject has the members of a JSON object. Unlike a struct, it matches names exactly, as the SDK does.
 type rawObject map[string]json.RawMessage
@@ -54,7 +55,7 @@ func (r *reply) result() (rawObject, error) {
 		var result rawObject
 		_ = json.Unmarshal(response.Result, &result) // anything but an object has no members
 		if !jsontext.Value(raw).IsValid(jsontext.AllowInvalidUTF8(true)) {
-			return result, errors.New("the response is malformed or has a duplicate key")
+			return result, verdict.OwnError("the response is malformed or has a duplicate key")
 		}
 		return result, nil
 	}

@@ -3,7 +3,6 @@ package mcptool
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -93,7 +93,7 @@ type session struct {
 	firstTenant  atomic.Pointer[string]
 }
 
-var errClosed = errors.New("the tool was closed")
+var errClosed = verdict.OwnError("the tool was closed")
 
 // get returns the live session or opens one. A session is opened only before a call, never during
 // one.

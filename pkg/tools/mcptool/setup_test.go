@@ -264,6 +264,9 @@ func request() tools.Request {
 
 func expect(t *testing.T, o tools.Outcome, want tools.Kind) {
 	t.Helper()
+	if o.OwnDetail == "" {
+		t.Errorf("a data policy would withhold all of %q", o.Detail)
+	}
 	if o.Kind != want {
 		t.Errorf("%s (%s), want %s", o.Kind, o.Detail, want)
 	}

@@ -2,13 +2,13 @@ package mcptool
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 func placeholder() *regexp.Regexp { return regexp.MustCompile(`\$\{([^}]*)\}`) }
@@ -22,7 +22,7 @@ func checkPlaceholders(v any) error {
 		case "operation_id", "run_id", "remote_id":
 			return json.RawMessage(`""`), nil
 		}
-		return nil, errors.New("is not one of ${operation_id}, ${run_id}, ${remote_id}, ${request/...}")
+		return nil, verdict.OwnError("is not one of ${operation_id}, ${run_id}, ${remote_id}, ${request/...}")
 	})
 	return err
 }
@@ -40,7 +40,7 @@ func fill(args map[string]any, req tools.Request) (any, error) {
 			"operation_id": string(req.OperationID), "run_id": req.RunID.String(), "remote_id": req.RemoteID,
 		}[expr]
 		if value == "" {
-			return nil, errors.New("the remote ID is not known yet")
+			return nil, verdict.OwnError("the remote ID is not known yet")
 		}
 		return json.Marshal(value)
 	})

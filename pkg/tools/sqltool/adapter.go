@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // adapter is one tool: one statement in one database.
@@ -54,7 +55,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	if o.Kind == tools.Rejected && req.Attempt > 1 && a.recordMayBeDeleted(req) {
 		// The violated constraint may be due to an earlier attempt's own row.
 		o.Kind, o.Result = tools.Unknown, nil
-		o.Detail += "; the record of an earlier attempt may have been deleted"
+		verdict.Append(&o, "; the record of an earlier attempt may have been deleted", nil)
 	}
 	if !commit {
 		return o
@@ -88,10 +89,10 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.outcome(tools.Unknown, "the record could not be read", err)
 	}
 	if absent && a.recordMayBeDeleted(req) {
-		return tools.Outcome{Kind: tools.Unknown, Detail: "no effect record exists, but it may have been deleted after its retention"}
+		return verdict.Plain(tools.Unknown, "no effect record exists, but it may have been deleted after its retention")
 	}
 	if absent {
-		return tools.Outcome{Kind: tools.Absent, Detail: "no effect record exists, and no transaction is writing one"}
+		return verdict.Plain(tools.Absent, "no effect record exists, and no transaction is writing one")
 	}
 	return a.find(limited, tx, req)
 }
@@ -123,7 +124,7 @@ func (a *adapter) find(ctx context.Context, tx *transaction, req tools.Request) 
 		return a.outcome(tools.Unknown, "the record could not be read", err)
 	}
 	if digest != req.Digest {
-		return tools.Outcome{Kind: tools.KeyConflict, Detail: "the record is of a request with digest " + digest}
+		return verdict.Plain(tools.KeyConflict, "the record is of a request with digest "+digest)
 	}
 	return a.succeeded("the effect record exists", result)
 }

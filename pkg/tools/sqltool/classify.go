@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/internal/dbconn"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
@@ -49,14 +50,16 @@ func (a *adapter) succeeded(detail string, result []byte) tools.Outcome {
 
 // outcome returns an outcome of the given kind with err as its evidence.
 func (a *adapter) outcome(kind tools.Kind, what string, err error) tools.Outcome {
+	o := verdict.Failure(kind, what, err)
 	evidence := map[string]string{"stage": what, "error": a.known.Text(err.Error())}
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		evidence["sqlstate"], evidence["constraint"] = pg.Code, pg.ConstraintName
+		o.OwnDetail = what + ": SQLSTATE " + pg.Code
 	}
-	answer, _ := json.Marshal(evidence) // strings always encode
-	return tools.Outcome{
-		Kind:   kind,
-		Detail: strings.Join(strings.Fields(what+": "+evidence["error"]), " "),
-		Answer: answer,
+	if _, ok := errors.AsType[*pgconn.ConnectError](err); ok || errors.Is(err, errStandby) {
+		o.OwnDetail = what + ": " + dbconn.Describe(err)
 	}
+	o.Detail = strings.Join(strings.Fields(what+": "+evidence["error"]), " ")
+	o.Answer, _ = json.Marshal(evidence) // strings always encode
+	return o
 }

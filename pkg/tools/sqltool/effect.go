@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // effect runs the transaction up to COMMIT. Until then, any failure proves that there was no
@@ -33,7 +34,7 @@ func (a *adapter) effect(ctx context.Context, tx *transaction, req tools.Request
 	if tx.Conn().PgConn().TxStatus() == 'I' {
 		// The connection was lost, or the statement ended the transaction despite inspect. A query
 		// of the record will decide.
-		return a.outcome(tools.Unknown, "the statement ended its own transaction", cmp.Or(err, errEnded)), false
+		return a.outcome(tools.Unknown, "the statement ended its own transaction", cmp.Or[error](err, errEnded)), false
 	}
 	if err != nil {
 		return a.refused(err), false
@@ -52,9 +53,9 @@ func (a *adapter) effect(ctx context.Context, tx *transaction, req tools.Request
 }
 
 var (
-	errNoRow = errors.New("the statement returned or affected no row")
-	errEnded = errors.New("no transaction is open")
-	errShape = errors.New("the statement must return nothing, or at most one row of one json or jsonb column")
+	errNoRow = verdict.OwnError("the statement returned or affected no row")
+	errEnded = verdict.OwnError("no transaction is open")
+	errShape = verdict.OwnError("the statement must return nothing, or at most one row of one json or jsonb column")
 )
 
 // traced appends the traceparent to statement as a sqlcommenter comment, as OpenTelemetry does. It

@@ -2,7 +2,6 @@ package sqltool
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // begin returns options that set the timeouts in each transaction. A pooler in transaction mode
@@ -43,7 +43,7 @@ func (a *adapter) open(ctx context.Context) (*transaction, error) {
 	return &transaction{tx, conn}, nil
 }
 
-var errNotReplicated = errors.New("the wait for the synchronous standby was interrupted: the commit may not be replicated")
+var errNotReplicated = verdict.OwnError("the wait for the synchronous standby was interrupted: the commit may not be replicated")
 
 // commit commits the transaction. After an error, its outcome is unknown.
 func (t *transaction) commit(ctx context.Context) error {

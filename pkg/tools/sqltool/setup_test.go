@@ -152,6 +152,9 @@ func request(body string) tools.Request {
 
 func mustBe(t *testing.T, o tools.Outcome, want tools.Kind) {
 	t.Helper()
+	if o.OwnDetail == "" {
+		t.Errorf("a data policy would withhold all of %q", o.Detail)
+	}
 	if o.Kind != want {
 		t.Fatalf("outcome %s (%s; %s), want %s", o.Kind, o.Detail, o.Answer, want)
 	}

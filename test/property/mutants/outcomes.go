@@ -6,7 +6,7 @@ func outcomes() []mutant {
 	return []mutant{
 		{
 			"send: timeout", "a request that timed out is recorded as rejected",
-			[]edit{{file: "pkg/tools/httptool/adapter.go", old: `Unknown, Detail: "sent,`, new: `Rejected, Detail: "sent,`}},
+			[]edit{{file: "pkg/tools/httptool/adapter.go", old: `Unknown, "sent,`, new: `Rejected, "sent,`}},
 			test{"./pkg/tools/httptool", "TestMissingResponseIsUnknown"},
 		},
 		{

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
@@ -134,7 +135,7 @@ func (c *Client) prepare(ctx context.Context, req sendonce.Request) (*sendonce.C
 	}
 	value, err := c.auth.header(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("no credentials: %w", err)
+		return nil, fmt.Errorf("%w: %w", verdict.OwnError("no credentials"), err)
 	}
 	req.Header.Set("Authorization", value)
 	return client, nil

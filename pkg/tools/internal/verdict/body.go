@@ -15,7 +15,7 @@ const DefaultMaxAnswer = 4 << 20
 
 // ErrNotJSON reports a complete body that is empty or in another format, such as
 // an HTML error page. Malformed JSON is a different error.
-var ErrNotJSON = errors.New("the response is not JSON")
+var ErrNotJSON = OwnError("the response is not JSON")
 
 // Body is the payload of a response. Its methods distinguish a missing value from
 // one that cannot be read.
@@ -30,7 +30,7 @@ func Complete(data []byte) Body { return Body{data: bytes.TrimPrefix(data, []byt
 
 // Oversized returns a body that exceeded limit bytes.
 func Oversized(limit int) Body {
-	return Body{limit: limit, err: fmt.Errorf("the response exceeds max_answer (%d bytes)", limit)}
+	return Body{limit: limit, err: OwnError(fmt.Sprintf("the response exceeds max_answer (%d bytes)", limit))}
 }
 
 // Unreadable returns a body that could not be decoded.
@@ -61,7 +61,7 @@ func (b Body) lookup(pointer string) (json.RawMessage, error) {
 		return nil, ErrNotJSON
 	}
 	// The parser's error can quote the response, which a data policy may hide.
-	return nil, errors.New("the JSON is malformed, nested too deeply or has a duplicate key")
+	return nil, OwnError("the JSON is malformed, nested too deeply or has a duplicate key")
 }
 
 // Text returns the string, number or boolean at a JSON Pointer, or "".

@@ -27,12 +27,20 @@ func When(name string, c Condition, kind tools.Kind) Rule {
 
 // Decision is what a response proves, and why.
 type Decision struct {
-	Kind   tools.Kind
+	Kind tools.Kind
+	// Reason has only the adapter's own words, because a data policy keeps it.
 	Reason string
+	// Cause, if any, follows Reason in the detail. It may quote the service.
+	Cause error
 }
 
 // Unknown is the decision for a response that proves nothing.
-func Unknown(reason string) Decision { return Decision{tools.Unknown, reason} }
+func Unknown(reason string) Decision { return Decision{Kind: tools.Unknown, Reason: reason} }
+
+// Unevaluated is the decision for a response to which the named rule could not be applied.
+func Unevaluated(rule string, cause error) Decision {
+	return Decision{Kind: tools.Unknown, Reason: rule + " cannot be evaluated", Cause: cause}
+}
 
 func (d Decision) final() bool { return d.Kind == tools.Succeeded || d.Kind == tools.Rejected }
 
@@ -54,14 +62,14 @@ func Decide(b Body, rules []Rule, fallback Decision) Decision {
 				skipped, cause = r.Name, err
 			}
 		} else if kind != "" {
-			d = Decision{kind, r.Name + " says " + string(kind)}
+			d = Decision{Kind: kind, Reason: r.Name + " says " + string(kind)}
 			break
 		}
 	}
 	if cause == nil || d.Kind == tools.InProgress || errors.Is(cause, ErrNotJSON) && !d.final() {
 		return d
 	}
-	return Unknown(skipped + " cannot be evaluated: " + cause.Error())
+	return Unevaluated(skipped, cause)
 }
 
 // Fields holds the JSON Pointers to a response's remote id ("" for none) and
@@ -71,7 +79,8 @@ type Fields struct{ RemoteID, Result string }
 // Outcome completes a decision with the remote id and, if it is final, the result.
 // An oversized result becomes {"limit":N,"oversized":true}, and the detail says so.
 func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
-	o := tools.Outcome{Kind: d.Kind, Detail: d.Reason}
+	o := tools.Outcome{Kind: d.Kind}
+	Append(&o, d.Reason, d.Cause)
 	if f.RemoteID != "" {
 		o.RemoteID, _ = b.Text(f.RemoteID) // optional: no verdict depends on it
 	}
@@ -79,14 +88,15 @@ func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
 	case !d.final():
 	case b.limit > 0:
 		o.Result = protocol.OversizedResult(b.limit)
-		o.Detail += "; result dropped: " + b.err.Error()
+		Append(&o, "; result dropped", b.err)
 	case f.Result == "":
 		o.Result = b.data
 	default:
 		var err error
 		// A missing value is null for the workflow. An unreadable one must not be.
 		if o.Result, err = b.Lookup(f.Result); err != nil && d.Kind == tools.Succeeded {
-			o.Kind, o.Detail = tools.Unknown, d.Reason+", but result cannot be read: "+err.Error()
+			o.Kind = tools.Unknown
+			Append(&o, ", but result cannot be read", err)
 		}
 	}
 	return o

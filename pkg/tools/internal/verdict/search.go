@@ -28,7 +28,7 @@ func (s Search) Find(b Body) (json.RawMessage, Decision) {
 	value, err := b.lookup(s.Found)
 	switch {
 	case err != nil:
-		return nil, Unknown("query.found cannot be evaluated: " + err.Error())
+		return nil, Unevaluated("query.found", err)
 	case !Empty(value):
 		return value, Decision{}
 	case s.MissingIsAbsent:
@@ -53,7 +53,7 @@ func (s Search) Absent(b Body, n int, reason string) Decision {
 	if err := s.CheckComplete(b, n); err != nil {
 		return Unknown(reason + ", but " + err.Error())
 	}
-	return Decision{tools.Absent, reason}
+	return Decision{Kind: tools.Absent, Reason: reason}
 }
 
 // CheckComplete returns an error if an object around the n listed entries reports

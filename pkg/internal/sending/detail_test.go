@@ -1,0 +1,21 @@
+package sending
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+)
+
+func TestDataPolicyKeepsPanicValueOutOfTheLog(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	tool := toolOf(adapter{call: func(context.Context, tools.Request) tools.Outcome { panic("Ann is overdrawn") }})
+	tool.Guard = datapolicy.NewGuard(&datapolicy.Policy{}, nil)
+	v := Call(t.Context(), jsonLog(&log), tool, tools.Request{OperationID: "acme/01900000-0000-7000-8000-000000000001/charge/1", Body: []byte(`{}`)}, distantDeadline())
+	if strings.Contains(log.String(), "overdrawn") || !strings.Contains(v.Detail, "the adapter panicked") {
+		t.Errorf("detail %q, log %s", v.Detail, log.String())
+	}
+}

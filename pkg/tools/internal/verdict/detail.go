@@ -1,0 +1,77 @@
+package verdict
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// OwnError is an error whose text quotes no request, response or user code. A data policy keeps it.
+type OwnError string
+
+func (e OwnError) Error() string { return string(e) }
+
+// Plain returns an outcome whose detail has only the adapter's own words.
+func Plain(kind tools.Kind, reason string) tools.Outcome {
+	return tools.Outcome{Kind: kind, Detail: reason, OwnDetail: reason}
+}
+
+// Failure returns an outcome whose detail is the adapter's own reason, and then a quotation of cause.
+func Failure(kind tools.Kind, reason string, cause error) tools.Outcome {
+	o := tools.Outcome{Kind: kind}
+	Append(&o, reason, cause)
+	return o
+}
+
+// Append adds the adapter's own words to o's detail, and then quotes cause unless it is nil.
+func Append(o *tools.Outcome, words string, cause error) {
+	o.Detail += words
+	o.OwnDetail += words
+	if cause != nil {
+		o.Detail += ": " + cause.Error()
+		o.OwnDetail += ": " + ownWords(cause)
+	}
+}
+
+// ownWords describes err by its type. Even a transport error can quote the service, as that for a
+// malformed status line does.
+func ownWords(err error) string {
+	var parts []string
+	if own, ok := errors.AsType[OwnError](err); ok {
+		parts = append(parts, string(own))
+	}
+	if cause := systemCause(err); cause != "" {
+		parts = append(parts, cause)
+	}
+	return cmp.Or(strings.Join(parts, ": "), "***")
+}
+
+// systemCause names a failure of the network or the operating system, or returns "".
+func systemCause(err error) string {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno.Error()
+	}
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return "the host name cannot be resolved"
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return "the server's certificate cannot be verified"
+	}
+	network, ok := errors.AsType[net.Error](err)
+	switch {
+	case ok && network.Timeout(), errors.Is(err, context.DeadlineExceeded):
+		return "timeout"
+	case errors.Is(err, context.Canceled):
+		return "cancelled"
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return "the response ended early"
+	}
+	return ""
+}
