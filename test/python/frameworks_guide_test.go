@@ -26,18 +26,20 @@ func TestFrameworkGuide(t *testing.T) {
 	})
 	t.Run("example", func(t *testing.T) {
 		t.Parallel()
-		// The pinned environment replaces the first block, and a free port replaces the model's.
+		// pip installs the pinned versions, and a free port replaces the model's.
 		const setUp = `unset PYTHONDONTWRITEBYTECODE $(compgen -e LEASEHOLD_)
-export PATH=$VENV/bin:$PROGRAMS:$PATH PYTHONPATH=$LEASEHOLD/clients/python/src PYTHONPYCACHEPREFIX=$LEASEHOLD/bin/pycache
-echo 'from frameworks import offline; offline.enforce()' >sitecustomize.py
-PYTHONPATH+=:$PWD:$LEASEHOLD/test/python/testdata
+export PATH=$PROGRAMS:$PATH PIP_COMPILE=false PIP_CONSTRAINT=$LEASEHOLD/test/python/testdata/frameworks/requirements/all.txt
+`
+		const afterInstall = `echo 'from frameworks import offline; offline.enforce()' >sitecustomize.py
+export PYTHONPATH=$PWD:$LEASEHOLD/test/python/testdata PYTHONPYCACHEPREFIX=$PWD/pycache
 trap 'kill $(jobs -p); wait' EXIT
 `
-		commands := strings.Join(doctest.Blocks(guide, "sh")[1:], "\n")
+		blocks := doctest.Blocks(guide, "sh")
+		commands := blocks[0] + afterInstall + strings.Join(blocks[1:], "\n")
 		commands = strings.Replace(commands, "python3 model.py 8099", `sed -i "s/8099/$PORT/" leasehold.yaml; python3 model.py $PORT`, 1)
 		_, port, _ := net.SplitHostPort((&site{t: t}).reserveAddress())
 		clients.Installation{Dir: t.TempDir()}.Start(t, setUp+commands+"\n"+`[[ $(cat refunds.log) == "$OUTPUT" ]]`,
-			"LEASEHOLD="+programs.Root, "VENV="+frameworkVenv(t, "all"), "PROGRAMS="+programs.Folder(t, "leasehold"),
+			"LEASEHOLD="+programs.Root, "PROGRAMS="+programs.Folder(t, "leasehold"),
 			"PORT="+port, "OUTPUT="+strings.TrimSpace(doctest.Blocks(guide, "text")[0])).Wait()
 	})
 }
