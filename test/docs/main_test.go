@@ -8,6 +8,6 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-var programs = lab.Programs{Extra: []string{"./examples/payments"}}
+var programs = lab.Programs{Extra: []string{"./examples/payments", "./test/docs/internal/guideapp"}}
 
 func TestMain(m *testing.M) { os.Exit(labtest.Run(m, &programs)) }

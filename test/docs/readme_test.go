@@ -1,0 +1,32 @@
+package docs_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+)
+
+const readme = "../../README.md"
+
+// The test runs every command outside the quick start, which has its own test.
+func TestReadmeMakeTargetsRunAsWritten(t *testing.T) {
+	t.Parallel()
+	commands := shellCommands(strings.Replace(doctest.Read(t, readme), readSection(t, readme, "Quick start"), "", 1))
+	// CI runs `make test` as a stage of its own.
+	const setUp = `cd "$LEASEHOLD"
+unset LEASEHOLD MAKEFLAGS
+make() { if [[ $* == test ]]; then grep 'make test$' .ci/run; else command make "$@"; fi; }
+`
+	const check = `test "$(command -v leasehold)" = "$GOPATH/bin/leasehold"
+test "$(command -v payments)" = "$GOPATH/bin/payments"
+test -d "$LEASEHOLD/clients/python"
+leasehold version
+`
+	gopath := t.TempDir()
+	out := runMarkdown(t, "```sh\n"+setUp+strings.Join(commands, "")+check+"```\n",
+		append(userEnviron(t), "GOPATH="+gopath, "GOBIN="+gopath+"/bin", "GOMODCACHE="+goEnv(t, "GOMODCACHE")))
+	if !strings.Contains(out, `"demo":"ok"`) {
+		t.Error("the demo did not report success")
+	}
+}
