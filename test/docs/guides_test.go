@@ -37,7 +37,7 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 				}
 			}
 			fmt.Fprintf(&text, "```sh\n%sall_commands_ran\n```\n", doctest.Read(t, "testdata/scenario.sh", scenarios+file.Name()))
-			runMarkdown(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + freeAddress(t)}))
+			runMarkdown(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + freeAddress(t), "GUIDE=" + name}))
 		})
 	}
 }

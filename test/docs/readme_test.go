@@ -22,6 +22,8 @@ make() { if [[ $* == test ]]; then grep 'make test$' .ci/run; else command make 
 test "$(command -v payments)" = "$GOPATH/bin/payments"
 test -d "$LEASEHOLD/clients/python"
 leasehold version
+make wheel
+test -s dist/wheel/leasehold-*.whl
 `
 	gopath := t.TempDir()
 	out := runMarkdown(t, "```sh\n"+setUp+strings.Join(commands, "")+check+"```\n",

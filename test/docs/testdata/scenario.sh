@@ -12,10 +12,21 @@ fail() {
 # guide TEXT [OLD=NEW]... runs the guide's next command, which must contain TEXT, with its placeholders replaced.
 # The command must exit with $code, by default 0. Its output is in the files stdout and stderr, and both are in out.
 guide() {
-	local command pair status=0
+	local command
 	ran=$((ran + 1))
 	command=$(<"command-$ran")
 	[[ $command == *"$1"* ]] || fail "the scenario expects '$1', but the guide's next command is: $command"
+	execute "$command" "${@:2}"
+}
+
+# inline COMMAND [OLD=NEW]... is like guide, for a command that the guide has within a sentence or a table.
+inline() {
+	grep -qF -- "\`$1\`" "$LEASEHOLD/docs/guides/$GUIDE.md" || fail "the guide does not have: $1"
+	execute "$@"
+}
+
+execute() {
+	local command=$1 pair status=0
 	for pair in "${@:2}"; do command=${command//"${pair%%=*}"/${pair#*=}}; done
 	echo "\$ $command"
 	bash -euo pipefail -c "$command" >stdout 2>stderr || status=$?

@@ -1,3 +1,7 @@
+cp yaml-2 task.yaml
+inline 'leasehold task create -f task.yaml --wait'
+for field in answer turns usage; do prints "\"$field\""; done
+
 submit asking agent '{model: main, prompt: ask, tools: [orders.get, ask_user]}'
 await 'Which card' leasehold run questions
 guide 'run signal' "RUN=$run"

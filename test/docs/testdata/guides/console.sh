@@ -39,7 +39,12 @@ cat stderr >tokens
 guide operator
 support=$(<stdout)
 cat stderr >>tokens
-serve_tokens
+inline 'leasehold console hash-password' <<<'a long password for the test'
+echo "ann operator $(<stdout)" >users
+inline 'leasehold console new-cookie-key'
+cp stdout cookie_keys
+# The console does not start if it cannot parse these files.
+LEASEHOLD_CONSOLE_USERS_FILE=$PWD/users LEASEHOLD_CONSOLE_COOKIE_KEYS_FILE=$PWD/cookie_keys serve_tokens
 creates 200 "$shop" acme charge
 creates 403 "$shop" acme ship
 creates 403 "$shop" acme-test charge

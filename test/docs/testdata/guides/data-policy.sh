@@ -6,3 +6,12 @@ for keyset in seal digest open; do
 	settings+=(--set "data.${keyset}_keyset_file=$(echo "$PWD"/keys/$keyset*)")
 done
 leasehold config validate "${settings[@]}"
+
+echo '{"pointer": "private", "other": "public"}' >input.json
+inline 'leasehold keys seal --task ID --at /pointer < input.json' "ID=sealed ${settings[*]}"
+prints '"pointer": ?\{"\$sealed"'
+prints public
+omits private
+
+inline 'mkdir -m 700 newer && leasehold keys rotate --open keys/open_keyset --dir newer'
+(($(wc -c <newer/open_keyset) > $(wc -c <keys/open_keyset))) || fail "the keyset has no new key"
