@@ -19,6 +19,7 @@ import (
 // judgeListed adds the database's verdict to each listed effect, and has it applied unless this is a dry run.
 func (a *auditor) judgeListed(ctx context.Context) error {
 	dropSharedIntents(a.found)
+	steps := newListedSteps(a.found)
 	for _, step := range applyOrder(a.found) {
 		d, effect := step.finding, *step.finding.effect
 		tool, _ := a.reg.Get(d.Tool)
@@ -34,6 +35,14 @@ func (a *auditor) judgeListed(ctx context.Context) error {
 		listed, invalid := listedEffect(tool, a.sealer, effect)
 		if !step.keepOnly {
 			a.failed = errors.Join(a.failed, invalid)
+		}
+		undo, err := a.undoOfLostEffect(ctx, steps, listed)
+		if err != nil {
+			return err
+		}
+		if undo != "" {
+			d.Detail = "its intent is free: it was undone by " + string(undo)
+			continue
 		}
 		if err := a.judge(ctx, d, listed); err != nil {
 			return err

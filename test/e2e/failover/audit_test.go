@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -175,5 +176,57 @@ func TestAuditStoresNoResultOfAToolWithADataPolicy(t *testing.T) {
 		UNION ALL SELECT tool_name, result, remote_id FROM leasehold.lost_effects) r WHERE '4242' IN (result ->> 'card', remote_id)`).Scan(&stored)
 	if err != nil || stored != "public public public" {
 		t.Errorf("the card is stored for %q: %v", stored, err)
+	}
+}
+
+func TestAuditRestoresNoIntentThatALostTaskHadUndone(t *testing.T) {
+	t.Parallel()
+	w := labtest.New(t, &programs)
+	operator := w.Open("operator", nil)
+	surviving := w.AcquireRun(w.Open("worker", nil), w.Submit(store.NewTask{Workflow: "unserved"}), 10*time.Minute).Lease.RunID
+	const lost = "01900000-0000-7000-8000-000000000001"
+	var charges, refunds string
+	err := w.Probe.QueryRow(t.Context(), `
+		SELECT jsonb_agg(jsonb_build_object('op', id, 'invoice', step, 'at', now()))::text,
+		       (jsonb_agg(jsonb_build_object('op', concat_ws('/', 'default', leasehold.compensation_run_id(run), leasehold.undo_step_id(id, step), 1)))
+		          FILTER (WHERE step <> 'standing'))::text
+		FROM (VALUES ($1::uuid, 'standing'), ($1, 'undone'), ($1, repeat('long', 32)), ($2, 'surviving')) v(run, step),
+		     concat_ws('/', 'default', run, step, 1) AS id`, lost, surviving.String()).Scan(&charges, &refunds)
+	if err != nil {
+		t.Fatal(err)
+	}
+	remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, cmp.Or(map[string]string{"/charges?page=1": charges, "/refunds?page=1": refunds}[r.RequestURI], "[]"))
+	}))
+	t.Cleanup(remote.Close)
+	config := w.File(strings.ReplaceAll(`edition: 2
+tools:
+  - name: charge
+    kind: http
+    config:
+      url: "URL"
+      capabilities: {class: none, once_within: 24h, intent_key: /invoice}
+      list: {url: "URL/charges", operation_id: /op, intent: /invoice, at: /at, next: {count: pages}, page: {param: page}}
+  - name: refund
+    kind: http
+    config:
+      url: "URL"
+      list: {url: "URL/refunds", operation_id: /op, next: {count: pages}, page: {param: page}}`, "URL", remote.URL))
+	by := store.Actor{Name: "operator", Reason: "restored"}
+	if err := operator.SetGate(t.Context(), "closed", by); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := operator.AcknowledgeFailover(t.Context(), store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: by}); err != nil {
+		t.Fatal(err)
+	}
+
+	a := w.Leasehold(w.AsOperator(), "failover", "audit", "--apply", "--reason", "restored", "--config", config)
+	if a.Code != 0 || strings.Count(a.Out, "it was undone by") != 2 {
+		t.Errorf("%+v", a)
+	}
+	var intents string
+	err = operator.Pool().QueryRow(t.Context(), `SELECT string_agg(intent, ' ' ORDER BY intent) FROM leasehold.operation_intents`).Scan(&intents)
+	if err != nil || intents != "standing surviving" {
+		t.Errorf("restored the intents %q: %v", intents, err)
 	}
 }
