@@ -120,6 +120,9 @@ func (e *env) writeKeys(dir string, files map[string][]byte) error {
 	if dir == "" {
 		return usageError{errors.New("--dir must be given")}
 	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("--dir: %w", err)
+	}
 	var rows [][]string
 	made := map[string]string{}
 	for _, name := range []string{sealFile, openFile, digestFile} {

@@ -13,5 +13,5 @@ prints '"pointer": ?\{"\$sealed"'
 prints public
 omits private
 
-inline 'mkdir -m 700 newer && leasehold keys rotate --open keys/open_keyset --dir newer'
+inline 'leasehold keys rotate --open keys/open_keyset --dir newer'
 (($(wc -c <newer/open_keyset) > $(wc -c <keys/open_keyset))) || fail "the keyset has no new key"
