@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/toolcall"
+	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -72,6 +73,9 @@ func invoke(
 		return kind.skip("not sent: " + err.Error())
 	}
 
+	if tool.Guard != nil {
+		ctx = redact.WithPolicy(ctx)
+	}
 	began := time.Now()
 	outcome := callAdapter(ctx, log, tool, req, protect, do)
 	if tool.Guard != nil {

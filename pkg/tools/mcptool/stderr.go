@@ -38,6 +38,13 @@ func (s *stderr) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// stopLogging is called before the server gets protected values, which it may print at any later time.
+func (s *stderr) stopLogging() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lines = maxStderrLines
+}
+
 // end returns the redacted end of the output.
 func (s *stderr) end() string {
 	s.mu.Lock()

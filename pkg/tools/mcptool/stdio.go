@@ -16,6 +16,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/tools/internal/procgroup"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
@@ -70,7 +71,7 @@ func (c *command) Connect(context.Context) (mcp.Connection, error) {
 	// A grandchild that keeps stderr open must not hold up Wait.
 	cmd.WaitDelay = time.Second
 
-	p := &process{in: inWrite, out: outRead, exited: make(chan struct{}), turn: make(chan struct{}, 1), replied: &c.replied}
+	p := &process{in: inWrite, out: outRead, stderr: c.stderr, exited: make(chan struct{}), turn: make(chan struct{}, 1), replied: &c.replied}
 	p.lines = bufio.NewScanner(outRead)
 	p.lines.Buffer(make([]byte, 0, min(64<<10, c.server.MaxAnswer)), c.server.MaxAnswer)
 	started := make(chan error)
@@ -98,6 +99,7 @@ type process struct {
 	group  *procgroup.Group
 	in     *os.File
 	out    *os.File
+	stderr *stderr
 	lines  *bufio.Scanner
 	exited chan struct{}
 
@@ -159,6 +161,9 @@ func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) e
 	if f != nil && isCall(msg) {
 		if err := f.admit(); err != nil {
 			return err
+		}
+		if redact.HasPolicy(ctx) {
+			p.stderr.stopLogging()
 		}
 		p.pending.add(ctx, msg.(*jsonrpc.Request).ID, &f.reply)
 		if err := f.beginWrite(); err != nil {
