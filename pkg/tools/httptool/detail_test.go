@@ -2,6 +2,7 @@ package httptool_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -25,5 +26,18 @@ func TestOwnDetailKeepsStatusAndCauseWithoutQuotation(t *testing.T) {
 				t.Errorf("own detail %q, want %q", o.OwnDetail, tc.want)
 			}
 		})
+	}
+}
+
+func TestOwnDetailExplainsAFailureBeforeTheRequest(t *testing.T) {
+	t.Parallel()
+	url := serve(t, says(401, `{"error":"invalid_client"}`)).URL
+	for config, want := range map[string]string{
+		"url: " + strings.Replace(url, "http", "https", 1):                                                       "does not speak TLS",
+		"url: " + url + "\nauth: {oauth2: {token_url: '" + url + "', client_id: shop, client_secret_env: PATH}}": "invalid_client",
+	} {
+		if o := call(t, tool(t, config), request(`{}`)); !strings.Contains(o.OwnDetail, want) {
+			t.Errorf("own detail %q of %q lacks %q", o.OwnDetail, o.Detail, want)
+		}
 	}
 }

@@ -146,7 +146,7 @@ func (it *session) usable() bool {
 func (s *shared) connect(ctx context.Context) (*session, error) {
 	made, err := s.negotiate(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("open session: %w", err)
+		return nil, verdict.BeforeRequest(fmt.Errorf("open session: %w", err))
 	}
 	it := &session{ClientSession: made, opened: time.Now(), over: make(chan struct{})}
 	s.ending.Go(func() {

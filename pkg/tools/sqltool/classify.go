@@ -56,7 +56,9 @@ func (a *adapter) outcome(kind tools.Kind, what string, err error) tools.Outcome
 		evidence["sqlstate"], evidence["constraint"] = pg.Code, pg.ConstraintName
 		o.OwnDetail = what + ": SQLSTATE " + pg.Code
 	}
-	if _, ok := errors.AsType[*pgconn.ConnectError](err); ok || errors.Is(err, errStandby) {
+	if refused, ok := errors.AsType[*pgconn.ConnectError](err); ok {
+		o.OwnDetail = what + ": " + dbconn.Describe(refused)
+	} else if errors.Is(err, errStandby) {
 		o.OwnDetail = what + ": " + dbconn.Describe(err)
 	}
 	o.Detail = strings.Join(strings.Fields(what+": "+evidence["error"]), " ")

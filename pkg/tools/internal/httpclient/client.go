@@ -135,7 +135,7 @@ func (c *Client) prepare(ctx context.Context, req sendonce.Request) (*sendonce.C
 	}
 	value, err := c.auth.header(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", verdict.OwnError("no credentials"), err)
+		return nil, verdict.BeforeRequest(fmt.Errorf("no credentials: %w", err))
 	}
 	req.Header.Set("Authorization", value)
 	return client, nil

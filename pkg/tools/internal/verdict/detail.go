@@ -18,6 +18,13 @@ type OwnError string
 
 func (e OwnError) Error() string { return string(e) }
 
+// BeforeRequest marks an error of a step that had no part of the request, such as a login. A data policy keeps its text.
+func BeforeRequest(err error) error { return earlyError{err} }
+
+type earlyError struct{ error }
+
+func (e earlyError) Unwrap() error { return e.error }
+
 // Plain returns an outcome whose detail has only the adapter's own words.
 func Plain(kind tools.Kind, reason string) tools.Outcome {
 	return tools.Outcome{Kind: kind, Detail: reason, OwnDetail: reason}
@@ -43,6 +50,9 @@ func Append(o *tools.Outcome, words string, cause error) {
 // ownWords describes err by its type. Even a transport error can quote the service, as that for a
 // malformed status line does.
 func ownWords(err error) string {
+	if early, ok := errors.AsType[earlyError](err); ok {
+		return early.Error()
+	}
 	var parts []string
 	if own, ok := errors.AsType[OwnError](err); ok {
 		parts = append(parts, string(own))
@@ -63,6 +73,9 @@ func systemCause(err error) string {
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return "the server's certificate cannot be verified"
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return "the server does not speak TLS"
 	}
 	network, ok := errors.AsType[net.Error](err)
 	switch {

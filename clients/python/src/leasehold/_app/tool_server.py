@@ -103,7 +103,9 @@ class ToolServer:
         except (MisfitError, ValueError, RecursionError) as error:
             return _fail(422, "", f"invalid request: {error}")
         if not invocation:  # during a rollout, another process may have it
-            return _fail(503, "not_executed", f"the app has no {'lookup of' if lookup else 'tool'} {name}")
+            missing = f"the app has no {'lookup of' if lookup else 'tool'}"
+            _log.warning("%s %r", missing, name)  # a data policy may hide the response from operators
+            return _fail(503, "not_executed", f"{missing} {name}")
         with self._track(operation, lookup):
             return await _invoke(name, invocation, lookup, int(limit) / 1000)
 
