@@ -1,0 +1,29 @@
+package repo_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+)
+
+func TestReadmeFiguresMatchThePerformancePage(t *testing.T) {
+	t.Parallel()
+	readme := strings.ReplaceAll(doctest.Read(t, "README.md"), ",", "")
+	page := doctest.Read(t, "docs/reference/performance.md")
+	for figure, words := range map[string]string{
+		"poll_50ms":           "times as long",
+		"do_steps_vs_dbos":    "local steps",
+		"call_steps_vs_dbos":  "steps with a tool call",
+		"plain_runs_vs_river": "empty runs",
+	} {
+		median := regexp.MustCompile("`" + figure + "` \\| ([0-9.]+) ").FindStringSubmatch(page)
+		if median == nil {
+			t.Fatalf("the performance page has no %s", figure)
+		}
+		if want := " " + median[1] + " " + words; !strings.Contains(readme, want) {
+			t.Errorf("the README does not say %q", want)
+		}
+	}
+}
