@@ -88,6 +88,14 @@ def test_outcome_of_a_function(tools: Server, path: str, how: object, outcome: s
     assert response.headers.get("Retry-After") == ("2" if how == "busy" else None)
 
 
+def test_missing_tool_is_logged_without_the_request(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    with contextlib.closing(Server("tools", tmp_path)) as tools:
+        tools.call("newer", "secret-pin")
+    log = capfd.readouterr().err
+    assert "no tool 'newer'" in log
+    assert "secret-pin" not in log
+
+
 def test_refused_request_runs_no_tool(tools: Server) -> None:
     (tools.folder / "started").unlink(missing_ok=True)
     for response, status, text in [
