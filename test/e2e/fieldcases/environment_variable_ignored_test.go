@@ -75,6 +75,8 @@ func (s setting) nonDefault() (text, printed string) {
 		return "witness", "witness"
 	case s.Key == "console.trusted_proxies":
 		return "10.0.0.0/8", "[10.0.0.0/8]"
+	case s.Key == "worker.app.address":
+		return "127.0.0.1:9122", "127.0.0.1:9122"
 	case s.Key == "worker.prefilter.url":
 		return "redis://:secret@host", "***"
 	case s.Key == "worker.prefilter.key_prefix":
