@@ -51,7 +51,11 @@ test-rare: ## Run the race detector, the browser, and the suites that rarely fai
 	@.ci/test.sh rare
 
 .PHONY: test-slow
-test-slow: test-more test-rare ## Run test-more and test-rare, then other PostgreSQL versions, query modes and modules
+test-slow: test-more test-rare test-matrix ## Run test-more, test-rare and test-matrix
+
+.PHONY: test-matrix
+test-matrix: ## Test other PostgreSQL versions, query modes and modules
+	@.ci/setup.sh test
 	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
 	@.ci/test.sh matrix
 
