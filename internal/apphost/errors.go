@@ -23,10 +23,15 @@ type raised struct {
 	Abandoned bool `json:"abandoned"`
 }
 
-// functionError is an exception of a local step. Journals store its package, its name and its fields.
+// functionError is an exception of a local step. Journals store its fields by name.
 type functionError struct{ Type, Message, Traceback string }
 
 func (e *functionError) Error() string { return strings.TrimSuffix(e.Type+": "+e.Message, ": ") }
+
+// LeaseholdJournalName returns the type's name in journals. It must never change.
+func (*functionError) LeaseholdJournalName() string {
+	return "github.com/leasehold/leasehold/internal/apphost.functionError"
+}
 
 func (r *raised) ofFunction() error { return r.mark(&functionError{r.Type, r.Message, r.Traceback}) }
 

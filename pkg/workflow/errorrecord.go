@@ -36,9 +36,18 @@ type matcher interface{ Is(error) bool }
 // maxErrorDepth bounds the recorded chain of wrapped errors.
 const maxErrorDepth = 20
 
+// journalNamer is an internal error type that a replay must recognize. It states its name, because
+// journals outlive a move of its package.
+type journalNamer interface{ LeaseholdJournalName() string }
+
+// typeName returns the name under which journals store an error's type.
 func typeName(t reflect.Type) string {
 	if t.Kind() == reflect.Pointer {
 		return "*" + typeName(t.Elem())
+	}
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[journalNamer]()) {
+		named, _ := reflect.TypeAssert[journalNamer](reflect.New(t))
+		return named.LeaseholdJournalName()
 	}
 	return t.PkgPath() + "." + t.Name()
 }

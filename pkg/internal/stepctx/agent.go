@@ -40,7 +40,7 @@ func Together(ctx context.Context) map[NamedIntent]struct{} {
 	return intents
 }
 
-// AgentReportError accompanies the error of a sub-agent that failed or was cancelled. It is journaled by its type's name.
+// AgentReportError accompanies the error of a sub-agent that failed or was cancelled. Journals store its fields by name.
 type AgentReportError struct {
 	// Usage has the members of an agent.Usage.
 	Usage map[string]int `json:"usage"`
@@ -49,3 +49,8 @@ type AgentReportError struct {
 }
 
 func (*AgentReportError) Error() string { return "the sub-agent gave no answer" }
+
+// LeaseholdJournalName returns the type's name in journals. It must never change.
+func (*AgentReportError) LeaseholdJournalName() string {
+	return "github.com/leasehold/leasehold/pkg/internal/stepctx.AgentReportError"
+}
