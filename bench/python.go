@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/apphost"
+	"github.com/leasehold/leasehold/internal/python/apphost"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 	"github.com/leasehold/leasehold/pkg/worker"

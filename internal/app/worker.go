@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/apphost"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/prefilter"
+	"github.com/leasehold/leasehold/internal/python/apphost"
 	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/internal/telemetry"
 	"github.com/leasehold/leasehold/pkg/protocol"

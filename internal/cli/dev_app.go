@@ -17,9 +17,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/appconfig"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/python/appconfig"
 )
 
 // devApp is the Python app of `leasehold dev`. The pytest fixture, which serves its app itself, passes one as JSON.

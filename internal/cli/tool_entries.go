@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/appconfig"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/python/appconfig"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/hosting"
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"

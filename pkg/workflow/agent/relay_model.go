@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/relay"
+	"github.com/leasehold/leasehold/internal/python/relay"
 )
 
 // relayedModel sends a framework's request in place of one without messages. The minimal request of

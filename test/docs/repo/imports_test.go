@@ -81,7 +81,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/worker`,
-		only:     `internal/(hosting|intentkey|rules)|pkg/internal/(batch|contexts|missing|runload|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
+		only:     `internal/(python/hosting|intentkey|rules)|pkg/internal/(batch|contexts|missing|runload|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
 		reason:   "a worker imports no adapter and no other role, so its effects go through the ledger",
 	},
 	{
@@ -96,16 +96,16 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/workflow`,
-		only:     `internal/(hosting|intentkey|relay|schemas)|pkg/internal/(contexts|missing|redact|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
+		only:     `internal/(python/(hosting|relay)|intentkey|schemas)|pkg/internal/(contexts|missing|redact|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
 		reason:   "a workflow, built-in or not, never sees the store or an adapter",
 	},
 	{
-		packages: `internal/(apphost|relay)`,
-		only:     `internal/(hosting|relay)|pkg/workflow$`,
+		packages: `internal/python/(apphost|relay)`,
+		only:     `internal/python/(hosting|relay)|pkg/workflow$`,
 		reason:   "an app's workflow has no more access than a Go workflow",
 	},
 	{
-		packages: `internal/appconfig`,
+		packages: `internal/python/appconfig`,
 		only:     `internal/(document|spelling)`,
 		reason:   "it only rewrites a configuration file",
 	},

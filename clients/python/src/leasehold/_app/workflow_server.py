@@ -1,4 +1,4 @@
-"""The port on which a worker executes workflows. internal/apphost describes the protocol."""
+"""The port on which a worker executes workflows. internal/python/apphost describes the protocol."""
 
 import asyncio
 import collections

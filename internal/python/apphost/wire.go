@@ -10,7 +10,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/leasehold/leasehold/internal/hosting"
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

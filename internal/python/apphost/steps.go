@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/hosting"
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 

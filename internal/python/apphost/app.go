@@ -14,7 +14,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/hosting"
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
