@@ -47,6 +47,7 @@ def _import_app(module: str) -> _typing.Any:
 
 if _typing.TYPE_CHECKING:
     from ._app.app import App
+    from ._app.definition import Undo
     from ._app.errors import (
         AbsentError,
         CallError,
@@ -60,7 +61,7 @@ if _typing.TYPE_CHECKING:
     )
     from ._app.run import Run
     from ._app.steps import Future, Step
-    from ._app.tool import Tool, Undo, idempotency_key
+    from ._app.tool import Tool, idempotency_key
 else:
     # A client needs no Pydantic, even with `from leasehold import *`. So these names are imported on first use.
     _OF_APP = set(__all__) - set(globals())
@@ -69,5 +70,5 @@ else:
     def __getattr__(name: str) -> object:
         if name not in _OF_APP:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        modules = map(_import_app, ["errors", "steps", "tool", "app", "run"])
+        modules = map(_import_app, ["errors", "steps", "definition", "tool", "app", "run"])
         return globals().setdefault(name, next(getattr(module, name) for module in modules if hasattr(module, name)))

@@ -5,7 +5,8 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, Protocol, TypeVar, overload
 
-from .tool import AsyncTool, Definition, SyncTool
+from .definition import Definition
+from .tool import AsyncTool, SyncTool
 from .values import Codec, codec, result_of
 
 P = ParamSpec("P")

@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
-from . import exact, offers
+from . import exact, offers, wire
 from .errors import StepTimeoutError
-from .execution import Execution, Message, Origin, Request
+from .execution import Execution, Origin, Request
 from .steps import UNTYPED
 
 _APIS = {"chat/completions": "chat", "responses": "responses", "messages": "anthropic"}
@@ -33,7 +33,7 @@ class Conversation:
         execution: Execution,
         origin: Origin,
         name: str,
-        options: Message,
+        options: wire.ModelOptions,
         tools: Mapping[str, str],
         local: Sequence[str],
     ) -> None:
@@ -78,8 +78,9 @@ class Conversation:
             unread = digest == self._previous
             self._previous = digest
             self._turn += 1
-            message = {"op": "model", "id": f"{self._name}.{self._turn}", "name": self._name, "unread": unread}
-            reply = await self.execution.exchange(Request(self._origin, {**message, "model": model}, UNTYPED))
+            id = f"{self._name}.{self._turn}"
+            message = wire.Model(op="model", id=id, name=self._name, model=model, unread=unread)
+            reply = await self.execution.exchange(Request(self._origin, message, UNTYPED))
         except StepTimeoutError as error:
             error.may_take_effect = True  # the agent's calls stand, and one may still be open
             self.timed_out = error
@@ -88,7 +89,7 @@ class Conversation:
             self._busy = False
         return str(reply["value"])
 
-    def _read(self, posted: Posted) -> Message:
+    def _read(self, posted: Posted) -> wire.ModelCall:
         api = _APIS.get(posted.path.strip("/").removeprefix("v1/"))
         if not api:
             self.refuse(
@@ -102,5 +103,12 @@ class Conversation:
             self.refuse(str(error))
         except (ValueError, AttributeError, TypeError, RecursionError):
             self.refuse("the request is not uncompressed JSON in the form of its API")
-        request = {"api": api, "stream": bool(body.get("stream")), "body": body, "beta": posted.beta}
-        return {**self._options, **request, "functions": functions}
+        stream = bool(body.get("stream"))
+        return {
+            **self._options,
+            "api": api,
+            "stream": stream,
+            "body": body,
+            "beta": posted.beta,
+            "functions": functions,
+        }

@@ -4,9 +4,10 @@ import contextlib
 import importlib
 import os
 import traceback
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from .._errors import LeaseholdError
+from . import wire
 
 _MAX_MESSAGE = 2000
 _MAX_TRACEBACK = 16000
@@ -81,21 +82,40 @@ class ChildError(StepError):
     status: Literal["failed", "cancelled"]
 
 
-_KINDS = {"timeout": StepTimeoutError, "call": CallError, "repeat": RepeatError, "child": ChildError}
-
-
-def step_error(reply: dict[str, Any]) -> StepError:
-    """Return the exception for a worker's reply."""
-    fields = reply["error"]
-    kind = _KINDS.get(fields["kind"], StepError)
-    error = kind(fields["message"])
-    fields = {**fields, "step": reply.get("id", ""), "_ref": reply["ref"]}
-    for name in StepError.__annotations__ | kind.__annotations__:
-        setattr(error, name, fields[name])
+def step_error(reply: wire.Reply) -> StepError:
+    """Return the exception for a worker's reply that has an error."""
+    failure = reply["error"]
+    error: StepError
+    match failure["kind"]:
+        case "timeout":
+            error = StepTimeoutError(failure["message"])
+        case "call":
+            error = CallError(failure["message"])
+            error.tool = failure["tool"]
+            error.operation_id = failure["operation_id"]
+            error.status = cast(Literal["failed_final", "cancelled"], failure["status"])
+            error.reason = failure["reason"]
+            error.result = failure["result"]
+        case "repeat":
+            error = RepeatError(failure["message"])
+            error.tool = failure["tool"]
+            error.operation_id = failure["operation_id"]
+            error.result = failure["result"]
+            error.reusable = failure["reusable"]
+        case "child":
+            error = ChildError(failure["message"])
+            error.task_id = failure["task_id"]
+            error.status = cast(Literal["failed", "cancelled"], failure["status"])
+        case _:
+            error = StepError(failure["message"])
+    error.step = reply["id"]
+    error.may_take_effect = failure["may_take_effect"]
+    error.type = failure["type"]
+    error._ref = reply["ref"]
     return error
 
 
-def describe(error: BaseException) -> dict[str, object]:
+def describe(error: BaseException) -> wire.Raised:
     """Describe an exception for the worker."""
     parts = _parts(error, {})
     leaves = [part for part in parts if not _causes(part)]

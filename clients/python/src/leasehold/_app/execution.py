@@ -10,11 +10,10 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
-from . import errors, exact
+from .._errors import LeaseholdError
+from . import errors, wire
 from .values import Codec, MisfitError
 
-Message = dict[str, Any]
-MAX_MESSAGE = 65 << 20
 # An exception takes about three turns of the loop to leave a gather or a TaskGroup.
 _TURNS = 50
 
@@ -37,11 +36,14 @@ class Origin:
             frame = frame.f_back
         return cls(what, f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}")
 
+    def mismatch(self, reason: str) -> wire.Mismatch:
+        return {"reason": reason, "requested": f"{self.what} at {self.where}"}
+
 
 @dataclass(slots=True)
 class Request:
     origin: Origin
-    message: Message
+    message: wire.Request
     result: Codec
     idles: bool = False
     """It sleeps or waits for a signal."""
@@ -53,7 +55,7 @@ class Request:
 @dataclass(slots=True)
 class _Open:
     request: Request
-    reply: asyncio.Future[Message]
+    reply: asyncio.Future[wire.Reply]
     context: contextvars.Context = field(default_factory=contextvars.copy_context)
 
 
@@ -80,13 +82,13 @@ class Execution:
         self._refs = itertools.count(1)
         self._open: dict[int, _Open] = {}
         self._functions: dict[int, asyncio.Task[None]] = {}
-        self._signals: dict[str, Request] = {}
+        self._signals: dict[str, tuple[wire.Signal, Codec]] = {}
         self._abandoned: Origin | None = None
         self._main: asyncio.Task[None] | None = None
         self._over = False
         self._draining = False
 
-    def start(self, code: Callable[[], Coroutine[Any, Any, Message]]) -> asyncio.Task[None]:
+    def start(self, code: Callable[[], Coroutine[Any, Any, wire.Return | wire.Continue]]) -> asyncio.Task[None]:
         """Run the workflow's code, which returns its last message."""
         context = contextvars.copy_context()
         context.run(current.set, self)
@@ -107,28 +109,29 @@ class Execution:
             self._over = True
             self._send({"op": "shutdown"})
 
-    def receive(self, order: Message) -> None:
-        ref = order["ref"]
+    def receive(self, order: wire.Order) -> None:
+        """Handle an order that follows Start. An unknown one is ignored."""
         match order["op"]:
             case "reply":
-                reply = self._open.pop(ref).reply
+                reply = self._open.pop(order["ref"]).reply
                 if not reply.done():
                     reply.set_result(order)
             case "execute" if not self._draining:
+                ref = order["ref"]
                 entry = self._open[ref]
                 self._functions[ref] = asyncio.Task(self._execute(ref, entry.request), context=entry.context)
-            case "stop" if ref in self._functions:
-                self._functions.pop(ref).cancel()
+            case "stop" if order["ref"] in self._functions:
+                self._functions.pop(order["ref"]).cancel()
             case "react":
-                self._report_after(ref, _TURNS)
+                self._report_after(order["ref"], _TURNS)
             case "validate":
-                self._validate(ref, self._signals[order["id"]], order["value"])
+                self._validate(order)
 
     def refuse(self, origin: Origin, reason: str) -> NoReturn:
         """Block the run. Catching the cancellation is of no use, because the code can make no further step."""
         if not self._over:
             self._over = True
-            self._send({"op": "misuse", "misuse": {"reason": reason, "requested": f"{origin.what} at {origin.where}"}})
+            self._send({"op": "misuse", "misuse": origin.mismatch(reason)})
         raise asyncio.CancelledError
 
     def restart(self, origin: Origin, reason: str) -> None:
@@ -136,8 +139,7 @@ class Execution:
         if not self._over:
             self._over = True
             ref = next((ref for ref, entry in self._open.items() if entry.request.origin is origin), 0)
-            misuse = {"reason": reason, "requested": f"{origin.what} at {origin.where}"}
-            self._send({"op": "restart", "ref": ref, "unread": True, "misuse": misuse})
+            self._send({"op": "restart", "ref": ref, "unread": True, "misuse": origin.mismatch(reason)})
 
     def is_running(self) -> bool:
         """Report whether the event loop is in a task of this execution."""
@@ -163,26 +165,28 @@ class Execution:
     async def perform(self, request: Request) -> Any:
         """Send a request, and return its result."""
         reply = await self.exchange(request)
-        return await self.read(request, reply.get("value"))
+        return await self.read(request.origin, reply["id"], request.result, reply["value"], request.shares_type)
 
-    async def read(self, request: Request, data: object) -> Any:
-        """Decode a stored value. The worker decides about one that does not fit, or that loses a field."""
-        result = request.result
+    async def read(self, origin: Origin, id: str, result: Codec, data: object, shares_type: bool = False) -> Any:
+        """Decode the stored value of a step, or the run's input if `id` is empty.
+
+        The worker decides about a value that does not fit, or that loses a field.
+        """
         if result.void:
             return None  # whatever an operator or a newer tool has given
-        check: Message = {"op": "check", "id": request.message.get("id", ""), "value": data}
+        check = wire.Check(op="check", id=id, value=data)
         try:
             value = result.decode(data)
             if result.keeps_all(data):
                 return value
-            if request.shares_type:
+            if shares_type:
                 result.refuse_defaults(data, value)
         except MisfitError as error:
             check["misfit"] = result.describe(error)
-        await self.exchange(Request(request.origin, check, result))
+        await self.exchange(Request(origin, check, result))
         return value
 
-    async def exchange(self, request: Request) -> Message:
+    async def exchange(self, request: Request) -> wire.Reply:
         """Send a request, and return its reply."""
         if asyncio.get_running_loop() is not self.loop:
             return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self.exchange(request), self.loop))
@@ -192,16 +196,18 @@ class Execution:
         self._check(request)
         ref = next(self._refs)
         alone = not self._open and all(task.done() for task in self.tasks)
-        self._send({**request.message, "ref": ref, "timeout": timeout_id.get(), "alone": alone}, request.origin.what)
-        if request.message["op"] == "signal":
-            self._signals[request.message["id"]] = request
+        message = request.message
+        header = wire.Header(ref=ref, timeout=timeout_id.get(), alone=alone)
+        self._send_line(wire.encode_request(message, header), request.origin.what)
+        if message["op"] == "signal":
+            self._signals[message["id"]] = (message, request.result)
         entry = self._open[ref] = _Open(request, self.loop.create_future())
         try:
             reply = await entry.reply
         except asyncio.CancelledError:
             self._abandoned = self._abandoned or request.origin
             raise
-        request.message["id"] = reply.get("id", "")  # the worker may have derived it
+        message["id"] = reply["id"]  # the worker may have derived it
         if "error" in reply:
             raise errors.step_error(reply)
         return reply
@@ -231,7 +237,7 @@ class Execution:
         if unawaited:
             self.refuse(unawaited, f"{unawaited.what} is never awaited. Await it, or use `await run.start(...)`")
 
-    async def _run(self, code: Callable[[], Coroutine[Any, Any, Message]]) -> None:
+    async def _run(self, code: Callable[[], Coroutine[Any, Any, wire.Return | wire.Continue]]) -> None:
         try:
             last = await code()
             if self.tasks:
@@ -244,7 +250,8 @@ class Execution:
         except BaseException as error:  # SystemExit would end all runs
             if not self._over:
                 abandoned = any(entry.reply.cancelled() for entry in self._open.values())
-                raised = {**errors.describe(error), "abandoned": abandoned}
+                raised = errors.describe(error)
+                raised["abandoned"] = abandoned
                 self._send({"op": "raise", "raised": raised, "unread": not abandoned and bool(self._open_model())})
         self._over = True
 
@@ -273,19 +280,33 @@ class Execution:
         else:
             self._send({"op": "result", "ref": ref})
 
-    def _validate(self, ref: int, signal: Request, data: object) -> None:
-        result: Message = {"op": "result", "ref": ref}
+    def _validate(self, order: wire.Validate) -> None:
+        signal, data_type = self._signals[order["id"]]
+        result = wire.Result(op="result", ref=order["ref"])
         try:
-            signal.result.decode(data, extra="forbid" if signal.message["question"] else None)
+            data_type.decode(order["value"], extra="forbid" if signal["question"] else None)
         except MisfitError as error:
-            result["misfit"] = signal.result.describe(error)
+            result["misfit"] = data_type.describe(error)
         self._send(result)
 
-    def _send(self, message: Message, what: str = "a message") -> None:
-        line = exact.dumps(message) + b"\n"
-        if len(line) > MAX_MESSAGE:
+    def _send(self, notice: wire.Notice, what: str = "a message") -> None:
+        self._send_line(wire.encode(notice), what)
+
+    def _send_line(self, line: bytes, what: str) -> None:
+        if len(line) > wire.MAX_MESSAGE:
             raise errors.PermanentError(f"{what}: {len(line)} bytes exceed the limit of 64 MiB")
         self._write(line)
+
+
+def caller_of(tool: str) -> Execution:
+    """Return the execution whose code is calling a tool."""
+    execution = current.get()
+    if not execution:
+        raise LeaseholdError(
+            f"tool {tool} was not run: only a workflow can call it. "
+            "A thread needs the workflow's context, which asyncio.to_thread passes on"
+        )
+    return execution
 
 
 def track_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> asyncio.Task[Any]:

@@ -4,13 +4,11 @@ import inspect
 import re
 import typing
 from collections.abc import Callable, Coroutine, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from .definition import Definition
 from .errors import PermanentError
-from .steps import UNTYPED
-
-if TYPE_CHECKING:
-    from .tool import Tool
+from .execution import Request, caller_of
 
 ModelFunction = Callable[..., Coroutine[Any, Any, str]]
 
@@ -20,8 +18,10 @@ def function_name(tool: str) -> str:
     return re.sub("[^A-Za-z0-9_-]", "_", tool)[:64]
 
 
-def make(tool: "Tool[..., Any]", fixed: Mapping[str, object]) -> ModelFunction:
-    own = tool._definition
+def make(
+    own: Definition, fixed: Mapping[str, object], request_for: Callable[[dict[str, object]], Request]
+) -> ModelFunction:
+    """Return the function of a tool without its `fixed` parameters. `request_for` gets all arguments of a call."""
     for name in fixed.keys() - own.signature.parameters.keys():
         raise TypeError(f"tool {own.name} has no parameter {name}")
     # A framework would look a quoted annotation up in this module.
@@ -34,13 +34,12 @@ def make(tool: "Tool[..., Any]", fixed: Mapping[str, object]) -> ModelFunction:
     signature = inspect.Signature(parameters, return_annotation=str)
 
     async def call(*args: object, **kwargs: object) -> str:
-        execution = tool._execution()
+        execution = caller_of(own.name)
         try:
             chosen = signature.bind(*args, **{k: v for k, v in kwargs.items() if k not in fixed}).arguments
-            request = tool._request("", (), {**chosen, **fixed})
+            request = request_for({**chosen, **fixed})
         except (TypeError, PermanentError) as error:
             return f"Error: the call was not executed: the arguments are not valid: {error}"
-        request.message.update(for_model=True, result=UNTYPED.type)
         return str((await execution.exchange(request))["value"])
 
     # Not functools.wraps: through __wrapped__, a framework could find the fixed parameters or the body.

@@ -4,17 +4,18 @@ import math
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
-from typing import Any, NoReturn, ParamSpec, TypeVar, overload
+from typing import Any, NoReturn, ParamSpec, TypeVar, cast, overload
 
-from . import steps
+from . import steps, wire
 from .app import App, Workflow, find_workflow
 from .conversation import Conversation
+from .definition import Undo, call_message
 from .errors import PermanentError, StepError
-from .execution import Execution, Message, Origin, Request, timeout_id
+from .execution import Execution, Origin, Request, timeout_id
 from .for_model import function_name
 from .relay import Relay
 from .steps import UNTYPED, Future, Step
-from .tool import Tool, Undo, call_message
+from .tool import Tool
 from .values import Codec, MisfitError, codec, result_of
 
 P = ParamSpec("P")
@@ -52,7 +53,8 @@ class Run:
 
         The function can run again after a crash, so it must have no effect. Its exception arrives as a StepError.
         """
-        request = self._request("do", id, result_of(function))
+        result = result_of(function)
+        request = _request(wire.Do(op="do", id=id, result=result.type), result)
         request.function = functools.partial(function, *args, **kwargs)
         return steps.step(self._execution, request)
 
@@ -136,17 +138,19 @@ class Run:
         """Run a workflow as a task of its own: one of the app, or any other by name, such as "agent"."""
         own = None if isinstance(workflow, str) else find_workflow(self._app, workflow)
         given = own.input if own else UNTYPED
-        return self._step(
-            "child",
-            id,
-            own.result if own else UNTYPED,
-            name=own.name if own else workflow,
+        result = own.result if own else UNTYPED
+        message = wire.Child(
+            op="child",
+            id=id,
+            name=own.name if own else cast(str, workflow),
             value=given.encode_valid(input, f'the input of step "{id}"'),
             input=given.type,
+            result=result.type,
             queue=queue,
             concurrency_key=concurrency_key,
             concurrency_limit=concurrency_limit,
         )
+        return self._step(message, result)
 
     def model_url(
         self, name: str, model: str, *, local: Sequence[str] = (), max_turns: int = 50, max_tokens: int | None = None
@@ -170,14 +174,14 @@ class Run:
                 f"{origin.what} is opened twice. "
                 f'Name each conversation after its subject, such as run.model_url(f"{name}-{{item.id}}", ...)',
             )
-        options = {"model": model, "max_turns": max_turns, "max_tokens": max_tokens}
+        options = wire.ModelOptions(model=model, max_turns=max_turns, max_tokens=max_tokens)
         tools = {function_name(tool): tool for tool in self._app._tools}
         self._conversations[name] = Conversation(self._execution, origin, name, options, tools, list(local))
         return self._relay.open(self._conversations[name])
 
     def sleep(self, id: str, duration: float | timedelta) -> Step[None]:
         """Wait for a time, in seconds if it is a number. A replay waits only for the remainder."""
-        return self._step("sleep", id, ms=self._millis(id, duration))
+        return self._step(wire.Sleep(op="sleep", id=id, ms=self._millis(id, duration)))
 
     @overload
     def signal(self, id: str, name: str, type: type[T], *, question: str = "") -> Step[T]: ...
@@ -186,7 +190,8 @@ class Run:
     def signal(self, id: str, name: str, type: object = Any, *, question: str = "") -> Step[Any]:
         """Wait for the next signal of that name whose data fits the type. The operator's inbox shows a question."""
         data = codec(type)
-        return self._step("signal", id, data, name=name, question=question, value=data.example())
+        message = wire.Signal(op="signal", id=id, name=name, result=data.type, question=question, value=data.example())
+        return self._step(message, data)
 
     def start(self, step: Step[T]) -> Step[Future[T]]:
         """Start a call, child, sleep or signal without waiting for its outcome."""
@@ -197,7 +202,7 @@ class Run:
 
         async def join(origin: Origin) -> list[T]:
             futures = [await steps.start(item) for item in items]
-            await self._wait(origin, {"op": "join"}, futures)
+            await self._wait(origin, wire.Join(op="join", id="", futures=[future.id for future in futures]), futures)
             values: list[T] = []
             failures: list[StepError] = []
             for future in futures:
@@ -213,10 +218,11 @@ class Run:
 
     def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
         """Start the steps, and return the future that is ready first. The others go on."""
-        message = {"op": "first", "id": _check_id(id)}
+        _check_id(id)
 
         async def race(origin: Origin) -> Future[T]:
             futures = [await steps.start(item) for item in items]
+            message = wire.First(op="first", id=id, futures=[future.id for future in futures])
             winner = await self._wait(origin, message, futures)
             return next(future for future in futures if future.id == winner)
 
@@ -228,7 +234,7 @@ class Run:
 
         A step that misses it raises StepTimeoutError. A child or an unsent call is then cancelled.
         """
-        await self._step("timeout", id, ms=self._millis(id, duration))
+        await self._step(wire.Timeout(op="timeout", id=id, ms=self._millis(id, duration)))
         outer = timeout_id.set(id)
         try:
             yield
@@ -246,19 +252,21 @@ class Run:
         """Undo an earlier call or child now, and wait for that."""
         if isinstance(step, Step) and step._request:
             step = step._request.message["id"]
-        return self._step("compensate", step.id if isinstance(step, Future) else _check_id(step))
+        id = step.id if isinstance(step, Future) else _check_id(step)
+        return self._step(wire.Compensate(op="compensate", id=id))
 
     def publish(self, id: str, name: str, value: object) -> Step[None]:
         """Make a value of up to 16 KiB the task's latest of that name, for `Client.value` and the event stream."""
-        return self._step("publish", id, name=name, value=UNTYPED.encode_valid(value, f'the value of step "{id}"'))
+        data = UNTYPED.encode_valid(value, f'the value of step "{id}"')
+        return self._step(wire.Publish(op="publish", id=id, name=name, value=data))
 
     def now(self, id: str) -> Step[datetime]:
         """Return the time of the database's clock, in UTC."""
-        return self._step("now", id, codec(datetime))
+        return self._step(wire.Now(op="now", id=id), codec(datetime))
 
     def patched(self, id: str) -> Step[bool]:
         """Report whether to take the new path of the code. It is False for runs that had passed this point before."""
-        return self._step("patched", id)
+        return self._step(wire.Patched(op="patched", id=id))
 
     def continue_as_new(self, input: object = None) -> NoReturn:
         """End this run, and give its task a new one with this input and an empty journal."""
@@ -277,22 +285,18 @@ class Run:
         version: int = 1,
     ) -> Step[Any]:
         data = UNTYPED.encode_valid(request, f'the request of step "{id}"')
-        return self._step(id=id, result=codec(result), **call_message(tool, data, undo, approval, version))
+        response = codec(result)
+        return self._step(call_message(id, tool, data, response, undo, approval, version), response)
 
-    def _request(self, op: str, id: str, result: Codec, **fields: object) -> Request:
-        message = {"op": op, "id": _check_id(id), "result": result.type, **fields}
-        return Request(Origin.here(f'run.{op}("{id}")'), message, result, idles=op in ("sleep", "signal"))
-
-    def _step(self, op: str, id: str, result: Codec = UNTYPED, **fields: object) -> Step[Any]:
-        return steps.step(self._execution, self._request(op, id, result, **fields))
+    def _step(self, message: wire.Request, result: Codec = UNTYPED) -> Step[Any]:
+        return steps.step(self._execution, _request(message, result))
 
     def _compose(self, what: str, items: tuple[object, ...], begin: Callable[[Origin], Any]) -> Step[Any]:
         origin = Origin.here(what)
         steps.check_startable(self._execution, origin, items)
         return Step(self._execution, origin, lambda: begin(origin))
 
-    async def _wait(self, origin: Origin, message: Message, futures: list[Future[T]]) -> object:
-        message = {**message, "futures": [future.id for future in futures]}
+    async def _wait(self, origin: Origin, message: wire.Join | wire.First, futures: list[Future[T]]) -> object:
         idles = any(future._request.idles for future in futures)
         return await self._execution.perform(Request(origin, message, UNTYPED, idles))
 
@@ -303,6 +307,12 @@ class Run:
         return math.ceil(max(seconds, 0) * 1000 / self._speed)
 
 
+def _request(message: wire.Request, result: Codec) -> Request:
+    op = message["op"]
+    id = _check_id(message["id"])
+    return Request(Origin.here(f'run.{op}("{id}")'), message, result, idles=op in ("sleep", "signal"))
+
+
 def _check_id(id: object) -> str:
     if not isinstance(id, str):
         raise TypeError(f"the first argument must be a step id, not {type(id).__name__}")
@@ -311,10 +321,10 @@ def _check_id(id: object) -> str:
     return id
 
 
-async def call_workflow(run: Run, data: object) -> Message:
+async def call_workflow(run: Run, data: object) -> wire.Return | wire.Continue:
     """Call the run's workflow with its stored input, and return the last message."""
     workflow = run._workflow
-    given = await run._execution.read(Request(Origin("the input", workflow.name), {}, workflow.input), data)
+    given = await run._execution.read(Origin("the input", workflow.name), "", workflow.input, data)
     try:
         result = await workflow.function(*[run, given][: len(workflow.parameters)])
     except _Continued as continued:

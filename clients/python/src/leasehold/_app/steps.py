@@ -1,7 +1,8 @@
 import dataclasses
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeGuard, TypeVar
 
+from . import wire
 from .execution import Execution, Origin, Request
 from .values import codec
 
@@ -63,7 +64,7 @@ class Future(Generic[T_co]):
         self._request = request
 
     def __await__(self) -> Generator[Any, None, T_co]:
-        wait = dataclasses.replace(self._request, message={"op": "get", "id": self.id})
+        wait = dataclasses.replace(self._request, message=wire.Get(op="get", id=self.id))
         value: T_co = yield from self._execution.perform(wait).__await__()
         self._request.idles = False
         return value
@@ -78,18 +79,24 @@ async def start(item: Step[T_co] | Future[T_co]) -> Future[T_co]:
     if isinstance(item, Future):
         return item
     request = item._request
-    assert request
+    assert request and _is_startable(request.message)
     item.close()
-    reply = await item._execution.exchange(Request(request.origin, {**request.message, "start": True}, request.result))
+    message = request.message.copy()
+    message["start"] = True
+    reply = await item._execution.exchange(Request(request.origin, message, request.result))
     request.message["id"] = reply["id"]
     return Future(item._execution, reply["id"], request)
+
+
+def _is_startable(message: wire.Request) -> TypeGuard[wire.Startable]:
+    return message["op"] in ("call", "child", "sleep", "signal")
 
 
 def check_startable(execution: Execution, origin: Origin, items: tuple[object, ...]) -> None:
     steps = [item for item in items if not isinstance(item, Future)]
     for item in steps:
         request = item._request if isinstance(item, Step) and item._coroutine is None else None
-        if not request or request.message["op"] not in ("call", "child", "sleep", "signal"):
+        if not request or not _is_startable(request.message):
             execution.refuse(
                 origin,
                 f"{origin.what} takes futures, and calls, children, sleeps or signals that are not awaited yet. "

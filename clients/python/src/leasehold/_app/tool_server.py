@@ -15,9 +15,10 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from . import asgi, errors, exact
+from .definition import Definition
 from .execution import invoke
 from .tokens import Tokens
-from .tool import Definition, operation_id
+from .tool import operation_id
 from .values import Codec, MisfitError
 
 _MAX_REQUEST = 64 << 20

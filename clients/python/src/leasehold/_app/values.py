@@ -14,7 +14,7 @@ import pydantic
 from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import core_schema
 
-from . import exact
+from . import exact, wire
 from .errors import PermanentError
 
 _MAX_FIELDS = 500
@@ -51,7 +51,7 @@ class Codec:
         self._fields = list(dict.fromkeys(islice(self._paths(self.schema, "", ()), _MAX_FIELDS)))
         name = annotation.__name__ if isinstance(annotation, type) else re.sub(" at 0x[0-9a-f]+", "", str(annotation))
         # The worker journals the fields, and so notices a renamed one.
-        self.type = {"name": name, "fields": self._fields, "required": self._refuses_null()}
+        self.type = wire.ValueType(name=name, fields=self._fields, required=self._refuses_null())
         self.void = self.schema == {"type": "null"}
 
     def encode(self, value: object) -> Any:
@@ -106,7 +106,7 @@ class Codec:
             if missing:
                 raise MisfitError(field, "the value lacks it, and has a field that the type lacks")
 
-    def describe(self, misfit: MisfitError) -> dict[str, str]:
+    def describe(self, misfit: MisfitError) -> wire.Misfit:
         """No data rule masks the field of a blocked run, so it gets no key of a dict."""
         names = {"", *".".join(self._fields).split(".")}
         field = ".".join(name if name in names else "*" for name in misfit.field.split("."))

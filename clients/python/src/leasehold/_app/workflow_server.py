@@ -1,4 +1,4 @@
-"""The port on which a worker executes workflows. internal/python/apphost describes the protocol."""
+"""The port on which a worker executes workflows. wire.py has its messages."""
 
 import asyncio
 import collections
@@ -13,14 +13,13 @@ import traceback
 from collections.abc import Callable
 from typing import cast
 
-from . import exact
+from . import wire
 from .app import App, Workflow
-from .execution import MAX_MESSAGE, Execution, Message, track_task
+from .execution import Execution, track_task
 from .relay import Relay
 from .run import Run, call_workflow
 from .tokens import Tokens
 
-_PROTOCOL = 1
 _MAX_HELLO = 4096
 # These are in seconds.
 _HELLO_TIMEOUT = 10
@@ -93,16 +92,16 @@ class WorkflowServer:
         await asyncio.to_thread(thread.join)
         loop.close()
 
-    def admit(self, hello: Message) -> Workflow:
-        if not self.tokens.accept(hello.get("token")):
+    def admit(self, hello: wire.Hello) -> Workflow:
+        if not self.tokens.accept(hello["token"]):
             raise ValueError("the token is wrong")
-        if hello.get("protocol") != _PROTOCOL:
-            raise ValueError(f"the Python package has protocol {_PROTOCOL}. Install that of the worker's release")
+        if hello["protocol"] != wire.PROTOCOL:
+            raise ValueError(f"the Python package has protocol {wire.PROTOCOL}. Install that of the worker's release")
         if self._draining:
             raise ValueError("it is shutting down")
-        workflow = self.app._workflows.get(str(hello.get("workflow")))
+        workflow = self.app._workflows.get(str(hello["workflow"]))
         if not workflow:
-            raise ValueError(f"it has no workflow {hello.get('workflow')}")
+            raise ValueError(f"it has no workflow {hello['workflow']}")
         return workflow
 
     def opened(self, execution: Execution) -> None:
@@ -110,7 +109,7 @@ class WorkflowServer:
         if self._draining:
             execution.drain()
 
-    def received(self, execution: Execution, workflow: Workflow, order: Message) -> None:
+    def received(self, execution: Execution, workflow: Workflow, order: wire.Order) -> None:
         if order["op"] != "start":
             execution.receive(order)
             return
@@ -168,7 +167,7 @@ class _Connection(asyncio.Protocol):
         while data and not self._refused:
             part, ended, data = data.partition(b"\n")
             self._partial += part
-            limit = MAX_MESSAGE if self._execution else _MAX_HELLO
+            limit = wire.MAX_MESSAGE if self._execution else _MAX_HELLO
             if len(self._partial) > limit:
                 self._refuse(f"a message exceeds the limit of {limit} bytes")
             elif ended:
@@ -176,18 +175,14 @@ class _Connection(asyncio.Protocol):
                 self._partial.clear()
 
     def _receive(self, line: bytearray) -> None:
-        try:
-            message = exact.loads(line)
-        except (ValueError, RecursionError):
-            message = None
-        if not isinstance(message, dict):
-            self._refuse("this port takes only the protocol of a Leasehold worker")
-        elif self._execution:
-            self._server.code.put(functools.partial(self._server.received, self._execution, self._workflow, message))
+        if self._execution and (order := wire.decode_order(line)) is not None:
+            self._server.code.put(functools.partial(self._server.received, self._execution, self._workflow, order))
+        elif not self._execution and (hello := wire.decode_hello(line)):
+            self._greet(hello)
         else:
-            self._greet(message)
+            self._refuse("this port takes only the protocol of a Leasehold worker")
 
-    def _greet(self, hello: Message) -> None:
+    def _greet(self, hello: wire.Hello) -> None:
         server = self._server
         try:
             self._workflow = server.admit(hello)
@@ -197,14 +192,14 @@ class _Connection(asyncio.Protocol):
         self._timer.cancel()
         self._execution = Execution(server.code.loop, lambda line: server.network.put(lambda: self._write(line)))
         server.code.put(functools.partial(server.opened, self._execution))
-        welcome = {"input": self._workflow.input.type, "result": self._workflow.result.type, "replay": server.replay}
-        self._write(exact.dumps(welcome) + b"\n")
+        welcome = wire.Welcome(input=self._workflow.input.type, result=self._workflow.result.type, replay=server.replay)
+        self._write(wire.encode(welcome))
 
     def _write(self, line: bytes) -> None:
         if not self._refused and not self._transport.is_closing():
             self._transport.write(line)
 
     def _refuse(self, reason: str) -> None:
-        self._write(exact.dumps({"op": "refuse", "refused": reason}) + b"\n")
+        self._write(wire.encode({"op": "refuse", "refused": reason}))
         self._refused = True
         self._transport.write_eof()  # closing with unread data would discard the reason

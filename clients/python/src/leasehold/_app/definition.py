@@ -1,0 +1,98 @@
+"""A tool's function, and how its arguments become the request of a call."""
+
+import functools
+import inspect
+import typing
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Annotated, Any
+
+import pydantic
+
+from . import wire
+from .steps import UNTYPED
+from .values import Codec, result_of
+
+
+@dataclass(frozen=True)
+class Undo:
+    """A call that undoes another if the run fails or is cancelled.
+
+    In `request`, {"$ref": "result#/id"} stands for a part of the first call's result. An `inherited` undo outlasts the
+    success of its run: it is sent if an ancestor fails, or a later run after `continue_as_new`.
+    """
+
+    tool: str
+    request: object
+    inherited: bool = False
+
+
+def call_message(
+    id: str, tool: str, request: object, result: Codec, undo: Undo | None, approval: bool, version: int
+) -> wire.Call:
+    message = wire.Call(
+        op="call", id=id, name=tool, value=request, result=result.type, approval=bool(approval), version=version
+    )
+    if undo:
+        template = UNTYPED.encode_valid(undo.request, f"the undo of {tool}")
+        message["undo"] = {"tool": undo.tool, "request": template, "inherited": undo.inherited}
+    return message
+
+
+class Definition:
+    """What all variants of a tool share. Annotations are read late, so that they can name later classes."""
+
+    def __init__(self, name: str, function: Callable[..., object]) -> None:
+        self.name = name
+        self.function = function
+        self.signature = inspect.signature(function)
+        self.lookup: Callable[..., object] | None = None
+        self.undo: Definition | None = None
+        for parameter in self.signature.parameters.values():
+            if parameter.kind not in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY):
+                raise TypeError(f"tool {name}: parameter {parameter.name} must take one value by name")
+
+    @functools.cached_property
+    def _model(self) -> type[pydantic.BaseModel]:
+        hints = typing.get_type_hints(self.function, include_extras=True)
+        # Aliases allow the names that BaseModel uses itself, such as "schema".
+        fields: dict[str, Any] = {
+            f"argument {name}": (
+                Annotated[hints.get(name, Any), pydantic.Field(alias=name)],
+                ... if parameter.default is parameter.empty else parameter.default,
+            )
+            for name, parameter in self.signature.parameters.items()
+        }
+        return pydantic.create_model(self.name, __config__={"extra": "forbid"}, **fields)
+
+    @functools.cached_property
+    def request(self) -> Codec:
+        return Codec(self._model)
+
+    @functools.cached_property
+    def result(self) -> Codec:
+        return result_of(self.function)
+
+    def encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
+        """Return the request of a call. It has the defaults too, so that an approver sees all that is sent."""
+        arguments = self._model.model_construct(**self.signature.bind(*args, **kwargs).arguments)
+        request: dict[str, object] = self.request.encode_valid(arguments, f"the request of {self.name}")
+        return request
+
+    def decode(self, request: object) -> dict[str, object]:
+        model = self.request.decode(request)
+        return {name: getattr(model, f"argument {name}") for name in self.signature.parameters}
+
+    def undo_of(self, request: dict[str, object], inherited: bool) -> Undo | None:
+        if not self.undo:
+            return None
+        known = {**_quote(request), "result": {"$ref": "result"}}
+        template = {name: known[name] for name in self.undo.signature.parameters if name in known}
+        return Undo(self.undo.name, template, inherited)
+
+
+def _quote(data: Any) -> Any:
+    """Keep the caller's own "$ref" keys from being read as references."""
+    if isinstance(data, dict):
+        return {("$" + k if k != "ref" and k.lstrip("$") == "ref" else k): _quote(v) for k, v in data.items()}
+    return [_quote(item) for item in data] if isinstance(data, list) else data
