@@ -70,8 +70,7 @@ func (w appWorkflow) connect(ctx context.Context) (*connection, welcome, error) 
 	}
 	conn := newConnection(socket)
 	keep := context.AfterFunc(ctx, conn.close)
-	_ = send(conn, hello{Protocol: protocolVersion, Token: token, Workflow: w.Name()}) // the read fails too
-	response, err := receive[welcome](conn)
+	response, err := conn.greet(hello{Protocol: protocolVersion, Token: token, Workflow: w.Name()})
 	switch {
 	case !keep() || err != nil:
 		err = errors.New("does not respond as a server of workflows")

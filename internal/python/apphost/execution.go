@@ -24,7 +24,8 @@ type execution struct {
 	conn   *connection
 
 	// The reader's goroutine shares these five fields.
-	requests, results *inbox
+	requests *inbox[message]
+	results  *inbox[*resultMessage]
 	// caughtUp is set once no recorded step is left behind the current request.
 	caughtUp atomic.Bool
 	// over is set before the worker closes the connection, which is then no sign of a crash.
@@ -48,7 +49,7 @@ func execute(
 ) (json.RawMessage, error) {
 	e := &execution{
 		run: run, engine: engine, worker: worker, conn: conn,
-		requests: newInbox(), results: newInbox(), sequence: newSequence(engine, worker),
+		requests: newInbox[message](), results: newInbox[*resultMessage](), sequence: newSequence(engine, worker),
 		futures: map[protocol.StepID]future{}, timeouts: map[protocol.StepID]timeout{}, errors: map[int]error{},
 		conversations: map[string]relay.Conversation{},
 	}
@@ -59,28 +60,32 @@ func execute(
 	defer context.AfterFunc(ctx, conn.close)() // a write to a frozen app must not outlast the lease
 
 	engine.Begin(app.Input, app.Result)
-	e.send(order{Op: "start", TaskID: run.TaskID(), Value: run.RawInput()})
+	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput()})
 	for {
-		r, err := e.sequence.next(ctx, e.requests)
+		m, err := e.sequence.next(ctx, e.requests)
 		if err != nil {
 			return nil, err
 		}
-		switch {
-		case r.Unread && engine.Wrote():
+		if followsUnreadReply(m) && engine.Wrote() {
 			// The next execution gets the committed reply at once. It writes nothing before this point, so it does not return here.
 			worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
-		case r.Op == "restart":
-			e.block(r.Misuse)
-			return nil, context.Cause(ctx)
-		case r.ends():
-			err := e.end(r)
-			engine.End(err)
-			return r.Value, err
 		}
-		e.caughtUp.Store(e.sequence.endsWith(r))
-		if err := e.reply(ctx, r, app.Replay); err != nil {
-			return nil, err
+		switch m := m.(type) {
+		case request:
+			e.caughtUp.Store(e.sequence.endsWith(m))
+			if err := e.reply(ctx, m, app.Replay); err != nil {
+				return nil, err
+			}
+		case *restartMessage:
+			e.block(m.Misuse)
+			return nil, context.Cause(ctx)
+		case *returnMessage:
+			return e.end(m.Value, nil)
+		case *continueMessage:
+			return e.end(m.Value, workflow.ContinueAsNew(m.Value))
+		case *raiseMessage:
+			return e.end(nil, e.errorOf(m.Raised))
 		}
 	}
 }
@@ -94,90 +99,100 @@ func (e *execution) close() {
 }
 
 // reply serves a request. An error ends the execution.
-func (e *execution) reply(ctx context.Context, r *request, replay bool) error {
-	if r.Op == "timeout" && e.engine.Reached(r.ID) || slices.ContainsFunc(r.steps(), e.engine.Reached) {
+func (e *execution) reply(ctx context.Context, r request, replay bool) error {
+	h := r.head()
+	if _, isTimeout := r.(*timeoutRequest); isTimeout && e.engine.Reached(h.ID) || slices.ContainsFunc(r.steps(), e.engine.Reached) {
 		reason := `a step id is used twice. Give each step its own, such as f"pay-{item.id}"`
-		if r.derived {
+		if call, ok := r.(*callRequest); ok && call.derived {
 			reason = "a new call comes before a recorded call to the same tool. Put it under `if await run.patched(...)`"
 		}
-		e.block(protocol.Mismatch{Reason: reason, Requested: fmt.Sprintf("step %q", r.ID)})
+		e.block(protocol.Mismatch{Reason: reason, Requested: fmt.Sprintf("step %q", h.ID)})
 		return context.Cause(ctx)
 	}
 	value, err := e.serve(ctx, r)
-	if replay && err == nil && e.engine.Wrote() && e.sequence.isNew(r) && !r.Start {
+	if replay && err == nil && e.engine.Wrote() && e.sequence.isNew(r) && !r.startsFuture() {
 		e.worker.Interrupt(hosting.ErrReplay)
 	}
 	if err := cmp.Or(e.engine.Ended(), context.Cause(ctx)); err != nil {
 		return err
 	}
-	reply := order{Op: "reply", Ref: r.Ref, ID: r.ID, Value: value}
+	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value}
 	e.failedModel = 0
-	if err != nil && r.Op == "model" {
-		e.failedModel = r.Ref
+	if _, isModel := r.(*modelRequest); isModel && err != nil {
+		e.failedModel = h.Ref
 	}
 	if err != nil {
-		e.errors[r.Ref] = err
+		e.errors[h.Ref] = err
 		reply.Error = describe(err)
 	}
 	e.send(reply)
-	if err == nil || r.Alone {
+	if err == nil || h.Alone {
 		return nil
 	}
-	// An overlapping request must not start just before the workflow raises this error. No request has the Ref 0.
-	_, err = e.ask(ctx, order{Op: "react"})
+	// An overlapping request must not start just before the workflow raises this error.
+	_, err = e.ask(ctx, 0, reactOrder{})
 	return err
 }
 
-func (r *request) ends() bool { return r.Op == "return" || r.Op == "continue" || r.Op == "raise" }
+// end tells the engine how the workflow has ended, and returns the same.
+func (e *execution) end(result raw, err error) (raw, error) {
+	e.engine.End(err)
+	return result, err
+}
 
-// end returns the workflow's error for its last request.
-func (e *execution) end(r *request) error {
-	switch {
-	case r.Op == "continue":
-		return workflow.ContinueAsNew(r.Value)
-	case r.Raised != nil:
-		if e.failedModel != 0 && len(r.Raised.Causes) == 0 { // the client raises its own exception for the response
-			r.Raised.Causes = []int{e.failedModel}
-			r.Raised.Unexplained = false
-		}
-		return r.Raised.ofWorkflow(e.errors)
+// errorOf returns the workflow's error for the exception that has left it.
+func (e *execution) errorOf(exception raised) error {
+	if e.failedModel != 0 && len(exception.Causes) == 0 { // the client raises its own exception for the response
+		exception.Causes = []int{e.failedModel}
+		exception.Unexplained = false
 	}
-	return nil
+	return exception.ofWorkflow(e.errors)
 }
 
 // read receives until the connection ends. What cannot wait for the current request interrupts it.
 func (e *execution) read() {
 	for {
-		r, err := receive[request](e.conn)
-		if r.Op == "raise" && r.Raised != nil && e.offersProtected.Load() {
-			// A framework quotes the arguments that it refuses, and no mask applies before the tool's first call.
-			r.Raised.Message = "its text is not stored, because a tool of the model has a data rule"
-			r.Raised.Traceback = ""
-		}
-		switch {
-		case e.over.Load():
+		m, err := e.conn.receive()
+		if e.over.Load() {
 			return
-		case err != nil:
+		}
+		if err != nil {
 			e.disconnect(err)
 			return
-		case r.Op == "result":
-			e.results.put(&r)
-		case r.Op == "shutdown":
+		}
+		switch m := m.(type) {
+		case *resultMessage:
+			e.results.put(m)
+		case *shutdownMessage:
 			e.worker.Interrupt(hosting.UnavailableError("the app is shutting down"))
-		case r.Op == "misuse":
-			e.block(r.Misuse)
-		case r.Raised != nil && r.Raised.Abandoned && len(r.Raised.Causes) == 0 && e.caughtUp.Load():
-			// The code has given up a wait. Otherwise its error would be seen only after an approval had sent the call.
-			e.worker.Interrupt(&hosting.DecidedError{Err: r.Raised.ofWorkflow(nil), Permanent: r.Raised.Permanent})
+		case *misuseMessage:
+			e.block(m.Misuse)
+		case *raiseMessage:
+			e.readRaise(m)
 		default:
-			e.requests.put(&r)
+			e.requests.put(m)
 		}
 	}
 }
 
+func (e *execution) readRaise(m *raiseMessage) {
+	exception := &m.Raised
+	if e.offersProtected.Load() {
+		// A framework quotes the arguments that it refuses, and no mask applies before the tool's first call.
+		exception.Message = "its text is not stored, because a tool of the model has a data rule"
+		exception.Traceback = ""
+	}
+	if exception.Abandoned && len(exception.Causes) == 0 && e.caughtUp.Load() {
+		// The code has given up a wait. Otherwise its error would be seen only after an approval had sent the call.
+		e.worker.Interrupt(&hosting.DecidedError{Err: exception.ofWorkflow(nil), Permanent: exception.Permanent})
+		return
+	}
+	e.requests.put(m)
+}
+
 // send leaves a broken connection to the reader, which may yet find the announcement of a shutdown.
 func (e *execution) send(o order) {
-	if err := send(e.conn, o); errors.Is(err, errOversized) {
+	if err := e.conn.send(o); errors.Is(err, errOversized) {
 		e.disconnect(err)
 	} else if _, invalid := errors.AsType[*json.MarshalerError](err); invalid {
 		e.worker.Interrupt(&hosting.DecidedError{Err: err})
@@ -196,8 +211,8 @@ func (e *execution) block(misuse protocol.Mismatch) {
 	e.worker.Interrupt(&hosting.DecidedError{Err: &workflow.MismatchError{Mismatch: misuse}})
 }
 
-// ask sends an order and waits for its result. A result that has arrived wins over the end of ctx.
-func (e *execution) ask(ctx context.Context, o order) (*request, error) {
+// ask sends an order and waits for the result with that ref. A result that has arrived wins over the end of ctx.
+func (e *execution) ask(ctx context.Context, ref int, o order) (*resultMessage, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -209,37 +224,37 @@ func (e *execution) ask(ctx context.Context, o order) (*request, error) {
 		}
 		cause := context.Cause(ctx)
 		results := e.results.take() // the others are those of functions that have timed out
-		if i := slices.IndexFunc(results, func(r *request) bool { return r.Ref == o.Ref }); i >= 0 {
+		if i := slices.IndexFunc(results, func(r *resultMessage) bool { return r.Ref == ref }); i >= 0 {
 			return results[i], nil
 		}
 		if cause != nil {
-			e.send(order{Op: "stop", Ref: o.Ref})
+			e.send(stopOrder{Ref: ref})
 			return nil, cause
 		}
 	}
 }
 
 // inbox is an unbounded queue, so that the reader always sees a misuse or the end of the connection.
-type inbox struct {
+type inbox[M message] struct {
 	filled chan struct{}
 
 	mu       sync.Mutex // guards messages
-	messages []*request
+	messages []M
 }
 
-func newInbox() *inbox { return &inbox{filled: make(chan struct{}, 1)} }
+func newInbox[M message]() *inbox[M] { return &inbox[M]{filled: make(chan struct{}, 1)} }
 
-func (b *inbox) put(r *request) {
+func (b *inbox[M]) put(m M) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.messages = append(b.messages, r)
+	b.messages = append(b.messages, m)
 	select {
 	case b.filled <- struct{}{}:
 	default:
 	}
 }
 
-func (b *inbox) take() []*request {
+func (b *inbox[M]) take() []M {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	taken := b.messages

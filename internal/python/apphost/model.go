@@ -13,14 +13,8 @@ import (
 
 var errNoAgent = errors.New("the worker's context lacks agent.WithConfig")
 
-// modelRequest is a request on the model URL request.Name.
-type modelRequest struct {
-	relay.Options
-	relay.Request
-}
-
 // askModel returns the body of a reply, as a JSON string.
-func (e *execution) askModel(ctx context.Context, r *request) (raw, error) {
+func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) {
 	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
 	if !ok {
 		return nil, errNoAgent
@@ -51,7 +45,7 @@ func (e *execution) askModel(ctx context.Context, r *request) (raw, error) {
 }
 
 // declineEarlyCall answers a call that overtakes a recorded reply. Only a model can be told to go on without it.
-func (e *execution) declineEarlyCall(ctx context.Context, r *request) (raw, error) {
+func (e *execution) declineEarlyCall(ctx context.Context, r *callRequest) (raw, error) {
 	if r.ForModel {
 		e.sequence.naming.takeBack(r.ID)
 		return raw(notSentThen), nil
@@ -62,7 +56,7 @@ func (e *execution) declineEarlyCall(ctx context.Context, r *request) (raw, erro
 }
 
 // callForModel returns every outcome of a call as text. A framework would take an error for a reason to call again.
-func (e *execution) callForModel(root, ctx context.Context, r *request) (raw, error) {
+func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw, error) {
 	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
 	if !ok {
 		return nil, errNoAgent

@@ -31,13 +31,13 @@ func newNaming(engine hosting.Engine, worker hosting.Worker, recorded []protocol
 	return naming{engine, worker, derived, map[protocol.StepID]bool{}}
 }
 
-func (r *request) hasToolOf(id protocol.StepID) bool {
+func (r *callRequest) hasToolOf(id protocol.StepID) bool {
 	return strings.HasPrefix(string(id), r.Name+":")
 }
 
 // name gives a recorded call its id, even if the data rules have changed since. That holds also if a changed
 // call has taken the id, so that the run blocks instead of sending the recorded request again.
-func (n *naming) name(r *request) protocol.StepID {
+func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && n.engine.Requested(id, r.Name, r.Value) {
 			n.unmatched = slices.Delete(n.unmatched, i, i+1)
@@ -65,7 +65,7 @@ func (n *naming) takeBack(id protocol.StepID) {
 
 // asChanged returns the id of a skipped call to the tool of a new one, or else the new one's. The run blocks either way.
 // But if an operator continues it, a changed call gets the recorded outcome, where a new one would be sent.
-func (n *naming) asChanged(r *request) protocol.StepID {
+func (n *naming) asChanged(r *callRequest) protocol.StepID {
 	for _, id := range n.engine.Skipped() {
 		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {
 			return id

@@ -18,7 +18,7 @@ type sequence struct {
 	engine hosting.Engine
 	naming naming
 	// waiting has the requests that have yet to be served, in order of arrival.
-	waiting []*request
+	waiting []message
 	// rank has the place of each recorded step, from 1. expected has those that are still awaited, in that order.
 	rank     map[protocol.StepID]int
 	expected []protocol.StepID
@@ -36,48 +36,25 @@ func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 	return s
 }
 
-// steps lists the ids under which a request may be recorded. One without any, such as a wait for a future, has no turn.
-func (r *request) steps() []protocol.StepID {
-	switch r.Op {
-	case "do", "model", "now", "publish", "call", "child", "signal", "sleep", "first":
-		return []protocol.StepID{r.ID}
-	case "compensate":
-		return []protocol.StepID{r.ID + "/compensate", r.ID + ".undo"}
-	}
-	return nil
-}
-
-func (s *sequence) isNew(r *request) bool {
+func (s *sequence) isNew(r message) bool {
 	return r.steps() != nil && !slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return s.rank[id] > 0 })
 }
 
 // endsWith reports whether no recorded step is expected after r.
-func (s *sequence) endsWith(r *request) bool {
+func (s *sequence) endsWith(r message) bool {
 	return len(s.expected) == 0 || len(s.expected) == 1 && slices.Contains(r.steps(), s.expected[0])
 }
 
 // next waits for the request whose turn it is.
-func (s *sequence) next(ctx context.Context, arrivals *inbox) (*request, error) {
+func (s *sequence) next(ctx context.Context, arrivals *inbox[message]) (message, error) {
 	var expiry <-chan time.Time
 	for expired := false; ctx.Err() == nil; {
-		for _, r := range arrivals.take() {
-			if r.Op == "call" && r.ID == "" {
-				r.ID = s.naming.name(r)
-				r.derived = true
-			}
-			if r.Op == "restart" {
-				// Only a model request may still be served. Any other could be a reaction to its client's timeout.
-				s.waiting = slices.DeleteFunc(s.waiting, func(w *request) bool { return w.Op != "model" || w.Ref != r.Ref })
-			}
-			if r.Op == "raise" {
-				// Nothing new starts or is awaited for an attempt that has failed.
-				s.waiting = slices.DeleteFunc(s.waiting, func(w *request) bool { return s.isNew(w) || w.Op == "get" || w.Op == "join" })
-			}
-			s.waiting = append(s.waiting, r)
+		for _, m := range arrivals.take() {
+			s.add(m)
 		}
 		if r := s.take(expired); r != nil {
-			if r.derived && s.isNew(r) {
-				r.ID = s.naming.asChanged(r)
+			if call, ok := r.(*callRequest); ok && call.derived && s.isNew(call) {
+				call.ID = s.naming.asChanged(call)
 			}
 			return r, nil
 		}
@@ -94,8 +71,35 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox) (*request, error) 
 	return nil, context.Cause(ctx)
 }
 
+// add queues a message that has arrived, and drops the waiting requests that it makes obsolete.
+func (s *sequence) add(m message) {
+	switch m := m.(type) {
+	case *callRequest:
+		if m.ID == "" {
+			m.ID = s.naming.name(m)
+			m.derived = true
+		}
+	case *restartMessage:
+		// Only a model request may still be served. Any other could be a reaction to its client's timeout.
+		s.waiting = slices.DeleteFunc(s.waiting, func(w message) bool {
+			model, ok := w.(*modelRequest)
+			return !ok || model.Ref != m.Ref
+		})
+	case *raiseMessage:
+		// Nothing new starts or is awaited for an attempt that has failed.
+		s.waiting = slices.DeleteFunc(s.waiting, func(w message) bool {
+			switch w.(type) {
+			case *getRequest, *joinRequest:
+				return true
+			}
+			return s.isNew(w)
+		})
+	}
+	s.waiting = append(s.waiting, m)
+}
+
 // take removes the request whose turn it is, or returns nil. It stops expecting steps that can no longer arrive in time.
-func (s *sequence) take(expired bool) *request {
+func (s *sequence) take(expired bool) message {
 	if len(s.waiting) == 0 {
 		return nil
 	}
@@ -109,10 +113,10 @@ func (s *sequence) take(expired bool) *request {
 			turn = i
 			break
 		}
-		if last.Alone {
+		if r, ok := last.(request); ok && r.head().Alone {
 			break // the expected step may still follow, as after a failed step that a task retry repeats
 		}
-		if !expired && !last.ends() {
+		if !expired && !endsWorkflow(last) {
 			return nil
 		}
 	}
@@ -121,9 +125,9 @@ func (s *sequence) take(expired bool) *request {
 	return r
 }
 
-func (s *sequence) mayGo(r *request) bool {
+func (s *sequence) mayGo(r message) bool {
 	if r.steps() == nil {
-		return !r.ends()
+		return !endsWorkflow(r)
 	}
 	return slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return 0 < s.rank[id] && s.rank[id] <= s.rank[s.expected[0]] })
 }

@@ -7,10 +7,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
-
-type raw = json.RawMessage
 
 type timeout struct {
 	ctx    context.Context
@@ -28,18 +27,18 @@ type future struct {
 func futureOf(f workflow.Future[raw]) future { return future{f, f.Get, f.Cancel} }
 
 // serve makes the call of package workflow that a request stands for.
-func (e *execution) serve(root context.Context, r *request) (raw, error) {
+func (e *execution) serve(root context.Context, r request) (raw, error) {
 	ctx := root
-	if t, ok := e.timeouts[r.Timeout]; ok {
+	if t, ok := e.timeouts[r.head().Timeout]; ok {
 		ctx = t.ctx
 	}
-	switch r.Op {
-	case "do":
+	switch r := r.(type) {
+	case *doRequest:
 		e.engine.Declare(r.ID, hosting.Step{Result: r.Result})
 		return workflow.Do(ctx, e.run, r.ID, func(ctx context.Context) (raw, error) { return e.runFunction(ctx, r) })
-	case "model":
+	case *modelRequest:
 		return e.askModel(ctx, r)
-	case "call":
+	case *callRequest:
 		if e.sequence.overtakesReply(r) {
 			return e.declineEarlyCall(root, r)
 		}
@@ -47,66 +46,75 @@ func (e *execution) serve(root context.Context, r *request) (raw, error) {
 			return e.callForModel(root, ctx, r)
 		}
 		return e.call(ctx, r)
-	case "child":
+	case *childRequest:
 		e.engine.Declare(r.ID, hosting.Step{Input: r.Input, Result: r.Result})
 		options := workflow.ChildOptions{Queue: r.Queue, ConcurrencyKey: r.ConcurrencyKey, ConcurrencyLimit: r.ConcurrencyLimit}
 		return e.keepOrAwait(ctx, r, futureOf(workflow.Child[raw, raw](r.Name).StartWith(ctx, e.run, r.ID, r.Value, options)))
-	case "signal":
+	case *signalRequest:
 		// A signal that came in time is validated even after the timeout.
-		e.engine.Declare(r.ID, hosting.Step{Result: r.Result, Example: r.Value, Validate: func(data raw) error { return e.validate(root, r, data) }})
+		e.engine.Declare(r.ID, hosting.Step{Result: r.Result, Example: r.Example, Validate: func(data raw) error { return e.validate(root, r, data) }})
 		return e.keepOrAwait(ctx, r, futureOf(workflow.Signal[raw](r.Name).Ask(ctx, e.run, r.ID, r.Question)))
-	case "sleep":
+	case *sleepRequest:
 		return e.sleep(ctx, r)
-	case "timeout":
-		limited, cancel := workflow.WithTimeout(ctx, e.run, r.ID, r.duration())
+	case *timeoutRequest:
+		limited, cancel := workflow.WithTimeout(ctx, e.run, r.ID, r.Millis.duration())
 		e.timeouts[r.ID] = timeout{limited, cancel}
 		return nil, nil
-	case "now":
+	case *nowRequest:
 		return encoded(workflow.Now(ctx, e.run, r.ID))
-	case "patched":
+	case *patchedRequest:
 		return encoded(e.run.Patched(ctx, string(r.ID)))
-	case "publish":
+	case *publishRequest:
 		return nil, workflow.Publish(ctx, e.run, r.ID, r.Name, r.Value)
-	case "compensate":
+	case *compensateRequest:
 		return nil, e.run.Compensate(ctx, r.ID)
-	case "check":
-		return nil, e.engine.Check(r.ID, r.Value, r.misfit())
+	case *checkRequest:
+		return nil, e.engine.Check(r.ID, r.Value, misfitOrNil(r.Misfit))
+	case *firstRequest:
+		futures, err := e.findFutures(r.Futures)
+		if err != nil {
+			return nil, err
+		}
+		return encoded(workflow.First(ctx, e.run, r.ID, futures...))
+	case *joinRequest:
+		futures, err := e.findFutures(r.Futures)
+		if err != nil {
+			return nil, err
+		}
+		return nil, workflow.Join(ctx, e.run, futures...)
+	case *getRequest:
+		if f, started := e.futures[r.ID]; started {
+			return f.get(ctx)
+		}
+	case *cancelRequest:
+		if f, started := e.futures[r.ID]; started {
+			return nil, f.cancel(ctx)
+		}
 	}
-	return e.await(ctx, r)
+	return nil, fmt.Errorf("the app's request %q for step %q is not valid", r.head().Op, r.head().ID)
 }
 
-// await serves the requests on futures.
-func (e *execution) await(ctx context.Context, r *request) (raw, error) {
+func (e *execution) findFutures(ids []protocol.StepID) ([]workflow.Waitable, error) {
 	var futures []workflow.Waitable
-	for _, id := range r.Futures {
+	for _, id := range ids {
 		f, ok := e.futures[id]
 		if !ok {
 			return nil, fmt.Errorf("step %q is no future of this run", id)
 		}
 		futures = append(futures, f)
 	}
-	switch f, started := e.futures[r.ID]; {
-	case r.Op == "first":
-		return encoded(workflow.First(ctx, e.run, r.ID, futures...))
-	case r.Op == "join":
-		return nil, workflow.Join(ctx, e.run, futures...)
-	case r.Op == "get" && started:
-		return f.get(ctx)
-	case r.Op == "cancel" && started:
-		return nil, f.cancel(ctx)
-	}
-	return nil, fmt.Errorf("the app's request %q for step %q is not valid", r.Op, r.ID)
+	return futures, nil
 }
 
-func (e *execution) keepOrAwait(ctx context.Context, r *request, f future) (raw, error) {
-	if !r.Start {
+func (e *execution) keepOrAwait(ctx context.Context, r request, f future) (raw, error) {
+	if !r.startsFuture() {
 		return f.get(ctx)
 	}
-	e.futures[r.ID] = f
+	e.futures[r.head().ID] = f
 	return nil, nil
 }
 
-func (e *execution) call(ctx context.Context, r *request) (raw, error) {
+func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	tool := workflow.Tool[raw, raw]{Name: r.Name, Version: r.Version}
 	if r.Approval {
 		tool.Hold = workflow.HoldApproval
@@ -124,11 +132,11 @@ func (e *execution) call(ctx context.Context, r *request) (raw, error) {
 	return tool.Call(ctx, e.run, r.ID, r.Value)
 }
 
-func (e *execution) sleep(ctx context.Context, r *request) (raw, error) {
+func (e *execution) sleep(ctx context.Context, r *sleepRequest) (raw, error) {
 	if !r.Start {
-		return nil, e.run.Sleep(ctx, r.ID, r.duration())
+		return nil, e.run.Sleep(ctx, r.ID, r.Millis.duration())
 	}
-	timer := workflow.Timer(ctx, e.run, r.ID, r.duration())
+	timer := workflow.Timer(ctx, e.run, r.ID, r.Millis.duration())
 	get := func(ctx context.Context) (raw, error) {
 		_, err := timer.Get(ctx)
 		return nil, err
@@ -136,8 +144,8 @@ func (e *execution) sleep(ctx context.Context, r *request) (raw, error) {
 	return e.keepOrAwait(ctx, r, future{timer, get, timer.Cancel})
 }
 
-func (e *execution) runFunction(ctx context.Context, r *request) (raw, error) {
-	result, err := e.ask(ctx, order{Op: "execute", Ref: r.Ref})
+func (e *execution) runFunction(ctx context.Context, r *doRequest) (raw, error) {
+	result, err := e.ask(ctx, r.Ref, executeOrder{Ref: r.Ref})
 	switch {
 	case err != nil:
 		return nil, err
@@ -147,21 +155,20 @@ func (e *execution) runFunction(ctx context.Context, r *request) (raw, error) {
 	return result.Value, nil
 }
 
-func (e *execution) validate(ctx context.Context, r *request, data raw) error {
-	result, err := e.ask(ctx, order{Op: "validate", Ref: r.Ref, ID: r.ID, Value: data})
+func (e *execution) validate(ctx context.Context, r *signalRequest, data raw) error {
+	result, err := e.ask(ctx, r.Ref, validateOrder{Ref: r.Ref, ID: r.ID, Value: data})
 	if err != nil {
 		return err
 	}
-	return result.misfit()
+	return misfitOrNil(result.Misfit)
 }
 
-func (r *request) duration() time.Duration { return time.Duration(r.Millis) * time.Millisecond }
-
-func (r *request) misfit() error {
-	if r.Misfit == nil {
+// misfitOrNil keeps a nil pointer from becoming an error that is not nil.
+func misfitOrNil(misfit *hosting.MisfitError) error {
+	if misfit == nil {
 		return nil
 	}
-	return r.Misfit
+	return misfit
 }
 
 func encoded[T bool | time.Time | workflow.StepID](value T, err error) (raw, error) {

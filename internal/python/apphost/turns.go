@@ -15,7 +15,7 @@ import (
 const notSentThen = `"Error: the call was not executed"`
 
 // noteTurn remembers the step that would follow a model request on its URL.
-func (s *sequence) noteTurn(r *request) {
+func (s *sequence) noteTurn(r *modelRequest) {
 	turn, _ := strconv.Atoi(strings.TrimPrefix(string(r.ID), r.Name+"."))
 	next := protocol.StepID(fmt.Sprint(r.Name, ".", turn+1))
 	delete(s.nextTurns, r.ID)
@@ -24,16 +24,16 @@ func (s *sequence) noteTurn(r *request) {
 	}
 }
 
-// precedes reports whether a recorded step came before r. It did if r is new.
-func (s *sequence) precedes(id protocol.StepID, r *request) bool {
-	return s.rank[r.ID] == 0 || s.rank[id] < s.rank[r.ID]
+// precedes reports whether a recorded step came before the requested one. It did if that is new.
+func (s *sequence) precedes(recorded, requested protocol.StepID) bool {
+	return s.rank[requested] == 0 || s.rank[recorded] < s.rank[requested]
 }
 
 // overtakesReply reports whether a call comes before a recorded reply that was written without it. If that reply
 // asks for the call, it would be sent twice.
-func (s *sequence) overtakesReply(r *request) bool {
+func (s *sequence) overtakesReply(r *callRequest) bool {
 	for id := range s.nextTurns {
-		if r.derived && s.precedes(id, r) {
+		if r.derived && s.precedes(id, r.ID) {
 			return true
 		}
 	}
@@ -41,9 +41,9 @@ func (s *sequence) overtakesReply(r *request) bool {
 }
 
 // skippedCall returns a recorded call that the model would not be told of in the request r, or "".
-func (s *sequence) skippedCall(r *request) protocol.StepID {
+func (s *sequence) skippedCall(r *modelRequest) protocol.StepID {
 	for _, id := range s.engine.Skipped() {
-		if s.precedes(id, r) && derivedID.MatchString(string(id)) {
+		if s.precedes(id, r.ID) && derivedID.MatchString(string(id)) {
 			return id
 		}
 	}

@@ -14,8 +14,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A message is one line of JSON. The worker sends hello, and the app welcome. After that the worker sends
-// orders, of which the first is "start", and the app sends requests. The worker closes the connection.
+// Each line on a connection is one JSON object. The worker sends hello, and the app welcome. After that the worker
+// sends the types of orders.go, and the app those of messages.go. The worker closes the connection.
+//
+// The app's types are in clients/python/src/leasehold/_app/wire.py. A worker meets the package of another release in a
+// rolling deploy, so both sides ignore members that they do not know, and a member must keep its name and meaning.
+
+type raw = json.RawMessage
 
 const (
 	protocolVersion = 1
@@ -37,72 +42,6 @@ type welcome struct {
 	Replay bool `json:"replay"`
 }
 
-// order is a message to the app. Op is one of:
-//
-//	start     run the workflow with the input Value
-//	reply     request Ref has the outcome Value or Error
-//	execute   run the function of request Ref, and send a result
-//	stop      cancel that function
-//	react     send a result once the code has had its turn to raise the last error
-//	validate  check the signal Value against the type of step ID, and send a result
-type order struct {
-	Op     string          `json:"op"`
-	Ref    int             `json:"ref"`
-	ID     protocol.StepID `json:"id,omitempty"`
-	Value  json.RawMessage `json:"value,omitempty"`
-	Error  *stepError      `json:"error,omitempty"`
-	TaskID protocol.TaskID `json:"task_id,omitempty"`
-}
-
-// request is a message from the app. execution.read, execution.end and execution.serve list the values of Op.
-type request struct {
-	Op  string          `json:"op"`
-	Ref int             `json:"ref"`
-	ID  protocol.StepID `json:"id"`
-	// Name is that of a tool, workflow, signal or published value.
-	Name  string          `json:"name"`
-	Value json.RawMessage `json:"value"`
-	// Timeout is the id of the innermost timeout around the request.
-	Timeout protocol.StepID `json:"timeout"`
-	// Start makes the step a future.
-	Start bool `json:"start"`
-	// Alone says that the execution has no other task, so no request can follow before the reply.
-	Alone   bool              `json:"alone"`
-	Futures []protocol.StepID `json:"futures"`
-	Millis  int64             `json:"ms"`
-	Input   hosting.Type      `json:"input"`
-	Result  hosting.Type      `json:"result"`
-
-	Undo     *undo                  `json:"undo"`
-	Approval bool                   `json:"approval"`
-	Version  protocol.EffectVersion `json:"version"`
-
-	Queue            string `json:"queue"`
-	ConcurrencyKey   string `json:"concurrency_key"`
-	ConcurrencyLimit int    `json:"concurrency_limit"`
-
-	Question string `json:"question"`
-
-	Model modelRequest `json:"model"`
-	// ForModel asks for the outcome of a call as text.
-	ForModel bool `json:"for_model"`
-	// Unread says that the code may not have read a model's reply, so this may be its reaction to a client's timeout.
-	Unread bool `json:"unread"`
-
-	Raised *raised              `json:"raised"`
-	Misfit *hosting.MisfitError `json:"misfit"`
-	Misuse protocol.Mismatch    `json:"misuse"`
-
-	// derived says that the worker has chosen ID.
-	derived bool
-}
-
-type undo struct {
-	Tool      string          `json:"tool"`
-	Request   json.RawMessage `json:"request"`
-	Inherited bool            `json:"inherited"`
-}
-
 type connection struct {
 	socket net.Conn
 	lines  *bufio.Scanner
@@ -118,28 +57,53 @@ func (c *connection) close() { _ = c.socket.Close() }
 
 var errOversized = fmt.Errorf("a message between the worker and the app exceeds the limit of %d MiB", maxMessage>>20)
 
-func send[M hello | order](c *connection, message M) error {
-	var line bytes.Buffer
-	enc := json.NewEncoder(&line)
+// greet sends hello, and returns the app's response.
+func (c *connection) greet(h hello) (welcome, error) {
+	line, _ := json.Marshal(h)
+	_ = c.writeLine(append(line, '\n')) // the read fails too
+	var response welcome
+	line, err := c.readLine()
+	if err == nil {
+		err = json.Unmarshal(line, &response)
+	}
+	return response, err
+}
+
+func (c *connection) send(o order) error {
+	line := bytes.NewBufferString(`{"op":"` + o.op() + `"`)
+	brace := line.Len()
+	enc := json.NewEncoder(line)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(message); err != nil {
+	if err := enc.Encode(o); err != nil {
 		return err
 	}
-	if line.Len() > maxMessage {
+	line.Bytes()[brace] = ',' // this joins the two objects, because every order has a member
+	return c.writeLine(line.Bytes())
+}
+
+func (c *connection) receive() (message, error) {
+	line, err := c.readLine()
+	if err != nil {
+		return nil, err
+	}
+	return decodeMessage(line)
+}
+
+func (c *connection) writeLine(line []byte) error {
+	if len(line) > maxMessage {
 		return errOversized
 	}
-	_, err := c.socket.Write(line.Bytes())
+	_, err := c.socket.Write(line)
 	return err
 }
 
-func receive[M welcome | request](c *connection) (message M, err error) {
+// readLine returns bytes that are valid until its next call.
+func (c *connection) readLine() ([]byte, error) {
 	switch {
 	case c.lines.Scan():
-		err = json.Unmarshal(c.lines.Bytes(), &message)
+		return c.lines.Bytes(), nil
 	case errors.Is(c.lines.Err(), bufio.ErrTooLong):
-		err = errOversized
-	default:
-		err = cmp.Or(c.lines.Err(), io.EOF)
+		return nil, errOversized
 	}
-	return message, err
+	return nil, cmp.Or(c.lines.Err(), io.EOF)
 }

@@ -1,0 +1,340 @@
+package apphost
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// message is what the app sends after its welcome.
+type message interface {
+	// steps lists the ids under which the journal may have the message. A replay serves such messages in their recorded
+	// order. A message without ids, such as a wait for a future, has no place in that order.
+	steps() []protocol.StepID
+}
+
+// decoders has the type of each message, by its member "op".
+var decoders = map[string]func(line []byte) (message, error){
+	// execution.serve handles the requests.
+	"do":         decodeAs[doRequest],
+	"model":      decodeAs[modelRequest],
+	"call":       decodeAs[callRequest],
+	"child":      decodeAs[childRequest],
+	"signal":     decodeAs[signalRequest],
+	"sleep":      decodeAs[sleepRequest],
+	"timeout":    decodeAs[timeoutRequest],
+	"now":        decodeAs[nowRequest],
+	"patched":    decodeAs[patchedRequest],
+	"publish":    decodeAs[publishRequest],
+	"compensate": decodeAs[compensateRequest],
+	"check":      decodeAs[checkRequest],
+	"first":      decodeAs[firstRequest],
+	"join":       decodeAs[joinRequest],
+	"get":        decodeAs[getRequest],
+	"cancel":     decodeAs[cancelRequest],
+
+	// These end the execution in execute, after the requests before them.
+	"return":   decodeAs[returnMessage],
+	"continue": decodeAs[continueMessage],
+	"raise":    decodeAs[raiseMessage],
+	"restart":  decodeAs[restartMessage],
+
+	// execution.read handles these at once, even while a request is being served.
+	"result":   decodeAs[resultMessage],
+	"shutdown": decodeAs[shutdownMessage],
+	"misuse":   decodeAs[misuseMessage],
+}
+
+// decodeMessage takes an unknown op for a request, so that the app gets an error as its reply.
+func decodeMessage(line []byte) (message, error) {
+	if decode, ok := decoders[opOf(line)]; ok {
+		return decode(line)
+	}
+	return decodeAs[header](line)
+}
+
+func decodeAs[T any, M interface {
+	*T
+	message
+}](line []byte) (message, error) {
+	m := M(new(T))
+	return m, json.Unmarshal(line, m)
+}
+
+// opOf returns the member "op" of a JSON object, or "". It reads no further than that member. The app writes it
+// first, so a large value is not parsed here as well.
+func opOf(line []byte) string {
+	members := json.NewDecoder(bytes.NewReader(line))
+	_, err := members.Token() // the opening brace
+	for err == nil {
+		var name json.Token
+		if name, err = members.Token(); name == "op" {
+			var op string
+			_ = members.Decode(&op) // decoding the whole line reports invalid JSON
+			return op
+		}
+		if err == nil {
+			err = members.Decode(new(raw))
+		}
+	}
+	return ""
+}
+
+// unrecorded is embedded in a message that has no place in the recorded order.
+type unrecorded struct{}
+
+func (unrecorded) steps() []protocol.StepID { return nil }
+
+// request is a message that gets a replyOrder. Its type embeds header, step or startable.
+type request interface {
+	message
+	head() *header
+	startsFuture() bool
+}
+
+// header has the members of every request.
+type header struct {
+	unrecorded
+
+	Op string `json:"op"`
+	// Ref numbers the requests of an execution, from 1.
+	Ref int `json:"ref"`
+	// ID is the step that the request makes or refers to, if there is one.
+	ID protocol.StepID `json:"id"`
+	// Timeout is the id of the innermost timeout around the request.
+	Timeout protocol.StepID `json:"timeout"`
+	// Alone says that the execution has no other task, so no request can follow before the reply.
+	Alone bool `json:"alone"`
+}
+
+func (h *header) head() *header    { return h }
+func (*header) startsFuture() bool { return false }
+
+// step is embedded in a request that the journal records under its ID.
+type step struct{ header }
+
+func (s *step) steps() []protocol.StepID { return []protocol.StepID{s.ID} }
+
+// startable is embedded in a step that can be a future.
+type startable struct {
+	step
+
+	// Start asks for the reply at once. A getRequest then waits for the outcome.
+	Start bool `json:"start"`
+}
+
+func (s *startable) startsFuture() bool { return s.Start }
+
+// doRequest is a local step. Unless its outcome is recorded, the worker sends an executeOrder.
+type doRequest struct {
+	step
+
+	Result hosting.Type `json:"result"`
+}
+
+// modelRequest is a framework's request on the model URL of that Name.
+type modelRequest struct {
+	step
+
+	Name  string    `json:"name"`
+	Model modelCall `json:"model"`
+	// Unread says that the body repeats the previous one, so the client may have timed out before it read that reply.
+	Unread bool `json:"unread"`
+}
+
+type modelCall struct {
+	relay.Options
+	relay.Request
+}
+
+// callRequest calls the tool Name with the request Value. If ID is empty, the worker derives one.
+type callRequest struct {
+	startable
+
+	Name     string                 `json:"name"`
+	Value    raw                    `json:"value"`
+	Result   hosting.Type           `json:"result"`
+	Undo     *undo                  `json:"undo"`
+	Approval bool                   `json:"approval"`
+	Version  protocol.EffectVersion `json:"version"`
+	// ForModel asks for the outcome as text.
+	ForModel bool `json:"for_model"`
+
+	// derived says that the worker has chosen ID.
+	derived bool
+}
+
+type undo struct {
+	Tool      string `json:"tool"`
+	Request   raw    `json:"request"`
+	Inherited bool   `json:"inherited"`
+}
+
+// childRequest runs the workflow Name with the input Value.
+type childRequest struct {
+	startable
+
+	Name             string       `json:"name"`
+	Value            raw          `json:"value"`
+	Input            hosting.Type `json:"input"`
+	Result           hosting.Type `json:"result"`
+	Queue            string       `json:"queue"`
+	ConcurrencyKey   string       `json:"concurrency_key"`
+	ConcurrencyLimit int          `json:"concurrency_limit"`
+}
+
+// signalRequest waits for the signal Name. The worker sends a validateOrder for each one that arrives.
+type signalRequest struct {
+	startable
+
+	Name     string       `json:"name"`
+	Result   hosting.Type `json:"result"`
+	Question string       `json:"question"`
+	// Example is the empty value that an operator fills in to answer the question.
+	Example raw `json:"value"`
+}
+
+type millis int64
+
+func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+type sleepRequest struct {
+	startable
+
+	Millis millis `json:"ms"`
+}
+
+// timeoutRequest sets a deadline for the requests that have its ID as their Timeout.
+type timeoutRequest struct {
+	header
+
+	Millis millis `json:"ms"`
+}
+
+type nowRequest struct{ step }
+
+type patchedRequest struct{ header }
+
+type publishRequest struct {
+	step
+
+	Name  string `json:"name"`
+	Value raw    `json:"value"`
+}
+
+// compensateRequest undoes the earlier call or child ID.
+type compensateRequest struct{ header }
+
+func (r *compensateRequest) steps() []protocol.StepID {
+	return []protocol.StepID{r.ID + "/compensate", r.ID + ".undo"}
+}
+
+// checkRequest reports that the app's type cannot read the stored Value of step ID, or, if Misfit is nil, that it drops
+// a field. An empty ID means the run's input.
+type checkRequest struct {
+	header
+
+	Value  raw                  `json:"value"`
+	Misfit *hosting.MisfitError `json:"misfit"`
+}
+
+// firstRequest asks for the id of the future that is ready first.
+type firstRequest struct {
+	step
+
+	Futures []protocol.StepID `json:"futures"`
+}
+
+// joinRequest waits until all of the futures are ready.
+type joinRequest struct {
+	header
+
+	Futures []protocol.StepID `json:"futures"`
+}
+
+// getRequest waits for the outcome of the future ID.
+type getRequest struct{ header }
+
+// cancelRequest cancels the future ID.
+type cancelRequest struct{ header }
+
+// returnMessage has the workflow's result.
+type returnMessage struct {
+	unrecorded
+
+	Value raw `json:"value"`
+}
+
+// continueMessage ends the run, and has the input of the task's next one.
+type continueMessage struct {
+	unrecorded
+
+	Value raw `json:"value"`
+}
+
+// raiseMessage has the exception that has left the workflow.
+type raiseMessage struct {
+	unrecorded
+
+	Raised raised `json:"raised"`
+	// Unread says that a model request is still open, so the exception may be a client's timeout.
+	Unread bool `json:"unread"`
+}
+
+// restartMessage says that no client waits any more for the reply to the model request Ref. The worker commits that
+// reply and replays. If the execution has written nothing, a replay cannot help, and Misuse blocks the run.
+type restartMessage struct {
+	unrecorded
+
+	Ref    int               `json:"ref"`
+	Misuse protocol.Mismatch `json:"misuse"`
+	// Unread is always true.
+	Unread bool `json:"unread"`
+}
+
+// resultMessage responds to the order with the same Ref. It has Value or Raised for an executeOrder, Misfit for a
+// validateOrder whose signal is not valid, and otherwise none of them.
+type resultMessage struct {
+	unrecorded
+
+	Ref    int                  `json:"ref"`
+	Value  raw                  `json:"value"`
+	Raised *raised              `json:"raised"`
+	Misfit *hosting.MisfitError `json:"misfit"`
+}
+
+// shutdownMessage announces that the app stops, so the run is parked without using an attempt.
+type shutdownMessage struct{ unrecorded }
+
+// misuseMessage blocks the run, because its code has broken a rule.
+type misuseMessage struct {
+	unrecorded
+
+	Misuse protocol.Mismatch `json:"misuse"`
+}
+
+// endsWorkflow reports whether the workflow's code has ended with m.
+func endsWorkflow(m message) bool {
+	switch m.(type) {
+	case *returnMessage, *continueMessage, *raiseMessage:
+		return true
+	}
+	return false
+}
+
+// followsUnreadReply reports whether m may be the code's reaction to the timeout of a model's client.
+func followsUnreadReply(m message) bool {
+	switch m := m.(type) {
+	case *modelRequest:
+		return m.Unread
+	case *raiseMessage:
+		return m.Unread
+	case *restartMessage:
+		return m.Unread
+	}
+	return false
+}
