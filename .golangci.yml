@@ -69,13 +69,13 @@ linters:
         - pattern: ^http\.(DefaultServeMux|Handle|HandleFunc|(ListenAnd)?Serve(TLS)?)$
           msg: the default server is shared by the whole process and has no timeouts
         - pattern: ^(net\.(FileListener|Listen(|Config|IP|Packet|TCP|UDP|Unix))|http\.Server\.ListenAndServe(TLS)?)$
-          msg: an open port adds attack surface; use internal/httpserver
+          msg: an open port adds attack surface; use internal/app/httpserver
         - pattern: ^(fmt\.Print(|f|ln)|print|println)$
           msg: a library writes to the writer or logger that it was given
         - pattern: ^(os\.Exit|log\.(Fatal|Panic).*)$
           msg: only main ends the process, because exiting skips the release of leases and the flush of results
         - pattern: ^((pgx|pgconn|pgxpool)\.(Connect|ConnectConfig|ParseConfig|New)(WithOptions)?|stdlib\.OpenDB|pgxpool\.Pool\.(Acquire.*|Begin.*|CopyFrom|Exec|Ping|Query.*|SendBatch))$
-          msg: the driver's errors quote the connection string; use internal/dbconn
+          msg: the driver's errors quote the connection string; use internal/db/dbconn
         - pattern: ^store\.(Store|Open)$
           msg: direct use of the store skips validation and masking; use internal/control
         - pattern: ^slog\.SetDefault$
@@ -130,13 +130,13 @@ linters:
             - {pkg: database/sql, desc: "it retries on a bad connection, which can repeat a write"}
             - {pkg: github.com/pressly/goose, desc: "only migrations changes the schema"}
         retry:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{migrations,internal/dbcall,pkg/store,pkg/client}/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{migrations,internal/db/dbcall,pkg/store,pkg/client}/**", "!$test"]
           deny: [{pkg: github.com/sethvargo/go-retry, desc: "a retry is safe only where the code knows that nothing was written"}]
         redis:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/prefilter/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/app/prefilter/**", "!$test"]
           deny: [{pkg: github.com/gomodule/redigo, desc: "a Redis lock must not be mistaken for a lease"}]
         kubernetes:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/configmap/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/failover/configmap/**", "!$test"]
           deny: [{pkg: k8s.io, desc: "the typed clients would be linked into every program"}]
         model-sdks:
           files: [$all]
@@ -150,16 +150,16 @@ linters:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{cmd,internal/app,internal/cli}/**", "!$test"]
           deny: [{pkg: github.com/spf13/cobra, desc: "a library has no command line"}]
         embedded-postgres:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/localpg/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/db/localpg/**", "!$test"]
           deny: [{pkg: github.com/fergusstrange/embedded-postgres, desc: "a production process must not be able to download a database server"}]
         otel:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{pkg/tracing,internal/otlp}/**", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/{pkg/tracing,internal/observe/otlp}/**", "!$test"]
           deny: [{pkg: go.opentelemetry.io/otel, desc: "tracing decides what a span may contain"}]
         tink:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/pkg/tools/datapolicy/**", "!$test"]
           deny: [{pkg: github.com/tink-crypto, desc: "keys and encryption stay in one package that can be audited"}]
         debug:
-          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/telemetry/admin.go", "!$test"]
+          files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/observe/telemetry/admin.go", "!$test"]
           deny:
             - {pkg: net/http/pprof, desc: &mux "it registers itself on the default server"}
             - {pkg: expvar, desc: *mux}
@@ -236,16 +236,16 @@ linters:
         path: ^internal/cli/(root|ledger|complete|console_admin|trace|run_export)\.go$
       # Tests measure elapsed time, open stores and start servers.
       - linters: [forbidigo]
-        text: the store must not use the local clock|use internal/(control|httpserver)
+        text: the store must not use the local clock|use internal/(control|app/httpserver)
         path: _test\.go$
       # localpg and `leasehold dev` listen briefly to find free ports. The others simulate remote services.
       - linters: [forbidigo]
-        text: use internal/httpserver
-        path: ^(internal/(httpserver/|localpg/|cli/dev|testutil/)|pkg/tools/toolstest/|(test|bench|examples)/)
+        text: use internal/app/httpserver
+        path: ^(internal/(app/httpserver/|db/localpg/|cli/dev|testutil/)|pkg/tools/toolstest/|(test|bench|examples)/)
       # These connect only to servers that they have started, with generated passwords.
       - linters: [forbidigo]
-        text: use internal/dbconn
-        path: ^(internal/(dbconn|localpg|testutil)|test|bench|examples|deploy)/|_test\.go$
+        text: use internal/db/dbconn
+        path: ^(internal/(db/dbconn|db/localpg|testutil)|test|bench|examples|deploy)/|_test\.go$
       # Programs print their output.
       - linters: [forbidigo]
         text: a library writes to the writer

@@ -16,7 +16,7 @@ export PATH=$venv/bin:$PWD/typescript/node_modules/.bin:$PATH RUFF_NO_CACHE=true
 
 new=$(mktemp -d)
 trap 'rm -rf "$new"' EXIT
-go run ../test/clients/internal/schemas >"$new/openapi.json"
+go run ../test/clients/internal/tool/schemas >"$new/openapi.json"
 openapi-typescript "$new/openapi.json" --root-types --root-types-no-schema-prefix --default-non-nullable=false >"$new/types.ts"
 (cd python && datamodel-codegen --input "$new/openapi.json" --input-file-type openapi --output-model-type typing.TypedDict \
 	--target-python-version 3.11 --enum-field-as-literal all --no-use-closed-typed-dict --strict-nullable \

@@ -72,7 +72,7 @@ more() {
 rare() {
 	flags+=(-tags full)
 	# These start no goroutines, except in the files of the second step.
-	local sequential='internal/(archivefile|cli|config|cron|document|sizing|taskspec)|migrations|pkg/store'
+	local sequential='internal/(cli|config(/sizing)?|control/(archivefile|taskspec)|text/document)|pkg/internal/cron|migrations|pkg/store'
 	# test/e2e/observability also builds the worker, dispatcher and reconciler with the race detector.
 	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential" "${product[@]}" ./test/e2e/observability)
 	only internal/cli/{console,screen,server,task_wait}*_test.go pkg/store/{connect,notify,call_,operation_lanes,run_locking}*_test.go
@@ -98,7 +98,7 @@ matrix() {
 	for mode in exec simple_protocol cache_describe; do
 		step "commands and routes in query mode $mode" testcluster -- env LEASEHOLD_TEST_EXEC_MODE="$mode" \
 			go test "${flags[@]}" -skip "$(tests_in internal/cli/cost_test.go internal/console/{axe,browser*,screenshot}_test.go)" \
-			./internal/{cli,api,console,control,mcpserver,callbacks} ./pkg/{worker,dispatcher,reconciler}
+			./internal/{cli,api,console,control,mcpserver,tool/callbacks} ./pkg/{worker,dispatcher,reconciler}
 	done
 
 	for module in $(.ci/modules.sh | tail -n +2); do

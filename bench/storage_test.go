@@ -6,7 +6,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/sizing"
+	"github.com/leasehold/leasehold/internal/config/sizing"
 )
 
 func TestDiskEstimateMatchesMeasurement(t *testing.T) {
@@ -37,7 +37,7 @@ func TestDiskEstimateMatchesMeasurement(t *testing.T) {
 		compare := func(name string, measured relationSizes, estimated int64) {
 			t.Logf("%+v, %s: estimated %d, measured %s", load, name, estimated, measured)
 			if math.Abs(float64(estimated)/measured.total()-1) > 0.2 {
-				t.Errorf("%+v, %s: the costs in internal/sizing/disk.go are more than 20 %% off", load, name)
+				t.Errorf("%+v, %s: the costs in internal/config/sizing/disk.go are more than 20 %% off", load, name)
 			}
 		}
 		compare("live", got.live, estimate.LiveRun)

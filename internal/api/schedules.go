@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/httpserver"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/observe/telemetry"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/rules"
-	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/observe/telemetry"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 )
 
 // stopGrace is the time after the drain timeout for cancelled calls to return, final results to be

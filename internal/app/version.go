@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/observe/telemetry"
 )
 
 // Version is set by the linker in release builds.

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasehold/leasehold/internal/dbcall"
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 )
 
 // Hit is a search result.

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasehold/leasehold/internal/dbcall"
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 )
 
 // OverviewSQL counts queued runs, leases and open operations.

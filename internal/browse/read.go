@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/dbcall"
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/console"
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 )
 
 // accessConfig converts the console section to an access.Config. Errors name the keys.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/toolimport"
+	"github.com/leasehold/leasehold/internal/tool/toolimport"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 

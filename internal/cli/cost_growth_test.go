@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/rules"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )

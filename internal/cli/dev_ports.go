@@ -7,8 +7,8 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/httpserver"
 )
 
 // devPorts reserves TCP ports for the children of `leasehold dev`.

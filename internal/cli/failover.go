@@ -11,8 +11,8 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/contract"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/recovery"
-	"github.com/leasehold/leasehold/internal/toolcall"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/leasehold/leasehold/internal/contract"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/internal/recovery"
 )
 

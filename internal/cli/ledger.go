@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"

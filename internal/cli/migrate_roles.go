@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/migrations"
 )
 

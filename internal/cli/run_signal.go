@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

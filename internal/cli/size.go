@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/sizing"
+	"github.com/leasehold/leasehold/internal/config/sizing"
 )
 
 func (e *env) sizeCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/document"
-	"github.com/leasehold/leasehold/internal/taskspec"
+	"github.com/leasehold/leasehold/internal/control/taskspec"
+	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

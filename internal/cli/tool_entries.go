@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/document"
 	"github.com/leasehold/leasehold/internal/python/appconfig"
+	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/internal/toolimport"
+	"github.com/leasehold/leasehold/internal/tool/toolimport"
 )
 
 func (e *env) toolImport() *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 

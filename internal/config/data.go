@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

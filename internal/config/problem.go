@@ -6,7 +6,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 )
 
 // Problem is one error in the configuration.

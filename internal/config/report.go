@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/intentkey"
-	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/dbconn"
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/text/document"
 )
 
 // Role is a kind of process and its database role.

@@ -15,7 +15,7 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/document"
+	"github.com/leasehold/leasehold/internal/text/document"
 )
 
 // decodeSettings decodes a section of a tool into settings, a pointer to a struct

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/causes"
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )

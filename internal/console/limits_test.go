@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/httpserver"
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/testutil/listenertest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/httpserver"
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 )
 
 // Alone authenticates every local request as p. It also requires a loopback Host header,

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/console"
-	"github.com/leasehold/leasehold/internal/httpserver"
 )
 
 // With DNS rebinding, another site's name resolves to 127.0.0.1 and counts as the same origin.

@@ -14,10 +14,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/causes"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

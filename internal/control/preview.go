@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/httppreview"
+	"github.com/leasehold/leasehold/internal/tool/httppreview"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"

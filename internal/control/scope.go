@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/causes"
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

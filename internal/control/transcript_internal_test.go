@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/causes"
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

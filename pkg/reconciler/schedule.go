@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/cron"
+	"github.com/leasehold/leasehold/pkg/internal/cron"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )

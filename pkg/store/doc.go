@@ -21,6 +21,6 @@
 //
 // # Files
 //
-// A file's name starts with its subject. internal/dbcall has the retry rules and the classification of
+// A file's name starts with its subject. internal/db/dbcall has the retry rules and the classification of
 // errors. Protected writes start in run_commit.go, and tool calls in operation_claim.go.
 package store

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/pooling"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/cron"
+	"github.com/leasehold/leasehold/pkg/internal/cron"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

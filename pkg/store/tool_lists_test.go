@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/rules"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

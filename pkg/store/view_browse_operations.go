@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

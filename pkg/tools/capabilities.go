@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

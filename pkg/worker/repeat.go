@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/intentkey"
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"

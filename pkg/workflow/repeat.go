@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/leasehold/leasehold/internal/intentkey"
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )

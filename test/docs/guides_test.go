@@ -57,7 +57,7 @@ func TestEveryShellBlockOfTheGuidesHasATest(t *testing.T) {
 	}{
 		"README":             {"readme_test.go", "TestReadmeMakeTargetsRunAsWritten", ""},
 		"applications":       {"applications_test.go", "TestApplicationGuideRunsAsWritten", ""},
-		"callbacks":          {"../../internal/callbacks/*_test.go", "TestDocumentedShellExampleSendsAValidCallback", "Sending a callback"},
+		"callbacks":          {"../../internal/tool/callbacks/*_test.go", "TestDocumentedShellExampleSendsAValidCallback", "Sending a callback"},
 		"connect-your-api":   {"quickstart_test.go", "TestConnectYourAPIRunsAsWritten", ""},
 		"frameworks":         {"../python/*_test.go", "TestFrameworkGuide", ""},
 		"python":             {"python_test.go", "TestPythonGuideRunsAsWritten", ""},

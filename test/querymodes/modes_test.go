@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 

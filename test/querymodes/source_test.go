@@ -27,7 +27,7 @@ var (
 	startsAsSQL = regexp.MustCompile(`^(\s|\(|--.*\n)*(SELECT|WITH|INSERT|UPDATE|DELETE|MERGE|CALL|DO|SET|SHOW|VALUES|TABLE)\s`)
 	parameter   = regexp.MustCompile(`\$\d+|@[a-z_]+`)
 	// These packages never use a role's DSN. Neither does migrations, which sets its own mode.
-	ownConnections = regexp.MustCompile(`/internal/(testutil|localpg)|/pkg/tools/`)
+	ownConnections = regexp.MustCompile(`/internal/(testutil|db/localpg)|/pkg/tools/`)
 )
 
 // statements returns each constant that the code uses other than as a part of a longer one.

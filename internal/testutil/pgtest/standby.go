@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/db/localpg"
 )
 
 // Replicated returns the settings for [NewPrivate] that [DB.Standby] needs.

@@ -1,5 +1,5 @@
 -- After a timeout, a background loop asks for a smaller batch through two settings of its transaction
--- (internal/dbcall/batch.go). They affect how much is done, never a decision. Both functions are inlined.
+-- (internal/db/dbcall/batch.go). They affect how much is done, never a decision. Both functions are inlined.
 
 -- batch_size returns how many rows to take instead of p_full.
 CREATE OR REPLACE FUNCTION leasehold.batch_size(p_full integer) RETURNS integer

@@ -1,4 +1,4 @@
--- The facts from which internal/causes works out why a run is stuck. These functions only read. They are here
+-- The facts from which internal/control/causes works out why a run is stuck. These functions only read. They are here
 -- because a reconciler, which reports the causes, may read no table.
 
 -- run_matches is the filter of sample_live_runs. It is inlined.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/toolcall"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/tools"
 )

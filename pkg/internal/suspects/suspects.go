@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/leasehold/leasehold/internal/dbcall"
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 )
 
 // Database is a *store.Store, or a wrapper that embeds one.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/httppreview"
+	"github.com/leasehold/leasehold/internal/tool/httppreview"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )

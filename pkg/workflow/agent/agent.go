@@ -13,7 +13,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/python/relay"
-	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"

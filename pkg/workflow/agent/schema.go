@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 )
 
 // CheckSchema returns an error unless schema is a valid JSON Schema without external references.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/leasehold/leasehold/internal/schemas"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )

@@ -41,7 +41,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/devdb`,
-		only:     `internal/localpg|migrations|pkg/runner`,
+		only:     `internal/db/localpg|migrations|pkg/runner`,
 		reason:   "devdb only starts and migrates a local database",
 	},
 	{
@@ -60,13 +60,13 @@ var importRules = []importRule{
 		reason:   "configuration is loaded before the store and the roles start",
 	},
 	{
-		packages: `internal/toolimport`,
+		packages: `internal/tool/toolimport`,
 		only:     `internal/(document|schemas|spelling|visible)|pkg/tools/httptool`,
 		reason:   "the importer only converts a document to text",
 	},
 	{
 		packages: `internal/(telemetry|otlp)`,
-		only:     `internal/httpserver|pkg/tracing`,
+		only:     `internal/app/httpserver|pkg/tracing`,
 		reason:   "telemetry must not depend on the code that it observes",
 	},
 	{
@@ -75,8 +75,8 @@ var importRules = []importRule{
 		reason:   "callbacks and failover detection are independent of the roles",
 	},
 	{
-		packages: `internal/prefilter`,
-		only:     `internal/dbconn|pkg/worker`,
+		packages: `internal/app/prefilter`,
+		only:     `internal/db/dbconn|pkg/worker`,
 		reason:   "the prefilter only reduces polling and has no access to runs",
 	},
 	{
@@ -110,7 +110,7 @@ var importRules = []importRule{
 		reason:   "it only rewrites a configuration file",
 	},
 	{
-		packages: `pkg/tools|internal/httppreview`,
+		packages: `pkg/tools|internal/tool/httppreview`,
 		only:     `internal/(dbconn|httppreview|intentkey)|pkg/internal/(redact|rejection|retryafter)|pkg/tools`,
 		reason:   "code that holds tool credentials must not write the ledger",
 	},
@@ -126,7 +126,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/internal/(runload|suspects)`,
-		only:     `internal/dbcall|pkg/store`,
+		only:     `internal/db/dbcall|pkg/store`,
 		reason:   "they only call the database for a role",
 	},
 	{
@@ -135,17 +135,17 @@ var importRules = []importRule{
 		reason:   "the audit shares them with the roles or with control",
 	},
 	{
-		packages: `internal/rules`,
+		packages: `internal/tool/rules`,
 		only:     `internal/(dbconn|intentkey|schemas)`,
 		reason:   "the worker and the configuration both import it",
 	},
 	{
 		packages: `internal/taskstate`,
-		only:     `internal/dbconn`,
+		only:     `internal/db/dbconn`,
 		reason:   "taskstate only reads for control",
 	},
 	{
-		packages: `internal/causes`,
+		packages: `internal/control/causes`,
 		only:     `internal/(browse|evidence|rules|spelling)|pkg/store`,
 		reason:   "operators and reconcilers share the causes",
 	},

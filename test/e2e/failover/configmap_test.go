@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/contract"
+	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/internal/testutil/kubetest"
 	"github.com/leasehold/leasehold/pkg/store"
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/db/localpg"
 )
 
 // newAdministeredServer runs statements as a login with CREATEROLE and CREATEDB, after the

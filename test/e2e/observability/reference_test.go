@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/leasehold/leasehold/internal/callbacks"
-	"github.com/leasehold/leasehold/internal/contract"
-	"github.com/leasehold/leasehold/internal/telemetry"
+	"github.com/leasehold/leasehold/internal/failover/contract"
+	"github.com/leasehold/leasehold/internal/observe/telemetry"
+	"github.com/leasehold/leasehold/internal/tool/callbacks"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/metrics.md")

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/leasehold/leasehold/internal/localpg"
+	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 
 	// The programs are built when a test runs, which `go test` does not see:
@@ -86,7 +86,7 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 		return code
 	}
 	// The goroutine that waits for the server runs until the deferred Stop.
-	if err := goleak.Find(goleak.IgnoreAnyFunction("github.com/leasehold/leasehold/internal/localpg.(*server).wait")); err != nil {
+	if err := goleak.Find(goleak.IgnoreAnyFunction("github.com/leasehold/leasehold/internal/db/localpg.(*server).wait")); err != nil {
 		fmt.Fprintln(os.Stderr, "goroutines leaked:", err)
 		return 1
 	}

@@ -67,7 +67,7 @@ func identity() []mutant {
 		},
 		{
 			"send: digest", "a request is sent that differs from the registered one",
-			[]edit{{file: "internal/toolcall/request.go", old: "if digest != op.Digest {", new: "if digest == \"\" {"}},
+			[]edit{{file: "internal/tool/toolcall/request.go", old: "if digest != op.Digest {", new: "if digest == \"\" {"}},
 			test{"./pkg/dispatcher", "TestAlteredRequestIsNotSent"},
 		},
 		{

@@ -78,8 +78,8 @@ func outcomes() []mutant {
 		},
 		{
 			"commit: lost response", "a lost commit response is treated as \"not committed\"",
-			[]edit{{file: "internal/dbcall/dbcall.go", in: "func Classify(", old: "\tif !errors.As(err, &pg) {\n\t\treturn Unknown\n", new: "\tif !errors.As(err, &pg) {\n\t\treturn Refused\n"}},
-			test{"./internal/dbcall", "FuzzClassify"},
+			[]edit{{file: "internal/db/dbcall/dbcall.go", in: "func Classify(", old: "\tif !errors.As(err, &pg) {\n\t\treturn Unknown\n", new: "\tif !errors.As(err, &pg) {\n\t\treturn Refused\n"}},
+			test{"./internal/db/dbcall", "FuzzClassify"},
 		},
 		{
 			"send: sealed", "a request is sent after it was reported as not sent",

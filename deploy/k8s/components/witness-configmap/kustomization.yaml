@@ -1,4 +1,4 @@
-# Keeps the witness (internal/contract/README.md) in a ConfigMap. Set the API server's address in network.yaml.
+# Keeps the witness (internal/failover/contract/README.md) in a ConfigMap. Set the API server's address in network.yaml.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 

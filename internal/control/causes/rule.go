@@ -1,0 +1,59 @@
+package causes
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// holdingRule returns the reported rule that may explain the cause of an operation.
+func holdingRule(o browse.OperationFacts, kind store.CauseKind) (rules.Source, bool) {
+	switch {
+	case o.Misfit:
+		return findRule(o.Rules, "input_schema")
+	case o.Hold == "rule":
+		return findRule(o.Rules, "intent_key", "resource_key", "intent_sealing")
+	case o.Hold == "repeat":
+		return findRule(o.Rules, "once_within")
+	case o.Hold == "approval":
+		return findRule(o.Rules, "approval")
+	case o.Hold == "intent":
+		return findRule(o.Rules, "intent_key")
+	case kind == store.CauseReview && (o.Basis == "not_sent" || o.Basis == "not_executed"):
+		return findRule(o.Rules, "approval", "once_within")
+	case kind == store.CauseNoDispatcher || kind == store.CauseNoReconciler:
+		return findRule(o.Rules, "data")
+	}
+	return rules.Source{}, false
+}
+
+// findRule returns the source of one of the settings, and prefers a disputed one, and then the first.
+func findRule(sources []rules.Source, settings ...string) (found rules.Source, ok bool) {
+	for _, setting := range settings {
+		for _, s := range sources {
+			if s.Setting == setting && (!ok || s.Disputed && !found.Disputed) {
+				found = s
+				ok = true
+			}
+		}
+	}
+	return found, ok
+}
+
+// nameRule adds a rule's source, and the way to end it, to a cause.
+func (d Diagnosis) nameRule(c *store.Cause, s rules.Source) {
+	if d.hideShared {
+		s.Process = "process"
+	}
+	c.Summary += "; " + s.Origin()
+	switch {
+	case s.Stopped:
+		c.Advice += fmt.Sprintf(" Its report lapses after a minute, unless it changes intents. This lists what ends with it: leasehold tool dismiss --tool '%s' --dry-run", s.Tool)
+	case s.Disputed && s.Setting == "intent_sealing":
+		c.Advice += " The stored intents need that setting. Stop the processes that differ (see leasehold tool list), unless the change is meant."
+	case s.Disputed:
+		c.Advice += " Other processes lack that rule: finish the rollout, or stop that process if its file is wrong."
+	}
+}

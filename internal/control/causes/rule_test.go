@@ -1,0 +1,28 @@
+package causes_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// An operator who stops the process that keeps the stored intents is led to a repeat.
+func TestParkedRunNamesTheProcessWithTheNewDataRule(t *testing.T) {
+	t.Parallel()
+	var f browse.RunFacts
+	f.MissingTool = "pay"
+	f.Rules = []rules.Source{
+		{Setting: "intent_sealing", Role: "worker", Process: "right", Disputed: true},
+		{Setting: "data", Role: "worker", Process: "stray", Disputed: true},
+	}
+	for hideShared, want := range map[bool]string{false: "data comes from worker stray", true: "data comes from worker process"} {
+		if cause := fmt.Sprint(causes.NewDiagnosis(nil, store.LiveWorkers{}, hideShared).CauseOf(f)); !strings.Contains(cause, want) {
+			t.Errorf("the cause lacks %q: %s", want, cause)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/tool/intentkey"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// The actions of a Field. Package datapolicy defines them for users.
+const (
+	actionEncrypt = "encrypt"
+	actionOmit    = "omit-from-logs"
+)
+
+// Adoptable returns the data rules in force that a process with the rules own lacks, and can apply anyway.
+// hasKeys says whether it has the keysets of its role.
+func Adoptable(inForce, own Tool, hasKeys bool) (adopted []Field) {
+	for _, f := range inForce.Protected {
+		if !own.satisfies(f) && (f.Action == actionOmit || hasKeys && f.EncryptsRequest() && !inForce.reserves(f) && !own.reserves(f)) {
+			adopted = append(adopted, f)
+		}
+	}
+	return adopted
+}
+
+// With returns t with further data rules.
+func (t Tool) With(fields ...Field) Tool {
+	t.Protected = slices.Concat(t.Protected, fields)
+	return t
+}
+
+// EncryptedPointers returns the request fields that the rules encrypt.
+func EncryptedPointers(fields []Field) (pointers []string) {
+	for _, f := range fields {
+		if f.EncryptsRequest() {
+			pointers = append(pointers, f.Field)
+		}
+	}
+	return pointers
+}
+
+// satisfies reports whether t protects a field at least as f does. Every action keeps a value out of the
+// log, and neither mask nor encrypt stores it in plain text.
+func (t Tool) satisfies(f Field) bool {
+	return slices.ContainsFunc(t.Protected, func(own Field) bool {
+		return own.Part == f.Part && own.Field == f.Field && (f.Action == actionOmit || own.Action != actionOmit)
+	})
+}
+
+// reserves reports whether encrypting f would change a key, an intent or another encrypted field.
+func (t Tool) reserves(f Field) bool {
+	return t.ResourceKey != "" && protocol.PointersOverlap(t.ResourceKey, f.Field) ||
+		(t.IntentKey != "" || t.OnceWithinMS > 0) && intentkey.Overlaps(t.IntentKey, f.Field) ||
+		slices.ContainsFunc(EncryptedPointers(t.Protected), func(other string) bool {
+			return other != f.Field && protocol.PointersOverlap(other, f.Field)
+		})
+}

@@ -1,0 +1,147 @@
+package rules
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/tool/schemas"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// -- name: ReportedSchemas
+const reportedSchemasSQL = `SELECT leasehold.schemas_in_force(@tool)`
+
+// schemasInForce are the reported input schemas of a tool.
+type schemasInForce struct {
+	Bodies []string `json:"bodies"`
+	// Disputed is set if a running process has no schema for the tool.
+	Disputed  bool      `json:"disputed"`
+	ChangedAt time.Time `json:"changed_at"`
+}
+
+// MisfitError is the refusal of a request that fits no schema. It wraps protocol.ErrInvalid.
+type MisfitError struct {
+	error
+
+	schemas schemasInForce
+}
+
+func (e MisfitError) Unwrap() error { return e.error }
+
+// Holds reports whether the call of a task from the given time waits instead of failing.
+func (e MisfitError) Holds(created time.Time) bool {
+	return e.schemas.Disputed || e.schemas.ChangedAt.After(created)
+}
+
+// -- name: MappingDiffers
+const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
+  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
+    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
+
+// MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or
+// is of a release that does not report them.
+func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
+	return queryValue[bool](ctx, d, "compare the mappings", mappingDiffersSQL, pgx.NamedArgs{"tool": tool, "own": own})
+}
+
+// CheckRequest refuses a request that fits none of the tool's reported input schemas. One is enough, so
+// that a rollout fails neither the callers of the old schema nor those of the new one. own is the caller's
+// schema, or empty. The error is a MisfitError, unless the schemas could not be read.
+// See schemas.CheckRequest for draft.
+func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
+	var refusal error
+	if own != "" {
+		refusal = d.checkAgainst(own, request, draft)
+		if refusal == nil {
+			return nil
+		}
+	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
+		return err
+	} else if !inForce.For(tool).ChecksInput {
+		return nil
+	}
+	return d.checkReported(ctx, tool, request, draft, refusal)
+}
+
+// checkReported checks a request against the reported schemas. If there are none, refusal stands.
+func (d *Database) checkReported(ctx context.Context, tool string, request json.RawMessage, draft bool, refusal error) error {
+	inForce, err := queryValue[schemasInForce](ctx, d, "read the reported schemas", reportedSchemasSQL, pgx.NamedArgs{"tool": tool})
+	if err != nil {
+		return err
+	}
+	for _, schema := range inForce.Bodies {
+		refusal = d.checkAgainst(schema, request, draft)
+		if refusal == nil {
+			break
+		}
+	}
+	if errors.Is(refusal, protocol.ErrInvalid) {
+		return MisfitError{refusal, inForce}
+	}
+	return refusal
+}
+
+// -- name: UncheckedMisfits
+const uncheckedMisfitsSQL = `SELECT leasehold.unchecked_misfits()`
+
+// -- name: RecordMisfits
+const recordMisfitsSQL = `SELECT leasehold.record_misfits(@checked::text::jsonb)`
+
+type heldRequest struct {
+	ID      string          `json:"id"`
+	Tool    string          `json:"tool"`
+	Request json.RawMessage `json:"request,omitempty"`
+	// Schemas has the digests of those that it does not fit. It is nil if it fits one.
+	Schemas []string `json:"schemas"`
+}
+
+// CheckHeldRequests lets the calls go on that a schema has held, and that fit one reported since. It needs the reconciler's role.
+func (d *Database) CheckHeldRequests(ctx context.Context) error {
+	for began := time.Now(); time.Since(began) < reportTimeout; {
+		held, err := queryValue[[]heldRequest](ctx, d, "read held requests", uncheckedMisfitsSQL, nil)
+		if err != nil || len(held) == 0 {
+			return err
+		}
+		for i, h := range held {
+			err := d.checkReported(ctx, h.Tool, h.Request, false, nil)
+			if err == nil {
+				held[i].Schemas = nil
+			} else if !errors.Is(err, protocol.ErrInvalid) {
+				return err
+			}
+			held[i].Request = nil
+		}
+		checked, _ := json.Marshal(held) // only strings are left
+		stored, err := queryValue[int](ctx, d, "record checked requests", recordMisfitsSQL, pgx.NamedArgs{"checked": string(checked)})
+		if stored == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Database) checkAgainst(text string, request json.RawMessage, draft bool) error {
+	schema, err := d.compile(text)
+	if err != nil {
+		return err
+	}
+	return schemas.CheckRequest(schema, request, draft)
+}
+
+func (d *Database) compile(text string) (schema *schemas.Schema, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.compiled[text] == nil {
+		d.compiled[text], err = schemas.Compile([]byte(text))
+	}
+	return d.compiled[text], err
+}
+
+// CheckRequest is [Database.CheckRequest] with the process's own schema.
+func (p *Process) CheckRequest(ctx context.Context, tool string, request json.RawMessage, draft bool) error {
+	return p.db.CheckRequest(ctx, tool, p.Own(tool).InputSchema, request, draft)
+}
