@@ -14,7 +14,6 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
-	"github.com/leasehold/leasehold/internal/pooling"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -26,7 +25,7 @@ var ErrPooled = fmt.Errorf("%w: database.roles.migrator", protocol.ErrInvalid)
 // refusePooler returns ErrPooled for a pooled connection. Call it before setting any session state.
 func refusePooler(ctx context.Context, conn *pgx.Conn) error {
 	config := conn.Config()
-	lent, err := pooling.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) { return dbconn.ConnectConfig(ctx, config) })
+	lent, err := dbconn.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) { return dbconn.ConnectConfig(ctx, config) })
 	if err != nil || !lent {
 		return err
 	}

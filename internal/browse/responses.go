@@ -8,13 +8,13 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/db/dbcall"
-	"github.com/leasehold/leasehold/internal/evidence"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // Response is the unmasked latest evidence of an unknown operation.
 type Response struct {
-	evidence.Latest
+	textfmt.Latest
 
 	OperationID protocol.OperationID
 	// Hidden names the fields to mask. Results are those of late responses, whose hidden values the evidence may repeat.

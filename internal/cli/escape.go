@@ -3,7 +3,7 @@ package cli
 import (
 	"regexp"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // formula matches text that a spreadsheet would evaluate. Text that merely begins with +, -
@@ -12,7 +12,7 @@ var formula = regexp.MustCompile(`^[ "]*(=|[-+@].*[(|!])`)
 
 // tsvCell keeps text inside one cell, and puts an apostrophe before a formula.
 func tsvCell(text string) string {
-	text = visible.Escape(text, "")
+	text = textfmt.Escape(text, "")
 	if formula.MatchString(text) {
 		return "'" + text
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // print writes rows as a table or TSV, or list as JSON.
@@ -30,7 +30,7 @@ func (e *env) print(list any, header []string, rows [][]string) error {
 		rows = append([][]string{header}, rows...)
 	}
 	_, width := terminal(e.Out)
-	_, err := io.WriteString(e.Out, formatTable(mapCells(rows, func(cell string) string { return visible.Escape(cell, "") }), width))
+	_, err := io.WriteString(e.Out, formatTable(mapCells(rows, func(cell string) string { return textfmt.Escape(cell, "") }), width))
 	return err
 }
 
@@ -53,7 +53,7 @@ func (e *env) printJSON(v any) error {
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
-	_, err := io.WriteString(e.Out, visible.Escape(b.String(), "\n"))
+	_, err := io.WriteString(e.Out, textfmt.Escape(b.String(), "\n"))
 	return err
 }
 
@@ -72,11 +72,11 @@ func (e *env) label(table, tsv string) string {
 }
 
 // printLine writes text as exactly one line.
-func (e *env) printLine(text string) { _, _ = fmt.Fprintln(e.Out, visible.Escape(text, "")) }
+func (e *env) printLine(text string) { _, _ = fmt.Fprintln(e.Out, textfmt.Escape(text, "")) }
 
 // say writes a message to standard error.
 func (e *env) say(format string, args ...any) {
-	_, _ = fmt.Fprintln(e.Err, visible.Escape(fmt.Sprintf(format, args...), "\n\t"))
+	_, _ = fmt.Fprintln(e.Err, textfmt.Escape(fmt.Sprintf(format, args...), "\n\t"))
 }
 
 func terminal(w io.Writer) (bool, int) {
@@ -103,7 +103,7 @@ func (e *env) printPairs(v any, pairs []pair) error {
 		if p.value == "" {
 			continue
 		}
-		if _, err := fmt.Fprintf(e.Out, "%-14s %s\n", p.name, strings.ReplaceAll(visible.Escape(p.value, "\n"), "\n", "\n               ")); err != nil {
+		if _, err := fmt.Fprintf(e.Out, "%-14s %s\n", p.name, strings.ReplaceAll(textfmt.Escape(p.value, "\n"), "\n", "\n               ")); err != nil {
 			return err
 		}
 	}

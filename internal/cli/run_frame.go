@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -21,7 +21,7 @@ func (w *runWatch) frame(c tint, now time.Time) []string {
 	lines := []string{
 		fmt.Sprintf("%s %s  task %s  workflow %s", c.bold("run"), r.RunID, r.TaskID, r.Workflow),
 		strings.Join(nonempty(
-			c.status(string(r.Status)), visible.Escape(activityOf(r), ""), fmt.Sprintf("epoch %d", r.Epoch),
+			c.status(string(r.Status)), textfmt.Escape(activityOf(r), ""), fmt.Sprintf("epoch %d", r.Epoch),
 			fmt.Sprintf("attempt %d of %d", r.Attempts, r.MaxAttempts), w.took(now),
 		), c.calm(" · ")),
 		"",
@@ -107,7 +107,7 @@ func (w *runWatch) stepLines(c tint) (lines []string) {
 	}
 	for i, line := range waterfall(steps, c) {
 		// An error message can contain NUL, which the screen takes for colorMark.
-		lines = append(lines, line+prefixed("  ", visible.Escape(strings.Join(stepNotes(steps[i]), "; "), "")))
+		lines = append(lines, line+prefixed("  ", textfmt.Escape(strings.Join(stepNotes(steps[i]), "; "), "")))
 	}
 	if len(turns) > 0 {
 		lines = slices.Concat(lines, []string{""}, transcriptLines(turns, c, w.width))

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -89,7 +89,7 @@ func indentedLines(content string, width int) (lines []string) {
 	const indent = "  "
 	for _, paragraph := range nonempty(strings.Split(content, "\n")...) {
 		line, used := indent, len(indent)
-		for word := range strings.SplitAfterSeq(visible.Escape(paragraph, ""), " ") {
+		for word := range strings.SplitAfterSeq(textfmt.Escape(paragraph, ""), " ") {
 			parts := []string{word}
 			if width > 0 && displayWidth(word) > width-len(indent) { // such as a text without spaces
 				parts = strings.Split(word, "")

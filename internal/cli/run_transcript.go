@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -78,14 +78,14 @@ func transcriptLines(steps []store.StepView, c tint, width int) (lines []string)
 		}
 		if st.Turn == nil {
 			if notes := stepNotes(st); st.FinishedAt.IsZero() && len(notes) > 0 {
-				lines = append(lines, "  "+c.warn(control.StepName(st)+": ")+visible.Escape(strings.Join(notes, "; "), ""))
+				lines = append(lines, "  "+c.warn(control.StepName(st)+": ")+textfmt.Escape(strings.Join(notes, "; "), ""))
 			}
 			continue
 		}
-		lines = append(lines, c.bold(fmt.Sprint("turn ", st.Turn.Number))+"  "+c.calm(visible.Escape(control.TurnTokens(st.Turn), "")))
+		lines = append(lines, c.bold(fmt.Sprint("turn ", st.Turn.Number))+"  "+c.calm(textfmt.Escape(control.TurnTokens(st.Turn), "")))
 		addText(st.Turn.Note + "\n" + st.Turn.Text)
 		for _, call := range st.Turn.Calls {
-			lines = append(lines, fmt.Sprintf("  → %s  %s  %s", visible.Escape(call.Name, ""), c.status(string(control.CallStatus(call))), visible.Escape(callDetail(call), "")))
+			lines = append(lines, fmt.Sprintf("  → %s  %s  %s", textfmt.Escape(call.Name, ""), c.status(string(control.CallStatus(call))), textfmt.Escape(callDetail(call), "")))
 		}
 	}
 	return lines

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -136,7 +136,7 @@ func (e *env) printWatchEvents(list []watchEvent) error {
 		if e.output == "json" {
 			var line []byte
 			if line, err = json.Marshal(h); err == nil {
-				_, err = fmt.Fprintln(e.Out, visible.Escape(string(line), ""))
+				_, err = fmt.Fprintln(e.Out, textfmt.Escape(string(line), ""))
 			}
 		} else {
 			_, err = fmt.Fprintf(e.Out, "%s\t%s\t%s\t%s\n", stamp(h.At), h.Kind, tsvCell(h.Subject), tsvCell(h.Detail))

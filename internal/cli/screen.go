@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // screen redraws a frame in place at the terminal's cursor. The last frame remains afterwards.
@@ -40,7 +40,7 @@ func (s *screen) draw(lines []string) error {
 	}
 	b.WriteString("\x1b[J")
 	for _, line := range lines {
-		b.WriteString(truncate(s.width, strings.ReplaceAll(visible.Escape(line, colorMark), colorMark, "\x1b")))
+		b.WriteString(truncate(s.width, strings.ReplaceAll(textfmt.Escape(line, colorMark), colorMark, "\x1b")))
 		b.WriteString("\x1b[0m\r\n")
 	}
 	s.drawn = len(lines)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/leasehold/leasehold/internal/spelling"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // synonyms are the names that other programs use for a command. They are suggested, not accepted.
@@ -49,7 +49,7 @@ func explainFlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-		if name := spelling.Nearest(unknown.GetSpecifiedName(), names); name != "" {
+		if name := textfmt.Nearest(unknown.GetSpecifiedName(), names); name != "" {
 			err = fmt.Errorf("%w (did you mean --%s?)", err, name)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -143,7 +143,7 @@ func (e *env) sendMessage(ctx context.Context, l ledger, task protocol.TaskID, m
 	case e.output == "json":
 		return e.printJSON(answer)
 	}
-	_, err = fmt.Fprintln(e.Out, visible.Escape(answer.Text, "\n\t"))
+	_, err = fmt.Fprintln(e.Out, textfmt.Escape(answer.Text, "\n\t"))
 	return err
 }
 

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/internal/control/causes"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -244,7 +244,7 @@ func (v topView) frame(c tint, before topView) []string {
 		lines = append(lines, "", c.calm("newest running"))
 	}
 	for _, r := range v.Running {
-		lines = append(lines, fmt.Sprintf("  %s %9s  %s", padRight(30, string(r.TaskID)), durationOf(r), visible.Escape(activityOf(r), "")))
+		lines = append(lines, fmt.Sprintf("  %s %9s  %s", padRight(30, string(r.TaskID)), durationOf(r), textfmt.Escape(activityOf(r), "")))
 	}
 	return lines
 }
@@ -256,7 +256,7 @@ func (v topView) stuck(c tint) (lines []string) {
 	}
 	for _, g := range v.Stuck.Groups {
 		// An error message can contain NUL, which the screen takes for colorMark.
-		example := visible.Escape(string(g.Runs[0].TaskID)+": "+activityOf(g.Runs[0]), "")
+		example := textfmt.Escape(string(g.Runs[0].TaskID)+": "+activityOf(g.Runs[0]), "")
 		lines = append(lines, fmt.Sprintf("  %-13s %5d  %s", causes.Title(g.Cause), g.Count, example))
 	}
 	return lines

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -20,7 +20,7 @@ func unreadPair(u *store.UnreadMessages) pair {
 	}
 	lines := []string{heading}
 	for _, m := range u.Messages {
-		lines = append(lines, visible.Escape(stamp(m.SentAt)+prefixed("  ", control.UnreadNote(m))+prefixed(": ", m.Text), ""))
+		lines = append(lines, textfmt.Escape(stamp(m.SentAt)+prefixed("  ", control.UnreadNote(m))+prefixed(": ", m.Text), ""))
 	}
 	return pair{"unread", strings.Join(lines, "\n")}
 }

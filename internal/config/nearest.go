@@ -1,9 +1,9 @@
 package config
 
-import "github.com/leasehold/leasehold/internal/spelling"
+import "github.com/leasehold/leasehold/internal/text/textfmt"
 
 func didYouMean(name string, candidates []string) string {
-	if n := spelling.Nearest(name, candidates); n != "" {
+	if n := textfmt.Nearest(name, candidates); n != "" {
 		return " (did you mean " + n + "?)"
 	}
 	return ""

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // formTag matches the tags whose values a browser sends back. Templates escape < and > in data, so
@@ -18,10 +18,10 @@ func escapeInvisible(page string) string {
 	var b strings.Builder
 	done := 0
 	for _, tag := range formTag.FindAllStringIndex(page, -1) {
-		b.WriteString(visible.Escape(page[done:tag[0]], layout))
+		b.WriteString(textfmt.Escape(page[done:tag[0]], layout))
 		b.WriteString(page[tag[0]:tag[1]])
 		done = tag[1]
 	}
-	b.WriteString(visible.Escape(page[done:], layout))
+	b.WriteString(textfmt.Escape(page[done:], layout))
 	return b.String()
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/evidence"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -194,7 +194,7 @@ func eventMore(e store.OperationEvent) string {
 			parts = append(parts, "untrusted: it matches no recorded claim")
 		}
 	}
-	if response := evidence.Describe(e.Evidence); response != "" && e.Basis != "succeeded" {
+	if response := textfmt.Describe(e.Evidence); response != "" && e.Basis != "succeeded" {
 		parts = append(parts, response)
 	}
 	if e.RemoteID != "" {

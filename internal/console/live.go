@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -52,7 +52,7 @@ func (c *Console) live(q *request) error {
 			return nil
 		case e := <-events:
 			// The page reads turns and results by reloading.
-			data, _ := json.Marshal(store.TaskEvent{Type: e.Type, RunID: e.RunID, StepID: e.StepID, Offset: e.Offset, Text: visible.Escape(e.Text, "\t\n\r")})
+			data, _ := json.Marshal(store.TaskEvent{Type: e.Type, RunID: e.RunID, StepID: e.StepID, Offset: e.Offset, Text: textfmt.Escape(e.Text, "\t\n\r")})
 			err = out.Send("", "task", data)
 		case _, open := <-ticks:
 			// Stop at shutdown, and when the session has ended.

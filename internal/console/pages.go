@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/control/causes"
-	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -275,7 +275,7 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-func shellQuote(s any) string { return shell.Quote(fmt.Sprint(s)) }
+func shellQuote(s any) string { return textfmt.Quote(fmt.Sprint(s)) }
 
 func parseRun(text string) (protocol.RunID, error) {
 	u, err := uuid.Parse(text)

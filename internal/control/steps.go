@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/evidence"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -122,7 +122,7 @@ func callError(basis string, masked json.RawMessage) string {
 	if by.Reason != "" { // a reconciler's conclusion
 		masked = nil
 	}
-	return cmp.Or(evidence.Describe(masked), strings.ReplaceAll(basis, "_", " "))
+	return cmp.Or(textfmt.Describe(masked), strings.ReplaceAll(basis, "_", " "))
 }
 
 func unknownCalls(steps []store.StepView) responseTargets {

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
-	"github.com/leasehold/leasehold/internal/pooling"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -26,7 +25,7 @@ func checkExecMode(ctx context.Context, conn *pgx.Conn) error {
 	if mode != pgx.QueryExecModeCacheStatement && mode != pgx.QueryExecModeDescribeExec {
 		return nil
 	}
-	lent, err := pooling.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) { return dbconn.ConnectConfig(ctx, config) })
+	lent, err := dbconn.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) { return dbconn.ConnectConfig(ctx, config) })
 	if err != nil || !lent {
 		return err
 	}

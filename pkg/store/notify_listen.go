@@ -14,7 +14,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
-	"github.com/leasehold/leasehold/internal/pooling"
 )
 
 // ErrNoHints means that a listening connection receives no notifications, as behind a pooler in
@@ -162,7 +161,7 @@ func (s *Store) listen(ctx context.Context, channels []string) error {
 func (s *Store) sharesBackends(ctx context.Context, c *pgx.Conn) bool {
 	ctx, stop := context.WithTimeout(ctx, echoLimit)
 	defer stop()
-	shared, _ := pooling.Lent(ctx, c, s.connectUnchecked)
+	shared, _ := dbconn.Lent(ctx, c, s.connectUnchecked)
 	return shared
 }
 

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/rules"
-	"github.com/leasehold/leasehold/pkg/internal/missing"
 	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
-	"github.com/leasehold/leasehold/pkg/internal/textstream"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -59,8 +57,8 @@ type sessionValues struct {
 }
 
 func (c sessionValues) Value(key any) any {
-	if key == (textstream.Key{}) {
-		return textstream.Opener(c.execution.openText)
+	if key == (stepctx.Key{}) {
+		return stepctx.Opener(c.execution.openText)
 	}
 	if key == (stepctx.LenderKey{}) {
 		return stepctx.Lender(c.execution.lendSlot)
@@ -155,11 +153,11 @@ func (e *execution) CheckRequest(tool string, request json.RawMessage, draft boo
 	case refused || err == nil:
 		return false, err
 	}
-	return false, cmp.Or(e.AwaitWorker(missing.Need{Tool: tool}), err)
+	return false, cmp.Or(e.AwaitWorker(stepctx.Need{Tool: tool}), err)
 }
 
 // AwaitWorker parks the run for a local step that needs what this worker lacks.
-func (e *execution) AwaitWorker(need missing.Need) error {
+func (e *execution) AwaitWorker(need stepctx.Need) error {
 	if err := e.Flush(); err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/python/hosting"
-	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -58,7 +58,7 @@ func (e *execution) AwaitApp(ctx context.Context) bool {
 // finishInterrupted writes what the cause of an Interrupt asks for. It returns any other cause.
 func (s *session) finishInterrupted(cause error) error {
 	if reason, ok := errors.AsType[hosting.UnavailableError](cause); ok {
-		return s.parkForWorker(s.ctx, missing.Need{App: string(reason)})
+		return s.parkForWorker(s.ctx, stepctx.Need{App: string(reason)})
 	}
 	decided, ok := errors.AsType[*hosting.DecidedError](cause)
 	switch {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -16,7 +16,7 @@ import (
 
 // parkRecord is the payload of a park. Operators see it as what the run waits for.
 type parkRecord struct {
-	missing.Need
+	stepctx.Need
 
 	PauseMillis int64              `json:"pause_ms,omitempty"`
 	Operations  int                `json:"operations,omitempty"`
@@ -70,7 +70,7 @@ const (
 // returns a *workflow.Stopped.
 func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, parked func()) error {
 	e := s.code.attached()
-	waits := e != nil && rec.Need == (missing.Need{})
+	waits := e != nil && rec.Need == (stepctx.Need{})
 	wait.Timeout = untilDeadline(ctx, wait.Timeout)
 	if waits {
 		s.keepBlocked(&wait, &rec)
@@ -124,7 +124,7 @@ const minMissingPause = 500 * time.Millisecond
 // During a rollout, workers with old and new configurations run side by side. If the old ones used
 // up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
 // attempt, and after its timeout any worker can acquire the run.
-func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
+func (s *session) parkForWorker(ctx context.Context, need stepctx.Need) error {
 	log := s.log.With("revision", s.journal.revision())
 	lacksRule := s.worker.tool(s.ctx, need.Tool) != nil
 	switch {
@@ -141,7 +141,7 @@ func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
 	if s.journal.lastPark.Need == need && !s.journal.lastPark.Since.IsZero() {
 		rec.Since = s.journal.lastPark.Since
 	}
-	inGrace := need != (missing.Need{}) && s.clock.dbStart.Sub(rec.Since) < missingGrace*s.worker.cfg.LeaseTTL
+	inGrace := need != (stepctx.Need{}) && s.clock.dbStart.Sub(rec.Since) < missingGrace*s.worker.cfg.LeaseTTL
 	endless := need.App != "" || need.Model != "" && s.acquired.Edition >= 2
 	if !lacksRule && !inGrace && !endless && !s.worker.store.rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
 		return nil
@@ -153,7 +153,7 @@ func (s *session) parkForWorker(ctx context.Context, need missing.Need) error {
 
 // parkForTool is parkForWorker with ErrUnknownTool for the end of the wait.
 func (s *session) parkForTool(ctx context.Context, tool string) error {
-	if err := s.parkForWorker(ctx, missing.Need{Tool: tool}); err != nil {
+	if err := s.parkForWorker(ctx, stepctx.Need{Tool: tool}); err != nil {
 		return err
 	}
 	return fmt.Errorf("tool %q: %w", tool, workflow.ErrUnknownTool)

@@ -10,7 +10,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -123,8 +123,8 @@ func (r *Run) checkNewDo(id protocol.StepID) error {
 
 // awaitWorker parks the run if a local step has failed for lack of a tool or a model. It returns the step's error.
 func (r *Run) awaitWorker(ctx context.Context, err error) error {
-	lack, lacks := errors.AsType[*missing.Error](err)
-	worker, parks := r.backend.(interface{ AwaitWorker(need missing.Need) error })
+	lack, lacks := errors.AsType[*stepctx.Error](err)
+	worker, parks := r.backend.(interface{ AwaitWorker(need stepctx.Need) error })
 	if !lacks || !parks || ctx.Err() != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/leasehold/leasehold/pkg/internal/missing"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -76,11 +76,11 @@ func (r *Run) seal(in Intent, registered protocol.OperationID) (Intent, error) {
 // awaitKeys leaves the run, under edition 2, to a worker that has keys. That worker may have encrypted
 // a request only because a third process reported the rule.
 func (r *Run) awaitKeys(tool string) error {
-	worker, parks := r.backend.(interface{ AwaitWorker(need missing.Need) error })
+	worker, parks := r.backend.(interface{ AwaitWorker(need stepctx.Need) error })
 	if !parks || r.state.Edition < 2 {
 		return nil
 	}
-	return r.recordStop(worker.AwaitWorker(missing.Need{Tool: tool}))
+	return r.recordStop(worker.AwaitWorker(stepctx.Need{Tool: tool}))
 }
 
 // sealUndo does the same for the intent's compensation.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/spelling"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -133,7 +133,7 @@ func progressCause(f browse.RunFacts) *store.Cause {
 	case f.Executing && f.Now.Sub(f.UpdatedAt) >= longStep:
 		return newCause(store.CauseNoProgress, f.UpdatedAt, "has finished no step for "+age(f.Now, f.UpdatedAt), hung)
 	// A signal with an unrelated name has merely come early.
-	case signal != nil && f.Now.Sub(signal.Since) >= patience && spelling.Nearest(signal.Name, []string{signal.Awaited}) != "":
+	case signal != nil && f.Now.Sub(signal.Since) >= patience && textfmt.Nearest(signal.Name, []string{signal.Awaited}) != "":
 		return newCause(store.CauseNoProgress, signal.Since, fmt.Sprintf("waits for signal %s, but was sent %s", signal.Awaited, signal.Name),
 			"If the name is misspelt, send the signal again.")
 	case f.AncestorsHoldKey:

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/evidence"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // HiddenText stands for a text that may hold a hidden field.
-const HiddenText = evidence.Hidden
+const HiddenText = textfmt.Hidden
 
 // ErrorText returns the message of a masked failure, attempt, step error or model reply.
 func ErrorText(doc json.RawMessage) string {

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/spelling"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // Description is what `python -m leasehold describe` prints.
@@ -103,7 +103,7 @@ func (d Description) checkEntries(entries []*yaml.Node) error {
 		switch known := slices.Contains(names, name); {
 		case !known && partial:
 			hint := ""
-			if near := spelling.Nearest(name, names); near != "" {
+			if near := textfmt.Nearest(name, names); near != "" {
 				hint = fmt.Sprintf("; did you mean %q?", near)
 			}
 			return fmt.Errorf("line %d: tools[%d].name: the app has no tool %q, and the entry has no kind%s", entry.Line, i, name, hint)

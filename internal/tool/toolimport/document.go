@@ -18,8 +18,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/leasehold/leasehold/internal/spelling"
 	"github.com/leasehold/leasehold/internal/text/document"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // Document is an OpenAPI document. It is not safe for concurrent use.
@@ -156,7 +156,7 @@ func (d *Document) find(id string) (Operation, error) {
 	hint := "."
 	if len(similar) > 0 {
 		hint = "; did you mean " + strings.Join(similar[:min(len(similar), 5)], " or ") + "?"
-	} else if nearest := spelling.Nearest(id, all); nearest != "" {
+	} else if nearest := textfmt.Nearest(id, all); nearest != "" {
 		hint = fmt.Sprintf("; did you mean %q?", nearest)
 	}
 	return Operation{}, fmt.Errorf("%s has no such operation%s Omit --operation to list all %d", d.root.file, hint, len(all))

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/text/document"
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 const (
@@ -111,7 +111,7 @@ var markup = regexp.MustCompile(`</?(a|b|blockquote|br|code|em|i|li|ol|p|pre|str
 // shorten returns s as plain text on one line, with as many sentences as fit the limit.
 func shorten(s string, limit int) string {
 	s = markup.ReplaceAllString(strings.NewReplacer("<code>", "`", "</code>", "`").Replace(s), " ")
-	s = visible.Escape(strings.Join(strings.Fields(s), " "), "")
+	s = textfmt.Escape(strings.Join(strings.Fields(s), " "), "")
 	runes := []rune(s)
 	if len(runes) <= limit {
 		return s

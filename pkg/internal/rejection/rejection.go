@@ -1,5 +1,6 @@
-// Package rejection defines the errors with which a Go function says that a request had no effect.
-// Function tools and the stubs of workflowtest read them in the same way.
+// Package rejection reads how a tool or a model refuses a request: by the Retry-After header, or by the errors
+// with which a Go function says that the request had no effect. Function tools and the stubs of workflowtest
+// read those errors in the same way.
 package rejection
 
 import (

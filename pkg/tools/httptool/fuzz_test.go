@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/retryafter"
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -150,7 +150,7 @@ func wantQueryFactsOnly(t *testing.T, x sendonce.Exchange, o tools.Outcome) {
 
 func wantShape(t *testing.T, o tools.Outcome) {
 	t.Helper()
-	if o.Detail == "" || o.RetryAfter < 0 || o.RetryAfter > retryafter.MaxDelay || o.Result != nil && !json.Valid(o.Result) {
+	if o.Detail == "" || o.RetryAfter < 0 || o.RetryAfter > rejection.MaxDelay || o.Result != nil && !json.Valid(o.Result) {
 		t.Fatalf("outcome %+v", o)
 	}
 }

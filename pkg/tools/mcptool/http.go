@@ -13,7 +13,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/leasehold/leasehold/pkg/internal/retryafter"
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -106,7 +106,7 @@ func (r *remote) RoundTrip(req *http.Request) (*http.Response, error) {
 	x, body := r.client.Stream(ctx, out)
 	if f != nil {
 		f.setResponse(httpResponse{
-			status: x.Status, after: retryafter.Read(x.Header, time.Now()), proxied: x.Proxied, unprocessed: x.Unprocessed,
+			status: x.Status, after: rejection.Read(x.Header, time.Now()), proxied: x.Proxied, unprocessed: x.Unprocessed,
 		})
 		if !x.Sent {
 			f.markUnsent()

@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/leasehold/leasehold/pkg/internal/textstream"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -13,5 +13,5 @@ func streamText(ctx context.Context, step protocol.StepID, private bool) (onText
 	if private {
 		return nil, func() {}
 	}
-	return textstream.Open(ctx, step)
+	return stepctx.Open(ctx, step)
 }

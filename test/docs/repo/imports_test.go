@@ -150,7 +150,7 @@ var importRules = []importRule{
 		reason:   "operators and reconcilers share the causes",
 	},
 	{
-		packages: `internal/evidence|pkg/store/internal/chat`,
+		packages: `internal/text/textfmt|pkg/store/internal/chat`,
 		only:     `internal/(evidence|visible)`,
 		reason:   "views and notifications share one description of a response, which reads no database",
 	},

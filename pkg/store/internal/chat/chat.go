@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/evidence"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 // Events is a result of the SQL function due_events.
@@ -30,7 +30,7 @@ type event struct {
 	// Lost is set if a lost history may have sent the call.
 	Lost bool `json:"lost"`
 	// Response is nil unless the event is about an unknown operation whose response may be quoted.
-	Response *evidence.Latest `json:"response"`
+	Response *textfmt.Latest `json:"response"`
 }
 
 // Messages returns one message for each event, or their summary.

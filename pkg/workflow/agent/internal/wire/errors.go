@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/redact"
-	"github.com/leasehold/leasehold/pkg/internal/retryafter"
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
@@ -84,7 +84,7 @@ func (c *call) reportedError(r *Reported) *agent.ModelError {
 
 // classify takes the status 0 for an error that names none.
 func (c *call) classify(status int, p problem, what string) *agent.ModelError {
-	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: retryafter.Read(c.resp.Header, time.Now())}
+	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: rejection.Read(c.resp.Header, time.Now())}
 	text := p.Code + " " + p.Type + " " + p.Message
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusPaymentRequired:

@@ -1,6 +1,4 @@
-// Package textstream passes the text of a model's reply from a step to its worker, through the
-// workflow's context. The text is only displayed, and any of it may be dropped.
-package textstream
+package stepctx
 
 import (
 	"context"
@@ -11,8 +9,10 @@ import (
 // Key is the context key of an [Opener].
 type Key struct{}
 
-// Opener starts the stream of a step that is executing. write never blocks, and is nil if the text
-// would not be shown. It ignores text after stop.
+// Opener starts the stream that passes the text of a model's reply from an executing step to its worker.
+// The text is only displayed, and any of it may be dropped.
+//
+// write never blocks, and is nil if the text would not be shown. It ignores text after stop.
 type Opener func(step protocol.StepID) (write func(piece string), stop func())
 
 // Open calls the context's Opener. Without one, write is nil.

@@ -1,4 +1,4 @@
-package pooling_test
+package dbconn_test
 
 import (
 	"context"
@@ -7,11 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/pooling"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
-
-func TestMain(m *testing.M) { pgtest.Main(m) }
 
 func lent(t *testing.T, dsn string) (bool, int) {
 	t.Helper()
@@ -23,7 +21,7 @@ func lent(t *testing.T, dsn string) (bool, int) {
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
 	dialled := 0
-	got, err := pooling.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) {
+	got, err := dbconn.Lent(ctx, conn, func(ctx context.Context) (*pgx.Conn, error) {
 		dialled++
 		return pgx.ConnectConfig(ctx, conn.Config())
 	})

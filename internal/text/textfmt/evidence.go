@@ -1,16 +1,10 @@
-// Package evidence describes what a remote service said, for the CLI, the API, the console and notifications.
-// A description is one line of bounded length without invisible characters.
-//
-// It neither masks nor escapes markup. Mask the evidence first: a hidden value that has been cut is no longer found.
-package evidence
+package textfmt
 
 import (
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
-
-	"github.com/leasehold/leasehold/internal/visible"
 )
 
 // Hidden stands for a text that may hold a hidden field.
@@ -62,6 +56,9 @@ type response struct {
 }
 
 // Describe returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
+// The result is one line of bounded length without invisible characters.
+//
+// Mask the evidence first: a hidden value that has been cut is no longer found.
 func Describe(doc json.RawMessage) string {
 	var e entry
 	_ = json.Unmarshal(doc, &e) // members that are masked, encrypted or of another type stay empty
@@ -89,7 +86,7 @@ func Describe(doc json.RawMessage) string {
 func singleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func excerpt(text string) string {
-	line := []rune(visible.Escape(text, ""))
+	line := []rune(Escape(text, ""))
 	if len(line) > maxPart {
 		return string(line[:maxPart-1]) + "…"
 	}

@@ -1,5 +1,4 @@
-// Package spelling finds the name that a misspelt one may have meant.
-package spelling
+package textfmt
 
 // Nearest returns the candidate closest to name by edit distance, or "" if none
 // is close enough to be what was meant.

@@ -1,5 +1,4 @@
-// Package shell writes the commands that messages and pages offer for pasting.
-package shell
+package textfmt
 
 import (
 	"cmp"

@@ -1,5 +1,4 @@
-// Package retryafter parses the Retry-After header of an HTTP response.
-package retryafter
+package rejection
 
 import (
 	"net/http"

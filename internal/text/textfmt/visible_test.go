@@ -1,10 +1,10 @@
-package visible_test
+package textfmt_test
 
 import (
 	"encoding/json"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/visible"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
 func TestEscapedTextShowsEachCharacterAndKeepsItsJSONValue(t *testing.T) {
@@ -16,7 +16,7 @@ func TestEscapedTextShowsEachCharacterAndKeepsItsJSONValue(t *testing.T) {
 		"1\ufe0f\U000e0041":       `1\ufe0f\udb40\udc41`,
 		"\t\n\x1b\u0085\u2028":    `\t\n\u001b\u0085\u2028`,
 	} {
-		got, decoded := visible.Escape(text, ""), ""
+		got, decoded := textfmt.Escape(text, ""), ""
 		if err := json.Unmarshal([]byte(`"`+got+`"`), &decoded); err != nil || got != want || decoded != text {
 			t.Errorf("%+q: got %s, which decodes to %+q, %v", text, got, decoded, err)
 		}

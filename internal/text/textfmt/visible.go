@@ -1,8 +1,4 @@
-// Package visible escapes the characters that make displayed text differ from its content: control
-// characters, invisible ones, and those that change the direction of text.
-//
-// It does not detect letters that look alike.
-package visible
+package textfmt
 
 import (
 	"fmt"
@@ -21,8 +17,11 @@ func hidden(previous, r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
 }
 
-// Escape writes such characters as \t, \n, \r or \uXXXX, except those in keep. These are JSON
-// escapes, so escaped JSON keeps its value.
+// Escape replaces the characters that make displayed text differ from its content: control characters,
+// invisible ones, and those that change the direction of text. It does not detect letters that look alike.
+//
+// It writes them as \t, \n, \r or \uXXXX, except those in keep. These are JSON escapes, so escaped
+// JSON keeps its value.
 func Escape(text, keep string) string {
 	var (
 		b        strings.Builder

@@ -1,6 +1,4 @@
-// Package missing lets a local step say that its worker lacks a tool or a model. During a rollout
-// another worker may have it, so the run waits for one instead of using an attempt.
-package missing
+package stepctx
 
 // Need names a tool or a model, or says why the worker's app is unavailable. A parked run's journal has it.
 type Need struct {
@@ -9,7 +7,9 @@ type Need struct {
 	App   string `json:"missing_app,omitempty"`
 }
 
-// Error is the error of such a step. The workflow gets it only if the wait ends without a worker.
+// Error is the error of a local step whose worker lacks a tool or a model. During a rollout another worker
+// may have it, so the run waits for one instead of using an attempt. The workflow gets the error only if
+// that wait ends without a worker.
 type Error struct {
 	Need
 	Err error

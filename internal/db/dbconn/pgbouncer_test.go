@@ -1,6 +1,6 @@
 //go:build full
 
-package pooling_test
+package dbconn_test
 
 import (
 	"context"

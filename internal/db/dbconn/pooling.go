@@ -1,10 +1,4 @@
-// Package pooling detects a connection pooler in transaction or statement mode, such as PgBouncer.
-// Detection is independent of the product: it looks for a backend that serves two open connections,
-// or a connection that changes backends.
-//
-// Such a pooler loses session state or passes it to other clients. This affects prepared
-// statements, LISTEN, session advisory locks and SET.
-package pooling
+package dbconn
 
 import (
 	"context"
@@ -21,6 +15,11 @@ const rounds = 8
 // Lent reports whether conn shares backends with other connections between transactions. A direct
 // connection costs one short query. Otherwise Lent opens a second connection with dial, and closes
 // it afterwards.
+//
+// A pooler in transaction or statement mode, such as PgBouncer, does that. It loses session state or
+// passes it to other clients, which affects prepared statements, LISTEN, session advisory locks and SET.
+// Lent works with any product: it looks for a backend that serves two open connections, or a connection
+// that changes backends.
 //
 // A false result does not rule out a pooler, such as one in session mode.
 func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.Conn, error)) (bool, error) {
